@@ -71,6 +71,12 @@ fn opened(directory: &LogDirectory, count: usize, settings: &LogSettings) -> Vec
     (0..count).map(open).collect()
 }
 
+/// Appends to each log, and has the sync threads' work done.
+fn append_to_all(logs: &mut [Subject], directory: &LogDirectory, time: u64) {
+    logs.iter_mut().for_each(|log| log.append(time));
+    directory.run_round();
+}
+
 /// Opens the logs again, and checks what each has kept.
 fn adopt_all(logs: &mut [Subject], directory: &LogDirectory, settings: &LogSettings) {
     for (number, log) in logs.iter_mut().enumerate() {
@@ -92,8 +98,7 @@ fn one_sync_makes_the_appends_of_many_logs_durable_and_a_clean_end_needs_no_jour
         let directory = directory(disk.mount());
         let mut logs = opened(&directory, 10, &LogSettings::default());
         for round in 0..2 {
-            logs.iter_mut().for_each(|log| log.append(round));
-            directory.run_round();
+            append_to_all(&mut logs, &directory, round);
         }
         for log in &logs {
             assert_eq!(log.acknowledged.load(Ordering::SeqCst), 2);
@@ -184,8 +189,7 @@ fn where_the_journal_fails_or_finds_no_space_logs_sync_their_own_files() {
                 }
                 _ => {}
             }
-            logs.iter_mut().for_each(|log| log.append(round));
-            directory.run_round();
+            append_to_all(&mut logs, &directory, round);
             for log in &logs {
                 assert_eq!(log.acknowledged.load(Ordering::SeqCst), round + 1);
             }
@@ -204,23 +208,19 @@ fn a_frame_whose_sync_failed_brings_nothing_back_and_the_journal_begins_again() 
     let disk = SimulatedDisk::new(1);
     let first = directory(disk.mount());
     let mut logs = opened(&first, 4, &LogSettings::default());
-    logs.iter_mut().for_each(|log| log.append(0));
-    first.run_round();
-    logs[..2].iter_mut().for_each(|log| log.append(1));
-    first.run_round();
+    append_to_all(&mut logs, &first, 0);
+    append_to_all(&mut logs[..2], &first, 1);
     // The other two come to the journal with this frame, and the page cache keeps it.
     let failed = journal(&disk).remove(0);
     disk.fail_next_sync(&failed);
-    logs[2..].iter_mut().for_each(|log| log.append(2));
-    first.run_round();
+    append_to_all(&mut logs[2..], &first, 2);
     assert_eq!(logs[2].acknowledged.load(Ordering::SeqCst), 2);
     logs[2].truncate(1);
     logs[2].append(3);
     logs[2].log().sync().unwrap();
     first.note_ends();
     assert!(!journal(&disk).contains(&failed), "all files are synced");
-    logs.iter_mut().for_each(|log| log.append(4));
-    first.run_round();
+    append_to_all(&mut logs, &first, 4);
     assert_eq!(journal(&disk).len(), 1);
     disk.kill();
     let again = directory(disk.mount());
@@ -233,8 +233,7 @@ fn a_segment_that_cannot_be_written_back_costs_its_own_log_alone() {
     let first = directory(disk.mount());
     let mut logs = opened(&first, 3, &LogSettings::default());
     for round in 0..3 {
-        logs.iter_mut().for_each(|log| log.append(round));
-        first.run_round();
+        append_to_all(&mut logs, &first, round);
     }
     disk.crash();
     disk.fail_next_sync("topic/0/00000000000000000000.0.log");
@@ -257,8 +256,7 @@ fn what_a_version_without_the_journal_has_changed_since_is_not_undone() {
     let first = directory(disk.mount());
     let mut logs = opened(&first, 3, &LogSettings::default());
     for round in 0..3 {
-        logs.iter_mut().for_each(|log| log.append(round));
-        first.run_round();
+        append_to_all(&mut logs, &first, round);
     }
     disk.kill();
     // The earlier version does not see the journal, and leaves it.
@@ -285,8 +283,7 @@ fn a_damaged_journal_is_not_taken_for_a_torn_one() {
     let first = directory(disk.mount());
     let mut logs = opened(&first, 3, &LogSettings::default());
     for round in 0..4 {
-        logs.iter_mut().for_each(|log| log.append(round));
-        first.run_round();
+        append_to_all(&mut logs, &first, round);
     }
     let file = journal(&disk).remove(0);
     disk.crash();
