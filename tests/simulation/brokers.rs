@@ -58,6 +58,7 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     let trace = Trace::new(prints);
     let network = Network::new(chance.next_u64(), trace.clone());
     let world = World {
+        hibernate_after: crate::run::hibernate_after(&mut chance, seed.is_multiple_of(2)),
         trace: trace.clone(),
         hearsay: Hearsay::new(network.clone()),
         clock: Arc::new(NodeClock::new(Instant::now())),

@@ -98,10 +98,12 @@ pub(crate) enum Step {
     Proposal,
     /// Nobody serves the state group.
     StateElection,
+    /// A follower hibernates.
+    Hibernation,
 }
 
 impl Step {
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 13] = [
         Self::AppendPending,
         Self::Election,
         Self::SnapshotInstall,
@@ -114,6 +116,7 @@ impl Step {
         Self::Readmission,
         Self::Proposal,
         Self::StateElection,
+        Self::Hibernation,
     ];
 }
 
@@ -173,6 +176,7 @@ impl Activity {
             Step::MembershipChange => state.plan.is_moving(),
             Step::Transfer | Step::Trim => self.is_on(step),
             Step::Proposal => self.1.lock().unwrap().is_pending(),
+            Step::Hibernation => state.up().any(|f| !f.status.serves && f.group.hibernates()),
             Step::StateElection => state.ledger_leader().is_none(),
             Step::Recovery | Step::Repair | Step::Truncation | Step::Readmission => {
                 Self::node_of(step, state).is_some()

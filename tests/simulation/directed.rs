@@ -74,6 +74,7 @@ pub(crate) async fn play(schedule: Schedule, seed: u64, prints: bool) -> Outcome
     let trace = Trace::new(prints);
     let network = Network::new(chance.next_u64(), trace.clone());
     let world = World {
+        hibernate_after: ReplicationSettings::new(ReplicaId::new(0)).hibernate_after,
         trace: trace.clone(),
         network: network.clone(),
         log_settings: log_settings(1_000 + chance.below(3_000), Durability::Fsync),

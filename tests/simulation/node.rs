@@ -84,6 +84,7 @@ pub(crate) struct World {
     pub(crate) network: Network,
     pub(crate) log_settings: LogSettings,
     pub(crate) began: Instant,
+    pub(crate) hibernate_after: Duration,
     /// The state group beside the partition, if there is one.
     pub(crate) ledger: Option<Holders>,
 }
@@ -214,6 +215,7 @@ impl Node {
         let (state, trace, within) = (boot.clone(), self.world.trace.clone(), process.clone());
         let ledger = Arc::new(Mutex::new(Replica::Opening));
         let (holders, beside) = (self.world.ledger.clone(), ledger.clone());
+        let hibernate_after = self.world.hibernate_after;
         process.spawn(async move {
             let opened = blocking(move || {
                 let limits = LogDirectorySettings {
@@ -222,7 +224,10 @@ impl Node {
                 };
                 let directory = LogDirectory::open(disk, clock.clone(), limits)
                     .map_err(|error| failed(&error))?;
-                let settings = ReplicationSettings::new(replica);
+                let settings = ReplicationSettings {
+                    hibernate_after,
+                    ..ReplicationSettings::new(replica)
+                };
                 let cores = Arc::new(Cores::here());
                 let replication =
                     Replication::open(directory.clone(), clock, cores, settings, endpoint)

@@ -118,6 +118,8 @@ struct Scale {
     device: Duration,
     pause_max: Duration,
     lasts: Duration,
+    /// Whether the partition hibernates between most writes.
+    is_sleepy: bool,
     faults: Vec<Fault>,
     aims: Vec<(Fault, Step)>,
 }
@@ -161,9 +163,21 @@ impl Scale {
             device: Duration::from_micros(200 + chance.below(8_000)),
             pause_max: Duration::from_millis(50 + chance.below(1_200)),
             lasts: Duration::from_secs(3 + chance.below(10)),
+            is_sleepy: match aims.first() {
+                Some((_, step)) => *step == Step::Hibernation,
+                None => chance.below(3) == 0,
+            },
             faults,
             aims,
         }
+    }
+}
+
+/// How long partitions are idle before they hibernate.
+pub(crate) fn hibernate_after(chance: &mut Chance, is_sleepy: bool) -> Duration {
+    match is_sleepy {
+        true => chance.duration(Duration::from_millis(2), Duration::from_millis(100)),
+        false => Duration::from_secs(1),
     }
 }
 
@@ -184,6 +198,7 @@ async fn simulate(seed: u64, prints: bool) -> Outcome {
         network: network.clone(),
         log_settings: log_settings(scale.segment_bytes, scale.durability),
         began: Instant::now(),
+        hibernate_after: hibernate_after(&mut chance, scale.is_sleepy),
         ledger: Some(Holders::of(scale.founders, scale.founders + scale.spares)),
     };
     let nodes = (0..(scale.founders + scale.spares) as u64).map(|id| {
@@ -215,7 +230,7 @@ async fn simulate(seed: u64, prints: bool) -> Outcome {
         chance: Chance::new(0),
         stop,
     };
-    let mut clients = start_clients(&mut client, &mut chance);
+    let mut clients = start_clients(&mut client, &mut chance, scale.is_sleepy);
     clients.push(tokio::spawn(write(
         cluster.clone(),
         ledger.clone(),
@@ -262,7 +277,8 @@ pub(crate) fn look_after(cluster: &Cluster) -> (Arc<Mutex<Truth>>, JoinHandle<()
     (truth, looks)
 }
 
-fn start_clients(client: &mut Client, chance: &mut Chance) -> Vec<JoinHandle<()>> {
+fn start_clients(client: &mut Client, chance: &mut Chance, is_sleepy: bool) -> Vec<JoinHandle<()>> {
+    let rarer = if is_sleepy { 5 } else { 1 };
     let mut clients = Vec::new();
     let mut next = |chance: &mut Chance| {
         client.process += 1;
@@ -272,11 +288,11 @@ fn start_clients(client: &mut Client, chance: &mut Chance) -> Vec<JoinHandle<()>
     };
     for _ in 0..1 + chance.below(2) {
         let (client, pause) = next(chance);
-        clients.push(tokio::spawn(client.produce_idempotently(pause)));
+        clients.push(tokio::spawn(client.produce_idempotently(pause * rarer)));
     }
     for _ in 0..1 + chance.below(2) {
         let (client, pause) = next(chance);
-        clients.push(tokio::spawn(client.produce_plainly(pause)));
+        clients.push(tokio::spawn(client.produce_plainly(pause * rarer)));
     }
     for _ in 0..1 + chance.below(2) {
         let (client, pause) = next(chance);

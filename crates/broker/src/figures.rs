@@ -51,8 +51,8 @@ pub struct Sums {
     pub replicas: u64,
     /// Those that are led from here.
     pub leaders: u64,
-    /// Those of them that rest: nothing was proposed to them for a while.
-    pub resting: u64,
+    /// Those that hibernate: nothing was proposed to them for a while.
+    pub hibernating: u64,
     /// Those led from here of which a replica is not in sync.
     pub under_replicated: u64,
     /// Those of which the replica here knows no leader, or none that is there.
@@ -144,7 +144,7 @@ impl AddAssign for Sums {
         self.log_records += other.log_records;
         self.replicas += other.replicas;
         self.leaders += other.leaders;
-        self.resting += other.resting;
+        self.hibernating += other.hibernating;
         self.under_replicated += other.under_replicated;
         self.leaderless += other.leaderless;
         self.stopped += other.stopped;
@@ -212,7 +212,7 @@ impl Broker {
                 .saturating_sub(status.log_start.get()),
             replicas: 1,
             leaders: u64::from(leads),
-            resting: u64::from(local.group.rests()),
+            hibernating: u64::from(local.group.hibernates()),
             under_replicated: u64::from(leads && is_short),
             leaderless: u64::from(!status.leader.is_some_and(|leader| self.hears(leader))),
             stopped: u64::from(status.stopped.is_some()),

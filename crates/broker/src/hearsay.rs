@@ -56,7 +56,8 @@ fn leaderships(broker: &Broker) -> Vec<(GroupId, LeaderView)> {
     let mut leads = Vec::new();
     for topic in broker.partitions.topics().values() {
         for (index, slot) in (0..).zip(&topic.slots) {
-            let Some(partition) = slot.open() else {
+            let Some(partition) = slot.open().filter(|one| one.group.leader().0 == Some(here))
+            else {
                 continue;
             };
             let status = partition.group.status();

@@ -147,6 +147,11 @@ impl Broker {
         let mut kept = Since::new();
         let mut due = Vec::new();
         for (topic, local) in self.led() {
+            let placed = topic.topic.partition(local.partition);
+            // Nearly all: gathering their facts each second would be most of what an idle broker does.
+            if placed.is_some_and(|placed| placed.replicas.first() == Some(&self.replica())) {
+                continue;
+            }
             let Some(to) = drift(&self.facts(&topic, &local)) else {
                 continue;
             };
@@ -191,8 +196,7 @@ impl Broker {
         let mut open = self.partitions.open();
         open.retain(|(_, local)| {
             let group = &local.group;
-            // One that rests has no other replica to hand it to.
-            !group.rests() && group.serves() && group.stopped().is_none()
+            group.serves() && group.stopped().is_none()
         });
         open
     }

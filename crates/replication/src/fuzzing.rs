@@ -9,6 +9,7 @@ use parking_lot::RwLock;
 
 use crate::answer::{self, ProduceOutcome};
 use crate::producers::{Producers, Verdict};
+use crate::pulse::wire::Pulse;
 use crate::raft::apply::Applied;
 use crate::raft::checkpoint::Position;
 use crate::raft::machine::{Commands, Machine, Partition};
@@ -24,6 +25,10 @@ use crate::state_group::StateMachine;
 pub fn decoders(bytes: &[u8]) -> usize {
     let mut sound = usize::from(votes::is_sound(bytes)) + wire::sound(bytes);
     sound += crate::repair::sound(bytes);
+    if let Some(pulse) = Pulse::decode(bytes) {
+        assert_eq!(pulse.encode(), bytes);
+        sound += 1;
+    }
     if let Some(start) = LogStart::decode(bytes) {
         assert_eq!(LogStart::decode(&start.encode()), Some(start));
         sound += 1;

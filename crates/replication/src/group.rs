@@ -1,15 +1,19 @@
 //! One running Raft group: how it is proposed to, looked at and stopped, whatever its machine is.
 
 mod confirm;
+mod dormant;
 mod followers;
+mod hibernate;
 mod instance;
+mod lease;
 mod newcomer;
 mod open;
 mod propose;
 mod reconfigure;
-mod rest;
 mod resume;
 mod transfer;
+mod uses;
+mod wake;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -21,7 +25,7 @@ use parking_lot::Mutex;
 use segment_log::planted::{self, Bug};
 use segment_log::{LogDirectory, LogSettings};
 use tokio::runtime::Handle;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
@@ -32,6 +36,7 @@ use crate::keeper::{Keeper, Leadership};
 use crate::members::{GroupStart, Members};
 use crate::peer::{GroupId, Peers, Registration};
 use crate::process;
+use crate::pulse::Pulses;
 use crate::raft::config::Configs;
 use crate::raft::machine::Machine;
 use crate::raft::pace::Pace;
@@ -43,7 +48,8 @@ use crate::raft::votes::Votes;
 use crate::settings::ReplicationSettings;
 use crate::status::GroupStatus;
 
-pub(crate) use instance::{Instance, Instances};
+pub(crate) use dormant::{Dormant, Partner};
+pub(crate) use instance::{Current, Instance, Instances};
 pub(crate) use newcomer::{Newcomer, Settled, forget_newcomer, mark_newcomer};
 
 /// How long a batch waits for a leader that was just elected.
@@ -60,6 +66,9 @@ pub(crate) struct Surroundings {
     pub(crate) settings: ReplicationSettings,
     pub(crate) configs: Configs,
     pub(crate) pace: Arc<Pace>,
+    pub(crate) pulses: Arc<Pulses>,
+    /// Bounds the elections that begin at a time when a broker is lost.
+    pub(crate) campaigns: Arc<Semaphore>,
     pub(crate) peers: Arc<dyn Peers>,
 }
 
@@ -151,7 +160,7 @@ impl<M: Machine> Group<M> {
             peers: peers.clone(),
             registration: Mutex::default(),
         });
-        let inbox = Inbox::open(&group);
+        let inbox = Arc::new(Inbox::new(Arc::downgrade(&group)));
         *group.registration.lock() = Some(peers.register(id, inbox));
         Ok(group)
     }

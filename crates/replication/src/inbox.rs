@@ -3,16 +3,19 @@
 
 mod appends;
 mod heartbeats;
+mod hibernate;
 mod others;
 mod parts;
 
+use std::pin::pin;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use model::ReplicaId;
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
-use crate::group::Group;
+use crate::group::{Group, Instances};
 use crate::peer::{GroupInbox, PeerReply, PeerRequest, ReplySlot, RequestKind};
 use crate::process;
 use crate::raft::machine::Machine;
@@ -35,43 +38,57 @@ struct Delivered {
 /// Counts a heartbeat while it lives.
 type Counted = Arc<()>;
 
-/// The outside of the door. Dropped, it ends what is behind.
-pub(crate) struct Inbox {
-    queue: mpsc::UnboundedSender<Delivered>,
+/// The sending end of a worker's queue; `None` while there is no worker.
+type WorkerQueue = Mutex<Option<mpsc::UnboundedSender<Delivered>>>;
+
+/// Queues a group's requests for its worker, a task that exists only while the group is awake and has been sent something.
+/// Dropped, it ends the worker.
+pub(crate) struct Inbox<M: Machine> {
+    group: Weak<Group<M>>,
+    queue: Arc<WorkerQueue>,
     heartbeats: Counted,
 }
 
-impl Inbox {
-    /// Opens the door of a group, on its home core. What waits in it is bounded by what the senders may have unanswered,
-    /// and by the heartbeats that are taken.
-    pub(crate) fn open<M: Machine>(group: &Arc<Group<M>>) -> Arc<Self> {
-        let (queue, delivered) = mpsc::unbounded_channel();
-        let worker = Worker {
-            group: Arc::downgrade(group),
-            appends: Appends::new(group.instances.clone()),
-            parts: Parts::default(),
-        };
-        process::spawn_on(&group.home, worker.run(delivered));
-        Arc::new(Self::of(queue))
-    }
-
-    fn of(queue: mpsc::UnboundedSender<Delivered>) -> Self {
+impl<M: Machine> Inbox<M> {
+    /// What waits in it is bounded by what the senders may have unanswered, and by the heartbeats that are taken.
+    pub(crate) fn new(group: Weak<Group<M>>) -> Self {
         Self {
-            queue,
+            group,
+            queue: Arc::default(),
             heartbeats: Counted::default(),
         }
     }
+
+    /// Starts a worker on the group's home core.
+    fn start_worker(&self) -> mpsc::UnboundedSender<Delivered> {
+        let (queue, delivered) = mpsc::unbounded_channel();
+        if let Some(group) = self.group.upgrade() {
+            let worker = Worker {
+                group: self.group.clone(),
+                queue: Arc::downgrade(&self.queue),
+                appends: Appends::new(group.instances.clone()),
+                parts: Parts::default(),
+            };
+            process::spawn_on(&group.home, worker.run(group.instances.clone(), delivered));
+        }
+        queue
+    }
 }
 
-impl GroupInbox for Inbox {
+impl<M: Machine> GroupInbox for Inbox<M> {
     fn deliver(&self, from: Option<ReplicaId>, request: PeerRequest, reply: ReplySlot) {
-        let is_heartbeat = request.kind == RequestKind::Heartbeat;
+        let is_heartbeat = matches!(
+            request.kind,
+            RequestKind::Heartbeat | RequestKind::Hibernate
+        );
         if is_heartbeat && Counted::strong_count(&self.heartbeats) > HEARTBEATS_MAX {
             return reply
                 .refuse("earlier heartbeats are not answered yet: the replica stands still");
         }
+        let mut queue = self.queue.lock();
+        let queue = queue.get_or_insert_with(|| self.start_worker());
         // A group that is closing drops the slot, which tells the sender.
-        let _ = self.queue.send(Delivered {
+        let _ = queue.send(Delivered {
             from,
             request,
             reply,
@@ -80,24 +97,41 @@ impl GroupInbox for Inbox {
     }
 }
 
-/// What is behind the door.
+/// Takes a group's requests, in order.
 struct Worker<M: Machine> {
     group: Weak<Group<M>>,
+    queue: Weak<WorkerQueue>,
     appends: Appends<M>,
     parts: Parts,
 }
 
 impl<M: Machine> Worker<M> {
-    async fn run(mut self, mut delivered: mpsc::UnboundedReceiver<Delivered>) {
+    async fn run(
+        mut self,
+        instances: Arc<Instances<M>>,
+        mut delivered: mpsc::UnboundedReceiver<Delivered>,
+    ) {
+        let mut changed = pin!(instances.changed.notified());
         loop {
             tokio::select! {
-                () = self.appends.next_answer() => {}
+                () = self.appends.next_answer() => continue,
+                () = &mut changed => changed.set(instances.changed.notified()),
                 next = delivered.recv() => match next {
                     Some(next) => self.take(next).await,
                     None => return,
                 },
             }
+            if instances.dormant().is_some() && self.parts.is_empty() && self.retires(&delivered) {
+                return;
+            }
         }
+    }
+
+    /// Leaves later requests to a new worker, unless one is queued.
+    fn retires(&self, delivered: &mpsc::UnboundedReceiver<Delivered>) -> bool {
+        let is_taken =
+            |queue: Arc<WorkerQueue>| queue.lock().take_if(|_| delivered.is_empty()).is_some();
+        self.queue.upgrade().is_some_and(is_taken)
     }
 
     async fn take(&mut self, delivered: Delivered) {
@@ -124,6 +158,13 @@ impl<M: Machine> Worker<M> {
             RequestKind::Append | RequestKind::Heartbeat => {
                 self.appends.take(from, request, reply, counted).await;
             }
+            RequestKind::Hibernate => {
+                let answer =
+                    hibernate::answer(&group.instances, &mut self.appends, from, &request.head);
+                let answer = Box::pin(answer).await;
+                reply.settle(answer.map(|answer| PeerReply::of_head(answer.encode())));
+            }
+            RequestKind::Pulse => reply.refuse("a pulse is not for a group"),
             RequestKind::Vote | RequestKind::PreVote => {
                 process::spawn(others::vote(group, from, request, reply));
             }
@@ -153,11 +194,13 @@ mod tests {
 
     use super::*;
     use crate::peer::{Answered, GroupId};
+    use crate::raft::machine::Partition;
 
     #[test]
     fn no_more_than_so_many_heartbeats_wait_and_nothing_else_is_refused() {
         let (queue, mut delivered) = mpsc::unbounded_channel();
-        let inbox = Inbox::of(queue);
+        let inbox = Inbox::<Partition>::new(Weak::new());
+        *inbox.queue.lock() = Some(queue);
         let refused = Arc::new(AtomicUsize::new(0));
         let deliver = |kind| {
             let request = PeerRequest {

@@ -1,5 +1,8 @@
 //! A group's own task beside openraft's: stores checkpoints, moves the snapshot and purges, and tells who leads.
 
+mod succession;
+mod tickets;
+
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -11,13 +14,16 @@ use openraft::errors::Fatal;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::group::{Instance, Instances};
+use crate::group::{Current, Instance, Instances};
 use crate::members::Members;
+use crate::peer::GroupId;
 use crate::process;
 use crate::raft::handover::Handover;
 use crate::raft::machine::Machine;
 use crate::raft::shared::Shared;
 use crate::settings::ReplicationSettings;
+
+pub(crate) use succession::CAMPAIGNS_MAX;
 
 /// How long until what the disk refused is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -58,19 +64,25 @@ pub(crate) struct Keeper<M: Machine> {
     instances: Arc<Instances<M>>,
     replica: ReplicaId,
     follower_patience: Duration,
-    rest_after: Duration,
+    hibernate_after: Duration,
     leadership: watch::Sender<Leadership>,
 }
 
 impl<M: Machine> Keeper<M> {
     pub(crate) fn new(instances: Arc<Instances<M>>, settings: &ReplicationSettings) -> Self {
-        let leadership = instances.leadership_at_rest(settings.replica);
+        // Only a group without other members is opened hibernating.
+        let leadership = instances.dormant().map(|dormant| Leadership {
+            leader: Some(dormant.leader),
+            term: *dormant.last.leader_id,
+            members: Members::of_voters([dormant.leader]),
+            ..Leadership::default()
+        });
         Self {
             shared: instances.shared.clone(),
             instances,
             replica: settings.replica,
             follower_patience: settings.follower_patience,
-            rest_after: settings.rest_after,
+            hibernate_after: settings.hibernate_after,
             leadership: watch::Sender::new(leadership.unwrap_or_default()),
         }
     }
@@ -80,7 +92,7 @@ impl<M: Machine> Keeper<M> {
     }
 
     /// Runs until the group has stopped. What is not always under way is boxed: thousands of these tasks wait for a group that
-    /// rests.
+    /// hibernates.
     pub(crate) async fn run(self) {
         let mut votes = self.shared.votes.votes.failed();
         let failed = async {
@@ -92,6 +104,7 @@ impl<M: Machine> Keeper<M> {
             reason = self.follow_leadership() => (reason, self.shared.log.failed().is_some()),
             () = self.shared.log_failed.notified() => (self.reason(self.instances.current().as_deref()), true),
             reason = failed => (reason.unwrap_or_else(|| "votes cannot be saved".into()), true),
+            never = succession::watch_leaders(&self.instances, self.replica, self.leadership()) => match never {},
             () = self.keep() => return,
             () = self.give_up_waiting() => return,
             () = async {
@@ -107,6 +120,10 @@ impl<M: Machine> Keeper<M> {
             self.tell_stopped(&reason);
             self.hand_on().await;
             self.instances.stop().await;
+        }
+        if let Some(dormant) = self.instances.dormant() {
+            // One may have been issued while the group was stopping.
+            dormant.end_tickets();
         }
         let log = self.shared.log.path().display();
         if self.shared.is_stopping() {
@@ -125,13 +142,16 @@ impl<M: Machine> Keeper<M> {
     /// Tells who leads; returns why Raft has stopped once it has.
     async fn follow_leadership(&self) -> Arc<str> {
         loop {
-            let Some(raft) = self.instances.current() else {
-                // While the group rests this replica goes on leading it, in the same term.
-                if self.instances.is_closed() {
-                    return self.reason(None);
-                }
-                self.instances.changed.notified().await;
-                continue;
+            let changed = self.instances.changed.notified();
+            let raft = match self.instances.state() {
+                Current::Runs(raft) => raft,
+                Current::Hibernates(_) if self.instances.is_closed() => return self.reason(None),
+                // Its leadership stays as it is.
+                Current::Hibernates(dormant) => tokio::select! {
+                    biased;
+                    () = changed => continue,
+                    never = tickets::keep(&self.instances, &dormant) => match never {},
+                },
             };
             Box::pin(self.follow_instance(&raft)).await;
             self.instances.settled().await;
@@ -192,23 +212,28 @@ impl<M: Machine> Keeper<M> {
         if !leads {
             return std::future::pending().await;
         }
-        // A leader without followers has nobody to beat for.
-        if is_alone {
-            return self.rest_when_unused().await;
-        }
-        // An instance that has stopped is told of elsewhere.
+        // An instance that has stopped is reported elsewhere.
         let beat = || async move { raft.trigger().heartbeat().await };
-        self.instances.ticks.lead(beat).await
+        tokio::select! {
+            never = self.instances.ticks.lead(beat), if !is_alone => never,
+            never = self.hibernate_when_idle() => never,
+        }
     }
 
-    /// Has the group rest each time that nothing was proposed for a while.
-    async fn rest_when_unused(&self) -> Infallible {
+    /// Tries to hibernate each time that nothing was proposed for a while.
+    async fn hibernate_when_idle(&self) -> Infallible {
+        if let GroupId::Log { .. } = self.instances.group() {
+            // Hibernation needs a session with each follower's broker.
+            let voters = self.leadership.borrow().members.voters.clone();
+            let others = voters.into_iter().filter(|voter| *voter != self.replica);
+            others.for_each(|other| drop(self.instances.pulses.contact(other)));
+        }
         let mut end = self.shared.log.ends().end_index;
         loop {
-            tokio::time::sleep(self.rest_after).await;
+            tokio::time::sleep(self.hibernate_after).await;
             let now = self.shared.log.ends().end_index;
             if std::mem::replace(&mut end, now) == now {
-                self.instances.rest().await;
+                self.instances.hibernate_as_leader().await;
             }
         }
     }
@@ -240,7 +265,7 @@ impl<M: Machine> Keeper<M> {
 
     /// Hands leadership on where the disk has failed under a leader.
     async fn hand_on(&self) {
-        // A resting group has no other replica.
+        // The followers of a hibernating leader stand for election once their tickets have ended.
         let raft = self.instances.current();
         if let Some(handover) = raft.and_then(|raft| Handover::of(&*raft, self.replica)) {
             let (log, heir) = (self.shared.log.path().display(), handover.heir());

@@ -25,6 +25,7 @@ mod members;
 pub mod peer;
 pub mod process;
 mod producers;
+mod pulse;
 mod raft;
 mod repair;
 mod replication;

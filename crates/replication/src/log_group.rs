@@ -203,7 +203,7 @@ impl LogGroup {
     }
 
     /// Whether the group's Raft instance is shut down until something needs it. It serves all the same.
-    pub fn rests(&self) -> bool {
+    pub fn hibernates(&self) -> bool {
         self.group.instances.current().is_none()
     }
 

@@ -20,6 +20,7 @@ pub(crate) mod persist;
 mod pipeline;
 pub(crate) mod proposal;
 pub(crate) mod recover;
+pub(crate) mod replay;
 pub(crate) mod responder;
 pub(crate) mod runtime;
 pub(crate) mod shared;

@@ -12,16 +12,18 @@ use model::{Clock, PartitionIndex, TopicId};
 use parking_lot::{Mutex, RwLock};
 use segment_log::{LogDirectory, LogSettings, OpenLogError};
 use tokio::runtime::Handle;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 use crate::cores::Cores;
 use crate::doubt::{DoubtEnded, DoubtTask, Doubtful};
 use crate::error::{OpenGroupError, OpenReplicationError, RemoveGroupError};
 use crate::group::{Group, InDoubt, Opening, Stop, Surroundings, forget_newcomer, mark_newcomer};
+use crate::keeper::CAMPAIGNS_MAX;
 use crate::log_group::LogGroup;
 use crate::members::GroupStart;
 use crate::peer::{GroupId, Peers};
 use crate::process;
+use crate::pulse::Pulses;
 use crate::raft::config::Configs;
 use crate::raft::machine::{Commands, Machine, Partition};
 use crate::raft::pace::Pace;
@@ -66,6 +68,8 @@ impl Replication {
         let configs = Configs::new(&settings).map_err(OpenReplicationError::Settings)?;
         let around = Surroundings {
             pace: Arc::new(Pace::new(settings.catch_up_bytes_per_second)),
+            pulses: Pulses::open(peers.clone(), &settings),
+            campaigns: Arc::new(Semaphore::new(CAMPAIGNS_MAX)),
             directory,
             clock,
             votes,
@@ -370,6 +374,7 @@ impl Replication {
             open.collect()
         };
         join_all(open.iter().map(|group| group.stop())).await;
+        self.around.pulses.close();
     }
 
     /// What surrounds a group among so many.

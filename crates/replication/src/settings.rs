@@ -25,9 +25,8 @@ pub struct ReplicationSettings {
     pub in_sync_silence_max: Duration,
     /// How long a follower that lacks what is to be deleted holds that up; then it is sent the snapshot instead.
     pub follower_patience: Duration,
-    /// How long nothing is proposed to a group whose only member is this replica before its Raft instance is shut down, to
-    /// free its memory; up to twice as long. The next proposal starts it again.
-    pub rest_after: Duration,
+    /// How long nothing is proposed to a group before it hibernates; up to twice as long.
+    pub hibernate_after: Duration,
 }
 
 /// As many groups beat at the pace that is set: at rest an instance costs about 50 µs of a core a second at one beat per
@@ -55,8 +54,8 @@ impl ReplicationSettings {
             in_sync_lag_max: 4096,
             in_sync_silence_max: Duration::from_secs(3),
             follower_patience: Duration::from_secs(30),
-            // Starting an instance takes less than a millisecond and no sync: nothing, once a minute.
-            rest_after: Duration::from_secs(60),
+            // Waking costs about as much CPU time as some seconds of heartbeats.
+            hibernate_after: Duration::from_secs(5),
         }
     }
 }

@@ -54,6 +54,7 @@ impl Storage {
                 uncommitted_bytes_max: settings.uncommitted_bytes_max,
                 heartbeat_interval: settings.heartbeat_interval,
                 election_timeout: settings.election_timeout,
+                hibernate_after: settings.hibernate_after,
                 catch_up_bytes_per_second: settings.catch_up_bytes_per_second,
                 ..ReplicationSettings::new(replica)
             },

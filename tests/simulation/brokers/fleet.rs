@@ -30,6 +30,7 @@ const LOOK: Duration = Duration::from_millis(50);
 /// What all brokers have in common.
 #[derive(Clone)]
 pub(super) struct World {
+    pub(super) hibernate_after: Duration,
     pub(super) trace: Trace,
     pub(super) network: Network,
     pub(super) hearsay: Hearsay,
@@ -193,6 +194,7 @@ impl Fleet {
         };
         let (disk, clock) = (member.disk.mount(), self.world.clock.clone());
         let (state_of_it, within, fleet) = (boot.clone(), process.clone(), self.clone());
+        let hibernate_after = self.world.hibernate_after;
         process.spawn(async move {
             let opened = blocking(move || {
                 let limits = LogDirectorySettings {
@@ -201,7 +203,11 @@ impl Fleet {
                 };
                 let directory = LogDirectory::open(disk, clock.clone(), limits);
                 let directory = directory.map_err(|error| error.to_string())?;
-                let (cores, groups) = (Arc::new(Cores::here()), ReplicationSettings::new(replica));
+                let cores = Arc::new(Cores::here());
+                let groups = ReplicationSettings {
+                    hibernate_after,
+                    ..ReplicationSettings::new(replica)
+                };
                 let groups =
                     Replication::open(directory.clone(), clock.clone(), cores, groups, endpoint);
                 let groups = groups.map_err(|error| error.to_string())?;

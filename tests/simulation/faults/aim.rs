@@ -51,7 +51,7 @@ impl Injector {
     async fn bring_about(&mut self, step: Step) {
         match step {
             // Clients see to that.
-            Step::AppendPending | Step::Proposal => {}
+            Step::Hibernation | Step::AppendPending | Step::Proposal => {}
             Step::Election | Step::StateElection | Step::Recovery => {
                 let at = self.leader_of(step);
                 self.down(at, false);

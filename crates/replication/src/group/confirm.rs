@@ -4,6 +4,7 @@ use openraft::ReadPolicy;
 use openraft::errors::{LinearizableReadError, RaftError};
 
 use model::ReplicaId;
+use tokio::time::timeout;
 
 use super::Group;
 use crate::error::{ProposeError, ReadIndexError};
@@ -21,8 +22,9 @@ impl<M: Machine> Group<M> {
             Err(_) => return Err(self.stopped_reading()),
             Ok(_) => {}
         }
-        if self.instances.current().is_none() {
-            // The group rests: this replica is its only member, so no other can lead.
+        if let Some(dormant) = self.instances.dormant()
+            && timeout(self.settings.heartbeat_interval, dormant.confirm()).await == Ok(true)
+        {
             return Ok(());
         }
         let raft = self.instances.awake().await;

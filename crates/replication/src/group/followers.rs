@@ -1,47 +1,65 @@
 //! What a leader knows of the other members: how far they are, and whether they keep up.
 
+use std::time::Duration;
+
 use model::{LogIndex, ReplicaId};
 use openraft::Instant;
 use openraft::async_runtime::watch::WatchReceiver;
 
-use super::Group;
+use super::{Current, Group};
 use crate::members::Follower;
 use crate::raft::machine::Machine;
+use crate::raft::types::RaftLogId;
 
 impl<M: Machine> Group<M> {
     /// The other members; empty where this replica does not lead.
     pub(crate) fn followers(&self) -> Vec<Follower> {
-        let members = self.members();
-        let Some(raft) = self.instances.current() else {
-            return Vec::new();
+        let raft = match self.instances.state() {
+            Current::Runs(raft) => raft,
+            Current::Hibernates(dormant) => {
+                let followers = dormant.followers().iter().map(|one| {
+                    let silent_for = one.heard().map(|sent| sent.elapsed());
+                    self.follower(
+                        one.contact.replica,
+                        Some(dormant.last),
+                        one.matched(),
+                        silent_for,
+                    )
+                });
+                return followers.collect();
+            }
         };
-        let metrics = raft.data_metrics();
-        let metrics = metrics.borrow_watched();
-        let Some(replication) = &metrics.replication else {
-            return Vec::new();
-        };
-        let end = metrics.last_log.map_or(0, |last| last.index + 1);
-        let bounds = &self.settings;
-        let others = replication
-            .iter()
-            .filter(|(id, _)| **id != self.replica.get());
+        let metrics = raft.data_metrics().borrow_watched().clone();
+        let others = metrics.replication.iter().flatten();
+        let others = others.filter(|(id, _)| **id != self.replica.get());
         let followers = others.map(|(id, matched)| {
-            let replica = ReplicaId::new(*id);
-            let lag = end.saturating_sub(matched.map_or(0, |matched| matched.index + 1));
             let answered = metrics.heartbeat.as_ref().and_then(|sent| *sent.get(id)?);
             let silent_for = answered.map(|sent| sent.elapsed());
-            let is_in_sync = lag <= bounds.in_sync_lag_max
-                && silent_for.is_some_and(|silence| silence <= bounds.in_sync_silence_max);
-            Follower {
-                replica,
-                is_voter: members.voters.contains(&replica),
-                matched: matched.map(|matched| LogIndex::new(matched.index)),
-                lag,
-                silent_for,
-                is_in_sync,
-            }
+            self.follower(ReplicaId::new(*id), metrics.last_log, *matched, silent_for)
         });
         followers.collect()
+    }
+
+    /// A follower that holds `matched` of a log that ends with `last`.
+    fn follower(
+        &self,
+        replica: ReplicaId,
+        last: Option<RaftLogId>,
+        matched: Option<RaftLogId>,
+        silent_for: Option<Duration>,
+    ) -> Follower {
+        let end = |id: Option<RaftLogId>| id.map_or(0, |id| id.index + 1);
+        let lag = end(last).saturating_sub(end(matched));
+        let bounds = &self.settings;
+        Follower {
+            replica,
+            is_voter: self.leadership.borrow().members.voters.contains(&replica),
+            matched: matched.map(|matched| LogIndex::new(matched.index)),
+            lag,
+            silent_for,
+            is_in_sync: lag <= bounds.in_sync_lag_max
+                && silent_for.is_some_and(|silence| silence <= bounds.in_sync_silence_max),
+        }
     }
 
     /// The voters that keep up, this replica first; empty where it does not lead.

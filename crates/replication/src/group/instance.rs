@@ -1,27 +1,27 @@
 //! The Raft instance of a group: started on the group's home core, and started again where openraft knows no way on, or where
-//! the group has rested ([`rest`](super::rest)).
+//! the group [wakes](super::wake).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use model::ReplicaId;
-use openraft::Instant;
-use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::Raft;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 use tokio_util::task::TaskTracker;
 
+use super::dormant::{Dormant, DormantRole};
+use super::lease::ReplayedLease;
 use super::open::open_shared;
-use super::rest::Uses;
+use super::uses::Uses;
 use super::{Opening, Surroundings};
 use crate::error::OpenGroupError;
-use crate::keeper::Leadership;
 use crate::members::GroupStart;
 use crate::peer::{GroupId, Peers};
 use crate::process;
+use crate::pulse::Pulses;
 use crate::raft::config::Configs;
 use crate::raft::handover::Handover;
 use crate::raft::log_store::LogStore;
@@ -37,11 +37,13 @@ use crate::raft::types::Types;
 /// openraft's handle of a group.
 pub(crate) type Instance<M> = Raft<Types, StateMachine<M>>;
 
-/// For how many election timeouts a follower may miss its leader before it says that it knows none. By then another one leads, or
-/// there is no quorum.
-const SILENT_TIMEOUTS_MAX: u32 = 3;
+/// A group's instance, or what stands in its place.
+pub(crate) enum Current<M: Machine> {
+    Runs(Arc<Instance<M>>),
+    Hibernates(Arc<Dormant>),
+}
 
-/// A group's instances, of which one runs at a time, or none while the group rests.
+/// A group's instances, of which one runs at a time, or none while the group hibernates.
 pub(crate) struct Instances<M: Machine> {
     pub(crate) shared: Arc<Shared<M>>,
     /// Whether this replica is the one to lead first.
@@ -50,9 +52,12 @@ pub(crate) struct Instances<M: Machine> {
     pub(crate) ticks: Ticks,
     pub(super) starter: Starter,
     pub(super) home: Handle,
-    /// `None` while the group rests.
-    current: RwLock<Option<Arc<Instance<M>>>>,
-    /// Wakes the keeper: there is another one, or none any more.
+    pub(crate) pulses: Arc<Pulses>,
+    /// See [`Surroundings::campaigns`].
+    pub(crate) campaigns: Arc<Semaphore>,
+    current: RwLock<Current<M>>,
+    pub(super) replayed: Mutex<Option<ReplayedLease>>,
+    /// Notifies its waiters when the group wakes, hibernates, takes a ticket or stops.
     pub(crate) changed: Notify,
     pub(super) uses: Uses,
     /// Held while one is being started or shut down.
@@ -103,14 +108,20 @@ impl<M: Machine> Instances<M> {
         };
         let election_timeout = around.settings.election_timeout;
         let ticks = Ticks::new(&around.settings);
+        let (pulses, campaigns) = (around.pulses.clone(), around.campaigns.clone());
         let open = move || open_shared(&around, opening, machine);
-        let (shared, rests) = process::blocking_on(home, open).await.map_err(crashed)??;
-        let current = match rests {
-            true => None,
-            false => {
+        let (shared, hibernates) = process::blocking_on(home, open).await.map_err(crashed)??;
+        let last = shared.applied.read().position.last;
+        let current = match last.filter(|_| hibernates) {
+            Some(last) => Current::Hibernates(Arc::new(Dormant {
+                last,
+                leader: starter.replica,
+                role: DormantRole::Leads(Box::default()),
+            })),
+            None => {
                 let started = starter.clone().start(shared.clone(), Begins::Follows);
                 let raft = process::spawn_on(home, started).await.map_err(crashed)??;
-                Some(Arc::new(raft))
+                Current::Runs(Arc::new(raft))
             }
         };
         Ok(Self {
@@ -120,7 +131,10 @@ impl<M: Machine> Instances<M> {
             ticks,
             starter,
             home: home.clone(),
-            uses: Uses::new(current.is_some()),
+            pulses,
+            campaigns,
+            replayed: Mutex::default(),
+            uses: Uses::new(matches!(current, Current::Runs(_))),
             current: RwLock::new(current),
             changed: Notify::new(),
             replacing: tokio::sync::Mutex::default(),
@@ -129,47 +143,40 @@ impl<M: Machine> Instances<M> {
         })
     }
 
-    /// The running instance; `None` while the group rests. To start one then, see [`Instances::awake`].
+    pub(crate) fn state(&self) -> Current<M> {
+        match &*self.current.read() {
+            Current::Runs(raft) => Current::Runs(raft.clone()),
+            Current::Hibernates(dormant) => Current::Hibernates(dormant.clone()),
+        }
+    }
+
+    /// The running instance; `None` while the group hibernates. To start one then, see [`Instances::awake`].
     pub(crate) fn current(&self) -> Option<Arc<Instance<M>>> {
-        self.current.read().clone()
-    }
-
-    /// Whether a replica leads, as a quorum has said within the lease that openraft is told of.
-    pub(crate) fn leads_confirmed(&self, leadership: &Leadership, replica: ReplicaId) -> bool {
-        self.has_led_within(self.election_timeout / 3 * 2, leadership, replica)
-    }
-
-    /// Whether the leader that this replica knows may be taken for one still: a quorum has answered this one, or this one has
-    /// heard the other. Where no quorum is left nobody else is elected, and the last leader stays known as one for ever.
-    pub(crate) fn hears_leader(&self, leadership: &Leadership, replica: ReplicaId) -> bool {
-        match leadership.leader {
-            Some(leader) if leader != replica => {
-                self.ticks.silence() < self.election_timeout * SILENT_TIMEOUTS_MAX
-            }
-            _ => self.has_led_within(self.election_timeout, leadership, replica),
+        match self.state() {
+            Current::Runs(raft) => Some(raft),
+            Current::Hibernates(_) => None,
         }
     }
 
-    /// Whether a replica leads, as a quorum has said within so much time.
-    fn has_led_within(&self, lease: Duration, leadership: &Leadership, replica: ReplicaId) -> bool {
-        if leadership.leader != Some(replica) {
-            return false;
+    /// `None` while an instance runs.
+    pub(crate) fn dormant(&self) -> Option<Arc<Dormant>> {
+        match self.state() {
+            Current::Runs(_) => None,
+            Current::Hibernates(dormant) => Some(dormant),
         }
-        let voters = &leadership.members.voters;
-        if voters.len() == 1 && voters.contains(&replica) {
-            return true;
-        }
-        let Some(raft) = self.current() else {
-            return false;
-        };
-        let metrics = raft.data_metrics();
-        let acknowledged = metrics.borrow_watched().last_quorum_acked;
-        acknowledged.is_some_and(|at| at.into_inner().elapsed() < lease)
     }
 
-    pub(super) fn set_current(&self, current: Option<Arc<Instance<M>>>) {
+    pub(super) fn set_current(&self, current: Current<M>) {
         *self.current.write() = current;
-        self.changed.notify_one();
+        self.changed.notify_waiters();
+    }
+
+    pub(crate) fn group(&self) -> GroupId {
+        self.starter.group
+    }
+
+    pub(crate) fn peers(&self) -> &dyn Peers {
+        &*self.starter.peers
     }
 
     /// Whether the one that runs is on its way out: after a handover that has failed, where its successor waits for space.
@@ -192,16 +199,20 @@ impl<M: Machine> Instances<M> {
         let replaced = self.change(async move {
             let _alone = this.replacing.lock().await;
             this.shut_down().await;
-            this.check_open()?;
-            // As at a start, what is applied must not be ahead of what the disk has of the log.
-            let synced = persist(&this.shared, |shared| Ok(shared.log.sync()?)).await;
-            synced.map_err(|source| OpenGroupError::Contents { source })?;
-            let raft = this.start(Begins::Follows).await?;
-            this.set_current(Some(raft));
-            this.uses.open();
-            Ok(())
+            this.restart().await
         });
         replaced.await?
+    }
+
+    /// Starts an instance that follows, after one was shut down in the midst of its work.
+    pub(super) async fn restart(&self) -> Result<(), OpenGroupError> {
+        self.check_open()?;
+        // As at a start, what is applied must not be ahead of what the disk has of the log.
+        let synced = persist(&self.shared, |shared| Ok(shared.log.sync()?)).await;
+        synced.map_err(|source| OpenGroupError::Contents { source })?;
+        self.set_current(Current::Runs(self.start(Begins::Follows).await?));
+        self.uses.open();
+        Ok(())
     }
 
     /// Starts an instance or shuts one down, on the group's home core and to the end, also where the caller goes away.
@@ -235,8 +246,8 @@ impl<M: Machine> Instances<M> {
         self.is_closed.store(true, Ordering::Release);
         let _last = self.replacing.lock().await;
         self.shut_down().await;
-        // While the group rests, the keeper waits for nothing else.
-        self.changed.notify_one();
+        // While the group hibernates, the keeper waits for nothing else.
+        self.changed.notify_waiters();
     }
 
     /// Whether no other instance is started any more.
@@ -244,7 +255,7 @@ impl<M: Machine> Instances<M> {
         self.is_closed.load(Ordering::Acquire) || self.shared.is_stopping()
     }
 
-    pub(super) fn check_open(&self) -> Result<(), OpenGroupError> {
+    pub(crate) fn check_open(&self) -> Result<(), OpenGroupError> {
         match self.is_closed() {
             true => Err(OpenGroupError::Stopped {
                 reason: "it is being closed".into(),
@@ -260,7 +271,10 @@ impl<M: Machine> Instances<M> {
     }
 
     pub(super) async fn shut_down(&self) {
-        let Some(raft) = self.current() else { return };
+        let raft = match self.state() {
+            Current::Runs(raft) => raft,
+            Current::Hibernates(dormant) => return dormant.end_tickets(),
+        };
         if let Err(error) = raft.shutdown().await {
             tracing::error!(log = %self.shared.log.path().display(), %error, "Raft has crashed");
         }
@@ -279,6 +293,7 @@ impl Starter {
             self.peers.clone(),
             below,
             shared.settled.clone(),
+            shared.replay.clone(),
         )
     }
 

@@ -22,7 +22,7 @@ use crate::raft::recover::{recover, stopped_by};
 use crate::raft::shared::{GroupVotes, Shared};
 use crate::raft::types::{Membership, Vote};
 
-/// Opens the group's log, and recovers the state that it was left with. Says whether the group may rest from the start: this
+/// Opens the group's log, and recovers the state that it was left with. Says whether the group may hibernate from the start: this
 /// replica leads it as its only member.
 pub(super) fn open_shared<M: Machine>(
     around: &Surroundings,
@@ -93,10 +93,10 @@ fn open_contents<M: Machine>(
         }
     }
     // A state group is used right after the start, and its watchers count the commands applied since then.
-    let may_rest =
+    let may_hibernate =
         !may_lack_records && !newcomer.is_new() && matches!(opening.id, GroupId::Log { .. });
     let mut checkpoints = Vec::new();
-    let rests = may_rest
+    let hibernates = may_hibernate
         && resume(&log, vote, replica, &mut applied, &mut checkpoints)
             .map_err(|failure| stopped_by(&log, failure))?;
     let opened = log.clone();
@@ -112,7 +112,7 @@ fn open_contents<M: Machine>(
     let shared = shared.map_err(|failure| stopped_by(&opened, failure));
     let shared = shared?;
     *shared.checkpoints.lock() = checkpoints;
-    Ok((Arc::new(shared), rests))
+    Ok((Arc::new(shared), hibernates))
 }
 
 /// No leader's entry is appended before the vote for its term is saved: a log with one, and without a vote, is that of a

@@ -1,5 +1,5 @@
 //! A group that goes on where the last run of the broker left it: this replica led it as its only member, and its log has
-//! lost nothing since. It needs no election, and no Raft instance before something is proposed ([`rest`](super::rest)).
+//! lost nothing since. It needs no election, and no Raft instance before something is proposed ([`hibernate`](super::hibernate)).
 
 use std::io;
 

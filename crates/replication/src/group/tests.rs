@@ -19,6 +19,7 @@ use crate::cores::Cores;
 use crate::log_group::LogGroup;
 use crate::members::GroupStart;
 use crate::peer::{GroupId, NoPeers};
+use crate::pulse::Pulses;
 use crate::raft::config::Configs;
 use crate::raft::machine::Partition;
 use crate::raft::pace::Pace;
@@ -78,6 +79,8 @@ pub(crate) fn surroundings(disk: Arc<dyn Disk>) -> Surroundings {
         votes: Arc::new(Votes::open(disk).unwrap()),
         configs: Configs::new(&settings).unwrap(),
         pace: Arc::new(Pace::new(1 << 30)),
+        pulses: Pulses::open(Arc::new(NoPeers), &settings),
+        campaigns: Arc::new(tokio::sync::Semaphore::new(1)),
         settings,
         peers: Arc::new(NoPeers),
     }

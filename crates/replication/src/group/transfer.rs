@@ -57,12 +57,11 @@ impl<M: Machine> Group<M> {
             reason: error.to_string().into(),
         };
         let mut leadership = self.leadership.clone();
-        {
-            let raft = self.instances.awake().await;
-            let raft = raft.map_err(|error| stopped(&error))?;
-            let triggered = raft.trigger().transfer_leader(to.get()).await;
-            triggered.map_err(|error| stopped(&error))?;
-        }
+        // In use to the end: a group that hibernated would forget the handover.
+        let raft = self.instances.awake().await;
+        let raft = raft.map_err(|error| stopped(&error))?;
+        let triggered = raft.trigger().transfer_leader(to.get()).await;
+        triggered.map_err(|error| stopped(&error))?;
         let waited = self.settings.election_timeout;
         let another = leadership.wait_for(|now| {
             now.leader.is_some_and(|leader| leader != self.replica) && now.term > term

@@ -1,7 +1,7 @@
 //! Received appends: checked, space promised, then handed to Raft one behind the other without waiting for the answers.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
@@ -28,7 +28,7 @@ type Answer = Result<StreamAppendResult<Types>, Fatal<Types>>;
 pub(super) struct Appends<M: Machine> {
     instances: Arc<Instances<M>>,
     shared: Arc<Shared<M>>,
-    feed: Option<Feed>,
+    feed: Option<Feed<M>>,
     /// What Raft has taken and not answered, in order.
     unanswered: VecDeque<Unanswered>,
     newest: Option<Newest>,
@@ -37,7 +37,8 @@ pub(super) struct Appends<M: Machine> {
 }
 
 /// A stream of appends into an instance. It ends with the first one that the instance refuses.
-struct Feed {
+struct Feed<M: Machine> {
+    instance: Weak<Instance<M>>,
     requests: mpsc::UnboundedSender<AppendEntriesRequest<Types>>,
     answers: BoxStream<'static, Answer>,
 }
@@ -81,6 +82,23 @@ impl<M: Machine> Appends<M> {
         self.answered(answer);
     }
 
+    /// Waits until Raft has answered everything.
+    pub(super) async fn answer_all(&mut self) {
+        while !self.unanswered.is_empty() {
+            self.next_answer().await;
+        }
+    }
+
+    /// Drops the feed of an instance that has hibernated or was replaced.
+    async fn drop_stale_feed(&mut self) {
+        let Some(feed) = &self.feed else { return };
+        let is_fed = |raft: Arc<_>| Arc::as_ptr(&raft) == feed.instance.as_ptr();
+        if !self.instances.current().is_some_and(is_fed) {
+            self.answer_all().await;
+            (self.feed, self.newest) = (None, None);
+        }
+    }
+
     /// Takes an append. Its answer comes later.
     pub(super) async fn take(
         &mut self,
@@ -95,6 +113,7 @@ impl<M: Machine> Appends<M> {
             tracing::warn!(log = %self.shared.log.path().display(), %from, "an append makes no sense");
             return reply.refuse("the append makes no sense");
         };
+        self.drop_stale_feed().await;
         let entries = match self.check(from, &append).await {
             Ok(entries) => entries,
             Err(reason) => {
@@ -119,7 +138,7 @@ impl<M: Machine> Appends<M> {
         let feed = match self.feed.take() {
             Some(feed) => feed,
             None => match self.instances.awake().await {
-                Ok(raft) => Feed::into(&*raft),
+                Ok(raft) => Feed::into(&raft),
                 Err(error) => {
                     self.newest = None;
                     return reply.refuse(error.to_string());
@@ -152,7 +171,7 @@ impl<M: Machine> Appends<M> {
         process::spawn(async move {
             let _counted = counted;
             let answered = match instances.awake().await {
-                Ok(raft) => heartbeats::answer(&*raft, heartbeat).await,
+                Ok(raft) => heartbeats::answer(&raft, heartbeat).await,
                 Err(error) => Err(error.to_string()),
             };
             match answered {
@@ -188,9 +207,7 @@ impl<M: Machine> Appends<M> {
             return Ok(entries);
         }
         // What is under way decides where this one goes.
-        while !self.unanswered.is_empty() {
-            self.next_answer().await;
-        }
+        self.answer_all().await;
         let local = Local(&*self.shared);
         match check::junction(append, &entries, &local).map_err(refused)? {
             Junction::Gap => entries.clear(),
@@ -274,13 +291,14 @@ impl<M: Machine> Appends<M> {
     }
 }
 
-impl Feed {
-    fn into<M: Machine>(raft: &Instance<M>) -> Self {
+impl<M: Machine> Feed<M> {
+    fn into(raft: &Arc<Instance<M>>) -> Self {
         let (requests, received) = mpsc::unbounded_channel();
         let input = futures_util::stream::unfold(received, async |mut received| {
             Some((received.recv().await?, received))
         });
         Self {
+            instance: Arc::downgrade(raft),
             requests,
             answers: raft.stream_append(input).boxed(),
         }

@@ -38,10 +38,15 @@ pub(super) async fn vote<M: Machine>(
         return reply
             .refuse("this replica is still catching up with the group and votes for nobody");
     }
+    let dormant = group.instances.dormant();
+    if !ask.leadership_transfer && dormant.is_some_and(|now| group.instances.holds_lease(&now)) {
+        return reply.refuse("the group hibernates, and its leader's lease has not expired");
+    }
     let raft = match group.instances.awake().await {
         Ok(raft) => raft,
         Err(error) => return reply.refuse(error.to_string()),
     };
+    group.instances.release_lost_leader(&raft).await;
     let response = match request.kind {
         RequestKind::PreVote => raft.pre_vote(ask).await,
         _ => raft.vote(ask).await,

@@ -20,6 +20,11 @@ struct Begun {
 }
 
 impl Parts {
+    /// Whether no snapshot is under way.
+    pub(super) fn is_empty(&self) -> bool {
+        self.begun.is_none()
+    }
+
     /// Takes a part in. Returns what was said of the snapshot, and all of it, once that is there.
     ///
     /// # Errors

@@ -34,6 +34,9 @@ impl GroupId {
     /// The cluster's metadata.
     pub const METADATA: Self = Self::State(0);
 
+    /// Not a group: the address of a broker's pulses.
+    pub const PULSES: Self = Self::State(u16::MAX);
+
     /// The wire form's length.
     pub const BYTES: usize = BYTES;
 

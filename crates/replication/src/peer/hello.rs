@@ -7,11 +7,16 @@ use super::{PeerSettings, Standing};
 /// The version of what is spoken between brokers.
 pub(super) const PROTOCOL: u32 = 1;
 
+/// The newest [`Hello::peer_format`].
+const PEER_FORMAT: u32 = 1;
+
 /// What a broker says of itself, first on every stream, in both directions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hello {
     /// The version that it speaks.
     pub protocol: u32,
+    /// The newest requests that it reads: 0 those of the first release, 1 also those of hibernation. It is sent no newer ones.
+    pub peer_format: u32,
     /// Its cluster's name.
     pub cluster_name: String,
     /// Its number.
@@ -47,6 +52,7 @@ impl Hello {
     pub(super) fn of(settings: &PeerSettings, standing: Standing) -> Self {
         Self {
             protocol: PROTOCOL,
+            peer_format: PEER_FORMAT,
             cluster_name: settings.cluster_name.clone(),
             broker: settings.broker,
             disk: settings.disk,
@@ -131,6 +137,7 @@ mod tests {
     fn hello(broker: u32) -> Hello {
         Hello {
             protocol: PROTOCOL,
+            peer_format: PEER_FORMAT,
             cluster_name: "sea".to_owned(),
             broker: BrokerId::new(broker),
             disk: DiskId::from_bytes([broker as u8; 16]),

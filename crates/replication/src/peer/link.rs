@@ -180,7 +180,7 @@ impl Link {
         shared.leaders.begin(self.broker);
         shared.leaders.is_here(self.broker, true);
         shared.roster.connected(self.broker, true);
-        self.outbox.up(stream);
+        self.outbox.up(stream, hello.peer_format);
         tracing::info!(broker = %self.broker, at = hello.advertised_peer, "connected");
         // The standing may have changed since the Hello was written.
         self.outbox.note(Message::Standing {

@@ -33,6 +33,8 @@ struct State {
     /// Not of a group; sent first.
     notes: VecDeque<Message>,
     link: LinkState,
+    /// What the peer at the other end of the stream reads.
+    peer_format: u32,
     /// The stream that waits for something to send.
     waker: Option<Waker>,
     has_gossip: bool,
@@ -63,6 +65,7 @@ impl Outbox {
             queue: Queue::new(limits.queue_bytes_max, limits.group_bytes_max),
             notes: VecDeque::new(),
             link: LinkState::Down("no connection has been made yet".into(), None),
+            peer_format: 0,
             waker: None,
             has_gossip: false,
         };
@@ -81,9 +84,10 @@ impl Outbox {
     }
 
     /// A stream begins.
-    pub(super) fn up(&self, stream: u64) {
+    pub(super) fn up(&self, stream: u64, peer_format: u32) {
         let mut state = self.state.lock();
         state.link = LinkState::Up(stream);
+        state.peer_format = peer_format;
         state.has_gossip = true;
         state.wake();
     }
@@ -141,6 +145,10 @@ impl Outbox {
             if let LinkState::Down(reason, _) = &state.link {
                 let reason = reason.clone();
                 return std::future::ready(Err(CallError::Unreachable { to, reason })).boxed();
+            }
+            if request.kind.peer_format() > state.peer_format {
+                let reason = "its version does not know this request; upgrade its broker".into();
+                return std::future::ready(Err(CallError::Refused { to, reason })).boxed();
             }
             let pushed = state.queue.push(to, request, reply);
             state.wake();
@@ -304,13 +312,31 @@ impl Drop for Waiting {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peer::Standing;
     use crate::peer::forming::Round;
+    use crate::peer::{GroupId, RequestKind, Standing};
+
+    #[tokio::test]
+    async fn a_peer_is_sent_no_request_that_its_version_does_not_read() {
+        let outbox = Arc::new(Outbox::new(&PeerLimits::default()));
+        for (peer_format, known) in [(0, 8), (1, 10)] {
+            outbox.up(1, peer_format);
+            for kind in RequestKind::ALL {
+                let request = PeerRequest {
+                    group: GroupId::METADATA,
+                    kind,
+                    head: bytes::Bytes::new(),
+                    entries: Vec::new(),
+                };
+                let called = outbox.call(ReplicaId::new(1), request, Duration::from_secs(1));
+                assert_eq!(called.await.is_ok(), kind.number() < known, "{kind:?}");
+            }
+        }
+    }
 
     #[test]
     fn of_notes_that_a_peer_does_not_read_the_newest_ones_wait() {
         let outbox = Outbox::new(&PeerLimits::default());
-        outbox.up(1);
+        outbox.up(1, 0);
         for number in 0..100 {
             for round in [None, Some(Round { sitting: 1, number })] {
                 let standing = Standing::Empty;

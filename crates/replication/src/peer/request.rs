@@ -45,11 +45,15 @@ pub enum RequestKind {
     Propose,
     /// Entries for a replica that has damaged ones, or is in doubt, and how a log stands.
     ReadEntries,
+    /// A hibernating leader asks a follower to hibernate too.
+    Hibernate,
+    /// One heartbeat for all groups that hibernate under the sender.
+    Pulse,
 }
 
 impl RequestKind {
     /// All of them; the place is the number on the wire.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 10] = [
         Self::Append,
         Self::Heartbeat,
         Self::Vote,
@@ -58,6 +62,8 @@ impl RequestKind {
         Self::TransferLeader,
         Self::Propose,
         Self::ReadEntries,
+        Self::Hibernate,
+        Self::Pulse,
     ];
 
     /// The number on the wire.
@@ -70,10 +76,23 @@ impl RequestKind {
         Self::ALL.get(usize::from(number)).copied()
     }
 
+    /// The oldest [`Hello::peer_format`](super::Hello::peer_format) that has it.
+    pub const fn peer_format(self) -> u32 {
+        match self {
+            Self::Hibernate | Self::Pulse => 1,
+            _ => 0,
+        }
+    }
+
     /// Whether it goes before everything else: small, and elections wait for it.
     pub const fn is_urgent(self) -> bool {
         match self {
-            Self::Heartbeat | Self::Vote | Self::PreVote | Self::TransferLeader => true,
+            Self::Heartbeat
+            | Self::Vote
+            | Self::PreVote
+            | Self::TransferLeader
+            | Self::Hibernate
+            | Self::Pulse => true,
             Self::Append | Self::Snapshot | Self::Propose | Self::ReadEntries => false,
         }
     }

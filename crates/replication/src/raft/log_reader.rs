@@ -16,11 +16,15 @@ use thiserror::Error;
 
 use super::entry;
 use super::pace::Pace;
+use super::replay::Replay;
 use super::shared::{GroupVotes, HEADERS_AT_ONCE, Shared, blocking};
 use super::types::{Entry, Payload, RaftLogId, Types, Vote, to_raft};
 
 /// The most that a follower is sent at once, in bytes, unless a single entry is larger.
 const ENTRIES_BYTES_MAX: usize = 1 << 20;
+
+/// The entries of a replayed probe: openraft bisects down to this many.
+const REPLAYED_AT_ONCE: u64 = 16;
 
 /// How long the disk is waited for between two tries, where it lacks something; nobody tells when it has it.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -40,6 +44,7 @@ pub(crate) struct LogReader {
     near: Option<Near>,
     stopping: Arc<AtomicBool>,
     pace: Arc<Pace>,
+    replay: Arc<Replay>,
 }
 
 /// Adjoining headers, and the ends of the log they were read from. The same last entry means the same log.
@@ -58,6 +63,7 @@ impl LogReader {
             near: None,
             stopping: shared.stopping.clone(),
             pace: shared.pace.clone(),
+            replay: shared.replay.clone(),
         }
     }
 
@@ -236,6 +242,10 @@ impl RaftLogReader<Types> for LogReader {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
+        if self.replay.is_on() {
+            let end = end.min(start + REPLAYED_AT_ONCE);
+            return Ok(self.ids(LogIndex::new(start)..LogIndex::new(end)));
+        }
         let range = LogIndex::new(start)..LogIndex::new(end);
         let mut batches = self.log.recent_entries(range.clone(), ENTRIES_BYTES_MAX);
         if batches.is_empty() {

@@ -18,6 +18,7 @@ use openraft::raft::{
 use openraft::{AnyError, EmptyNode};
 
 use super::pipeline::Pipeline;
+use super::replay::Replay;
 use super::types::{RaftLogId, Snapshot, Types, Vote};
 use super::wire::{self, SnapshotPart};
 use crate::group::Settled;
@@ -40,6 +41,7 @@ pub(crate) struct Network {
     peers: Arc<dyn Peers>,
     not_sent_below: Arc<AtomicU64>,
     settled: Arc<Settled>,
+    replay: Arc<Replay>,
 }
 
 impl Network {
@@ -50,12 +52,14 @@ impl Network {
         peers: Arc<dyn Peers>,
         not_sent_below: Arc<AtomicU64>,
         settled: Arc<Settled>,
+        replay: Arc<Replay>,
     ) -> Self {
         Self {
             group,
             peers,
             not_sent_below,
             settled,
+            replay,
         }
     }
 
@@ -67,6 +71,7 @@ impl Network {
                 to: ReplicaId::new(target),
                 not_sent_below: self.not_sent_below.clone(),
                 settled: self.settled.clone(),
+                replay: self.replay.clone(),
                 missed: Arc::default(),
             },
             appends,
@@ -95,6 +100,7 @@ pub(super) struct Link {
     pub(super) to: ReplicaId,
     not_sent_below: Arc<AtomicU64>,
     pub(super) settled: Arc<Settled>,
+    pub(super) replay: Arc<Replay>,
     /// Behind the entry that the replica was last found to lack though it had acknowledged it.
     missed: Arc<AtomicU64>,
 }

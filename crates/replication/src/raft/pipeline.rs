@@ -18,7 +18,7 @@ use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult
 
 use super::network::{Link, unreachable};
 use super::types::{Payload, RaftLogId, Types};
-use super::wire::{self, Append};
+use super::wire::{self, Append, Appended};
 use crate::peer::{CallError, Called, PeerReply, Replied, RequestKind};
 
 /// Most requests, and bytes, that are on their way to one replica of one group. A single larger request is let through.
@@ -135,6 +135,16 @@ where
             return self.fail("it lacks entries that are about to be deleted");
         }
         let last = request.entries.last().map(RaftEntry::log_id).or(prev);
+        let term = request.vote.leader_id.term;
+        let mut sent = Sent {
+            term,
+            prev,
+            last,
+            bytes: 0,
+        };
+        if self.kind == RequestKind::Append && self.link.replay.answers(self.link.to, last) {
+            return self.replay(sent);
+        }
         let whole = request
             .entries
             .into_iter()
@@ -143,7 +153,7 @@ where
                 _ => None,
             });
         let Some(batches) = whole.collect() else {
-            // A bug of ours: the log reader gives nothing else.
+            // Read for a replay that does not answer for this follower.
             return self.fail("an entry without its bytes cannot be sent");
         };
         let append = Append {
@@ -152,19 +162,23 @@ where
             committed: request.leader_commit,
             batches,
         };
-        let term = append.vote.leader_id.term;
         let message = append.encode();
-        let bytes = message.0.len() + message.1.iter().map(bytes::Bytes::len).sum::<usize>();
+        sent.bytes = message.0.len() + message.1.iter().map(bytes::Bytes::len).sum::<usize>();
         let called = self.link.send(self.kind, message, self.timeout);
-        self.bytes += bytes;
+        self.bytes += sent.bytes;
         self.sent = last;
-        let sent = Sent {
-            term,
-            prev,
-            last,
-            bytes,
-        };
         self.leaving = Some((sent, called));
+    }
+
+    /// Answers a request as the follower did before the group hibernated.
+    fn replay(&mut self, sent: Sent) {
+        let reply = PeerReply::of_head(wire::encode_appended(&Appended {
+            is_settled: self.link.settled.is_settled(self.link.to, sent.term),
+            result: Ok(sent.last),
+        }));
+        self.sent = sent.last;
+        let replied = std::future::ready(Ok(reply)).boxed();
+        self.unanswered.push_back((sent, replied));
     }
 
     fn fail(&mut self, reason: &'static str) {

@@ -18,6 +18,7 @@ use super::entry;
 use super::machine::Machine;
 use super::pace::Pace;
 use super::persist::Failure;
+use super::replay::Replay;
 use super::types::{RaftLogId, to_raft};
 use super::votes::Votes;
 use super::waiting::Waiting;
@@ -93,6 +94,7 @@ pub(crate) struct Shared<M> {
     pub(crate) newcomer: Arc<Newcomer>,
     /// As a leader: which of the others are no newcomers.
     pub(crate) settled: Arc<Settled>,
+    pub(crate) replay: Arc<Replay>,
     /// Entries up to here are not sent any more: who lacks them is sent the snapshot.
     pub(crate) not_sent_below: Arc<AtomicU64>,
     /// Of feeding followers from the disk.
@@ -146,6 +148,7 @@ impl<M: Machine> Shared<M> {
             log_failed,
             newcomer: Arc::new(newcomer),
             settled: Arc::default(),
+            replay: Arc::default(),
             not_sent_below: Arc::default(),
             pace,
             waiting: Arc::default(),

@@ -18,7 +18,7 @@ use crate::settings::ReplicationSettings;
 /// The clock of one group's instances.
 pub(crate) struct Ticks {
     /// How often a leader beats.
-    heartbeat: Duration,
+    pub(crate) heartbeat: Duration,
     /// How long a follower hears nothing before its clock ticks.
     quiet: Duration,
     /// When the last request came that the replica accepted from its leader.

@@ -9,17 +9,19 @@
 //! ask       u8 version, vote, id of the last entry, u8 1 if the leader hands over
 //! snapshot  u8 version, vote, u32 CRC-32 of the whole snapshot, u64 its bytes, u64 where this part begins, which travels beside the head
 //! transfer  u8 version, vote, u64 the next leader, id of the last entry
+//! hibernate u8 version, u64 session, u64 ticket, u64 the leader, id of the last entry, which is of its term
 //!
 //! appended  u8 version, u8 1 if the replica is no newcomer, then u8 0, id up to which the logs match | u8 1, id that is not there | u8 2, the higher vote
 //! asked     u8 version, vote, u8 1 if granted, id of the last entry
 //! installed u8 version, vote
 //! handed    u8 version, then u8 0 | u8 1, vote expected, vote found | u8 2, id expected, id flushed
+//! hibernated u8 version, then u8 0 holds the ticket | u8 1 not yet | u8 2 has another vote or log
 //! ```
 //! Terms above what a batch can hold are refused here: to save one would stop the group.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use model::Term;
 use model::batch::{Batch, HEADER_BYTES};
+use model::{ReplicaId, Term};
 use openraft::raft::{
     SnapshotResponse, StreamAppendError, StreamAppendResult, TransferLeaderError,
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
@@ -27,6 +29,7 @@ use openraft::raft::{
 
 use super::checkpoint::{get_id, put_id};
 use super::types::{RaftLogId, Types, Vote};
+use crate::pulse::TicketId;
 
 const VERSION: u8 = 1;
 /// A vote's bytes.
@@ -261,6 +264,61 @@ pub(crate) fn decode_handed(mut bytes: &[u8]) -> Option<TransferLeaderResponse<T
     bytes.is_empty().then_some(response)
 }
 
+/// A hibernating leader's request that a follower hibernate too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Hibernate {
+    pub(crate) ticket: TicketId,
+    pub(crate) leader: ReplicaId,
+    /// The leader's last entry: committed, and of its term.
+    pub(crate) last: RaftLogId,
+}
+
+impl Hibernate {
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut bytes = BytesMut::new();
+        bytes.put_u8(VERSION);
+        bytes.put_u64(self.ticket.session);
+        bytes.put_u64(self.ticket.number);
+        bytes.put_u64(self.leader.get());
+        put_id(&mut bytes, Some(self.last));
+        bytes.freeze()
+    }
+
+    pub(crate) fn decode(mut bytes: &[u8]) -> Option<Self> {
+        version(&mut bytes)?;
+        let asked = Self {
+            ticket: TicketId {
+                session: bytes.try_get_u64().ok()?,
+                number: bytes.try_get_u64().ok()?,
+            },
+            leader: ReplicaId::new(bytes.try_get_u64().ok()?),
+            last: get_sound_id(&mut bytes)??,
+        };
+        bytes.is_empty().then_some(asked)
+    }
+}
+
+/// The answer to [`Hibernate`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Hibernated {
+    HoldsTicket = 0,
+    /// The follower has taken it as a heartbeat only.
+    NotYet = 1,
+    /// The follower has another vote or log.
+    Differs = 2,
+}
+
+impl Hibernated {
+    pub(crate) fn encode(self) -> Bytes {
+        Bytes::copy_from_slice(&[VERSION, self as u8])
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let mut all = [Self::HoldsTicket, Self::NotYet, Self::Differs].into_iter();
+        all.find(|answer| bytes == [VERSION, *answer as u8])
+    }
+}
+
 fn version(bytes: &mut impl Buf) -> Option<()> {
     (bytes.try_get_u8().ok()? == VERSION).then_some(())
 }
@@ -308,6 +366,8 @@ pub(crate) fn sound(bytes: &[u8]) -> usize {
         decode_installed(bytes).map(|response| encode_installed(&response)),
         decode_transfer(bytes).map(|request| encode_transfer(&request)),
         decode_handed(bytes).map(|response| encode_handed(&response)),
+        Hibernate::decode(bytes).map(|asked| asked.encode()),
+        Hibernated::decode(bytes).map(Hibernated::encode),
     ];
     let sound = again.into_iter().flatten();
     sound.inspect(|again| assert_eq!(again, bytes)).count()

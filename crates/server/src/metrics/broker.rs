@@ -32,10 +32,10 @@ const WHOLE: [OfSums; 7] = [
         |sums| sums.leaders,
     ),
     (
-        "strandline_resting_partitions",
+        "strandline_hibernating_partitions",
         "gauge",
-        "Partitions that this broker leads and that take little memory, for nothing was written to them for a while.",
-        |sums| sums.resting,
+        "Replicas on this broker that hibernate: nothing was written to them for hibernate_after.",
+        |sums| sums.hibernating,
     ),
     (
         "strandline_under_replicated_partitions",

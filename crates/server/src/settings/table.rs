@@ -33,6 +33,7 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
     &RACK,
     &ELECTION_TIMEOUT,
     &HEARTBEAT_INTERVAL,
+    &HIBERNATE_AFTER,
     &CATCH_UP_BYTES_PER_SECOND,
     &AUTO_CREATE_TOPICS,
     &DEFAULT_PARTITIONS,
@@ -198,7 +199,8 @@ pub(crate) static ELECTION_TIMEOUT: Setting<Interval> = Setting {
     variable_too: None,
     help: "A replica that has heard nothing of its leader for this long, and up to a third longer, wants to lead: at \
            least four times heartbeat_interval. The same for all brokers. Both are twice as long for \
-           partitions that are created once a broker has over 256 replicas, four times over 512, eight times over 1,024.",
+           partitions that are created once a broker has over 256 replicas, four times over 512, eight times over 1,024; \
+           but not where the leader's broker has also lost its connections, as a killed one has.",
 };
 
 pub(crate) static HEARTBEAT_INTERVAL: Setting<Interval> = Setting {
@@ -211,6 +213,19 @@ pub(crate) static HEARTBEAT_INTERVAL: Setting<Interval> = Setting {
     default: Default::Is("100ms"),
     variable_too: None,
     help: "How often a leader tells its followers that it lives.",
+};
+
+pub(crate) static HIBERNATE_AFTER: Setting<Interval> = Setting {
+    name: "hibernate_after",
+    placeholder: "DURATION",
+    kind: Interval {
+        least: Duration::from_millis(10),
+        most: Duration::from_secs(366 * 24 * 3600),
+    },
+    default: Default::Is("5s"),
+    variable_too: None,
+    help: "A partition that is not written to for this long, and up to twice as long, hibernates: it sends no heartbeats \
+           of its own and frees most of its memory. It can be read meanwhile; the next write wakes it.",
 };
 
 pub(crate) static CATCH_UP_BYTES_PER_SECOND: Setting<Bytes> = Setting {

@@ -131,6 +131,7 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("rack", &[&["", "a b", &"x".repeat(256)]]),
         ("election_timeout", &[&duration, &["49ms", "61s"]]),
         ("heartbeat_interval", &[&duration, &["9ms", "21s"]]),
+        ("hibernate_after", &[&duration, &["9ms", "367d"]]),
         (
             "catch_up_bytes_per_second",
             &[&bytes, &["1048575", "65GiB"]],

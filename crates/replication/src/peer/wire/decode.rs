@@ -156,6 +156,7 @@ fn of_hello(hello: wire::Hello) -> Result<Hello, Malformed> {
     let disk = <[u8; 16]>::try_from(&hello.disk[..]).map_err(|_| Malformed::Field("disk"))?;
     Ok(Hello {
         protocol: hello.protocol,
+        peer_format: hello.peer_format,
         cluster_name: hello.cluster_name,
         broker: BrokerId::new(hello.broker),
         disk: DiskId::from_bytes(disk),

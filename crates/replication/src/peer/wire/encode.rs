@@ -138,6 +138,7 @@ fn to_reply(correlation: u64, answer: Answer) -> wire::Reply {
 fn to_hello(hello: Hello) -> wire::Hello {
     wire::Hello {
         protocol: hello.protocol,
+        peer_format: hello.peer_format,
         cluster_name: hello.cluster_name,
         broker: hello.broker.get(),
         disk: Bytes::copy_from_slice(hello.disk.as_bytes()),

@@ -43,6 +43,7 @@ fn messages() -> Vec<Message> {
     };
     let hello = Hello {
         protocol: 1,
+        peer_format: 0,
         cluster_name: "sea".to_owned(),
         broker: BrokerId::new(2),
         disk: DiskId::from_bytes([8; 16]),

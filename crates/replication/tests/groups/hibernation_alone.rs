@@ -1,4 +1,4 @@
-//! A group without other members rests while nothing is proposed to it; clients do not notice.
+//! A group without other members hibernates while nothing is proposed to it; clients do not notice.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,31 +17,31 @@ use crate::harness::{
 use crate::members::{reconfigure, voters};
 use crate::trio::Cluster;
 
-/// Long enough for a rest to fall between two proposals of one test, and between two steps of one proposal.
+/// Long enough for a hibernation to fall between two proposals of one test, and between two steps of one proposal.
 const SOON: Duration = Duration::from_millis(1);
 
-fn rests_soon(settings: &mut ReplicationSettings) {
-    settings.rest_after = SOON;
+fn hibernates_soon(settings: &mut ReplicationSettings) {
+    settings.hibernate_after = SOON;
 }
 
 fn start(disk: &SimulatedDisk) -> Process {
-    Process::with(disk.mount(), rests_soon)
+    Process::with(disk.mount(), hibernates_soon)
 }
 
 #[tokio::test]
-async fn a_resting_group_serves_and_goes_on_in_its_term_without_an_entry_of_its_own() {
+async fn a_hibernating_group_serves_and_goes_on_in_its_term_without_an_entry_of_its_own() {
     let disk = SimulatedDisk::new(1);
     let process = start(&disk);
     let group = process.serve(&small_segments()).await;
     let mut next = 0;
     for round in 0..20_u64 {
-        until(|| group.rests()).await;
+        until(|| group.hibernates()).await;
         let before = group.status();
         assert!(before.serves, "{before:?}");
         assert_eq!(before.leader, Some(ReplicaId::new(0)));
         assert_eq!(group.latest().await, Ok(Offset::new(next)));
         assert_eq!(read_all(&group, Offset::ZERO).len() as u64, round);
-        assert!(group.rests(), "a read has woken it");
+        assert!(group.hibernates(), "a read has woken it");
         let end = group.log().ends().end_index;
         let mut stops_serving = Box::pin(group.stops_serving());
         assert!(stops_serving.as_mut().now_or_never().is_none());
@@ -66,13 +66,13 @@ async fn a_resting_group_serves_and_goes_on_in_its_term_without_an_entry_of_its_
     process.stop().await;
 }
 
-/// Bursts of numbered batches with pauses about as long as the group takes to rest. Says how often it rested at the start of one.
+/// Bursts of numbered batches with pauses about as long as the group takes to hibernate. Says how often it did at the start of one.
 async fn produce_in_bursts(group: LogGroup, producer: u64, seed: u64) -> usize {
     let mut chance = Chance(seed * 1_000 + producer);
-    let (mut sequence, mut rests) = (0, 0);
+    let (mut sequence, mut hibernates) = (0, 0);
     for _ in 0..150 {
         tokio::time::sleep(Duration::from_micros(chance.below(6_000))).await;
-        rests += usize::from(group.rests());
+        hibernates += usize::from(group.hibernates());
         let answers = Arc::new(Answers::default());
         let sink: Arc<dyn AnswerSink> = answers.clone();
         let burst = 1 + chance.below(5);
@@ -92,7 +92,7 @@ async fn produce_in_bursts(group: LogGroup, producer: u64, seed: u64) -> usize {
             }
         }
     }
-    rests
+    hibernates
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -103,11 +103,14 @@ async fn whatever_is_proposed_while_the_group_falls_asleep_or_wakes_is_written_o
         let process = start(&disk);
         let group = process.serve(&small_segments()).await;
         let producers = (1..=3).map(|id| tokio::spawn(produce_in_bursts(group.clone(), id, seed)));
-        let mut rests = 0;
+        let mut hibernates = 0;
         for producer in producers.collect::<Vec<_>>() {
-            rests += producer.await.unwrap();
+            hibernates += producer.await.unwrap();
         }
-        assert!(rests >= 10, "seed {seed}: it rested {rests} times only");
+        assert!(
+            hibernates >= 10,
+            "seed {seed}: it rested {hibernates} times only"
+        );
         // Answered as appended and not as duplicates, each batch is there once; with the sequences none is missing.
         let found = read_all(&group, Offset::ZERO);
         let end = group.status().high_watermark;
@@ -144,7 +147,7 @@ async fn a_group_that_is_closed_or_deleted_while_it_wakes_answers_and_ends() {
         let process = start(&disk);
         let group = process.serve(&LogSettings::default()).await;
         append(&group, batch("value", 1)).await;
-        until(|| group.rests()).await;
+        until(|| group.hibernates()).await;
         let proposer = group.clone();
         let proposed = tokio::spawn(async move { produce(&proposer, batch("late", 1)).await });
         if round % 3 > 0 {
@@ -186,12 +189,12 @@ async fn a_group_that_is_closed_or_deleted_while_it_wakes_answers_and_ends() {
 }
 
 #[tokio::test]
-async fn a_group_begins_at_rest_in_its_old_term_however_the_process_has_ended() {
+async fn a_group_begins_at_hibernation_in_its_old_term_however_the_process_has_ended() {
     let disk = SimulatedDisk::new(1);
     let settings = small_segments();
     let process = Process::start(disk.mount());
     let group = process.serve(&settings).await;
-    assert!(!group.rests(), "a new group needs a first leader");
+    assert!(!group.hibernates(), "a new group needs a first leader");
     let mut term = group.status().term;
     let mut next = 0;
     drop(group);
@@ -201,7 +204,7 @@ async fn a_group_begins_at_rest_in_its_old_term_however_the_process_has_ended() 
         // It serves at once, without an election.
         let group = process.open(&settings).await.unwrap();
         let status = group.status();
-        assert!(group.rests() && status.serves, "{status:?}");
+        assert!(group.hibernates() && status.serves, "{status:?}");
         assert_eq!((status.term, status.high_watermark.get()), (term, next));
         assert_eq!(read_all(&group, Offset::ZERO).len() as u64, next);
         for sequence in next..next + 20 {
@@ -250,12 +253,12 @@ async fn where_a_power_cut_has_taken_records_others_of_a_new_term_come_in_their_
 }
 
 #[tokio::test]
-async fn a_log_that_fails_while_its_group_rests_is_told_of_and_read() {
+async fn a_log_that_fails_while_its_group_hibernates_is_told_of_and_read() {
     let disk = SimulatedDisk::new(1);
     let process = start(&disk);
     let group = process.serve(&LogSettings::default()).await;
     append(&group, batch("value", 1)).await;
-    until(|| group.rests()).await;
+    until(|| group.hibernates()).await;
     disk.fail_next_sync(".log");
     let log = group.log().clone();
     // Without an instance nothing is appended, but the log may still be synced.
@@ -274,7 +277,7 @@ async fn a_log_that_fails_while_its_group_rests_is_told_of_and_read() {
 }
 
 #[tokio::test]
-async fn a_resting_group_trims_its_log_and_rests_again() {
+async fn a_hibernating_group_trims_its_log_and_hibernates_again() {
     let disk = SimulatedDisk::new(1);
     let process = start(&disk);
     let group = process.serve(&small_segments()).await;
@@ -282,35 +285,33 @@ async fn a_resting_group_trims_its_log_and_rests_again() {
         append(&group, batch(&format!("value {n}"), 1)).await;
     }
     let segments = group.log().segments().len();
-    until(|| group.rests()).await;
+    until(|| group.hibernates()).await;
     let (to, never) = (Offset::new(31), Timestamp::from_millis(0));
     assert_eq!(group.set_log_start(to, never).await, Ok(to));
     until(|| group.log().segments().len() < segments).await;
     assert!(group.log().ends().first_offset > Offset::ZERO);
-    until(|| group.rests()).await;
+    until(|| group.hibernates()).await;
     assert_eq!(read_all(&group, to).len(), 9);
     drop(group);
     process.stop().await;
 }
 
 #[tokio::test]
-async fn a_resting_group_is_given_other_members_and_rests_again_once_it_has_none() {
-    let mut cluster = Cluster::found_with(&[0], small_segments(), rests_soon).await;
+async fn a_hibernating_group_is_given_other_members_and_hibernates_again_once_it_has_none() {
+    let mut cluster = Cluster::found_with(&[0], small_segments(), hibernates_soon).await;
     for n in 0..10 {
         cluster.produce(stamped(5, 0, n, 1)).await;
     }
-    until(|| cluster.group(0).rests()).await;
+    until(|| cluster.group(0).hibernates()).await;
     for replica in 1..3 {
         cluster.start(replica).await;
     }
     reconfigure(&cluster, &voters(&[0, 1, 2])).await;
     cluster.produce(stamped(5, 0, 10, 1)).await;
     cluster.caught_up(11).await;
-    // A few of the times after which a group alone would rest.
-    tokio::time::sleep(SOON * 50).await;
-    assert!((0..3).all(|replica| !cluster.group(replica).rests()));
+    until(|| (0..3).all(|replica| cluster.group(replica).hibernates())).await;
     reconfigure(&cluster, &voters(&[1])).await;
-    until(|| cluster.group(1).rests()).await;
+    until(|| cluster.group(1).hibernates()).await;
     assert_eq!(cluster.produce(stamped(5, 0, 11, 1)).await, 11);
     assert_eq!(read_all(cluster.group(1), Offset::ZERO).len(), 12);
     cluster.stop_all().await;
@@ -333,7 +334,7 @@ async fn a_group_whose_last_sync_has_failed_goes_on_in_another_term() {
             .unwrap()
             .unwrap();
         append(&group, batch("read by clients, not synced", 1)).await;
-        until(|| group.rests()).await;
+        until(|| group.hibernates()).await;
         let term = group.status().term;
         if fails {
             disk.fail_next_sync(".log");

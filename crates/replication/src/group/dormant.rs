@@ -1,0 +1,152 @@
+//! What a hibernating group keeps in place of its Raft instance.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use model::ReplicaId;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::pulse::{Contact, Ticket};
+use crate::raft::types::{RaftLogId, Vote};
+
+/// A hibernating replica. All members vote, and every entry is applied here.
+pub(crate) struct Dormant {
+    /// The last entry; of the leader's term.
+    pub(crate) last: RaftLogId,
+    pub(crate) leader: ReplicaId,
+    pub(crate) role: DormantRole,
+}
+
+pub(crate) enum DormantRole {
+    /// With all other members; none where the group has no others.
+    Leads(Box<[Partner]>),
+    /// With the leader.
+    Follows(Partner),
+}
+
+/// A follower as its hibernating leader knows it, or the reverse.
+pub(crate) struct Partner {
+    pub(crate) contact: Arc<Contact>,
+    known: Mutex<PartnerState>,
+}
+
+struct PartnerState {
+    matched: Option<RaftLogId>,
+    /// Apart from the ticket's pulses.
+    heard: Option<Instant>,
+    ticket: Option<Ticket>,
+}
+
+impl Dormant {
+    /// The leader's vote.
+    pub(crate) fn vote(&self) -> Vote {
+        Vote::new_committed(*self.last.leader_id, self.leader.get())
+    }
+
+    /// Empty for a follower.
+    pub(crate) fn followers(&self) -> &[Partner] {
+        match &self.role {
+            DormantRole::Leads(followers) => followers,
+            DormantRole::Follows(_) => &[],
+        }
+    }
+
+    /// `None` for the leader.
+    pub(crate) fn followed(&self) -> Option<&Partner> {
+        match &self.role {
+            DormantRole::Leads(_) => None,
+            DormantRole::Follows(leader) => Some(leader),
+        }
+    }
+
+    /// How many followers make a quorum with the leader.
+    fn followers_needed(&self) -> usize {
+        self.followers().len().div_ceil(2)
+    }
+
+    /// When the newest request was sent that a quorum has answered; `None` without followers.
+    pub(crate) fn confirmed_at(&self) -> Option<Instant> {
+        let mut heard: Vec<_> = self.followers().iter().filter_map(Partner::heard).collect();
+        heard.sort_unstable();
+        heard
+            .into_iter()
+            .nth_back(self.followers_needed().checked_sub(1)?)
+    }
+
+    /// Whether this replica leads, and a quorum still hibernates under it after this call: so no other was elected before.
+    pub(crate) async fn confirm(&self) -> bool {
+        let asked = self.followers().iter();
+        let asked = asked.filter_map(|one| one.known.lock().ticket.as_ref().map(Ticket::confirm));
+        let mut asked: FuturesUnordered<_> = asked.collect();
+        let mut missing = self.followers_needed();
+        while missing > 0
+            && let Some(confirms) = asked.next().await
+        {
+            missing -= usize::from(confirms);
+        }
+        missing == 0 && self.followed().is_none()
+    }
+
+    /// From now on pulses say nothing about this group.
+    pub(crate) fn end_tickets(&self) {
+        for partner in self.followers().iter().chain(self.followed()) {
+            partner.known.lock().end_ticket();
+        }
+    }
+}
+
+impl Partner {
+    pub(crate) fn new(
+        contact: Arc<Contact>,
+        matched: Option<RaftLogId>,
+        heard: Option<Instant>,
+    ) -> Self {
+        let known = Mutex::new(PartnerState {
+            matched,
+            heard,
+            ticket: None,
+        });
+        Self { contact, known }
+    }
+
+    /// The last entry that it is known to hold.
+    pub(crate) fn matched(&self) -> Option<RaftLogId> {
+        self.known.lock().matched
+    }
+
+    /// Of a follower: when the newest request was sent that it has answered. Of a leader: when its newest one arrived.
+    pub(crate) fn heard(&self) -> Option<Instant> {
+        let known = self.known.lock();
+        known.heard.max(known.ticket.as_ref().map(Ticket::renewed))
+    }
+
+    pub(crate) fn was_heard_within(&self, time: Duration) -> bool {
+        self.heard().is_some_and(|at| at.elapsed() < time)
+    }
+
+    /// Notes that both replicas had the same vote and log at a time; with a ticket, each pulse says so again.
+    pub(crate) fn agrees(&self, last: RaftLogId, at: Instant, ticket: Option<Ticket>) {
+        let mut known = self.known.lock();
+        known.end_ticket();
+        known.matched = Some(last);
+        known.heard = known.heard.max(Some(at));
+        known.ticket = ticket;
+    }
+
+    /// Resolves when its ticket ends; `None` where it has none that is open.
+    pub(crate) fn ticket_ends(&self) -> Option<impl Future<Output = ()> + use<>> {
+        let known = self.known.lock();
+        let open = known.ticket.as_ref().filter(|ticket| !ticket.has_ended());
+        open.map(Ticket::ended)
+    }
+}
+
+impl PartnerState {
+    fn end_ticket(&mut self) {
+        let renewed = self.ticket.take().map(|ticket| ticket.end());
+        self.heard = self.heard.max(renewed);
+    }
+}

@@ -1,0 +1,143 @@
+//! An idle group hibernates: its Raft instance, which takes most of its memory and all of its CPU time, is shut down.
+//!
+//! The leader hibernates first, once nothing was proposed for a while and every follower that answers holds the whole log. It then
+//! asks each follower to do the same, and [pulses](crate::pulse) take the place of the group's heartbeats: they renew the leader's
+//! lease and confirm its reads. Whatever needs Raft [wakes](super::wake) a replica: a proposal, a peer's request, the loss of
+//! the leader.
+//!
+//! To Raft a hibernating replica is one that is paused: its vote and log stay as they are, and the next instance continues with
+//! them, the leader's in the same term. So hibernation costs no sync, no election and no entry, and stores nothing.
+
+use std::sync::Arc;
+
+use model::ReplicaId;
+use openraft::Instant as _;
+use openraft::async_runtime::watch::WatchReceiver;
+use tokio::time::Instant;
+
+use super::dormant::{Dormant, DormantRole, Partner};
+use super::instance::{Current, Instance, Instances};
+use crate::peer::GroupId;
+use crate::raft::machine::Machine;
+use crate::raft::types::{RaftLogId, Vote, to_raft};
+use crate::raft::wire::Hibernate;
+
+impl<M: Machine> Instances<M> {
+    /// Hibernates, if this replica leads and the instance has no work left.
+    pub(crate) async fn hibernate_as_leader(self: &Arc<Self>) {
+        let this = self.clone();
+        let hibernated = self.change(async move {
+            let _alone = this.replacing.lock().await;
+            if let Some(dormant) = this.current().and_then(|raft| this.dormant_leader(&raft)) {
+                this.hibernate(dormant).await;
+            }
+        });
+        if let Err(error) = hibernated.await {
+            tracing::error!(log = %self.shared.log.path().display(), %error, "hibernation has crashed");
+        }
+    }
+
+    /// Hibernates as the leader asks, unless it does already. Returns whether this replica holds the ticket now; `None` where
+    /// it does not hibernate under that leader.
+    pub(crate) async fn hibernate_as_follower(self: &Arc<Self>, asked: Hibernate) -> Option<bool> {
+        let this = self.clone();
+        let hibernated = self.change(async move {
+            let _alone = this.replacing.lock().await;
+            let contact = this.pulses.contact(asked.leader);
+            let leader = Partner::new(contact.clone(), None, Some(Instant::now()));
+            let dormant = Dormant {
+                last: asked.last,
+                leader: asked.leader,
+                role: DormantRole::Follows(leader),
+            };
+            this.hibernate(dormant).await;
+            let dormant = this.dormant_as(&asked).filter(|_| !this.is_closed())?;
+            let ticket = contact.accept(asked.ticket);
+            let is_held = ticket.is_some();
+            dormant
+                .followed()?
+                .agrees(asked.last, Instant::now(), ticket);
+            this.changed.notify_waiters();
+            Some(is_held)
+        });
+        hibernated.await.ok()?
+    }
+
+    /// The hibernating state, if it is the one that is asked for.
+    pub(crate) fn dormant_as(&self, asked: &Hibernate) -> Option<Arc<Dormant>> {
+        let dormant = self.dormant()?;
+        ((dormant.leader, dormant.last) == (asked.leader, asked.last)).then_some(dormant)
+    }
+
+    /// The leader's state, if no follower that answers needs anything.
+    fn dormant_leader(&self, raft: &Instance<M>) -> Option<Dormant> {
+        let metrics = raft.data_metrics().borrow_watched().clone();
+        let (last, answered) = (metrics.last_log?, metrics.heartbeat?);
+        let mut others = metrics.replication?;
+        others.remove(raft.node_id());
+        // Few, and their followers act on what they hear.
+        if !others.is_empty() && matches!(self.group(), GroupId::State(_)) {
+            return None;
+        }
+        let followers = others.into_iter().map(|(id, matched)| {
+            let sent = answered.get(&id).copied().flatten();
+            let sent = sent.filter(|sent| self.replayed_lease(**sent).is_none());
+            let heard = sent.and_then(|sent| Instant::now().checked_sub(sent.elapsed()));
+            Partner::new(self.pulses.contact(ReplicaId::new(id)), matched, heard)
+        });
+        let dormant = Dormant {
+            last,
+            leader: ReplicaId::new(*raft.node_id()),
+            role: DormantRole::Leads(followers.collect()),
+        };
+        let needs_nothing = |one: &Partner| {
+            let is_ready = one.matched() == Some(last) && one.contact.has_session();
+            is_ready || !one.was_heard_within(self.election_timeout)
+        };
+        // The lease must last until the followers hold their tickets.
+        let is_fresh = |at: Instant| at.elapsed() < self.lease() / 2;
+        let followers = dormant.followers();
+        let has_quorum = followers.is_empty() || dormant.confirmed_at().is_some_and(is_fresh);
+        (has_quorum && followers.iter().all(needs_nothing)).then_some(dormant)
+    }
+
+    /// Replaces the instance by `dormant`, if that is its whole state and no caller uses it. The caller holds `replacing`.
+    async fn hibernate(&self, dormant: Dormant) {
+        let Some(raft) = self.current() else { return };
+        if self.is_closed() || !self.uses.close() {
+            return;
+        }
+        let is_idle = || self.is_idle(&raft, dormant.vote(), dormant.last);
+        if raft.metrics().borrow_watched().running_state.is_err() || !is_idle() {
+            return self.uses.open();
+        }
+        self.shut_down().await;
+        let log = self.shared.log.path().display();
+        if is_idle() {
+            self.set_current(Current::Hibernates(Arc::new(dormant)));
+            return tracing::debug!(%log, "the group hibernates");
+        }
+        // A message of a newer term has reached the instance in its last moment.
+        if let Err(error) = self.restart().await {
+            tracing::warn!(%log, %error, "Raft instance not started again, the group stops");
+            self.uses.open();
+        }
+    }
+
+    /// Whether the instance has this vote and log, all of it applied and answered, and no change of members is under way.
+    fn is_idle(&self, raft: &Instance<M>, vote: Vote, last: RaftLogId) -> bool {
+        let metrics = raft.metrics().borrow_watched().clone();
+        let members = metrics.membership_config.membership();
+        let shared = &self.shared;
+        (metrics.vote, metrics.current_term) == (vote, vote.leader_id.term)
+            && metrics.current_leader == Some(vote.leader_id.voted_for)
+            && members.get_joint_config().len() == 1
+            && members.learner_ids().next().is_none()
+            && members.voter_ids().any(|voter| voter == metrics.id)
+            && shared.applied.read().position.last == Some(last)
+            && shared.log.ends().last.map(to_raft) == Some(last)
+            && shared.log.failed().is_none()
+            && shared.newcomer.is_settled()
+            && shared.waiting.is_empty()
+    }
+}

@@ -1,0 +1,69 @@
+//! Keeps a Raft instance from hibernating while callers use it.
+
+use std::ops::Deref;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use super::instance::Instance;
+use crate::raft::machine::Machine;
+
+/// Counts the callers that use the running instance, so that it is not shut down meanwhile. The lowest bit is set while the
+/// instance is being shut down or there is none.
+pub(super) struct Uses(AtomicU64);
+
+const CLOSED: u64 = 1;
+const ONE: u64 = 2;
+
+impl Uses {
+    /// Of a group of which an instance runs, or none.
+    pub(super) fn new(runs: bool) -> Self {
+        Self(AtomicU64::new(if runs { 0 } else { CLOSED }))
+    }
+
+    /// A use of the instance that `current` returns; `None` where it is closed to new users.
+    pub(super) fn of<M: Machine>(
+        &self,
+        current: impl FnOnce() -> Option<Arc<Instance<M>>>,
+    ) -> Option<InUse<'_, M>> {
+        let is_open = self.0.fetch_add(ONE, Ordering::AcqRel) & CLOSED == 0;
+        let raft = is_open.then(current).flatten();
+        if raft.is_none() {
+            self.end();
+        }
+        raft.map(|raft| InUse { raft, uses: self })
+    }
+
+    fn end(&self) {
+        self.0.fetch_sub(ONE, Ordering::AcqRel);
+    }
+
+    /// Closes the instance to new users; returns false if it is in use.
+    pub(super) fn close(&self) -> bool {
+        let (free, closed) = (Ordering::AcqRel, Ordering::Acquire);
+        self.0.compare_exchange(0, CLOSED, free, closed).is_ok()
+    }
+
+    pub(super) fn open(&self) {
+        self.0.fetch_and(!CLOSED, Ordering::AcqRel);
+    }
+}
+
+/// The instance that runs. It does not hibernate meanwhile; it may be replaced, or stop for good.
+pub(crate) struct InUse<'a, M: Machine> {
+    raft: Arc<Instance<M>>,
+    uses: &'a Uses,
+}
+
+impl<M: Machine> Deref for InUse<'_, M> {
+    type Target = Arc<Instance<M>>;
+
+    fn deref(&self) -> &Arc<Instance<M>> {
+        &self.raft
+    }
+}
+
+impl<M: Machine> Drop for InUse<'_, M> {
+    fn drop(&mut self) {
+        self.uses.end();
+    }
+}

@@ -1,0 +1,104 @@
+//! Starts the Raft instance of a [hibernating](super::hibernate) group, with the lease that pulses have kept up.
+
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::raft::AppendEntriesRequest;
+use tokio::time::timeout;
+
+use super::dormant::{Dormant, Partner};
+use super::instance::{Begins, Current, Instance, Instances};
+use super::uses::InUse;
+use crate::error::OpenGroupError;
+use crate::raft::machine::Machine;
+
+type Started<M> = Result<Arc<Instance<M>>, OpenGroupError>;
+
+impl<M: Machine> Instances<M> {
+    /// The instance that runs, started first where the group hibernates.
+    ///
+    /// # Errors
+    /// The group has stopped, or the instance does not start.
+    pub(crate) async fn awake(self: &Arc<Self>) -> Result<InUse<'_, M>, OpenGroupError> {
+        loop {
+            if let Some(in_use) = self.uses.of(|| self.current()) {
+                return Ok(in_use);
+            }
+            self.clone().woken().await?;
+        }
+    }
+
+    /// Boxed and not `async`: it is rarely needed, and would be part of every future that proposes something.
+    fn woken(self: Arc<Self>) -> BoxFuture<'static, Result<(), OpenGroupError>> {
+        let woken = async move {
+            self.check_open()?;
+            let this = self.clone();
+            self.change(async move { this.wake().await }).await?
+        };
+        woken.boxed()
+    }
+
+    async fn wake(&self) -> Result<(), OpenGroupError> {
+        let _alone = self.replacing.lock().await;
+        let Some(dormant) = self.dormant() else {
+            return Ok(());
+        };
+        self.check_open()?;
+        let started = match dormant.followed() {
+            Some(leader) => self.start_follower(&dormant, leader).await,
+            None => self.start_leader(&dormant).await,
+        };
+        let log = self.shared.log.path().display();
+        let raft = started.inspect_err(|error| {
+            tracing::warn!(%log, %error, "the group does not wake, the next request tries again");
+        })?;
+        tracing::debug!(%log, "the group wakes");
+        self.set_current(Current::Runs(raft));
+        self.uses.open();
+        Ok(())
+    }
+
+    async fn start_follower(&self, dormant: &Dormant, leader: &Partner) -> Started<M> {
+        // Before the instance can vote: the ticket confirms the leader.
+        dormant.end_tickets();
+        if let Some(at) = leader.heard() {
+            self.ticks.heard(at);
+        }
+        let raft = self.start(Begins::Follows).await?;
+        if self.holds_lease(dormant) {
+            // The last pulse, as the heartbeat that it stood for: a new instance would vote at once.
+            let heartbeat = raft.append_entries(AppendEntriesRequest {
+                vote: dormant.vote(),
+                prev_log_id: Some(dormant.last),
+                entries: Vec::new(),
+                leader_commit: Some(dormant.last),
+            });
+            // The keeper reports an instance that has stopped.
+            let _ = heartbeat.await;
+        }
+        Ok(raft)
+    }
+
+    async fn start_leader(&self, dormant: &Dormant) -> Started<M> {
+        let last = Some(dormant.last);
+        let known = dormant.followers().iter();
+        let known = known.filter(|one| one.matched() == last && one.was_heard_within(self.lease()));
+        let known: Vec<_> = known.map(|one| one.contact.replica).collect();
+        self.shared.replay.begin(dormant.last, known.clone());
+        let started = self.start(Begins::LeadsOn).await;
+        if let Ok(raft) = &started {
+            let mut metrics = raft.data_metrics();
+            let replayed = metrics.wait_until(|now| {
+                let matched = now.replication.as_ref();
+                matched.is_none_or(|all| known.iter().all(|one| all.get(&one.get()) == Some(&last)))
+            });
+            // What is not replayed by then is asked of the followers.
+            let _ = timeout(self.lease() / 4, replayed).await;
+        }
+        self.shared.replay.end();
+        self.note_replay(dormant.confirmed_at());
+        started
+    }
+}

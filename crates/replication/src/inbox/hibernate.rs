@@ -1,0 +1,83 @@
+//! A hibernating leader asks its follower to hibernate too. The request is also a heartbeat.
+
+use std::sync::Arc;
+
+use model::ReplicaId;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use super::appends::Appends;
+use crate::group::Instances;
+use crate::peer::{Answered, PeerRequest, ReplySlot, RequestKind};
+use crate::raft::machine::Machine;
+use crate::raft::types::{Vote, to_raft};
+use crate::raft::wire::{self, Append, Hibernate, Hibernated};
+
+/// Takes the request; the group takes no other meanwhile.
+///
+/// # Errors
+/// Why it does not count as a heartbeat.
+pub(super) async fn answer<M: Machine>(
+    instances: &Arc<Instances<M>>,
+    appends: &mut Appends<M>,
+    from: ReplicaId,
+    head: &[u8],
+) -> Result<Hibernated, String> {
+    let asked = Hibernate::decode(head).filter(|asked| asked.leader == from);
+    let asked = asked.ok_or("malformed request to hibernate, or not the sender's")?;
+    instances.check_open().map_err(|error| error.to_string())?;
+    appends.answer_all().await;
+    if instances.shared.log.ends().last.map(to_raft) != Some(asked.last) {
+        return Ok(Hibernated::Differs);
+    }
+    let is_for_raft = instances.dormant_as(&asked).is_none();
+    if is_for_raft && !takes_heartbeat(instances, appends, &asked).await? {
+        return Ok(Hibernated::Differs);
+    }
+    match instances.hibernate_as_follower(asked).await {
+        Some(true) => Ok(Hibernated::HoldsTicket),
+        Some(false) => Ok(Hibernated::NotYet),
+        None if is_for_raft => Ok(Hibernated::NotYet),
+        None => Err("the group has just woken".to_owned()),
+    }
+}
+
+/// Hands Raft a heartbeat that commits the whole log, and waits a moment for it to be applied. Whether Raft accepts it.
+async fn takes_heartbeat<M: Machine>(
+    instances: &Instances<M>,
+    appends: &mut Appends<M>,
+    asked: &Hibernate,
+) -> Result<bool, String> {
+    let last = Some(asked.last);
+    let heartbeat = Append {
+        vote: Vote::new_committed(*asked.last.leader_id, asked.leader.get()),
+        prev: last,
+        committed: last,
+        batches: Vec::new(),
+    };
+    let (head, entries) = heartbeat.encode();
+    let request = PeerRequest {
+        group: instances.group(),
+        kind: RequestKind::Heartbeat,
+        head,
+        entries,
+    };
+    let (answer, answered) = oneshot::channel();
+    let reply = ReplySlot::new(|answered| drop(answer.send(answered)));
+    appends.take(asked.leader, request, reply, None).await;
+    appends.answer_all().await;
+    let appended = match answered.await {
+        Ok(Answered::Reply(reply)) => wire::decode_appended(&reply.head),
+        Ok(Answered::Refused(reason)) => return Err(reason.to_string()),
+        Ok(Answered::Dropped) | Err(_) => None,
+    };
+    let is_accepted = appended
+        .ok_or("the Raft instance has stopped")?
+        .result
+        .is_ok();
+    if let Some(raft) = instances.current().filter(|_| is_accepted) {
+        let mut applied = raft.watch_apply_progress();
+        let _ = timeout(instances.ticks.heartbeat, applied.wait_until_ge(&last)).await;
+    }
+    Ok(is_accepted)
+}

@@ -1,0 +1,127 @@
+//! Has a follower stand for election where openraft's own timer would not, or late: the group hibernates and its leader is silent,
+//! or the group's timeouts are stretched and the leader's broker is lost.
+//!
+//! Thousands of groups lose their leader in the same moment. So they take turns on each broker, and the followers of a group stand
+//! one after the other, which splits no votes.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::OptionFuture;
+use model::ReplicaId;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use super::Leadership;
+use crate::group::Instances;
+use crate::peer::GroupId;
+use crate::pulse::Contact;
+use crate::raft::machine::Machine;
+
+/// How many groups of a broker begin such an election at a time.
+pub(crate) const CAMPAIGNS_MAX: usize = 64;
+
+/// Watches each leader of a partition that `replica` follows.
+pub(super) async fn watch_leaders<M: Machine>(
+    instances: &Arc<Instances<M>>,
+    replica: ReplicaId,
+    mut leadership: watch::Receiver<Leadership>,
+) -> Infallible {
+    loop {
+        let successor = Successor::of(instances, replica, &leadership.borrow_and_update());
+        let watched = OptionFuture::from(successor.map(|one| Box::pin(one.watch())));
+        tokio::select! {
+            biased;
+            // The caller holds the sender.
+            _ = leadership.changed() => {}
+            Some(never) = watched => match never {},
+        }
+    }
+}
+
+struct Successor<'a, M: Machine> {
+    instances: &'a Arc<Instances<M>>,
+    leader: Arc<Contact>,
+    /// How many other followers stand before this one.
+    rank: u32,
+}
+
+impl<'a, M: Machine> Successor<'a, M> {
+    fn of(instances: &'a Arc<Instances<M>>, replica: ReplicaId, now: &Leadership) -> Option<Self> {
+        let leader = now.leader?;
+        let group @ GroupId::Log { .. } = instances.group() else {
+            return None;
+        };
+        let followers = || now.members.voters.iter().filter(|one| **one != leader);
+        let position = followers().position(|one| *one == replica)?;
+        // Spreads a broker's leaderships over the others.
+        let turn = (crc32fast::hash(&group.encode()) >> 8) as usize;
+        Some(Self {
+            instances,
+            leader: instances.pulses.contact(leader),
+            rank: ((position + turn) % followers().count()) as u32,
+        })
+    }
+
+    /// Sets no timer while the leader is well.
+    async fn watch(self) -> Infallible {
+        loop {
+            let (alarm, changed) = (
+                self.leader.alarm.notified(),
+                self.instances.changed.notified(),
+            );
+            let dormant = self.instances.dormant();
+            let ticket_ends = dormant.and_then(|now| now.followed()?.ticket_ends());
+            let due = self.due_in();
+            if due == Some(Duration::ZERO) {
+                Box::pin(self.stand()).await;
+                continue;
+            }
+            tokio::select! {
+                () = alarm => {}
+                () = changed => {}
+                Some(()) = OptionFuture::from(ticket_ends) => {}
+                Some(()) = OptionFuture::from(due.map(|due| Box::pin(sleep(due)))) => {}
+            }
+        }
+    }
+
+    /// How long until this replica stands, unless the leader is heard before.
+    fn due_in(&self) -> Option<Duration> {
+        let instances = self.instances;
+        let timeout = instances.pulses.settings.election_timeout;
+        let turn = timeout / 3 * self.rank;
+        let dormant = instances.dormant();
+        let followed = dormant.as_ref().and_then(|now| now.followed());
+        let silence = instances.leader_silence();
+        let silent = followed
+            .filter(|leader| self.leader.is_silent() || leader.ticket_ends().is_none())
+            .map(|_| (instances.election_timeout + turn).saturating_sub(silence));
+        let lost = self.leader.lost_for();
+        let lost = lost
+            .filter(|_| instances.is_stretched() && !instances.shared.newcomer.is_new())
+            // After that openraft's timer is in charge.
+            .filter(|lost| dormant.is_some() || *lost < instances.election_timeout)
+            .map(|lost| (timeout + turn).saturating_sub(lost.min(silence)));
+        silent.into_iter().chain(lost).min()
+    }
+
+    /// Begins with a pre-vote. Once that is granted the leadership changes, and this future is dropped.
+    async fn stand(&self) {
+        let instances = self.instances;
+        let pause = instances.pulses.settings.election_timeout / 2;
+        let turn = instances.campaigns.acquire().await;
+        if self.due_in() != Some(Duration::ZERO) {
+            return;
+        }
+        if let Ok(raft) = instances.awake().await {
+            instances.release_lost_leader(&raft).await;
+            // The keeper reports an instance that has stopped.
+            let _ = raft.trigger().elect(true).await;
+        }
+        sleep(pause).await;
+        drop(turn);
+        sleep(pause).await;
+    }
+}

@@ -1,0 +1,110 @@
+//! Pulses: one message per pair of brokers and heartbeat interval, in place of the heartbeats of all hibernating groups.
+//!
+//! ```text
+//! leader's broker                                         follower's broker
+//!   group ── Hibernate(ticket, vote, last entry) ────────▶ group: holds the ticket while it hibernates under that vote
+//!   Contact ── Pulse(session, tickets ended here) ───────▶ Contact
+//!           ◀─ tickets ended there ───────────────────────
+//! ```
+//!
+//! An answered pulse is a heartbeat, and its acknowledgement, for every [`Ticket`] of its session that has not ended. A pulse
+//! without an answer ends the session with all its tickets, so the end of a ticket is never missed; the leaders then issue new
+//! ones. This module knows neither groups nor Raft.
+
+mod contact;
+mod session;
+pub(crate) mod wire;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+use model::ReplicaId;
+use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
+
+use crate::peer::{GroupId, GroupInbox, PeerReply, PeerRequest, Peers, Registration, ReplySlot};
+use crate::process;
+use crate::settings::ReplicationSettings;
+
+pub(crate) use contact::Contact;
+pub(crate) use session::{Ticket, TicketId};
+
+/// The contacts of one data directory with other brokers.
+pub(crate) struct Pulses {
+    peers: Arc<dyn Peers>,
+    /// Not stretched by the number of groups.
+    pub(crate) settings: ReplicationSettings,
+    contacts: Mutex<BTreeMap<ReplicaId, Arc<Contact>>>,
+    closed: CancellationToken,
+    registration: Mutex<Option<Registration>>,
+}
+
+impl Pulses {
+    /// Answers pulses from now on.
+    pub(crate) fn open(peers: Arc<dyn Peers>, settings: &ReplicationSettings) -> Arc<Self> {
+        let pulses = Arc::new(Self {
+            peers,
+            settings: settings.clone(),
+            contacts: Mutex::default(),
+            closed: CancellationToken::new(),
+            registration: Mutex::default(),
+        });
+        let inbox = Arc::new(PulseInbox(Arc::downgrade(&pulses)));
+        *pulses.registration.lock() = Some(pulses.peers.register(GroupId::PULSES, inbox));
+        pulses
+    }
+
+    /// The contact with a replica's broker, which is sent pulses from now on. Must be called on a core.
+    pub(crate) fn contact(self: &Arc<Self>, replica: ReplicaId) -> Arc<Contact> {
+        let contact = self.entry(replica);
+        if contact.begins_to_send() {
+            let (pulses, peers) = (Arc::downgrade(self), self.peers.clone());
+            let sent = contact.clone();
+            let send = async move {
+                let is_removed = || pulses.upgrade().is_none_or(|all| all.remove_unused(&sent));
+                sent.run(&*peers, is_removed).await;
+            };
+            process::spawn(self.closed.clone().run_until_cancelled_owned(send));
+        }
+        contact
+    }
+
+    /// Neither sends nor answers any more.
+    pub(crate) fn close(&self) {
+        self.closed.cancel();
+        drop(self.registration.lock().take());
+    }
+
+    fn entry(&self, replica: ReplicaId) -> Arc<Contact> {
+        let new = || Arc::new(Contact::new(replica, &self.settings));
+        let mut contacts = self.contacts.lock();
+        contacts.entry(replica).or_insert_with(new).clone()
+    }
+
+    /// Removes a contact that only the table and its own task hold.
+    fn remove_unused(&self, contact: &Arc<Contact>) -> bool {
+        let mut contacts = self.contacts.lock();
+        Arc::strong_count(contact) == 2 && contacts.remove(&contact.replica).is_some()
+    }
+}
+
+impl Drop for Pulses {
+    fn drop(&mut self) {
+        self.close();
+    }
+}
+
+struct PulseInbox(Weak<Pulses>);
+
+impl GroupInbox for PulseInbox {
+    fn deliver(&self, from: Option<ReplicaId>, request: PeerRequest, reply: ReplySlot) {
+        let Some(pulses) = self.0.upgrade() else {
+            return;
+        };
+        let Some((from, pulse)) = from.zip(wire::Pulse::decode(&request.head)) else {
+            return reply.refuse("malformed pulse");
+        };
+        let answer = pulses.entry(from).receive(&pulse);
+        reply.answer(PeerReply::of_head(answer.encode()));
+    }
+}

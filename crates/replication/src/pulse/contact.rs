@@ -1,0 +1,225 @@
+//! The pulses to and from one other broker.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use model::ReplicaId;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::session::{PulseSession, Ticket, TicketId};
+use super::wire::Pulse;
+use crate::peer::{CallError, GroupId, PeerRequest, Peers, RequestKind};
+use crate::process;
+use crate::settings::ReplicationSettings;
+
+/// After this long without a connection, a contact that no group uses is removed.
+const REMOVE_AFTER: Duration = Duration::from_secs(60);
+
+/// The pulses to and from one other broker.
+pub(crate) struct Contact {
+    pub(crate) replica: ReplicaId,
+    interval: Duration,
+    election_timeout: Duration,
+    sends: AtomicBool,
+    state: Mutex<ContactState>,
+    /// Notified when an outgoing session begins, or pulses are refused.
+    answers: Notify,
+    /// Notified when the broker becomes silent or lost.
+    pub(crate) alarm: Notify,
+}
+
+struct ContactState {
+    outgoing: Outgoing,
+    incoming: Option<Arc<PulseSession>>,
+    /// When the broker last sent or answered anything here.
+    alive: Instant,
+    is_silent: bool,
+    is_lost: bool,
+}
+
+/// How the last pulse to the broker went.
+enum Outgoing {
+    Answered(Arc<PulseSession>),
+    Unanswered,
+    /// The broker's version knows no pulses.
+    Refused,
+    Disconnected,
+}
+
+impl Contact {
+    pub(super) fn new(replica: ReplicaId, settings: &ReplicationSettings) -> Self {
+        Self {
+            replica,
+            interval: settings.heartbeat_interval,
+            election_timeout: settings.election_timeout,
+            sends: AtomicBool::new(false),
+            state: Mutex::new(ContactState {
+                outgoing: Outgoing::Unanswered,
+                incoming: None,
+                alive: Instant::now(),
+                is_silent: false,
+                is_lost: false,
+            }),
+            answers: Notify::new(),
+            alarm: Notify::new(),
+        }
+    }
+
+    /// Whether the broker answers pulses.
+    pub(crate) fn has_session(&self) -> bool {
+        matches!(self.state.lock().outgoing, Outgoing::Answered(_))
+    }
+
+    /// Whether no pulse has arrived for half an election timeout.
+    pub(crate) fn is_silent(&self) -> bool {
+        self.state.lock().is_silent
+    }
+
+    /// How long the broker has given no sign of life, where it is not connected either: its process has probably ended.
+    pub(crate) fn lost_for(&self) -> Option<Duration> {
+        let state = self.state.lock();
+        state.is_lost.then(|| state.alive.elapsed())
+    }
+
+    /// A new ticket, as soon as the broker answers pulses; `None` where it refuses them.
+    pub(crate) async fn issue(&self) -> Option<Ticket> {
+        loop {
+            let answers = self.answers.notified();
+            match &self.state.lock().outgoing {
+                Outgoing::Answered(session) => return session.issue(),
+                Outgoing::Refused => return None,
+                Outgoing::Unanswered | Outgoing::Disconnected => {}
+            }
+            answers.await;
+        }
+    }
+
+    /// This side of a ticket that the broker has issued; `None` where it has ended.
+    pub(crate) fn accept(&self, id: TicketId) -> Option<Ticket> {
+        let session = self.state.lock().incoming.clone();
+        session
+            .filter(|known| known.id == id.session)?
+            .accept(id.number)
+    }
+
+    /// Takes a pulse, and returns its answer.
+    pub(super) fn receive(&self, pulse: &Pulse) -> Pulse {
+        let mut state = self.state.lock();
+        let now = Instant::now();
+        state.alive = now;
+        if let Some(earlier) = state.incoming.take_if(|known| known.id != pulse.session) {
+            earlier.close();
+        }
+        let is_first = state.incoming.is_none();
+        let new = || PulseSession::new(pulse.session);
+        let session = state.incoming.get_or_insert_with(new);
+        // In this order: a ticket that is not reported has been renewed.
+        session.renew(&pulse.ended, now);
+        Pulse {
+            session: pulse.session,
+            is_first,
+            ended: session.report(),
+        }
+    }
+
+    /// True for the first caller, who is to [`run`](Self::run) it.
+    pub(super) fn begins_to_send(&self) -> bool {
+        !self.sends.swap(true, Ordering::AcqRel)
+    }
+
+    /// Sends pulses and raises alarms, until the broker has been lost for long and `is_removed`.
+    pub(super) async fn run(&self, peers: &dyn Peers, is_removed: impl Fn() -> bool) {
+        let watch = async {
+            while !(self.lost_for() > Some(REMOVE_AFTER) && is_removed()) {
+                sleep(self.interval).await;
+                self.raise_alarm();
+            }
+        };
+        tokio::select! {
+            never = self.send_sessions(peers) => match never {},
+            () = watch => {}
+        }
+    }
+
+    fn raise_alarm(&self) {
+        let is_late = |at: Instant| at.elapsed() >= self.election_timeout / 2;
+        let mut state = self.state.lock();
+        let incoming = state.incoming.as_ref();
+        let is_silent = incoming.is_none_or(|session| is_late(session.renewed()));
+        let is_lost = matches!(state.outgoing, Outgoing::Disconnected) && is_late(state.alive);
+        let is_news = (is_silent && !state.is_silent) || (is_lost && !state.is_lost);
+        (state.is_silent, state.is_lost) = (is_silent, is_lost);
+        drop(state);
+        if is_news {
+            self.alarm.notify_waiters();
+        }
+    }
+
+    async fn send_sessions(&self, peers: &dyn Peers) -> Infallible {
+        loop {
+            let session = PulseSession::new(process::chance());
+            let Err(failed) = self.send_session(peers, &session).await;
+            self.note(failed);
+            session.close();
+            sleep(self.interval).await;
+        }
+    }
+
+    /// Sends one pulse at a time, until one fails.
+    async fn send_session(
+        &self,
+        peers: &dyn Peers,
+        session: &Arc<PulseSession>,
+    ) -> Result<Infallible, Outgoing> {
+        let mut is_first = true;
+        loop {
+            let sent = Instant::now();
+            let pulse = Pulse {
+                session: session.id,
+                is_first,
+                ended: session.report(),
+            };
+            session.renew(&self.send(peers, &pulse).await?, sent);
+            self.note(Outgoing::Answered(session.clone()));
+            is_first = false;
+            let _ = timeout_at(sent + self.interval, session.hurry.notified()).await;
+        }
+    }
+
+    /// Returns the tickets that have ended at the broker.
+    async fn send(&self, peers: &dyn Peers, pulse: &Pulse) -> Result<Vec<u64>, Outgoing> {
+        let request = PeerRequest {
+            group: GroupId::PULSES,
+            kind: RequestKind::Pulse,
+            head: pulse.encode(),
+            entries: Vec::new(),
+        };
+        let called = peers.call(self.replica, request, self.election_timeout * 2);
+        let reply = async { called.await?.await }.await;
+        let reply = reply.map_err(|error| match error {
+            CallError::Unreachable { .. } => Outgoing::Disconnected,
+            CallError::Refused { .. } => Outgoing::Refused,
+            _ => Outgoing::Unanswered,
+        })?;
+        let fits =
+            |answer: &Pulse| (answer.session, answer.is_first) == (pulse.session, pulse.is_first);
+        let answer = Pulse::decode(&reply.head).filter(fits);
+        answer
+            .map(|answer| answer.ended)
+            .ok_or(Outgoing::Unanswered)
+    }
+
+    fn note(&self, outgoing: Outgoing) {
+        let mut state = self.state.lock();
+        state.outgoing = outgoing;
+        if matches!(state.outgoing, Outgoing::Answered(_) | Outgoing::Refused) {
+            state.alive = Instant::now();
+            drop(state);
+            self.answers.notify_waiters();
+        }
+    }
+}

@@ -1,0 +1,37 @@
+//! Tells the instance of a leader that wakes what its followers acknowledged before the group hibernated.
+//!
+//! openraft begins without any knowledge of its followers. It refuses proposals until a quorum has answered, and looks for the end
+//! of each follower's log by bisection: a read from the disk and a round trip for each doubling of the log. During a replay these
+//! probes carry no bytes and are answered here.
+
+use model::ReplicaId;
+use parking_lot::Mutex;
+
+use super::types::RaftLogId;
+
+/// The replay of one group; off but for a moment after it wakes.
+#[derive(Default)]
+pub(crate) struct Replay(Mutex<Option<(RaftLogId, Vec<ReplicaId>)>>);
+
+impl Replay {
+    /// The followers have acknowledged the log up to `last`. Nothing may be asked of the instance before [`Replay::end`].
+    pub(crate) fn begin(&self, last: RaftLogId, followers: Vec<ReplicaId>) {
+        *self.0.lock() = Some((last, followers));
+    }
+
+    pub(crate) fn end(&self) {
+        *self.0.lock() = None;
+    }
+
+    pub(super) fn is_on(&self) -> bool {
+        self.0.lock().is_some()
+    }
+
+    /// Whether an append up to `last` is acknowledged without being sent.
+    pub(super) fn answers(&self, follower: ReplicaId, last: Option<RaftLogId>) -> bool {
+        let replay = self.0.lock();
+        let replay = replay.as_ref();
+        replay
+            .is_some_and(|(known, followers)| last <= Some(*known) && followers.contains(&follower))
+    }
+}
