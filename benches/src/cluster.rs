@@ -17,8 +17,8 @@ use crate::harness::Pass;
 pub(crate) const BROKERS: usize = 3;
 
 /// How long the cluster may take until every partition is led and every replica in sync.
-const WHOLE_WITHIN: Duration = Duration::from_secs(120);
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const WHOLE_WITHIN: Duration = Duration::from_secs(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// What a broker of the cluster keeps through its lives.
 struct Place {

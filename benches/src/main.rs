@@ -9,7 +9,8 @@
 //! ```
 //!
 //! The broker is the release binary `strand broker`, built by cargo if need be, in a process of its own on free
-//! loopback ports; its data lies in the target directory, on a real disk, and is removed afterwards.
+//! loopback ports; its data lies in the target directory, on a real disk, and is removed afterwards. `STRAND_BENCH_DATA`
+//! names another directory, to measure another filesystem.
 //!
 //! `kafka` needs Java 17 or newer and Maven, which brings Apache Kafka into the target directory once.
 //!
@@ -18,10 +19,10 @@
 //! | | what is measured | floor, same run | what limits it |
 //! |---|---|---|---|
 //! | `p1` | bulk produce: broker CPU-s per GB, 64 KiB batches, 64 in flight on one connection, page-cache | receive + CRC-32C + `pwrite` | the kernel's writing and receiving |
-//! | `p2` | bulk produce: GB/s over one connection | the same on two threads, overlapped | a full segment is synced before the next append; shared processors |
+//! | `p2` | bulk produce: GB/s over one connection | the same on two threads, overlapped | one core receives and writes; shared processors |
 //! | `p3` | instructions per batch, 655 records against 1 of the same bytes | one record | must not depend on records |
 //! | `p4` | durable produce, 1 KiB: 64 streams of one in flight, one stream of 64 | bare group commit, 64 callers | the time of a sync, wake-ups |
-//! | `p5` | durable produce, 64 partitions at a fixed rate, p99 from when a batch was due | one partition | a sync per partition's file |
+//! | `p5` | durable produce, 64 partitions at a fixed rate, p99 from when a batch was due | one partition | a write per partition, and the journal's sync |
 //! | `p6` | idle acknowledge latency, 1 KiB, page-cache | gRPC: tonic echo; Kafka: TCP echo | wake-ups between processors; the tasks that a batch goes through |
 //! | `p7` | quorum fsync on three brokers: p50 of one in flight; CPU | round trip + local durable commit; one broker | two syncs at a time, wake-ups of five processes |
 //! | `p8` | catch-up fetch: broker CPU-s per GB | `sendfile`; gRPC: tonic server stream | gRPC: the copy from the map into the socket; Kafka: a round trip and mapped pages |
@@ -31,9 +32,10 @@
 //! | `p12` | the rate over 1,000 partitions, three brokers | over 10 | a batch per write and per peer frame |
 //! | `kafka` | P13, P14: the same loads on Apache Kafka; a lone 1 KiB batch | Kafka; a bare sink | the broker's own work on a request |
 //! | `p15` | produce at 100 MB/s while segments are sealed, deleted, scrubbed: p99.9; topics created meanwhile | undisturbed | the disk, which all share |
-//! | `p16` | durable produce over 1,000 partitions, syncs of 2 ms more: p99, syncs, CPU | one partition | a sync per partition's file |
+//! | `p16` | durable produce over 1,000 partitions, syncs of 2 ms more: p99, syncs, CPU | one partition | a write per partition, and the journal's sync |
 //! | `p17` | reading 1,000 partitions from start to end | one partition | many small runs |
-//! | `rest` | memory and CPU at rest of a partition's replica, 1,000 on each of three brokers | no partition | an openraft instance, its ticks |
+//! | `rest` | 10,000 idle partitions on three brokers: memory, CPU, waking, elections, a start | no partition | the syncs of votes and term tables |
+//! | `profile` | a lone and a bulk batch on the Kafka port, hop by hop | a bare sink | – |
 //! | `client` | the Rust client: records/s in and out, p50 from end to end | the bare API | records made of batches and back |
 //! | `groups` | durable commits/s; rebalances of 100 members and 1,000 partitions | – | a sync per round of commits; the members' round trips |
 //! | `aa` | P1's floor against itself | the same | how far noise alone moves a ratio |
@@ -107,6 +109,7 @@ fn run(options: Options) -> Result<()> {
         broker,
         rounds: options.rounds.max(1),
         rate: options.rate,
+        partitions: options.partitions,
         gigabytes: options.gigabytes,
         before: options.before,
         kafka_version: options.kafka_version,

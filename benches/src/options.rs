@@ -32,6 +32,10 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) rate: Option<f64>,
 
+    /// Partitions of three replicas: for P12 1,000 if it is not given, for `rest` 10,000.
+    #[arg(long)]
+    pub(crate) partitions: Option<usize>,
+
     /// The broker's program.
     #[arg(long, value_name = "PROGRAM", env = "STRAND_BIN")]
     pub(crate) broker: Option<PathBuf>,
@@ -92,8 +96,10 @@ pub(crate) enum Target {
     P16,
     /// Reading 1,000 partitions.
     P17,
-    /// Memory and CPU at rest of 1,000 partitions of three replicas.
+    /// 10,000 idle partitions of three replicas: memory, CPU, waking, elections, a start.
     Rest,
+    /// The CPU time of a lone and of a bulk batch, hop by hop. Needs perf.
+    Profile,
     /// The Rust client beside the bare API.
     Client,
     /// Consumer groups: commits, rebalances.
@@ -104,7 +110,7 @@ pub(crate) enum Target {
     Micro,
     /// The floors alone, without a broker.
     Floors,
-    /// All of these but `floors` and `kafka`.
+    /// All of these but `floors`, `kafka` and `profile`.
     All,
 }
 
@@ -115,8 +121,13 @@ impl Target {
             return vec![self];
         }
         let all = Self::value_variants().iter().copied();
-        all.filter(|target| !matches!(target, Self::All | Self::Floors | Self::Kafka))
-            .collect()
+        all.filter(|target| {
+            !matches!(
+                target,
+                Self::All | Self::Floors | Self::Kafka | Self::Profile
+            )
+        })
+        .collect()
     }
 
     /// Whether a broker is measured.

@@ -8,13 +8,13 @@ mod durable;
 mod failover;
 mod floors;
 mod groups;
+mod hibernation;
 mod idle_latency;
 mod instructions;
 mod kafka;
 mod many_partitions;
 mod memory;
 mod quorum;
-mod rest;
 mod spread_appends;
 mod spread_reads;
 mod start;
@@ -36,6 +36,8 @@ pub(crate) struct Setup {
     pub(crate) rounds: usize,
     /// Batches per second, where the user sets it.
     pub(crate) rate: Option<f64>,
+    /// How many partitions are many, where the user sets it.
+    pub(crate) partitions: Option<usize>,
     /// How much the broker has to delete, in GB.
     pub(crate) gigabytes: f64,
     /// Another build of the broker's program, to be measured beside it.
@@ -71,7 +73,8 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::P16 => spread_appends::measure(setup),
         Target::P17 => spread_reads::measure(setup),
         Target::Kafka => kafka::measure(setup),
-        Target::Rest => rest::measure(setup),
+        Target::Rest => hibernation::measure(setup),
+        Target::Profile => kafka::profile::measure(setup),
         Target::Client => client::measure(setup),
         Target::Groups => groups::measure(setup),
         Target::Aa => floors::against_itself(setup),

@@ -1,4 +1,4 @@
-//! Where data is written: beside the binaries, on a real disk, removed afterwards.
+//! Where data is written: beside the binaries or in `STRAND_BENCH_DATA`, on a real disk, removed afterwards.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,8 @@ pub(crate) struct Scratch(TempDir);
 impl Scratch {
     /// Makes an empty directory.
     pub(crate) fn new() -> Result<Self> {
-        let parent = target_directory()?;
+        let named = env::var_os("STRAND_BENCH_DATA").map(PathBuf::from);
+        let parent = named.map_or_else(target_directory, Ok)?;
         let filesystem = rustix::fs::statfs(&parent).context("asking for the filesystem")?;
         if filesystem.f_type as u64 == TMPFS_MAGIC {
             eprintln!(

@@ -71,10 +71,9 @@ pub(super) fn throughput(setup: &Setup) -> Result<Vec<Figure>> {
         compared: rounds.ratio(door as usize, FLOOR, Pass::gigabytes_per_second),
         compared_unit: "x",
         bound: Bound::AtLeast(0.9),
-        note:
-            "limited by the syncs behind the writes (each full segment's holds up the next append) \
+        note: "limited by the one core that receives and writes, \
                and by shared processors"
-                .to_owned(),
+            .to_owned(),
     };
     Ok([Door::Grpc, Door::Kafka].map(figure).into())
 }

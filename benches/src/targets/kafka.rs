@@ -4,6 +4,7 @@
 //! differs from one start to the next.
 
 mod life;
+pub(super) mod profile;
 mod rows;
 mod server;
 mod warm_up;

@@ -15,21 +15,23 @@ use crate::load::{ClosedLoop, Until, encoded_batch, produce_frame};
 
 const FEW: usize = 10;
 pub(super) const MANY: usize = 1_000;
+const IN_FLIGHT: usize = 1_000;
 const WARM_UP: Duration = Duration::from_millis(500);
 const MEASURED: Duration = Duration::from_secs(3);
 const TRIES: usize = 5;
 
 /// P12: batches per second with as many in flight, on one stream to each broker.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
+    let many = setup.partitions.unwrap_or(MANY);
     let scratch = Scratch::new()?;
     let cluster = Cluster::start(&setup.broker, scratch.path())?;
     cluster.create_topic("few", FEW, Durability::PageCache)?;
-    cluster.create_topic("many", MANY, Durability::PageCache)?;
+    cluster.create_topic("many", many, Durability::PageCache)?;
     let batch = encoded_batch(BATCH_BYTES, 1)?;
     let rounds = alternate(
         setup.rounds,
         vec![
-            Subject::new("1,000 partitions", || pass(&cluster, "many", &batch)),
+            Subject::new("many partitions", || pass(&cluster, "many", &batch)),
             Subject::new("10 partitions", || pass(&cluster, "few", &batch)),
         ],
     )?;
@@ -41,7 +43,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     Ok(vec![Figure {
         target: "P12",
         what: format!(
-            "produce, 1 KiB, page-cache, {MANY} in flight on three streams over {MANY} partitions, rate"
+            "produce, 1 KiB, page-cache, {IN_FLIGHT} in flight on three streams over {many} partitions, rate"
         ),
         measured: rounds.values(0, Pass::batches_per_second),
         unit: "batches/s",
@@ -93,7 +95,7 @@ impl Load {
                 let address = cluster.address(broker)?;
                 let load = ClosedLoop {
                     streams: vec![messages.clone()],
-                    in_flight: MANY / BROKERS,
+                    in_flight: IN_FLIGHT / BROKERS,
                     until: Until::Time {
                         warm_up: WARM_UP,
                         measured: MEASURED,

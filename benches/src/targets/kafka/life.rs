@@ -72,7 +72,7 @@ impl Load {
         Self::Alone,
     ];
 
-    fn topic(self) -> &'static str {
+    pub(super) fn topic(self) -> &'static str {
         match self {
             Self::Bulk | Self::CatchUp => "bulk",
             Self::AtRate => "at-rate",

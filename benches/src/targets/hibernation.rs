@@ -1,0 +1,157 @@
+//! Thousands of idle partitions of three replicas on three brokers: what they cost, and how long waking, elections and a start take.
+
+use std::net::SocketAddr;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use rpc::v1::produce_batch::Payload;
+use rpc::v1::producer_client::ProducerClient;
+use rpc::v1::{ProduceBatch, ProduceRequest};
+
+use super::Setup;
+use crate::broker::{Durability, connected};
+use crate::cluster::{BROKERS, Cluster, files_of};
+use crate::harness::{Bound, Figure, Resident, Scratch, Spread};
+use crate::load::encoded_batch;
+
+const TOPIC: &str = "idle";
+const PARTITIONS: usize = 10_000;
+/// How long the brokers are left alone: three times the default of `hibernate_after`.
+const SETTLES: Duration = Duration::from_secs(15);
+const WATCHED: Duration = Duration::from_secs(5);
+/// How many partitions are woken, one after the other.
+const WOKEN: usize = 100;
+const ELECTED_WITHIN: Duration = Duration::from_secs(120);
+
+/// What a broker uses on average.
+struct Usage {
+    anonymous_mebibytes: f64,
+    /// CPU seconds per second.
+    cpu: f64,
+}
+
+/// One life of a cluster.
+pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
+    let partitions = setup.partitions.unwrap_or(PARTITIONS);
+    let mut figures = Vec::new();
+    let mut note = |target, what: &str, value: f64, unit, bound| {
+        eprintln!("  {what}: {value:.2} {unit}");
+        figures.push(Figure {
+            target,
+            what: format!("{partitions} idle partitions of three replicas: {what}"),
+            measured: Spread::single(value),
+            unit,
+            floor_is: "",
+            floor: None,
+            compared: Spread::single(value),
+            compared_unit: unit,
+            bound,
+            note: "three brokers share the machine".to_owned(),
+        });
+    };
+    let scratch = Scratch::new()?;
+    let mut cluster = Cluster::start(&setup.broker, scratch.path())?;
+    let empty = usage(&cluster)?;
+    let created = seconds(|| cluster.create_topic(TOPIC, partitions, Durability::Fsync))?;
+    note("rest", "created and in sync", created, "s", Bound::None);
+    thread::sleep(SETTLES);
+    let (full, count) = (usage(&cluster)?, partitions as f64);
+    let memory = (full.anonymous_mebibytes - empty.anonymous_mebibytes) * 1024.0 / count;
+    note(
+        "P9",
+        "memory of a replica",
+        memory,
+        "KiB",
+        Bound::AtMost(4.0),
+    );
+    let cpu = (full.cpu - empty.cpu) * 1e6 / count;
+    note("rest", "CPU of a replica", cpu, "us/s", Bound::None);
+    let (open, maps) = files_of(*cluster.process_ids().first().context("no broker")?)?;
+    note("P12", "open", open as f64, "files", Bound::None);
+    note("P12", "mapped", maps as f64, "ranges", Bound::None);
+
+    let leaders = (0..).zip(cluster.leaders(TOPIC)?);
+    let led = leaders.filter_map(|(partition, leader)| (leader == 0).then_some(partition));
+    let led: Vec<_> = led.take(WOKEN).collect();
+    for what in ["a write that wakes, median", "the next write, median"] {
+        let median = write_each(cluster.address(0)?, &led)?.median;
+        note("rest", what, median, "ms", Bound::None);
+    }
+
+    cluster.kill(1)?;
+    let elected = seconds(|| await_successors(&cluster, 1))?;
+    note(
+        "P11",
+        "a broker killed, until all are led",
+        elected,
+        "s",
+        Bound::None,
+    );
+    let started = seconds(|| cluster.restart(1))?;
+    note(
+        "P10",
+        "started again, until all are in sync",
+        started,
+        "s",
+        Bound::None,
+    );
+    Ok(figures)
+}
+
+fn seconds(act: impl FnOnce() -> Result<()>) -> Result<f64> {
+    let began = Instant::now();
+    act()?;
+    Ok(began.elapsed().as_secs_f64())
+}
+
+fn usage(cluster: &Cluster) -> Result<Usage> {
+    let before = cluster.cpu_seconds()?;
+    thread::sleep(WATCHED);
+    let used = cluster.cpu_seconds()? - before;
+    let processes = cluster.process_ids().into_iter();
+    let anonymous = processes.map(|process| Ok(Resident::of(process)?.anonymous));
+    Ok(Usage {
+        anonymous_mebibytes: anonymous.sum::<Result<f64>>()? / BROKERS as f64,
+        cpu: used / WATCHED.as_secs_f64() / BROKERS as f64,
+    })
+}
+
+/// Writes a batch to one partition after the other; the milliseconds that each took.
+fn write_each(leader: SocketAddr, partitions: &[i32]) -> Result<Spread> {
+    connected(leader, async |channel| {
+        let (mut producer, mut taken) = (ProducerClient::new(channel), Vec::new());
+        for partition in partitions {
+            let batch = ProduceBatch {
+                topic: TOPIC.to_owned(),
+                partition: Some(*partition),
+                payload: Some(Payload::Encoded(encoded_batch(1 << 10, 1)?)),
+                ..ProduceBatch::default()
+            };
+            let request = ProduceRequest {
+                batches: vec![batch],
+                ..ProduceRequest::default()
+            };
+            let began = Instant::now();
+            let results = producer.produce(request).await?.into_inner().results;
+            taken.push(began.elapsed().as_secs_f64() * 1e3);
+            ensure!(results.iter().all(|one| one.error.is_none()), "{results:?}");
+        }
+        Ok(Spread::of(taken))
+    })
+}
+
+fn await_successors(cluster: &Cluster, killed: usize) -> Result<()> {
+    let began = Instant::now();
+    while !cluster
+        .leaders(TOPIC)
+        .is_ok_and(|all| !all.contains(&killed))
+    {
+        ensure!(
+            began.elapsed() < ELECTED_WITHIN,
+            "no new leaders within {ELECTED_WITHIN:?}"
+        );
+        thread::sleep(Duration::from_millis(200));
+    }
+    Ok(())
+}
