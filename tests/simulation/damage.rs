@@ -1,8 +1,8 @@
 //! Damage of the medium: bits that turn, and writes that land where they were not meant to.
 //!
 //! Every committed entry must stay whole on somebody's disk, for nobody can bring back what is damaged everywhere. So
-//! a second replica is damaged only in segments whose entries are whole wherever else they are, and the segment that is
-//! written to only where its end was noted long ago: nearer to its end, damage cannot be told from a torn write.
+//! a second replica is damaged only in segments whose entries are whole wherever else they are, and any replica
+//! only below an end that was noted long ago: above the noted end, in whichever segment, damage cannot be told from a torn write.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -61,8 +61,9 @@ struct Place {
     entries: Option<Range<u64>>,
 }
 
-/// Looks for a place in the group's files; entries below `settled` were durable long ago.
-fn places(disk: &SimulatedDisk, settled: u64) -> Vec<Place> {
+/// Looks for a place in the group's files; entries below `settled` were durable long ago. Unless the disk is sure
+/// to note ends, only whole segments of them count.
+fn places(disk: &SimulatedDisk, (settled, notes): (u64, bool)) -> Vec<Place> {
     let Ok(files) = disk.list(&group_path()) else {
         return Vec::new();
     };
@@ -85,9 +86,9 @@ fn places(disk: &SimulatedDisk, settled: u64) -> Vec<Place> {
     let ends: Vec<_> = ends.chain([None]).collect();
     for ((first, path, length), end) in segments.into_iter().zip(ends) {
         let bytes = match end {
-            // It was synced before its successor began.
-            Some(_) => length,
-            None => settled_bytes(disk, &path, settled.saturating_sub(first)),
+            Some(end) if end <= settled => length,
+            _ if notes => settled_bytes(disk, &path, settled.saturating_sub(first)),
+            _ => 0,
         };
         places.push(Place {
             path,
@@ -126,7 +127,7 @@ fn settled_bytes(disk: &SimulatedDisk, path: &Path, entries: u64) -> u64 {
 /// Does some damage, elsewhere than `own`, that hides no entry which `others` hide.
 pub(crate) fn harm(
     disk: &SimulatedDisk,
-    settled: u64,
+    settled: (u64, bool),
     (own, others): (&[Harm], &[Harm]),
     misdirected: bool,
     may_lose: bool,

@@ -75,7 +75,7 @@ impl Stage {
         for _ in 0..1_000 {
             let done = harm(
                 &disk,
-                settled,
+                (settled, true),
                 (&harms, &[]),
                 false,
                 false,

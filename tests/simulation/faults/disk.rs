@@ -86,7 +86,7 @@ impl Injector {
         let others = state.damaged.iter().filter(|(other, _)| **other != replica);
         let others: Vec<Harm> = others.flat_map(|(_, harms)| harms.clone()).collect();
         let own = state.damaged.get(&replica).cloned().unwrap_or_default();
-        let settled = if notes { state.nodes[at].settled() } else { 0 };
+        let settled = (state.nodes[at].settled(), notes);
         let may_lose = state.may_lose_a_disk();
         let disk = state.nodes[at].disk.clone();
         let is_misdirected = fault == Fault::MisdirectedWrite;

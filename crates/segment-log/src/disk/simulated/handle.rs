@@ -52,7 +52,8 @@ impl DiskFile for SimulatedFile {
     }
 
     fn write_at(&self, position: FilePosition, parts: &[IoSlice<'_>]) -> io::Result<()> {
-        let mut bytes: Vec<u8> = parts.iter().flat_map(|part| part.iter().copied()).collect();
+        let mut bytes = Vec::new();
+        parts.iter().for_each(|part| bytes.extend_from_slice(part));
         self.state.lock().mutate(self.epoch, |state| {
             if state.is_dying {
                 let kept = state.chance.below(bytes.len() as u64 + 1);
