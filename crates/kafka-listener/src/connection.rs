@@ -144,14 +144,15 @@ impl Served<'_> {
     ) -> Result<Option<Handle>, Closed> {
         let here = self.listener.load.serve_here();
         let places = Arc::new(Semaphore::new(UNANSWERED_MAX as usize));
+        // An error means that the sender is gone: stop as well.
+        let mut stopped = pin!(stopped.wait_for(|stop| *stop).map(drop));
         loop {
             let moves = session
                 .home()
                 .is_some_and(|home| here.is_emptier(home.id()));
             let frame = tokio::select! {
                 frame = frames.next(self.stream, &self.listener.settings) => frame?,
-                // An error means that the sender is gone: stop as well.
-                _ = stopped.wait_for(|stop| *stop) => None,
+                () = &mut stopped => None,
                 // Everything is answered. What has come of the next request goes along.
                 _ = places.acquire_many(UNANSWERED_MAX), if moves => return Ok(session.home().cloned()),
             };

@@ -1,6 +1,7 @@
 //! Reads requests off a connection, each in as much memory as has come of it.
 
 use std::io::{self, ErrorKind};
+use std::mem::MaybeUninit;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
@@ -185,25 +186,23 @@ impl Frames {
 
     /// Reads the first bytes that there are: how many, 0 where the client has ended the connection; `None`: nothing now.
     fn read_first(&mut self, stream: &TcpStream) -> io::Result<Option<usize>> {
-        let mut first = [0; READ_AHEAD_BYTES];
+        let mut first = [MaybeUninit::uninit(); READ_AHEAD_BYTES];
         let mut read = None;
         let tried = stream.try_io(Interest::READABLE, || {
-            let count = rustix::io::read(stream, &mut first)?;
-            read = Some(count);
+            let (received, _) = rustix::io::read(stream, &mut first)?;
+            self.buffer.extend_from_slice(received);
+            read = Some(received.len());
             // Fewer than there was room for: the socket is empty. The runtime is told so, and need not find out by a call that
             // reads nothing; a small request comes alone most of the time.
-            match (1..first.len()).contains(&count) {
+            match (1..READ_AHEAD_BYTES).contains(&received.len()) {
                 true => Err(ErrorKind::WouldBlock.into()),
                 false => Ok(()),
             }
         });
         match tried {
-            Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(error),
-            _ => {}
+            Err(error) if error.kind() != ErrorKind::WouldBlock => Err(error),
+            _ => Ok(read),
         }
-        let come = first.get(..read.unwrap_or(0)).unwrap_or_default();
-        self.buffer.extend_from_slice(come);
-        Ok(read)
     }
 
     /// The length of the request that has begun.
