@@ -2,6 +2,7 @@
 //! cluster's state ([`reconcile`]); everybody else looks things up.
 
 mod doubts;
+pub(crate) mod free_memory;
 pub(crate) mod heal;
 mod local;
 mod lookup;

@@ -25,7 +25,7 @@ use tokio::time::Instant;
 use crate::groups::{self, Coordinators};
 use crate::meters::Meters;
 use crate::neighbours::{Neighbours, NoNeighbours};
-use crate::partitions::{Partitions, Reconciler, heal};
+use crate::partitions::{Partitions, Reconciler, free_memory, heal};
 use crate::producer_ids::ProducerIds;
 use crate::topics::Placing;
 use crate::{Broker, BrokerSettings, Formation, StartError};
@@ -107,6 +107,7 @@ impl Broker {
             spawn(retention::run(broker.clone())),
             spawn(scrub::run(broker.clone())),
             spawn(heal::run(broker.clone())),
+            spawn(free_memory::run(broker.clone())),
         ]);
         Ok(broker)
     }

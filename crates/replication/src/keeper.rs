@@ -121,10 +121,6 @@ impl<M: Machine> Keeper<M> {
             self.hand_on().await;
             self.instances.stop().await;
         }
-        if let Some(dormant) = self.instances.dormant() {
-            // One may have been issued while the group was stopping.
-            dormant.end_tickets();
-        }
         let log = self.shared.log.path().display();
         if self.shared.is_stopping() {
             tracing::debug!(%log, "the group has stopped");
@@ -265,9 +261,11 @@ impl<M: Machine> Keeper<M> {
 
     /// Hands leadership on where the disk has failed under a leader.
     async fn hand_on(&self) {
-        // The followers of a hibernating leader stand for election once their tickets have ended.
-        let raft = self.instances.current();
-        if let Some(handover) = raft.and_then(|raft| Handover::of(&*raft, self.replica)) {
+        let handover = match self.instances.state() {
+            Current::Runs(raft) => Handover::of(&*raft, self.replica),
+            Current::Hibernates(dormant) => Handover::of_dormant(&dormant),
+        };
+        if let Some(handover) = handover {
             let (log, heir) = (self.shared.log.path().display(), handover.heir());
             tracing::warn!(%log, %heir, "handing leadership on, for the disk has failed");
             self.instances.hand_over(handover).await;

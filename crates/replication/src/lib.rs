@@ -51,6 +51,7 @@ pub use state_group::{StateGroup, StateMachine};
 pub use status::{GroupEnds, GroupStatus};
 
 // What the groups' interface speaks of: who uses it need not name the log's crate.
+pub use segment_log::disk::unmap_free_heap;
 pub use segment_log::{
     Fetched, FilePart, Log, LogSettings, NoSpace, OpenLogError, ReadFromError, ReadLogError,
     SegmentDamage, SegmentInfo, SyncFailed, TermEnd,

@@ -25,7 +25,7 @@ mod simulated;
 pub use durable::{
     create_file_durably, read_small_file, remove_file_durably, replace_file_durably,
 };
-pub use mapping::{BUS_ERROR_EXIT_CODE, install_bus_error_handler};
+pub use mapping::{BUS_ERROR_EXIT_CODE, install_bus_error_handler, unmap_free_heap};
 pub use real::RealDisk;
 pub use seam::{CacheId, DirectoryEntry, Disk, DiskFile};
 pub use simulated::SimulatedDisk;

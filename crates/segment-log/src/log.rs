@@ -231,6 +231,16 @@ impl Log {
         tell();
     }
 
+    /// Frees the newest entries that are kept in memory, if all are written: for a log that is idle.
+    pub fn drop_tail_cache(&self) {
+        let mut state = self.inner.state.lock();
+        if state.written == state.end {
+            let end = state.end.index;
+            state.tail.restart(end);
+            state.waiting.shrink_to_fit();
+        }
+    }
+
     /// The settings in force.
     pub fn settings(&self) -> LogSettings {
         self.inner.state.lock().settings.clone()

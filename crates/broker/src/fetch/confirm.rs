@@ -3,7 +3,8 @@
 //!
 //! Records and ends are answered by a lease: without another word where a quorum has answered within two thirds of an
 //! election timeout. A voter that has answered elects nobody else for as long, unless it was started anew in between (it
-//! forgets what it has answered) or its leader has handed over. So for that long a fetch may be answered as things stood a
+//! forgets what it has answered), its leader has handed over, or its connections with the leader's broker are closed.
+//! So for that long a fetch may be answered as things stood a
 //! moment ago: too few records, all of them committed, and an older high watermark; the next one brings the rest. That an
 //! offset lies above the log end is no such answer (a client begins somewhere else upon it), and what ListOffsets finds is
 //! none either: a quorum is asked.

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use model::{LogIndex, ReplicaId};
-use openraft::Instant;
 use openraft::async_runtime::watch::WatchReceiver;
 
 use super::{Current, Group};
@@ -33,8 +32,7 @@ impl<M: Machine> Group<M> {
         let others = metrics.replication.iter().flatten();
         let others = others.filter(|(id, _)| **id != self.replica.get());
         let followers = others.map(|(id, matched)| {
-            let answered = metrics.heartbeat.as_ref().and_then(|sent| *sent.get(id)?);
-            let silent_for = answered.map(|sent| sent.elapsed());
+            let silent_for = self.instances.follower_silence(&metrics, *id);
             self.follower(ReplicaId::new(*id), metrics.last_log, *matched, silent_for)
         });
         followers.collect()
@@ -79,7 +77,7 @@ impl<M: Machine> Group<M> {
     }
 
     /// Whether a quorum has answered this leader so lately that no other can have been elected since, unless a voter
-    /// was started anew in between.
+    /// has restarted in between, or [lost its connections](super::lease) with this broker.
     pub(crate) fn is_confirmed(&self) -> bool {
         let leadership = self.leadership.borrow();
         self.instances.leads_confirmed(&leadership, self.replica)

@@ -11,7 +11,6 @@
 use std::sync::Arc;
 
 use model::ReplicaId;
-use openraft::Instant as _;
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::Instant;
 
@@ -72,17 +71,18 @@ impl<M: Machine> Instances<M> {
     /// The leader's state, if no follower that answers needs anything.
     fn dormant_leader(&self, raft: &Instance<M>) -> Option<Dormant> {
         let metrics = raft.data_metrics().borrow_watched().clone();
-        let (last, answered) = (metrics.last_log?, metrics.heartbeat?);
-        let mut others = metrics.replication?;
+        let last = metrics.last_log?;
+        let mut others = metrics.replication.clone()?;
         others.remove(raft.node_id());
         // Few, and their followers act on what they hear.
         if !others.is_empty() && matches!(self.group(), GroupId::State(_)) {
             return None;
         }
         let followers = others.into_iter().map(|(id, matched)| {
-            let sent = answered.get(&id).copied().flatten();
-            let sent = sent.filter(|sent| self.replayed_lease(**sent).is_none());
-            let heard = sent.and_then(|sent| Instant::now().checked_sub(sent.elapsed()));
+            let now = Instant::now();
+            let heard = self
+                .follower_silence(&metrics, id)
+                .and_then(|silence| now.checked_sub(silence));
             Partner::new(self.pulses.contact(ReplicaId::new(id)), matched, heard)
         });
         let dormant = Dormant {
@@ -114,6 +114,7 @@ impl<M: Machine> Instances<M> {
         self.shut_down().await;
         let log = self.shared.log.path().display();
         if is_idle() {
+            self.shared.hibernate();
             self.set_current(Current::Hibernates(Arc::new(dormant)));
             return tracing::debug!(%log, "the group hibernates");
         }

@@ -13,7 +13,7 @@ use tokio::sync::{Notify, Semaphore};
 use tokio_util::task::TaskTracker;
 
 use super::dormant::{Dormant, DormantRole};
-use super::lease::ReplayedLease;
+use super::lease::Replayed;
 use super::open::open_shared;
 use super::uses::Uses;
 use super::{Opening, Surroundings};
@@ -56,7 +56,7 @@ pub(crate) struct Instances<M: Machine> {
     /// See [`Surroundings::campaigns`].
     pub(crate) campaigns: Arc<Semaphore>,
     current: RwLock<Current<M>>,
-    pub(super) replayed: Mutex<Option<ReplayedLease>>,
+    pub(super) replayed: Mutex<Option<Replayed>>,
     /// Notifies its waiters when the group wakes, hibernates, takes a ticket or stops.
     pub(crate) changed: Notify,
     pub(super) uses: Uses,
@@ -177,11 +177,6 @@ impl<M: Machine> Instances<M> {
 
     pub(crate) fn peers(&self) -> &dyn Peers {
         &*self.starter.peers
-    }
-
-    /// Whether the one that runs is on its way out: after a handover that has failed, where its successor waits for space.
-    pub(crate) fn is_being_replaced(&self) -> bool {
-        self.replacing.try_lock().is_err()
     }
 
     /// Waits until no instance is being replaced.

@@ -2,15 +2,17 @@
 //! two thirds of an election timeout.
 //!
 //! Among many groups that timeout is stretched, so that a busy broker does not pass for a dead one. A broker that has also lost its
-//! connections is given only the timeout that is set.
+//! connections is given only the timeout that is set. Should it live all the same, it answers fetches as things stood until its
+//! stretched lease ends; it commits and confirms nothing.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use model::ReplicaId;
 use openraft::async_runtime::watch::WatchReceiver;
+use openraft::metrics::RaftDataMetrics;
 use openraft::raft::TransferLeaderRequest;
 use openraft::{AsyncRuntime, Instant as _};
-use tokio::time::Instant;
 
 use super::dormant::Dormant;
 use super::instance::{Current, Instance, Instances};
@@ -18,6 +20,7 @@ use crate::keeper::Leadership;
 use crate::pulse::Contact;
 use crate::raft::machine::Machine;
 use crate::raft::runtime::Runtime;
+use crate::raft::types::Types;
 
 type RaftInstant = <Runtime as AsyncRuntime>::Instant;
 
@@ -25,11 +28,10 @@ type RaftInstant = <Runtime as AsyncRuntime>::Instant;
 /// there is no quorum.
 const SILENT_TIMEOUTS_MAX: u32 = 3;
 
-/// The lease with which a leader woke. openraft takes [replayed](crate::raft::replay) answers for new ones.
-#[derive(Clone, Copy)]
-pub(super) struct ReplayedLease {
-    replay_ended: RaftInstant,
-    confirmed_at: Option<Instant>,
+/// What a leader knew when it woke. openraft takes [replayed](crate::raft::replay) answers for new ones.
+pub(super) struct Replayed {
+    ended: RaftInstant,
+    before: Arc<Dormant>,
 }
 
 fn lease_of(election_timeout: Duration) -> Duration {
@@ -96,19 +98,32 @@ impl<M: Machine> Instances<M> {
         broker.lost_for() >= Some(lease_of(self.pulses.settings.election_timeout))
     }
 
-    /// A replay has just ended; a quorum had answered a request that was sent at `confirmed_at`.
-    pub(super) fn note_replay(&self, confirmed_at: Option<Instant>) {
-        *self.replayed.lock() = Some(ReplayedLease {
-            replay_ended: RaftInstant::now(),
-            confirmed_at,
-        });
+    /// Notes that the replay of `before` has just ended.
+    pub(super) fn note_replay(&self, before: Arc<Dormant>) {
+        let ended = RaftInstant::now();
+        *self.replayed.lock() = Some(Replayed { ended, before });
     }
 
     /// What counts in place of the answer to a request that was sent at this time, if that may have been replayed.
-    pub(super) fn replayed_lease(&self, sent: RaftInstant) -> Option<ReplayedLease> {
-        self.replayed
-            .lock()
-            .filter(|lease| sent <= lease.replay_ended)
+    fn replayed_at(&self, sent: RaftInstant) -> Option<Arc<Dormant>> {
+        let replayed = self.replayed.lock();
+        let replayed = replayed.as_ref().filter(|replay| sent <= replay.ended)?;
+        Some(replayed.before.clone())
+    }
+
+    /// How long ago the newest request was sent that a follower has answered.
+    pub(super) fn follower_silence(
+        &self,
+        metrics: &RaftDataMetrics<Types>,
+        id: u64,
+    ) -> Option<Duration> {
+        let sent = *(*metrics.heartbeat.as_ref()?.get(&id)?)?;
+        let Some(before) = self.replayed_at(sent) else {
+            return Some(sent.elapsed());
+        };
+        let mut followers = before.followers().iter();
+        let follower = followers.find(|one| one.contact.replica.get() == id)?;
+        Some(follower.heard()?.elapsed())
     }
 
     /// Whether a replica leads, as a quorum has said within `time`.
@@ -128,8 +143,8 @@ impl<M: Machine> Instances<M> {
             Current::Runs(raft) => raft,
         };
         let sent = *raft.data_metrics().borrow_watched().last_quorum_acked?;
-        match self.replayed_lease(sent) {
-            Some(lease) => Some(lease.confirmed_at?.elapsed()),
+        match self.replayed_at(sent) {
+            Some(before) => Some(before.confirmed_at()?.elapsed()),
             None => Some(sent.elapsed()),
         }
     }

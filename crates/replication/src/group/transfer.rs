@@ -31,7 +31,10 @@ impl<M: Machine> Group<M> {
 
     /// As [`Group::transfer_leadership`], for who holds `changing`.
     pub(super) async fn hand_over(&self, to: ReplicaId) -> Result<(), TransferError> {
-        if self.instances.is_being_replaced() {
+        // Waking takes a moment; a replacement after a failed handover may wait for disk space.
+        let settled =
+            tokio::time::timeout(self.settings.heartbeat_interval, self.instances.settled());
+        if settled.await.is_err() {
             return Err(TransferError::Busy);
         }
         let term = self.serving_term().map_err(|error| match error {

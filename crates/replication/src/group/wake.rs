@@ -81,7 +81,7 @@ impl<M: Machine> Instances<M> {
         Ok(raft)
     }
 
-    async fn start_leader(&self, dormant: &Dormant) -> Started<M> {
+    async fn start_leader(&self, dormant: &Arc<Dormant>) -> Started<M> {
         let last = Some(dormant.last);
         let known = dormant.followers().iter();
         let known = known.filter(|one| one.matched() == last && one.was_heard_within(self.lease()));
@@ -98,7 +98,7 @@ impl<M: Machine> Instances<M> {
             let _ = timeout(self.lease() / 4, replayed).await;
         }
         self.shared.replay.end();
-        self.note_replay(dormant.confirmed_at());
+        self.note_replay(dormant.clone());
         started
     }
 }

@@ -43,6 +43,8 @@ pub(super) async fn watch_leaders<M: Machine>(
 struct Successor<'a, M: Machine> {
     instances: &'a Arc<Instances<M>>,
     leader: Arc<Contact>,
+    /// The other followers.
+    others: Box<[Arc<Contact>]>,
     /// How many other followers stand before this one.
     rank: u32,
 }
@@ -57,7 +59,9 @@ impl<'a, M: Machine> Successor<'a, M> {
         let position = followers().position(|one| *one == replica)?;
         // Spreads a broker's leaderships over the others.
         let turn = (crc32fast::hash(&group.encode()) >> 8) as usize;
+        let others = followers().filter(|one| **one != replica);
         Some(Self {
+            others: others.map(|one| instances.pulses.contact(*one)).collect(),
             instances,
             leader: instances.pulses.contact(leader),
             rank: ((position + turn) % followers().count()) as u32,
@@ -111,7 +115,10 @@ impl<'a, M: Machine> Successor<'a, M> {
     async fn stand(&self) {
         let instances = self.instances;
         let pause = instances.pulses.settings.election_timeout / 2;
-        let turn = instances.campaigns.acquire().await;
+        // An election that cannot be won now must not hold up others.
+        let reached = self.others.iter().filter(|one| one.has_session()).count();
+        let can_win = reached > self.others.len() / 2;
+        let turn = OptionFuture::from(can_win.then(|| instances.campaigns.acquire())).await;
         if self.due_in() != Some(Duration::ZERO) {
             return;
         }

@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use futures_util::future::select_all;
+use futures_util::future::{OptionFuture, select_all};
 use tokio::time::{Instant, sleep};
 
 use crate::group::{Dormant, Instances, Partner};
@@ -20,6 +20,7 @@ pub(super) async fn keep<M: Machine>(
     if dormant.followers().is_empty() {
         return std::future::pending().await;
     }
+    let _end = EndTickets(dormant);
     loop {
         let followers = dormant.followers().iter();
         select_all(followers.map(|one| Box::pin(keep_one(instances, dormant, one)))).await;
@@ -29,24 +30,57 @@ pub(super) async fn keep<M: Machine>(
     }
 }
 
-/// Returns once the follower needs a running leader: it has another log or vote, or its version cannot hibernate.
+/// Ends the tickets when the leader no longer hibernates, or its group stops.
+struct EndTickets<'a>(&'a Dormant);
+
+impl Drop for EndTickets<'_> {
+    fn drop(&mut self) {
+        self.0.end_tickets();
+    }
+}
+
+/// Returns once the group needs a running leader.
 async fn keep_one<M: Machine>(instances: &Instances<M>, dormant: &Dormant, follower: &Partner) {
+    loop {
+        let is_held = tokio::select! {
+            is_held = Box::pin(issue(instances, dormant, follower)) => is_held,
+            // Only a running leader without a quorum falls silent. Pulses would keep its last followers from electing another.
+            () = Box::pin(loses_quorum(instances, dormant)), if dormant.followers().len() > 2 => false,
+        };
+        if !is_held {
+            return;
+        }
+        OptionFuture::from(follower.ticket_ends()).await;
+    }
+}
+
+async fn loses_quorum<M: Machine>(instances: &Instances<M>, dormant: &Dormant) {
+    while instances.holds_lease(dormant) {
+        sleep(instances.election_timeout / 2).await;
+    }
+}
+
+/// Tries until the follower holds a ticket. False where it has another log or vote, or its version cannot hibernate.
+async fn issue<M: Machine>(
+    instances: &Instances<M>,
+    dormant: &Dormant,
+    follower: &Partner,
+) -> bool {
     while let Some(ticket) = follower.contact.issue().await {
         let sent = Instant::now();
-        match Box::pin(ask(instances, dormant, follower, ticket.id())).await {
-            Some(Hibernated::Differs) => return,
+        match ask(instances, dormant, follower, ticket.id()).await {
+            Some(Hibernated::Differs) => break,
             Some(Hibernated::HoldsTicket) => {
-                let ended = ticket.ended();
                 follower.agrees(dormant.last, sent, Some(ticket));
-                ended.await;
-                continue;
+                return true;
             }
             Some(Hibernated::NotYet) => follower.agrees(dormant.last, sent, None),
             None => {}
         }
         drop(ticket);
-        Box::pin(sleep(instances.ticks.heartbeat)).await;
+        sleep(instances.ticks.heartbeat).await;
     }
+    false
 }
 
 async fn ask<M: Machine>(

@@ -13,7 +13,7 @@ use openraft::raft::TransferLeaderRequest;
 use super::machine::Machine;
 use super::network::Network;
 use super::types::{RaftLogId, Vote};
-use crate::group::Instance;
+use crate::group::{Dormant, Instance};
 use crate::peer::RequestKind;
 
 /// Who is to lead next.
@@ -44,6 +44,20 @@ impl Handover {
             heir: *heir,
             matched: *matched,
             voters,
+        })
+    }
+
+    /// To the follower with the longest log that was heard last; `None` where the replica has no followers.
+    pub(crate) fn of_dormant(dormant: &Dormant) -> Option<Self> {
+        let followers = dormant.followers().iter();
+        let heir = followers
+            .clone()
+            .max_by_key(|one| (one.matched(), one.heard()))?;
+        Some(Self {
+            vote: dormant.vote(),
+            heir: heir.contact.replica.get(),
+            matched: heir.matched(),
+            voters: followers.map(|one| one.contact.replica.get()).collect(),
         })
     }
 

@@ -37,7 +37,7 @@ const READS_MAX: usize = 1_000;
 pub(crate) struct LogReader {
     log: Log,
     votes: GroupVotes,
-    /// Entries below were applied in the state that the group was opened with.
+    /// Entries below were applied in the state that the group was opened or has hibernated with.
     opened_at: LogIndex,
     /// Read from the disk a moment ago: while it starts, openraft goes through the log in small steps, forwards and
     /// backwards.
@@ -59,7 +59,7 @@ impl LogReader {
         Self {
             log: shared.log.clone(),
             votes: shared.votes.clone(),
-            opened_at: shared.opened_at,
+            opened_at: *shared.opened_at.lock(),
             near: None,
             stopping: shared.stopping.clone(),
             pace: shared.pace.clone(),

@@ -72,8 +72,8 @@ pub(crate) struct Shared<M> {
     pub(crate) log: Log,
     pub(crate) votes: GroupVotes,
     pub(crate) clock: Arc<dyn Clock>,
-    /// The first entry behind the state that the group was opened with.
-    pub(crate) opened_at: LogIndex,
+    /// The first entry behind the state that the group was opened or has hibernated with.
+    pub(crate) opened_at: Mutex<LogIndex>,
     pub(crate) applied: RwLock<Applied<M>>,
     /// The producers as of the log's very end.
     pub(crate) tail: Mutex<Producers>,
@@ -136,7 +136,7 @@ impl<M: Machine> Shared<M> {
             log,
             votes,
             clock,
-            opened_at: applied.position.next(),
+            opened_at: Mutex::new(applied.position.next()),
             applied: RwLock::new(applied),
             tail: Mutex::default(),
             snapshot: Mutex::new(snapshot),
@@ -235,6 +235,13 @@ impl<M: Machine> Shared<M> {
     /// Counts applied commands. Most groups never have one.
     pub(crate) fn commands(&self) -> &watch::Sender<u64> {
         self.commands.get_or_init(watch::Sender::default)
+    }
+
+    /// Frees what only a running instance needs. The next one starts without reading the log.
+    pub(crate) fn hibernate(&self) {
+        *self.opened_at.lock() = self.applied.read().position.next();
+        self.log.drop_tail_cache();
+        self.waiting.shrink();
     }
 
     /// From now on nothing is waited for any more.

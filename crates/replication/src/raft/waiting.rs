@@ -79,6 +79,11 @@ impl Waiting {
         self.queue.lock().waiters.is_empty()
     }
 
+    /// Frees the capacity that a burst has left.
+    pub(crate) fn shrink(&self) {
+        self.queue.lock().waiters.shrink_to_fit();
+    }
+
     /// Answers all proposers with "unknown". For a closed group: a proposal that raced the shutdown may have no other answer.
     pub(crate) fn give_all_up(&self) {
         let waiters = {

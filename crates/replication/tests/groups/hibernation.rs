@@ -6,7 +6,7 @@ use std::time::Duration;
 use model::{Offset, PartitionIndex, ReplicaId};
 use parking_lot::Mutex;
 use replication::peer::RequestKind;
-use replication::{ProduceOutcome, ReplicationSettings};
+use replication::{GroupStart, ProduceOutcome, ReplicationSettings};
 
 use crate::harness::{TOPIC, read_all, small_segments, stamped, until};
 use crate::trio::{Cluster, calm};
@@ -45,8 +45,8 @@ fn record_requests(cluster: &Cluster) -> Arc<Mutex<Vec<(RequestKind, usize)>>> {
 async fn pulses_alone_keep_the_lease_and_the_replicas_in_sync() {
     let (cluster, leader) = hibernating(3).await;
     let seen = record_requests(&cluster);
-    // Four in 100 ms: longer than the election timeout, and than a follower may be silent.
-    until(|| seen.lock().len() > 160).await;
+    // Six in 100 ms: longer than the election timeout, and than a follower may be silent.
+    until(|| seen.lock().len() > 240).await;
     assert!(
         seen.lock()
             .iter()
@@ -168,4 +168,78 @@ async fn a_hibernating_leader_hands_over() {
     handed.await.expect("the first attempt succeeds");
     assert_eq!(cluster.successor_of(old).await, new);
     cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_leader_that_reaches_one_follower_of_four_lets_it_elect_another() {
+    let soon =
+        |settings: &mut ReplicationSettings| settings.hibernate_after = Duration::from_millis(20);
+    let mut cluster = Cluster::found_with(&[0, 1, 2, 3, 4], small_segments(), soon).await;
+    all_hibernate(&cluster).await;
+    let old = cluster.leader().await;
+    cluster.kill((old + 1) % 5).await;
+    for other in [old + 2, old + 3] {
+        cluster.network.cut(old, other % 5);
+    }
+    cluster.successor_of(old).await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn waking_does_not_make_a_silent_follower_heard() {
+    let (mut cluster, leader) = hibernating(3).await;
+    let dead = (leader + 1) % 3;
+    cluster.kill(dead).await;
+    let is_silent = || {
+        let mut followers = cluster.group(leader).followers().into_iter();
+        let dead = followers.find(|one| one.replica.get() == dead).unwrap();
+        dead.silent_for
+            .is_none_or(|silence| silence > Duration::from_secs(1))
+    };
+    until(is_silent).await;
+    cluster.produce(stamped(5, 0, 3, 1)).await;
+    assert!(is_silent());
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_hibernating_leader_whose_disk_fails_hands_over() {
+    let (cluster, old) = hibernating(3).await;
+    let seen = record_requests(&cluster);
+    cluster.members[&old].disk.fail_next_sync(".log");
+    let log = cluster.group(old).log().clone();
+    let rolled = tokio::task::spawn_blocking(move || log.roll()).await;
+    assert!(rolled.unwrap().is_err());
+    cluster.successor_of(old).await;
+    assert!(seen.lock().contains(&(RequestKind::TransferLeader, 0)));
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn among_many_groups_a_disconnected_leader_is_succeeded_before_the_stretched_timeout() {
+    for hibernates in [false, true] {
+        let change = if hibernates { hibernates_soon } else { calm };
+        let cluster = Cluster::found_with(&[0, 1, 2], small_segments(), change).await;
+        let start = GroupStart::Found([0, 1, 2].map(ReplicaId::new).to_vec());
+        let mut groups = Vec::new();
+        for replica in 0..3 {
+            let replication = &cluster.process(replica).replication;
+            let (partition, settings) = (PartitionIndex::new(1), small_segments());
+            let opened =
+                replication.open_log_group(TOPIC, partition, settings, start.clone(), 10_000);
+            groups.push(opened.await.unwrap());
+        }
+        until(|| {
+            groups[0].serves()
+                && groups
+                    .iter()
+                    .all(|one| one.hears_leader() && one.hibernates() == hibernates)
+        })
+        .await;
+        cluster.cut_off(0);
+        until(|| groups[1..].iter().any(|one| one.serves())).await;
+        assert!(groups[0].hears_leader(), "its stretched timeout has passed");
+        drop(groups);
+        cluster.stop_all().await;
+    }
 }

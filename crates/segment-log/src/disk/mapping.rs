@@ -97,6 +97,15 @@ impl AsRef<[u8]> for MappedBytes {
     }
 }
 
+/// Returns the heap's free pages to the operating system. glibc alone keeps them for ever otherwise. Blocks.
+pub fn unmap_free_heap() {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    // SAFETY: it takes the allocator's own locks, and touches only memory that is free.
+    unsafe {
+        libc::malloc_trim(0);
+    }
+}
+
 /// From now on a mapped page that cannot be read ends the process with a line on stderr that names the
 /// file, and with [`BUS_ERROR_EXIT_CODE`]. A bus error elsewhere keeps its default action. Once per process.
 pub fn install_bus_error_handler() -> io::Result<()> {
