@@ -19,5 +19,6 @@ mod operations;
 mod out_of_reach;
 mod paused;
 mod programs;
+mod released;
 mod rolling_restart;
 mod waits;

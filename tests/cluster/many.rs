@@ -9,6 +9,8 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use crate::metrics::await_hibernating;
+
 const TOPIC: &str = "many";
 
 /// Partitions of a broker alone.
@@ -23,6 +25,9 @@ const TAKEOVER_MAX: Duration = Duration::from_secs(5);
 
 /// What a partition that was not used since the start may take of a broker's memory, in KiB: more than twice what it does.
 const RESIDENT_KIB_MAX: u64 = 24;
+
+/// The same for one that was used and hibernates: half of what it takes awake.
+const USED_KIB_MAX: u64 = 56;
 
 /// Partitions that are written to in one request.
 const TOGETHER: usize = 50;
@@ -86,17 +91,23 @@ fn resident_kib(broker: &Broker) -> Option<u64> {
 fn a_broker_with_thousands_of_partitions_starts_serves_and_stays_small() {
     let mut broker = Broker::start();
     let empty = resident_kib(&broker);
+    let each_kib =
+        |broker: &Broker| Some(resident_kib(broker)?.saturating_sub(empty?) / u64::from(ALONE));
     let partitions = ALONE.to_string();
     broker
         .strand(&["topic", "create", TOPIC, "--partitions", &partitions])
         .ok();
     let written = write_to_all(broker.grpc(), ALONE);
+    if cfg!(target_env = "gnu") {
+        eventually("the memory of hibernating partitions freed", || {
+            (each_kib(&broker) <= Some(USED_KIB_MAX)).then_some(())
+        });
+    }
     broker.kill();
     let began = Instant::now();
     broker.restart();
     let started = began.elapsed();
-    let resident = resident_kib(&broker).zip(empty);
-    let each = resident.map(|(now, empty)| now.saturating_sub(empty) / u64::from(ALONE));
+    let each = each_kib(&broker);
     let again = write_to_all(broker.grpc(), ALONE);
     println!(
         "{ALONE} partitions: started in {started:?}, {each:?} KiB each, written in {written:?} and {again:?}"
@@ -122,6 +133,7 @@ fn hundreds_of_replicated_partitions_get_over_the_loss_of_a_broker() {
     });
     cluster.await_all_ready();
     let before = write_to_all(&cluster.grpc(0), partitions);
+    await_hibernating(&cluster, &cluster.ids(), partitions);
     cluster.kill(1);
     let after = write_to_all(&cluster.grpc(0), partitions);
     println!(

@@ -19,6 +19,20 @@ fn sum(cluster: &Cluster, ids: &[u32], series: &str) -> u64 {
     ids.iter().map(|id| value(cluster, *id, series)).sum()
 }
 
+/// Waits until this many replicas hibernate on each of the brokers.
+#[track_caller]
+pub(crate) fn await_hibernating(cluster: &Cluster, ids: &[u32], replicas: u32) {
+    let hibernating = |id: &u32| value(cluster, *id, "strandline_hibernating_partitions");
+    eventually(
+        &format!("{replicas} hibernating replicas on each of {ids:?}"),
+        || {
+            ids.iter()
+                .all(|id| hibernating(id) == u64::from(replicas))
+                .then_some(())
+        },
+    );
+}
+
 #[test]
 fn metrics_of_the_others_tell_what_a_dead_broker_lacks_until_it_has_caught_up() {
     let mut cluster = Cluster::start(3);

@@ -1,18 +1,16 @@
 //! Every broker stops with SIGTERM and starts again, one after the other, while lines are produced: as it was, or as
 //! another release.
 
-use std::fs::{self, File, Permissions};
 use std::io::Write;
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually, skip};
-use tempfile::TempDir;
 
 use crate::lines::all_there;
+use crate::metrics::await_hibernating;
+use crate::released::released;
 
 const TOPIC: &str = "rolling";
 
@@ -29,7 +27,7 @@ fn a_rolling_restart_loses_and_doubles_nothing_and_the_producer_does_not_notice(
 #[test]
 fn a_cluster_of_the_last_release_is_upgraded_one_broker_after_the_other() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let released = match released(&home) {
+    let released = match released(&home, "strand") {
         Ok(released) => released,
         Err(lacking) => return skip("a rolling upgrade", &lacking),
     };
@@ -47,6 +45,14 @@ fn a_cluster_of_the_last_release_is_upgraded_one_broker_after_the_other() {
             lead(cluster, next);
         }
     });
+    // A follower that goes back cannot hibernate: its leader wakes for it.
+    let follower = (cluster.await_leader(TOPIC, 0) + 1) % 3;
+    cluster.terminate(follower);
+    await_hibernating(&cluster, &[(follower + 1) % 3, (follower + 2) % 3], 1);
+    cluster.run_as(follower, Some(&released));
+    cluster.restart(follower);
+    await_hibernating(&cluster, &cluster.ids(), 0);
+    lead(&cluster, follower);
 }
 
 /// Stops one broker after the other, and has `start` start it, while lines are produced: all of them are there then.
@@ -99,25 +105,4 @@ fn lead(cluster: &Cluster, id: u32) {
         cluster.strand(&transfer);
         (cluster.leader(TOPIC, 0) == Some(id)).then_some(())
     });
-}
-
-/// The `strand` of the last release, which lies packed beside the checkout; or what is lacking.
-fn released(home: &TempDir) -> Result<PathBuf, String> {
-    let packed = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../../shared/released/87c8b2a/strand.xz"
-    );
-    if !Path::new(packed).exists() {
-        return Err(format!("there is no {packed}"));
-    }
-    let unpacked = home.path().join("strand");
-    let file = File::create(&unpacked).expect("the file can be created");
-    let mut unpack = Command::new("xz");
-    let unpack = unpack
-        .args(["--decompress", "--stdout", packed])
-        .stdout(file);
-    let status = unpack.status().map_err(|error| format!("xz: {error}"))?;
-    assert!(status.success(), "{packed} cannot be unpacked: {status}");
-    fs::set_permissions(&unpacked, Permissions::from_mode(0o755)).expect("it is our file");
-    Ok(unpacked)
 }
