@@ -1,7 +1,7 @@
 //! An idle group hibernates: its Raft instance, which takes most of its memory and all of its CPU time, is shut down.
 //!
-//! The leader hibernates first, once nothing was proposed for a while and every follower that answers holds the whole log. It then
-//! asks each follower to do the same, and [pulses](crate::pulse) take the place of the group's heartbeats: they renew the leader's
+//! The leader hibernates first, once nothing was proposed for a while and every follower on a reachable broker holds the whole log.
+//! It then asks each follower to do the same, and [pulses](crate::pulse) take the place of the group's heartbeats: they renew the leader's
 //! lease and confirm its reads. Whatever needs Raft [wakes](super::wake) a replica: a proposal, a peer's request, the loss of
 //! the leader.
 //!
@@ -68,7 +68,7 @@ impl<M: Machine> Instances<M> {
         ((dormant.leader, dormant.last) == (asked.leader, asked.last)).then_some(dormant)
     }
 
-    /// The leader's state, if no follower that answers needs anything.
+    /// The leader's state, if no follower on a reachable broker needs anything.
     fn dormant_leader(&self, raft: &Instance<M>) -> Option<Dormant> {
         let metrics = raft.data_metrics().borrow_watched().clone();
         let last = metrics.last_log?;
@@ -92,7 +92,7 @@ impl<M: Machine> Instances<M> {
         };
         let needs_nothing = |one: &Partner| {
             let is_ready = one.matched() == Some(last) && one.contact.has_session();
-            is_ready || !one.was_heard_within(self.election_timeout)
+            is_ready || (one.contact.is_away() && !one.was_heard_within(self.election_timeout))
         };
         // The lease must last until the followers hold their tickets.
         let is_fresh = |at: Instant| at.elapsed() < self.lease() / 2;

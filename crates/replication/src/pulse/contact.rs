@@ -74,6 +74,14 @@ impl Contact {
         matches!(self.state.lock().outgoing, Outgoing::Answered(_))
     }
 
+    /// Whether the last pulse was neither answered nor refused.
+    pub(crate) fn is_away(&self) -> bool {
+        matches!(
+            self.state.lock().outgoing,
+            Outgoing::Unanswered | Outgoing::Disconnected
+        )
+    }
+
     /// Whether no pulse has arrived for half an election timeout.
     pub(crate) fn is_silent(&self) -> bool {
         self.state.lock().is_silent
