@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! cargo test -p strandline-tests --test simulation                             a few hundred seeds
-//! STRAND_SIM_SEEDS=5000 cargo test -p strandline-tests --test simulation -- --nocapture
+//! STRAND_SIM_SEEDS=10000 cargo test --release -p strandline-tests --test simulation every_fault -- --nocapture
 //! STRAND_SIM_SEED=17 cargo test -p strandline-tests --test simulation every_fault -- --nocapture    prints its whole trace
 //! STRAND_SIM_BROKER_SEEDS=1000 cargo test -p strandline-tests --test simulation whole_brokers -- --nocapture
 //! cargo test -p strandline-tests --test simulation planted -- --nocapture      the bugs that it must find, and by which seed

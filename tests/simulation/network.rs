@@ -452,11 +452,8 @@ fn is_raft(kind: RequestKind) -> bool {
 }
 
 fn checksum(request: &PeerRequest) -> u32 {
-    let mut hash = 0x811c_9dc5_u32;
-    for part in std::iter::once(&request.head).chain(&request.entries) {
-        for byte in part {
-            hash = (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
-        }
-    }
-    hash
+    let mut hash = crc32fast::Hasher::new();
+    hash.update(&request.head);
+    request.entries.iter().for_each(|entry| hash.update(entry));
+    hash.finalize()
 }
