@@ -18,6 +18,9 @@ use crate::space::{Ballast, is_full};
 /// Bounds what a damaged length makes us read, in bytes.
 const FILE_BYTES_MAX: usize = 1 << 30;
 
+/// How often a segment is tried: the journal may have the only copy. Each try writes all bytes again, so its sync proves them.
+const TRIES_MAX: usize = 4;
+
 /// The number of a record's file, and its own in there.
 type RecordNumber = (usize, usize);
 
@@ -80,7 +83,7 @@ impl SegmentWriter {
                 self.write_segment(path, &of_segment)?;
             }
         }
-        self.noted.sync()
+        Ok(())
     }
 
     /// For each log whose records were forgotten, where that was said last.
@@ -128,22 +131,24 @@ impl SegmentWriter {
         path: PathBuf,
         SegmentWrites { log, end, writes }: &SegmentWrites<'_>,
     ) -> Result<(), JournalError> {
-        let written = match write_all(&*self.disk, &path, writes) {
-            Err(error) if is_full(&error) && self.ballast.release() => {
-                write_all(&*self.disk, &path, writes)
+        let mut written = write_all(&*self.disk, &path, writes);
+        for _ in 1..TRIES_MAX {
+            match &written {
+                Ok(()) => break,
+                Err(error) if is_full(error) && !self.ballast.release() => break,
+                Err(_) => written = write_all(&*self.disk, &path, writes),
             }
-            written => written,
-        };
+        }
         match written {
             Ok(()) => Ok(()),
             Err(source) if passes(&source) => Err(JournalError::Io { file: path, source }),
             Err(error) => {
                 tracing::error!(file = %path.display(), %error, "acknowledged entries cannot be written back, their log is damaged");
                 // What is missing below a noted end is looked for in other replicas.
-                match self.noted.of(log) {
-                    Some(noted) if noted >= *end => Ok(()),
-                    _ => self.noted.note(log, *end),
+                if self.noted.of(log).is_none_or(|noted| noted < *end) {
+                    self.noted.note(log, *end)?;
                 }
+                self.noted.sync()
             }
         }
     }

@@ -308,6 +308,9 @@ impl<'a> Recovery<'a> {
                 } else if facts.end() != next.base() {
                     return Ok(Found::Torn(Box::new(scanned)));
                 } else {
+                    // After a failed sync the page cache shows a cut that the disk does not have.
+                    let cut = scanned.file.set_length(facts.bytes);
+                    cut.map_err(|error| self.io(error))?;
                     // A process that was killed may have left it unsynced.
                     self.make_sound(&*scanned.file, facts.bytes, scanned.noted_position)
                         .map_err(|error| self.io(error))?;

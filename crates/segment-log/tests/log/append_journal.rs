@@ -236,7 +236,7 @@ fn a_segment_that_cannot_be_written_back_costs_its_own_log_alone() {
         append_to_all(&mut logs, &first, round);
     }
     disk.crash();
-    disk.fail_next_sync("topic/0/00000000000000000000.0.log");
+    (0..10).for_each(|_| disk.fail_next_sync("topic/0/00000000000000000000.0.log"));
     let again = directory(disk.mount());
     for (number, log) in logs.iter_mut().enumerate().skip(1) {
         log.adopt(Subject::open(&again, number, &LogSettings::default()));
@@ -293,4 +293,31 @@ fn a_damaged_journal_is_not_taken_for_a_torn_one() {
     let error = LogDirectory::open(disk.mount(), clock, settings).err();
     let error = error.expect("acknowledged entries would be missing");
     assert!(error.to_string().contains(&file), "{error}");
+}
+
+#[test]
+fn one_failed_sync_at_the_start_loses_nothing_that_the_journal_holds() {
+    for seed in seeds(10) {
+        let disk = SimulatedDisk::new(seed);
+        let first = directory(disk.mount());
+        let mut logs = opened(&first, 3, &LogSettings::default());
+        (0..3).for_each(|round| append_to_all(&mut logs, &first, round));
+        disk.crash();
+        disk.fail_next_sync(".log");
+        let _second = directory(disk.mount());
+        disk.crash();
+        adopt_all(&mut logs, &directory(disk.mount()), &LogSettings::default());
+    }
+}
+
+#[test]
+fn a_journaled_log_can_be_repaired_though_ends_cannot_be_noted() {
+    let disk = SimulatedDisk::new(1);
+    let first = directory(disk.mount());
+    let mut logs = opened(&first, 3, &LogSettings::default());
+    (0..3).for_each(|round| append_to_all(&mut logs, &first, round));
+    disk.fail_next_sync("noted-ends");
+    first.release_log(&logs[0].path);
+    let repair = first.open_for_repair(&logs[0].path, LogSettings::default(), &[]);
+    assert!(repair.unwrap().is_whole());
 }

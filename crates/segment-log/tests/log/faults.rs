@@ -334,3 +334,22 @@ fn readers_that_race_with_cuts_at_both_ends_see_adjoining_entries_and_no_error()
         is_done.store(1, Ordering::SeqCst);
     });
 }
+
+#[test]
+fn a_segment_whose_sealing_has_failed_is_cut_again_when_the_log_is_opened() {
+    let (disk, settings) = (SimulatedDisk::new(1), small_segments());
+    let log = open(&disk, &settings).unwrap();
+    fill(&log, 1);
+    log.sync().unwrap();
+    let large = records(1, 1, 1, settings.segment_bytes as usize, 0);
+    log.append(LogIndex::new(1), vec![large], ignore()).unwrap();
+    disk.fail_next_sync(".0.log");
+    assert!(log.sync().is_err());
+    disk.kill();
+    let again = directory(disk.mount());
+    let log = again.open_log(path(), settings.clone()).unwrap();
+    let kept = entries(&log);
+    again.note_ends();
+    disk.crash();
+    assert_eq!(entries(&open(&disk, &settings).unwrap()), kept);
+}
