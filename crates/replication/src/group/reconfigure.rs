@@ -14,7 +14,7 @@ use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{ChangeMembers, EmptyNode};
 
 use super::{Group, Instance};
-use crate::error::{ProposeError, ReconfigureError, TransferError};
+use crate::error::{ProposeError, ReadIndexError, ReconfigureError, TransferError};
 use crate::members::{Follower, Members, Reconfigured};
 use crate::process;
 use crate::raft::machine::Machine;
@@ -65,7 +65,17 @@ impl<M: Machine> Group<M> {
             reason: error.to_string().into(),
         })?;
         match self.next_step(raft, wanted, term)? {
-            Step::Done => Ok(Reconfigured::Done),
+            // A leader that was deposed without knowing it has the members of some time ago.
+            Step::Done => match self.confirm().await {
+                Ok(()) => Ok(Reconfigured::Done),
+                Err(ReadIndexError::NotLeader { leader }) => {
+                    Err(ReconfigureError::NotLeader { leader })
+                }
+                Err(ReadIndexError::NoQuorum { .. }) => Err(ReconfigureError::Busy),
+                Err(ReadIndexError::Stopped { reason }) => {
+                    Err(ReconfigureError::Stopped { reason })
+                }
+            },
             Step::CatchUp { replica, lag } => Ok(Reconfigured::CatchingUp { replica, lag }),
             // Nobody is added: what is there becomes uniform.
             Step::Finish => {

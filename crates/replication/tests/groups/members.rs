@@ -398,3 +398,14 @@ async fn a_voter_that_is_cut_off_is_not_in_sync() {
     cluster.same_logs().await;
     cluster.stop_all().await;
 }
+
+#[tokio::test]
+async fn a_leader_that_is_cut_off_does_not_call_a_move_done() {
+    let cluster = Cluster::of_three().await;
+    let old = cluster.leader().await;
+    cluster.cut_off(old);
+    cluster.successor_of(old).await;
+    let stale = cluster.group(old).reconfigure(&voters(&[0, 1, 2])).await;
+    assert!(stale.is_err(), "{stale:?}");
+    cluster.stop_all().await;
+}
