@@ -158,12 +158,13 @@ async fn produce(api: &mut Api, partition: i32) {
     tokio::join!(send, receive);
 }
 
-/// How many records were acknowledged, and those whose file was not synced between their write and that.
+/// How many records were acknowledged, and those for which neither their segment nor the append journal was synced between
+/// their write to it and that.
 fn count(calls: &[Call]) -> (usize, Vec<String>) {
-    let mut written: HashMap<String, &Call> = HashMap::new();
+    let mut written: HashMap<String, Vec<&Call>> = HashMap::new();
     for call in calls.iter().filter(|call| call.is_write()) {
         for found in marks(&call.bytes) {
-            written.entry(found).or_insert(call);
+            written.entry(found).or_default().push(call);
         }
     }
     let syncs: Vec<_> = calls
@@ -176,11 +177,13 @@ fn count(calls: &[Call]) -> (usize, Vec<String>) {
             for offset in result.base_offset..result.base_offset + i64::from(result.records) {
                 acknowledged += 1;
                 let mark = mark(result.partition, offset);
-                let write = written
+                let writes = written
                     .get(&mark)
                     .unwrap_or_else(|| panic!("{mark} was acknowledged, never written"));
                 let covers = |sync: &&Call| {
-                    sync.file == write.file && write.ended < sync.began && sync.ended < answer.left
+                    let is_before =
+                        |write: &&Call| sync.file == write.file && write.ended < sync.began;
+                    writes.iter().any(is_before) && sync.ended < answer.left
                 };
                 if !syncs.iter().any(covers) {
                     unsynced.push(mark);

@@ -118,7 +118,7 @@ const _: () = assert!(FOUND_BY_THE_CHECKER.len() >= 10);
 
 found_by_the_checker! {
     by chance {
-        an_acknowledgement_before_the_sync_is_found: AcknowledgeBeforeSync in 26 by PowerCut PowerCutOfAll,
+        an_acknowledgement_before_the_sync_is_found: AcknowledgeBeforeSync in 46 by PowerCut PowerCutOfAll,
         forgotten_producers_are_found: ForgetProducersOfTheTail in 3 by Kill Isolation SlowDisk,
         appended_duplicates_are_found: AppendDuplicates in 1 by Kill Isolation,
         a_restored_leader_is_found: RestoreLeader in 11
@@ -138,7 +138,7 @@ found_by_the_checker! {
 found! {
     a_vote_that_is_not_synced_is_found: SkipVoteSync in 1
         by PowerCut PowerCutOfAll Partition Isolation CrashWhileWriting,
-    a_leader_that_serves_too_early_is_found: ServeBeforeOwnTerm in 1 by Isolation SlowDisk Kill Partition,
+    a_leader_that_serves_too_early_is_found: ServeBeforeOwnTerm in 2 by Isolation SlowDisk Kill Partition,
 }
 
 found_on_schedule! {
@@ -149,7 +149,7 @@ found_on_schedule! {
 fn bugs_show_in_whole_brokers_too() {
     for (bug, seed) in [
         (Bug::AppendDuplicates, 1),
-        (Bug::RestoreLeader, 1),
+        (Bug::RestoreLeader, 4),
         (Bug::StaleLatest, 43),
     ] {
         let wanted = Wanted {

@@ -31,14 +31,16 @@ async fn topics_that_are_created_at_the_same_time_are_spread_and_leaders_even_ou
  {
     let stage = Stage::of(3).await;
     let mut topics: Vec<String> = (0..30).map(|number| format!("t{number}")).collect();
-    let creating = (0..).zip(&topics);
-    let creating = creating.map(|(number, topic)| stage.create(number % 3, topic, 1, 2));
-    join_all(creating).await;
-    eventually("broker 0 knows them", async || {
-        stage.broker(0).describe_cluster().topics == 30
-    })
-    .await;
-    // Each broker knows what it places itself, and not at once what the others do.
+    // Ten at a time through one broker after the other: each knows at once only what it places itself, so how far brokers that
+    // place at the same time overshoot depends on the scheduler.
+    for (via, some) in (0..).zip(topics.chunks(10)) {
+        join_all(some.iter().map(|topic| stage.create(via, topic, 1, 2))).await;
+        eventually("the next broker knows them", async || {
+            some.iter()
+                .all(|topic| stage.broker((via + 1) % 3).topic(&name(topic)).is_ok())
+        })
+        .await;
+    }
     let placed = loads(&stage, &topics);
     assert!(
         difference(placed.values().map(|load| load.1)) <= 6,

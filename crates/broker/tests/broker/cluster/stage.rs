@@ -331,8 +331,13 @@ impl Stage {
             let leading = running.filter_map(|broker| Some((leads(&broker)?, broker)));
             leading.max().map(|(_, broker)| broker)
         };
-        eventually("somebody leads", async || find().is_some()).await;
-        find().unwrap()
+        let found = std::cell::Cell::new(None);
+        eventually("somebody leads", async || {
+            found.set(find());
+            found.get().is_some()
+        })
+        .await;
+        found.get().unwrap()
     }
 
     /// Has the leader of partition 0 hand it over, again until another one leads: one attempt lasts an election timeout.
