@@ -132,6 +132,8 @@ fn hundreds_of_replicated_partitions_get_over_the_loss_of_a_broker() {
         (described["under_replicated"] == 0 && described["leaderless"] == 0).then_some(())
     });
     cluster.await_all_ready();
+    // Both times include waking the partitions.
+    await_hibernating(&cluster, &cluster.ids(), partitions);
     let before = write_to_all(&cluster.grpc(0), partitions);
     await_hibernating(&cluster, &cluster.ids(), partitions);
     cluster.kill(1);

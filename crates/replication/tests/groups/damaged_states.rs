@@ -9,7 +9,7 @@ use model::ReplicaId;
 use replication::{GroupStart, OpenGroupError, StateGroup};
 use segment_log::disk::{SimulatedDisk, durable};
 
-use crate::harness::{PATIENCE, Process, until};
+use crate::harness::{PATIENCE, Process, delete_purged, until};
 use crate::network::Network;
 use crate::states::Sum;
 
@@ -147,6 +147,7 @@ impl States {
 
     /// Flips a bit amid what a segment holds, the first or the last one.
     fn damage_log(&self, replica: usize, is_last: bool) -> PathBuf {
+        delete_purged(&self.disks[replica], &Path::new("state").join(NAME));
         let mut files = self.files(replica, ".log");
         files.sort();
         let file = match is_last {

@@ -14,7 +14,7 @@ use replication::{
     AnswerSink, Cores, GroupStart, GroupStatus, LogGroup, OpenGroupError, ProduceOutcome,
     ProposeError, Replication, ReplicationSettings,
 };
-use segment_log::disk::Disk;
+use segment_log::disk::{Disk, SimulatedDisk};
 use segment_log::{LogDirectory, LogDirectorySettings, LogSettings};
 use tokio::sync::watch;
 
@@ -123,6 +123,21 @@ impl Process {
         });
         gone.await.unwrap();
     }
+}
+
+/// Deletes the purged segments of a log that a stopped process has left for the next one, for a test that picks a file by its place
+/// in the directory.
+pub(crate) fn delete_purged(disk: &SimulatedDisk, log: &std::path::Path) {
+    let clock = Arc::new(SimulatedClock::new(Timestamp::from_millis(1_000_000)));
+    let settings = LogDirectorySettings {
+        sync_threads: 0,
+        ..LogDirectorySettings::default()
+    };
+    let directory = LogDirectory::open(disk.mount(), clock, settings).expect("opens");
+    let log = directory.open_log(log, LogSettings::default());
+    let _open = log.expect("is sound");
+    directory.note_ends();
+    directory.close().expect("everything is synced");
 }
 
 /// A group of this replica alone.
@@ -240,11 +255,19 @@ pub(crate) fn read_all(group: &LogGroup, from: Offset) -> Vec<Batch> {
 
 /// Waits until something is so that nobody tells of: it is looked at every few milliseconds.
 pub(crate) async fn until(is_so: impl Fn() -> bool) {
+    until_some(|| is_so().then_some(())).await;
+}
+
+/// Waits until something is found, and returns it.
+pub(crate) async fn until_some<T>(find: impl Fn() -> Option<T>) -> T {
     let looked = async {
-        while !is_so() {
+        loop {
+            if let Some(found) = find() {
+                return found;
+            }
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
     let looked = tokio::time::timeout(PATIENCE, looked).await;
-    looked.expect("it becomes so in time");
+    looked.expect("it becomes so in time")
 }

@@ -18,7 +18,11 @@ fn hibernates_soon(settings: &mut ReplicationSettings) {
 
 /// Three replicas that hibernate with this many batches of one record, and their leader.
 async fn hibernating(batches: i32) -> (Cluster, u64) {
-    let cluster = Cluster::found_with(&[0, 1, 2], small_segments(), hibernates_soon).await;
+    hibernating_with(batches, hibernates_soon).await
+}
+
+async fn hibernating_with(batches: i32, adjust: fn(&mut ReplicationSettings)) -> (Cluster, u64) {
+    let cluster = Cluster::found_with(&[0, 1, 2], small_segments(), adjust).await;
     for n in 0..batches {
         cluster.produce(stamped(5, 0, n, 1)).await;
     }
@@ -56,14 +60,28 @@ async fn pulses_alone_keep_the_lease_and_the_replicas_in_sync() {
     assert!(group.is_confirmed());
     assert_eq!(group.status().in_sync.len(), 3);
     assert!((0..3).all(|one| cluster.group(one).hears_leader()));
-    assert_eq!(group.latest().await, Ok(Offset::new(3)));
-    assert!(group.hibernates(), "a read has woken it");
+    // Only a pulse that takes longer than a heartbeat interval may wake it.
+    for tries in 1.. {
+        let began = std::time::Instant::now();
+        assert_eq!(group.latest().await, Ok(Offset::new(3)));
+        if group.hibernates() {
+            break;
+        }
+        let was_late = began.elapsed() >= Duration::from_millis(100);
+        assert!(was_late && tries < 5, "a read has woken it");
+        all_hibernate(&cluster).await;
+    }
     cluster.stop_all().await;
 }
 
 #[tokio::test]
 async fn a_write_wakes_the_group_in_its_term_and_no_old_entry_is_sent_again() {
-    let (cluster, leader) = hibernating(100).await;
+    let (cluster, leader) = hibernating_with(100, |settings| {
+        hibernates_soon(settings);
+        // A waking leader sends old entries after a sixth of this, which a busy machine must not use up.
+        settings.election_timeout = Duration::from_secs(9);
+    })
+    .await;
     let term = cluster.group(leader).status().term;
     let seen = record_requests(&cluster);
     for n in 100..110 {

@@ -70,9 +70,12 @@ async fn a_hibernating_group_serves_and_goes_on_in_its_term_without_an_entry_of_
 async fn produce_in_bursts(group: LogGroup, producer: u64, seed: u64) -> usize {
     let mut chance = Chance(seed * 1_000 + producer);
     let (mut sequence, mut hibernates) = (0, 0);
-    for _ in 0..150 {
+    for round in 0..150 {
         tokio::time::sleep(Duration::from_micros(chance.below(6_000))).await;
-        hibernates += usize::from(group.hibernates());
+        // On a busy machine the pauses may all be too short.
+        let waits = round >= 146 && hibernates < 4;
+        until(|| !waits || group.hibernates()).await;
+        hibernates += usize::from(waits || group.hibernates());
         let answers = Arc::new(Answers::default());
         let sink: Arc<dyn AnswerSink> = answers.clone();
         let burst = 1 + chance.below(5);

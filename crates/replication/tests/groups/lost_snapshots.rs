@@ -7,7 +7,9 @@ use replication::{OpenGroupError, ProduceOutcome};
 use segment_log::disk::{SimulatedDisk, durable};
 
 use crate::catching_up::trim;
-use crate::harness::{Process, append, batch, produce, read_all, small_segments, stamped, until};
+use crate::harness::{
+    Process, append, batch, delete_purged, produce, read_all, small_segments, stamped, until,
+};
 use crate::repairs::directory;
 use crate::trio::Cluster;
 
@@ -116,6 +118,7 @@ async fn a_replica_that_has_lost_its_snapshot_deletes_no_record_that_is_still_se
     let sound = read_all(cluster.group(leader), Offset::new(40));
     cluster.stop(damaged).await;
     let disk = &cluster.members[&damaged].disk;
+    delete_purged(disk, &directory());
     // The checkpoints are sound: the state itself is not lost. The one at the base of the log stood where the snapshot does.
     let mut kept = states(disk);
     kept.sort();

@@ -9,7 +9,7 @@ use replication::{GroupStart, LogGroup, OpenGroupError, ProduceOutcome, Replicat
 use segment_log::LogSettings;
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{Answers, PATIENCE, Process, small_segments, until};
+use crate::harness::{Answers, PATIENCE, Process, small_segments, until, until_some};
 use crate::network::Network;
 
 /// Nobody stands for election because a busy machine has kept a leader waiting for a moment. For tests in which a leader
@@ -191,8 +191,7 @@ impl Cluster {
 
     /// Waits until a replica serves.
     pub(crate) async fn leader(&self) -> u64 {
-        until(|| self.serving().is_some()).await;
-        self.serving().expect("serves")
+        until_some(|| self.serving()).await
     }
 
     /// Appends a batch wherever it can be, trying again until it is acknowledged; returns its first offset.
@@ -269,8 +268,7 @@ impl Cluster {
             let mut others = running.iter().filter(|other| **other != old);
             others.find(|other| self.group(**other).status().serves)
         };
-        until(|| next().is_some()).await;
-        *next().expect("serves")
+        *until_some(next).await
     }
 
     /// Hands leadership to a replica once it keeps up, and waits until it serves.

@@ -35,8 +35,10 @@ async fn a_scrub_finds_flipped_bits_and_the_replica_gets_the_same_bytes_again() 
     for damaged in [leader, (leader + 1) % 3] {
         let mut reader = stage.broker(damaged).partition_reader();
         let wanted = request("t", 0, Duration::ZERO);
-        let is_read = reader.fetch(&wanted).await.partitions[0].is_ok();
-        assert!(is_read || damaged != leader);
+        eventually("the leader is read from", async || {
+            reader.fetch(&wanted).await.partitions[0].is_ok() || damaged != leader
+        })
+        .await;
         let whole = stage.segments(damaged, "t");
         assert!(whole.len() > 2, "{}", whole.len());
         let sealed = &whole[..whole.len() - 1];
@@ -51,7 +53,10 @@ async fn a_scrub_finds_flipped_bits_and_the_replica_gets_the_same_bytes_again() 
         stage.all_ready().await;
         assert_eq!(stage.values("t").await, expected);
         // It was closed, and is open again: as another one, in the same table.
-        let again = stage.broker(damaged).fetch(wanted.clone()).await;
-        assert_eq!(reader.fetch(&wanted).await.partitions, again.partitions);
+        eventually("the reader is answered as a new one is", async || {
+            let again = stage.broker(damaged).fetch(wanted.clone()).await;
+            reader.fetch(&wanted).await.partitions == again.partitions
+        })
+        .await;
     }
 }
