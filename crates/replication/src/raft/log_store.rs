@@ -131,7 +131,13 @@ impl<M: Machine> RaftLogStorage<Types> for LogStore<M> {
                 .append_synced(first, batches, Box::new(on_durable)),
             false => shared.log.append(first, batches, Box::new(on_durable)),
         };
-        appended.map(drop).map_err(io::Error::other)
+        appended.map_err(io::Error::other)?;
+        if changes_members && has_one_member(shared) {
+            // openraft sends entries to the new member once this returns. A replica whose disk says that it is alone resumes its
+            // term after a crash, and would use their ids again.
+            Box::pin(persist(&self.shared, |shared| Ok(shared.log.sync()?))).await?;
+        }
+        Ok(())
     }
 
     async fn truncate_after(&mut self, last: Option<RaftLogId>) -> Result<(), io::Error> {
@@ -158,6 +164,12 @@ impl<M: Machine> RaftLogStorage<Types> for LogStore<M> {
         })
         .await
     }
+}
+
+/// As of what is applied: members are changed only once the change before is.
+fn has_one_member<M: Machine>(shared: &Shared<M>) -> bool {
+    let applied = shared.applied.read();
+    applied.position.membership.membership().nodes().count() == 1
 }
 
 /// The offset behind an entry that is about to be purged. Blocks.

@@ -296,3 +296,13 @@ fn an_entry_is_applied_once() {
     assert_eq!(applied.position.last, Some(id(1, 1)));
     applied.apply(&blank(2)).unwrap();
 }
+
+#[tokio::test]
+async fn a_sole_member_has_a_change_of_members_on_disk_before_it_can_send_it() {
+    let disk = SimulatedDisk::new(1);
+    let mut store = simulated(&disk, Durability::Fsync);
+    store.append_members(1, 0).await;
+    store.apply_all().await;
+    store.append_members(1, 1).await;
+    assert_eq!(store.shared.log.ends().durable_index, LogIndex::new(2));
+}
