@@ -69,11 +69,10 @@ impl Dormant {
 
     /// When the newest request was sent that a quorum has answered; `None` without followers.
     pub(crate) fn confirmed_at(&self) -> Option<Instant> {
-        let mut heard: Vec<_> = self.followers().iter().filter_map(Partner::heard).collect();
-        heard.sort_unstable();
-        heard
-            .into_iter()
-            .nth_back(self.followers_needed().checked_sub(1)?)
+        let heard = || self.followers().iter().filter_map(Partner::heard);
+        let has_quorum =
+            |at: &Instant| heard().filter(|other| other >= at).count() >= self.followers_needed();
+        heard().filter(has_quorum).max()
     }
 
     /// Whether this replica leads, and a quorum still hibernates under it after this call: so no other was elected before.

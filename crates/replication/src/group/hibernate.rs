@@ -115,6 +115,7 @@ impl<M: Machine> Instances<M> {
         let log = self.shared.log.path().display();
         if is_idle() {
             self.shared.hibernate();
+            *self.replayed.lock() = None;
             self.set_current(Current::Hibernates(Arc::new(dormant)));
             return tracing::debug!(%log, "the group hibernates");
         }
