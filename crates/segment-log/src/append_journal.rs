@@ -89,6 +89,11 @@ impl AppendJournal {
         let found = files::find(&*disk).map_err(io_error)?;
         let is_old = |stored: &StoredJournal| runs.last().is_some_and(|last| stored.run < last);
         let (old, of_last): (Vec<_>, Vec<_>) = found.into_iter().partition(is_old);
+        if !old.is_empty() {
+            tracing::error!(
+                "an earlier version was started after an unclean stop, and has ignored the append journal: deleting it; after a power cut, the last acknowledged records may be lost"
+            );
+        }
         files::delete(&*disk, &old).map_err(io_error)?;
         let segments = SegmentWriter {
             disk,

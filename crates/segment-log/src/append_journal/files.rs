@@ -33,6 +33,13 @@ pub(super) struct StoredJournal {
     pub(super) end: Option<u64>,
 }
 
+impl StoredJournal {
+    /// `frames_before` of the file after this one. A file whose first frame has failed counts as one frame: no two may share a name.
+    pub(super) fn next_number(&self, frames: u64) -> u64 {
+        self.frames_before.saturating_add(frames.max(1))
+    }
+}
+
 /// The logs that a file has records of.
 pub(super) type LogsOfFile = BTreeMap<PathBuf, Weak<LogInner>>;
 
@@ -85,14 +92,18 @@ impl JournalFiles {
 
     fn begin(&mut self, disk: &dyn Disk) -> io::Result<()> {
         let last = self.list.back();
-        let frames_before = last.map_or(0, |last| last.stored.frames_before + last.frames);
+        let frames_before = last.map_or(0, |last| last.stored.next_number(last.frames));
         let mark = RandomState::new().hash_one(frames_before).to_be_bytes();
         let path = PathBuf::from(format!("{PREFIX}{}.{frames_before}", self.run));
         self.frame.begin(mark);
         let first = self.frame.finish();
         let end = first.len() as u64;
         let file = durable::replace_file(disk, &path, first)?;
-        disk.sync_directory(Path::new(""))?;
+        if let Err(error) = disk.sync_directory(Path::new("")) {
+            // It is in no list, so it would never be freed.
+            let _ = disk.remove_file(&path);
+            return Err(error);
+        }
         self.list.push_back(JournalFile {
             stored: StoredJournal {
                 path,

@@ -92,13 +92,16 @@ impl SegmentWriter {
         journal: &[StoredJournal],
     ) -> Result<BTreeMap<PathBuf, RecordNumber>, JournalError> {
         let mut forgotten = BTreeMap::new();
+        // Not of the last file alone: a crash may bring back an empty one that was given up while its predecessor grew.
+        let mut next_number = 0;
         for (file, stored) in journal.iter().enumerate() {
             let Some(bytes) = self.read(stored)? else {
                 continue;
             };
             let (records, frames) = frame::read(&stored.path, &bytes)?;
+            next_number = stored.next_number(frames).max(next_number);
             let next = journal.get(file + 1);
-            if next.is_some_and(|next| next.frames_before > stored.frames_before + frames) {
+            if next.is_some_and(|next| next.frames_before > next_number) {
                 // Its last frames are not what was synced.
                 let byte = bytes.len() as u64;
                 let file = stored.path.clone();
