@@ -9,10 +9,8 @@ use crate::settings::LogFormat;
 
 /// Starts logging. A second start in one process (a test) keeps the first one's.
 pub(crate) fn start(directives: &str, format: LogFormat) {
-    // The settings have checked the directives.
-    let filter = EnvFilter::builder().parse_lossy(directives);
     let logging = tracing_subscriber::fmt()
-        .with_env_filter(filter)
+        .with_env_filter(filter(directives))
         .with_writer(std::io::stderr);
     // An error means that logging has started already.
     let _ = match format {
@@ -22,6 +20,15 @@ pub(crate) fn start(directives: &str, format: LogFormat) {
         LogFormat::Json => logging.json().flatten_event(true).try_init(),
     };
     log_panics();
+}
+
+/// openraft logs an error when a heartbeat is answered after its instance was shut down, which any partition does that hibernates.
+/// A directive that names the module turns it on again.
+fn filter(directives: &str) -> EnvFilter {
+    // The settings have checked the directives.
+    EnvFilter::builder().parse_lossy(format!(
+        "openraft::core::heartbeat::worker=off,{directives}"
+    ))
 }
 
 /// A panic in a task is caught by its runtime and would else be a bare line between structured ones.
@@ -42,4 +49,30 @@ fn log_panics() {
             default(panic);
         }));
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::Level;
+    use tracing_subscriber::layer::SubscriberExt;
+
+    use super::*;
+
+    /// Whether errors of openraft's heartbeat workers and of its core are logged.
+    fn logs_errors(directives: &str) -> (bool, bool) {
+        let subscriber = tracing_subscriber::registry().with(filter(directives));
+        tracing::subscriber::with_default(subscriber, || {
+            (
+                tracing::enabled!(target: "openraft::core::heartbeat::worker", Level::ERROR),
+                tracing::enabled!(target: "openraft::core::raft_core", Level::ERROR),
+            )
+        })
+    }
+
+    #[test]
+    fn a_late_answer_to_a_heartbeat_is_no_error_unless_asked_for() {
+        assert_eq!(logs_errors("info,openraft=warn"), (false, true));
+        let asked = "info,openraft::core::heartbeat::worker=error";
+        assert_eq!(logs_errors(asked), (true, true));
+    }
 }
