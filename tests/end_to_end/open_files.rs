@@ -1,14 +1,18 @@
-//! A broker opens as many files as the hard limit allows, whatever the soft one of its shell or container is.
+//! The limit of open files bounds neither the partitions of a broker nor what is written to them.
 
 use strandline_tests::harness::{Broker, Plan};
 
+fn start_with_limit(flag: &str) -> Broker {
+    let limited = format!("ulimit {flag} 128 && exec \"$0\" \"$@\"");
+    Broker::start_as(Plan {
+        under: ["sh", "-c", &limited].map(str::to_owned).to_vec(),
+        ..Plan::default()
+    })
+}
+
 #[test]
 fn a_topic_of_more_partitions_than_the_soft_limit_of_open_files_is_served() {
-    let limited = ["sh", "-c", "ulimit -S -n 128 && exec \"$0\" \"$@\""];
-    let broker = Broker::start_as(Plan {
-        under: limited.map(str::to_owned).to_vec(),
-        ..Plan::default()
-    });
+    let broker = start_with_limit("-S -n");
     broker
         .strand(&["topic", "create", "many", "--partitions", "150"])
         .ok();
@@ -24,5 +28,41 @@ fn a_topic_of_more_partitions_than_the_soft_limit_of_open_files_is_served() {
         ]
         .concat();
         assert_eq!(broker.strand(&consume).ok().text(), "line\n");
+    }
+}
+
+#[test]
+fn more_partitions_than_the_hard_limit_of_open_files_are_written_read_and_recovered() {
+    let mut broker = start_with_limit("-n");
+    let lines: String = (0..1_000).map(|key| format!("{key}:{key}\n")).collect();
+    let topics = ["fsync", "page-cache"];
+    for topic in topics {
+        let config = format!("durability={topic}");
+        let create = [
+            "topic",
+            "create",
+            topic,
+            "--partitions",
+            "150",
+            "--config",
+            &config,
+        ];
+        broker.strand(&create).ok();
+    }
+    for written in 1..=2 {
+        for topic in topics {
+            let produce = ["produce", topic, "--key-separator", ":"];
+            broker.strand_in(&produce, lines.as_bytes()).ok();
+        }
+        broker.kill();
+        broker.restart();
+        for topic in topics {
+            let read = broker.strand(&["consume", topic, "--from-beginning", "--until-end"]);
+            let text = read.ok().text();
+            let mut values: Vec<usize> = text.lines().map(|line| line.parse().unwrap()).collect();
+            values.sort_unstable();
+            let expected: Vec<_> = (0..1_000 * written).map(|at| at / written).collect();
+            assert_eq!(values, expected, "{topic}");
+        }
     }
 }

@@ -216,12 +216,9 @@ impl Node {
         let ledger = Arc::new(Mutex::new(Replica::Opening));
         let (holders, beside) = (self.world.ledger.clone(), ledger.clone());
         let hibernate_after = self.world.hibernate_after;
+        let limits = directory_settings(self.seed);
         process.spawn(async move {
             let opened = blocking(move || {
-                let limits = LogDirectorySettings {
-                    sync_threads: 0,
-                    ..LogDirectorySettings::default()
-                };
                 let directory = LogDirectory::open(disk, clock.clone(), limits)
                     .map_err(|error| failed(&error))?;
                 let settings = ReplicationSettings {
@@ -479,4 +476,16 @@ pub(crate) fn log_settings(segment_bytes: u64, durability: Durability) -> LogSet
         tail_cache_bytes: 2048,
         ..LogSettings::default()
     }
+}
+
+/// The simulation does the work of the sync threads. On one disk of five, logs take turns with a single writable file.
+pub(crate) fn directory_settings(seed: u64) -> LogDirectorySettings {
+    let mut settings = LogDirectorySettings {
+        sync_threads: 0,
+        ..LogDirectorySettings::default()
+    };
+    if seed.is_multiple_of(5) {
+        settings.writable_files_max = std::num::NonZeroUsize::MIN;
+    }
+    settings
 }

@@ -24,6 +24,7 @@ use crate::repair::{LogRepair, RepairError};
 use crate::runs::Runs;
 use crate::segment::SegmentFile;
 use crate::space::{Ballast, SpaceBudget, is_full};
+use crate::writable_files::WritableFiles;
 
 /// Limits of one data directory.
 #[derive(Clone, Copy, Debug)]
@@ -31,8 +32,10 @@ pub struct LogDirectorySettings {
     /// Threads that write and sync. With 0 nothing is synced but by [`Log::sync`] and
     /// [`LogDirectory::run_round`]: for simulations.
     pub sync_threads: usize,
-    /// Sealed segments that may be open at a time; each costs a file handle, a map and an index.
+    /// Segments that may be open at a time for readers alone; each costs a file handle, a map and an index.
     pub open_segments_max: NonZeroUsize,
+    /// Logs whose last segment may be open for writing at a time; each costs a file handle, and a map once it is read.
+    pub writable_files_max: NonZeroUsize,
     /// When small appends of several logs share a sync.
     pub append_journal: AppendJournalSettings,
 }
@@ -42,6 +45,8 @@ impl Default for LogDirectorySettings {
         Self {
             sync_threads: 8,
             open_segments_max: NonZeroUsize::new(1024).unwrap_or(NonZeroUsize::MIN),
+            // Half of the maps that Linux allows a process by default.
+            writable_files_max: NonZeroUsize::new(32_768).unwrap_or(NonZeroUsize::MIN),
             append_journal: AppendJournalSettings::default(),
         }
     }
@@ -65,6 +70,7 @@ pub(crate) struct Shared {
     pub(crate) deletions: Deletions,
     pub(crate) budget: Arc<SpaceBudget>,
     pub(crate) meters: Meters,
+    pub(crate) writable: WritableFiles,
     ballast: Arc<Ballast>,
     /// The logs whose next segment's file is made already, oldest first.
     pub(crate) spares: Mutex<VecDeque<Weak<LogInner>>>,
@@ -107,6 +113,7 @@ impl LogDirectory {
             ballast,
             budget: Arc::new(SpaceBudget::of(&*disk)),
             meters: Meters::new(),
+            writable: WritableFiles::new(settings.writable_files_max),
             disk,
             clock,
             queue: FlushQueue::default(),
@@ -166,6 +173,7 @@ impl LogDirectory {
     }
 
     fn recover(&self, path: &Path, settings: &LogSettings) -> Result<Log, OpenLogError> {
+        self.shared.writable.close_excess();
         if !self.shared.claim(path) {
             return Err(OpenLogError::AlreadyOpen {
                 path: path.to_owned(),
@@ -390,7 +398,7 @@ impl Shared {
                 .map(|(at, _)| at);
             let Some(oldest) = oldest else { break };
             if let Some(segment) = open.swap_remove(oldest).upgrade() {
-                segment.close_if_sealed();
+                segment.close_unless_written_to();
             }
         }
     }

@@ -147,6 +147,11 @@ impl FlushQueue {
                     self.gathered(others);
                 }
             }
+            if shared.writable.has_excess() {
+                // Queued logs may count on this thread.
+                self.work.notify_one();
+                shared.writable.close_excess();
+            }
         }
     }
 
@@ -173,6 +178,7 @@ impl FlushQueue {
         let others = round_of_many(shared, little);
         for log in dirty.into_iter().chain(others) {
             log.run_queued_round();
+            shared.writable.close_excess();
         }
     }
 

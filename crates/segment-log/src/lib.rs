@@ -34,6 +34,7 @@ mod space;
 mod start_file;
 mod tail_cache;
 mod term_table;
+mod writable_files;
 
 pub use append_journal::AppendJournalSettings;
 pub use directory::{LogDirectory, LogDirectorySettings};

@@ -6,6 +6,7 @@
 
 mod append;
 mod checkpoint;
+mod close_file;
 mod locate;
 mod purge;
 mod read_by_index;
@@ -24,8 +25,8 @@ mod verify;
 mod write;
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -174,6 +175,7 @@ pub struct Log {
 pub(crate) struct LogInner {
     pub(crate) shared: Arc<Shared>,
     pub(crate) path: PathBuf,
+    this: Weak<Self>,
     was_left_unsynced: bool,
     cutting: Mutex<()>,
     round: Mutex<()>,

@@ -1,10 +1,13 @@
 //! The limit of open files: the soft one is raised to the hard one, as the Go and Java runtimes do.
 //!
 //! The soft limit is 1,024 in login shells and in many containers, for programs that pass descriptors to `select`. A
-//! broker has no such calls, needs a file or two per partition and a socket per connection, and starts no programs that
-//! would inherit the limit.
+//! broker has no such calls, is fastest with a file or two per partition, needs a socket per connection, and starts no
+//! programs that would inherit the limit.
+
+use std::num::NonZeroUsize;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use segment_log::LogDirectorySettings;
 
 /// `OPEN_MAX` of macOS, which refuses more where the hard limit is "unlimited".
 const OPEN_MAX: u64 = 10_240;
@@ -32,5 +35,53 @@ pub fn raise_open_files_limit() {
                 tracing::debug!(soft, wanted = limit, %error, "the limit of open files stays");
             }
         }
+    }
+}
+
+/// Lowers the bounds on open segment files to what the process may open.
+pub(crate) fn fit_open_files_limit(wanted: LogDirectorySettings) -> LogDirectorySettings {
+    let limit = getrlimit(Resource::Nofile).current;
+    let limit = limit.map_or(usize::MAX, |limit| limit.try_into().unwrap_or(usize::MAX));
+    let fitting = fit(wanted, limit);
+    if fitting.open_segments_max < wanted.open_segments_max {
+        let (wanted, now) = (wanted.open_segments_max, fitting.open_segments_max);
+        tracing::info!(
+            limit,
+            wanted,
+            now,
+            "lowered open_segments_max to a quarter of the limit of open files"
+        );
+    }
+    fitting
+}
+
+/// A quarter of `limit` is left to connections and small files. Readers get up to another quarter, writers the rest.
+fn fit(wanted: LogDirectorySettings, limit: usize) -> LogDirectorySettings {
+    let at_least_one = |count| NonZeroUsize::new(count).unwrap_or(NonZeroUsize::MIN);
+    let read = wanted.open_segments_max.min(at_least_one(limit / 4));
+    let written = at_least_one((limit - limit / 4).saturating_sub(read.get()));
+    LogDirectorySettings {
+        open_segments_max: read,
+        writable_files_max: wanted.writable_files_max.min(written),
+        ..wanted
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn segment_files_take_three_quarters_of_the_limit_at_most() {
+        let bounds = |limit| {
+            let fitting = fit(LogDirectorySettings::default(), limit);
+            (
+                fitting.open_segments_max.get(),
+                fitting.writable_files_max.get(),
+            )
+        };
+        assert_eq!(bounds(1_024), (256, 512));
+        assert_eq!(bounds(20_000), (1_024, 13_976));
+        assert_eq!(bounds(usize::MAX), (1_024, 32_768));
     }
 }

@@ -10,6 +10,7 @@ use segment_log::disk::Disk;
 use segment_log::{LogDirectory, LogDirectorySettings};
 
 use crate::RunError;
+use crate::open_files::fit_open_files_limit;
 use crate::settings::Settings;
 
 /// Cores, logs and groups of one data directory.
@@ -40,11 +41,11 @@ impl Storage {
         let logs = LogDirectory::open(
             disk,
             clock.clone(),
-            LogDirectorySettings {
+            fit_open_files_limit(LogDirectorySettings {
                 sync_threads: count(settings.sync_threads).get(),
                 open_segments_max: count(settings.open_segments_max),
                 ..LogDirectorySettings::default()
-            },
+            }),
         )?;
         let replication = Replication::open(
             logs.clone(),

@@ -9,8 +9,8 @@ use broker::{Broker, BrokerIdentity, BrokerSettings, Formation, registered_repli
 use model::{BrokerId, ClusterId, DiskEpoch, DiskId, ProducerId, ReplicaId, TopicName};
 use replication::process::{SimulatedProcess, blocking};
 use replication::{Cores, Replication, ReplicationSettings};
+use segment_log::LogDirectory;
 use segment_log::disk::SimulatedDisk;
-use segment_log::{LogDirectory, LogDirectorySettings};
 use strandline_tests::chance::Chance;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -195,12 +195,9 @@ impl Fleet {
         let (disk, clock) = (member.disk.mount(), self.world.clock.clone());
         let (state_of_it, within, fleet) = (boot.clone(), process.clone(), self.clone());
         let hibernate_after = self.world.hibernate_after;
+        let limits = crate::node::directory_settings(member.seed);
         process.spawn(async move {
             let opened = blocking(move || {
-                let limits = LogDirectorySettings {
-                    sync_threads: 0,
-                    ..LogDirectorySettings::default()
-                };
                 let directory = LogDirectory::open(disk, clock.clone(), limits);
                 let directory = directory.map_err(|error| error.to_string())?;
                 let cores = Arc::new(Cores::here());

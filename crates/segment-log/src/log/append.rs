@@ -22,8 +22,7 @@ const UNSYNCED_BYTES_MAX: u64 = 256 << 20;
 impl Log {
     /// Appends stamped entries from `first_index`, all or none. They can be read by index when this returns;
     /// `on_durable` is called in the order of the appends, in `page-cache` mode before this returns, unless the log or
-    /// a term begins with them: what that takes is synced, and not on the caller's thread. On a full disk both wait until
-    /// there is space.
+    /// a term begins with them or its file must be opened: a sync thread does that. On a full disk both wait until there is space.
     /// An empty log that was never purged takes any first index.
     ///
     /// # Errors
@@ -69,6 +68,7 @@ impl Log {
             self.inner.place(&mut state, batch, now);
         }
         let begins = state.terms_dirty || is_first;
+        let is_open = state.closed.is_none() && !state.is_closing;
         state.debug_check();
         let appended = Appended {
             end_index: state.end.index,
@@ -76,7 +76,8 @@ impl Log {
         };
         let is_lax = !is_synced && state.settings.durability == Durability::PageCache;
         let keeps_up = state.unsynced_bytes < UNSYNCED_BYTES_MAX;
-        if is_lax && state.may_be_lax && state.waiting.is_empty() && !begins && keeps_up {
+        if is_lax && state.may_be_lax && state.waiting.is_empty() && !begins && is_open && keeps_up
+        {
             drop(state);
             self.inner.write_inline(appended.end_index, on_durable);
         } else {

@@ -54,6 +54,11 @@ pub(super) struct Opened {
 }
 
 impl Located {
+    /// Whether the segment can be read without opening anything.
+    pub(super) fn is_open(&self) -> bool {
+        self.segment.is_open(self.active_entry.is_some())
+    }
+
     /// Marks the segment where a read has met damage: a repair begins with what is marked.
     pub(super) fn mark(&self, error: &ReadLogError) {
         match error {
@@ -133,21 +138,23 @@ impl LogInner {
             return Ok(None);
         }
         self.shared.used(&at.segment);
-        let (file, entry) = match (at.active_entry, at.segment.handle()) {
-            (Some(entry), Some(file)) => (file, entry),
-            (Some(_), None) => return Ok(None),
-            (None, _) => {
-                let disk = &*self.shared.disk;
-                let (open, now) = at
+        let disk = &*self.shared.disk;
+        let (file, entry, is_new) = match at.active_entry {
+            Some(entry) => {
+                let (file, is_new) = at.segment.open_active(disk).map_err(io)?;
+                (file, entry, is_new)
+            }
+            None => {
+                let (open, is_new) = at
                     .segment
                     .open_sealed(disk, &at.facts, &at.terms, at.interval)
                     .map_err(io)?;
-                if now {
-                    self.shared.opened(&at.segment);
-                }
-                (open.file, wanted.entry(&open.index))
+                (open.file, wanted.entry(&open.index), is_new)
             }
         };
+        if is_new {
+            self.shared.opened(&at.segment);
+        }
         let base = at.facts.name;
         let from = entry.map_or(
             Cursor {

@@ -109,6 +109,7 @@ impl LogInner {
         let end = behind(start);
         state.cuts += 1;
         state.start = Some(start);
+        state.closed = None;
         state.staged.clear();
         state.waiting.retain_mut(|waiting| {
             waiting.end_index = end.index;
@@ -139,6 +140,8 @@ impl LogInner {
             .partition_point(|sealed| sealed.facts.end_index <= first.index);
         let gone = state.sealed.drain(..count).map(|sealed| sealed.file);
         let gone: Vec<_> = gone.collect();
+        let is_gone = |closed: &mut _| gone.iter().any(|gone| Arc::ptr_eq(gone, closed));
+        state.closed.take_if(is_gone);
         // Entries below the start are still in the first segment, and walked over.
         let kept = state
             .facts()

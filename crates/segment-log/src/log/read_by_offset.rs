@@ -84,7 +84,7 @@ impl Log {
         let first = state.tail.first();
         let oldest = state.tail.get(first);
         let oldest = oldest.map_or(state.end.offset, |entry| entry.header.base_offset());
-        from >= oldest
+        from >= oldest && state.closed.is_none()
     }
 }
 

@@ -68,7 +68,7 @@ impl LogInner {
         fetched: &mut Fetched,
     ) -> Option<bool> {
         // Where damage was met, only a read that touches every byte can report it.
-        if !at.segment.is_open() || at.segment.damaged.load(Ordering::Relaxed) {
+        if !at.is_open() || at.segment.damaged.load(Ordering::Relaxed) {
             return None;
         }
         let wanted = fetched.next_offset;

@@ -107,7 +107,8 @@ impl Log {
         let was_left_unsynced = shared.runs.opened(path);
         state.may_be_lax = may_be_lax(&shared, path, durability, is_new);
         shared.budget.log_opened();
-        let inner = Arc::new(LogInner {
+        let inner = Arc::new_cyclic(|this| LogInner {
+            this: this.clone(),
             path: path.to_owned(),
             was_left_unsynced,
             cutting: Mutex::new(()),
@@ -119,6 +120,7 @@ impl Log {
         if synced.index > LogIndex::ZERO {
             inner.note(synced);
         }
+        inner.count_file(&mut inner.writer.lock());
         Ok(Self { inner })
     }
 }
@@ -498,6 +500,8 @@ impl<'a> Recovery<'a> {
             first,
             sealed,
             active,
+            closed: None,
+            is_closing: false,
             end,
             last: None,
             written: end,

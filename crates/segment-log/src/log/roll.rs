@@ -54,6 +54,7 @@ impl LogInner {
     /// Ends the active segment, if there is one that has no entries still to be written. Returns what is to be sealed.
     fn end_active(&self) -> Result<Option<Unsealed>, SyncFailed> {
         let mut writer = self.writer.lock();
+        self.reopen_file(&mut writer)?;
         self.write_staged(&mut writer)?;
         let mut state = self.state.lock();
         // Entries staged since have their place in this segment: it is not over yet.

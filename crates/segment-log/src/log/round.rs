@@ -98,6 +98,11 @@ impl LogInner {
 
     fn sync_as(self: &Arc<Self>, without_journal: bool) -> Result<(), SyncFailed> {
         let _round = self.round.lock();
+        self.sync_in_round(without_journal)
+    }
+
+    /// The caller holds the round lock.
+    pub(super) fn sync_in_round(self: &Arc<Self>, without_journal: bool) -> Result<(), SyncFailed> {
         self.note_laxness();
         let reached = self.write_and_sync(without_journal);
         let outcome = reached.and_then(|(reached, outcome)| {

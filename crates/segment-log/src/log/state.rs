@@ -44,6 +44,10 @@ pub(super) struct State {
     pub(super) first: End,
     pub(super) sealed: VecDeque<SealedSegment>,
     pub(super) active: Option<ActiveSegment>,
+    /// The segment written to last, while its file is [closed](super::close_file). Changes under the writer's lock.
+    pub(super) closed: Option<Arc<SegmentFile>>,
+    /// Its file is synced in order to be closed: appends wait for a sync thread, or a busy log would never get there.
+    pub(super) is_closing: bool,
     pub(super) end: End,
     pub(super) last: Option<LogId>,
     pub(super) written: End,

@@ -57,6 +57,7 @@ impl Log {
 
 impl LogInner {
     fn truncate(&self, writer: &mut Writer, last: Option<LogIndex>) -> Result<(), TruncateError> {
+        self.reopen_file(writer)?;
         let written = self.write_staged(writer);
         if let (Err(failed), Some(_)) = (&written, &writer.leftovers) {
             return Err(failed.clone().into());
@@ -91,6 +92,7 @@ impl LogInner {
         let cut = cut.inspect_err(|error| at.mark(error))?;
         self.lower_noted(writer, Some(cut.end))?;
         writer.leftovers = Some(self.state.lock().cut(cut, writer));
+        self.count_file(writer);
         Ok(self.finish_cut(writer)?)
     }
 

@@ -39,6 +39,8 @@ pub(super) struct Writer {
     pub(super) has_spare: bool,
     /// The append journal is synced, not the file: zeros ahead would gain nothing.
     pub(super) is_journaled: bool,
+    /// The log is listed in [`WritableFiles`](crate::writable_files::WritableFiles).
+    pub(super) is_counted: bool,
 }
 
 impl Writer {
@@ -206,6 +208,9 @@ impl LogInner {
         writer: &'w mut Writer,
         segment: &Arc<SegmentFile>,
     ) -> Result<&'w mut Current, SyncFailed> {
+        if writer.current.is_none() {
+            self.reopen_file(writer)?;
+        }
         let same = writer
             .current
             .as_ref()
@@ -223,6 +228,7 @@ impl LogInner {
                 writer.unsealed.name_created();
             }
             writer.current = Some(Current::new(segment.clone(), file));
+            self.count_file(writer);
         }
         match &mut writer.current {
             Some(current) => Ok(current),

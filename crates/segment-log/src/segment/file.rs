@@ -32,6 +32,34 @@ struct Held {
     index: Option<Arc<SparseIndex>>,
     /// Whether the log writes through this handle: then it is not ours to close.
     is_written_to: bool,
+    /// The log has closed its handle before the segment was sealed: there is no other copy of the index.
+    is_detached: bool,
+}
+
+impl Held {
+    /// The handle, and whether it was opened now. Readers and the writer share one: each handle keeps its own length.
+    fn open(&mut self, disk: &dyn Disk, path: &Path) -> io::Result<(Arc<dyn DiskFile>, bool)> {
+        match &self.file {
+            Some(file) => Ok((file.clone(), false)),
+            None => Ok((self.file.insert(disk.open(path)?).clone(), true)),
+        }
+    }
+
+    /// Takes what can be had again from the disk.
+    fn take(&mut self) -> Self {
+        Self {
+            file: self.file.take(),
+            index: self.index.take_if(|_| !self.is_detached),
+            ..Self::default()
+        }
+    }
+
+    /// Drops the handle and its map. That may take long, so it is not done under the lock.
+    fn close(self) {
+        if let Some(file) = self.file {
+            file.release_mapping();
+        }
+    }
 }
 
 /// One segment's file, open or not.
@@ -79,15 +107,15 @@ impl SegmentFile {
         self.path.with_file_name(self.name.index_file())
     }
 
-    /// The file, if it is open (an active segment's is, once its first batch was written).
+    /// The file, if it is open.
     pub(crate) fn handle(&self) -> Option<Arc<dyn DiskFile>> {
         self.held.lock().file.clone()
     }
 
     /// Whether it can be read without opening anything, and without waiting for somebody who does.
-    pub(crate) fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self, is_active: bool) -> bool {
         let held = self.held.try_lock();
-        held.is_some_and(|held| held.file.is_some() && (held.index.is_some() || held.is_written_to))
+        held.is_some_and(|held| held.file.is_some() && (is_active || held.index.is_some()))
     }
 
     /// Gives the handle that the log writes through.
@@ -97,16 +125,35 @@ impl SegmentFile {
         held.is_written_to = true;
     }
 
+    /// Opens the file that [`SegmentFile::detach`] has closed, for the log to write through.
+    pub(crate) fn open_to_write(&self, disk: &dyn Disk) -> io::Result<Arc<dyn DiskFile>> {
+        let mut held = self.held.lock();
+        let (file, _) = held.open(disk, &self.path)?;
+        held.is_written_to = true;
+        Ok(file)
+    }
+
+    /// Closes the handle that the log writes through.
+    pub(crate) fn detach(&self) {
+        let mut held = self.held.lock();
+        (held.is_written_to, held.is_detached) = (false, true);
+        drop(held);
+        self.close_unless_written_to();
+    }
+
     /// Says that the last byte was written: the handle may be closed from now on.
     pub(crate) fn release(&self) {
-        self.held.lock().is_written_to = false;
+        let mut held = self.held.lock();
+        (held.is_written_to, held.is_detached) = (false, false);
     }
 
     /// As [`SegmentFile::close`], unless the log writes to it.
-    pub(crate) fn close_if_sealed(&self) {
-        let is_written_to = self.held.lock().is_written_to;
-        if !is_written_to {
-            self.close();
+    pub(crate) fn close_unless_written_to(&self) {
+        let mut held = self.held.lock();
+        if !held.is_written_to {
+            let closed = held.take();
+            drop(held);
+            closed.close();
         }
     }
 
@@ -123,9 +170,7 @@ impl SegmentFile {
     /// Drops the handle, the map and the index; slices handed out live on.
     pub(crate) fn close(&self) {
         let held = std::mem::take(&mut *self.held.lock());
-        if let Some(file) = held.file {
-            file.release_mapping();
-        }
+        held.close();
     }
 
     /// The index goes back to the log's state, when truncation makes the segment active again.
@@ -141,6 +186,11 @@ impl SegmentFile {
         self.last_used.load(Ordering::Relaxed)
     }
 
+    /// The file of the active segment, and whether it was opened now.
+    pub(crate) fn open_active(&self, disk: &dyn Disk) -> io::Result<(Arc<dyn DiskFile>, bool)> {
+        self.held.lock().open(disk, &self.path)
+    }
+
     /// The open sealed segment; opened, and its index read or rebuilt, when it is not.
     /// The flag says whether it was opened now.
     pub(crate) fn open_sealed(
@@ -151,9 +201,9 @@ impl SegmentFile {
         interval: u64,
     ) -> io::Result<(OpenSegment, bool)> {
         let mut held = self.held.lock();
-        if let (Some(file), Some(index)) = (&held.file, &held.index) {
-            let (file, index) = (file.clone(), index.clone());
-            return Ok((OpenSegment { file, index }, false));
+        if let Some(index) = held.index.clone() {
+            let (file, is_new) = held.open(disk, &self.path)?;
+            return Ok((OpenSegment { file, index }, is_new));
         }
         let file = match &held.file {
             Some(file) => file.clone(),

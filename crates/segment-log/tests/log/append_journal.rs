@@ -10,7 +10,7 @@ use segment_log::disk::SimulatedDisk;
 use segment_log::{AppendJournalSettings, Log, LogDirectory, LogSettings, OpenLogError};
 
 use crate::harness::{
-    Chance, acknowledging, directory, directory_with, entries, records, seeds, small_segments,
+    Chance, acknowledging, directory, directory_writing, entries, records, seeds, small_segments,
 };
 
 /// One log, and what it must hold.
@@ -130,7 +130,9 @@ fn whatever_happens_to_its_neighbours_a_log_keeps_what_it_acknowledged_and_nothi
             file_bytes: 3000,
             ..AppendJournalSettings::default()
         };
-        let start = || directory_with(disk.mount(), journal).expect("the directory opens");
+        let files_max = [LOGS, 2][seed as usize % 2];
+        let start =
+            || directory_writing(disk.mount(), journal, files_max).expect("the directory opens");
         let mut directory = start();
         let mut logs = opened(&directory, LOGS, &settings);
         for step in 0..150 {
@@ -320,4 +322,52 @@ fn a_journaled_log_can_be_repaired_though_ends_cannot_be_noted() {
     first.release_log(&logs[0].path);
     let repair = first.open_for_repair(&logs[0].path, LogSettings::default(), &[]);
     assert!(repair.unwrap().is_whole());
+}
+
+/// Three logs whose journal has one full file.
+fn with_a_full_file(disk: &SimulatedDisk) -> (Arc<LogDirectory>, Vec<Subject>) {
+    let settings = AppendJournalSettings {
+        file_bytes: 400,
+        ..AppendJournalSettings::default()
+    };
+    let directory = directory_writing(disk.mount(), settings, 3).unwrap();
+    let mut logs = opened(&directory, 3, &LogSettings::default());
+    (0..2).for_each(|round| append_to_all(&mut logs, &directory, round));
+    (directory, logs)
+}
+
+#[test]
+fn freeing_a_file_whose_first_frame_failed_leaves_its_successor() {
+    for seed in seeds(10) {
+        let disk = SimulatedDisk::new(seed);
+        let (first, mut logs) = with_a_full_file(&disk);
+        let full = journal(&disk).remove(0);
+        disk.fail_next_sync(&format!("{}1", full.strip_suffix('0').unwrap()));
+        append_to_all(&mut logs, &first, 2);
+        logs[0].truncate(1);
+        assert_eq!(journal(&disk).len(), 3, "the cut has begun a third file");
+        first.note_ends();
+        append_to_all(&mut logs[1..], &first, 3);
+        disk.crash();
+        adopt_all(&mut logs, &directory(disk.mount()), &LogSettings::default());
+    }
+}
+
+#[test]
+fn a_file_that_could_not_be_begun_is_no_damage_after_a_crash() {
+    for call in 0..3 {
+        let disk = SimulatedDisk::new(call);
+        let (first, mut logs) = with_a_full_file(&disk);
+        disk.lacks_handles(call..call + 1);
+        append_to_all(&mut logs, &first, 2);
+        disk.heal();
+        // Each cut adds a frame to the full file.
+        logs[0].truncate(1);
+        logs[1].truncate(1);
+        append_to_all(&mut logs, &first, 3);
+        append_to_all(&mut logs, &first, 4);
+        first.note_ends();
+        disk.crash();
+        adopt_all(&mut logs, &directory(disk.mount()), &LogSettings::default());
+    }
 }

@@ -70,13 +70,29 @@ pub(crate) fn directory_with(
     disk: Arc<dyn Disk>,
     append_journal: AppendJournalSettings,
 ) -> Option<Arc<LogDirectory>> {
+    directory_writing(disk, append_journal, 100)
+}
+
+/// The same, with a bound on the files that are open for writing.
+pub(crate) fn directory_writing(
+    disk: Arc<dyn Disk>,
+    append_journal: AppendJournalSettings,
+    files_max: usize,
+) -> Option<Arc<LogDirectory>> {
     let settings = LogDirectorySettings {
         sync_threads: 0,
         open_segments_max: NonZeroUsize::new(2).expect("two"),
+        writable_files_max: NonZeroUsize::new(files_max).expect("not zero"),
         append_journal,
     };
     let clock = Arc::new(SimulatedClock::new(Timestamp::from_millis(1_000)));
     LogDirectory::open(disk, clock, settings).ok()
+}
+
+/// Has a directory of one writable file close the file of its log, by opening others.
+pub(crate) fn crowd_out(directory: &LogDirectory) {
+    let open = |name| directory.open_log(Path::new(name), LogSettings::default());
+    drop((open("neighbour"), open("another")));
 }
 
 pub(crate) fn open(disk: &SimulatedDisk, settings: &LogSettings) -> Result<Log, OpenLogError> {

@@ -9,7 +9,8 @@ use segment_log::disk::SimulatedDisk;
 use segment_log::{AppendJournalSettings, Log, LogDirectory, LogSettings};
 
 use crate::harness::{
-    Chance, acknowledging, directory_with, entries, internal, path, records, seeds, small_segments,
+    Chance, acknowledging, crowd_out, directory_writing, entries, internal, path, records, seeds,
+    small_segments,
 };
 
 /// What the log must hold.
@@ -144,6 +145,10 @@ impl Run {
                 self.directory.as_ref().unwrap().0.run_round();
                 true
             }
+            18 => {
+                crowd_out(&self.directory.as_ref().unwrap().0);
+                true
+            }
             15 => return self.end_of_process(&[before]),
             _ => true,
         };
@@ -247,7 +252,7 @@ impl Run {
                 break;
             }
             self.disk.write_fails_after(1 + self.chance.below(6));
-            if let Some(directory) = directory_with(self.disk.mount(), self.journal) {
+            if let Some(directory) = directory_writing(self.disk.mount(), self.journal, 1) {
                 drop(directory.open_log(path(), self.settings.clone()));
             }
         }
@@ -257,7 +262,7 @@ impl Run {
     /// Opens the log and adopts the candidate that it matches: an operation cut short happened or did not.
     fn reopen(&mut self, candidates: &[Model]) {
         let directory =
-            directory_with(self.disk.mount(), self.journal).expect("the directory opens");
+            directory_writing(self.disk.mount(), self.journal, 1).expect("the directory opens");
         let log = directory
             .open_log(path(), self.settings.clone())
             .expect("the log opens");

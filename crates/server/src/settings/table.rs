@@ -470,7 +470,7 @@ pub(crate) static OPEN_SEGMENTS_MAX: Setting<Count> = Setting {
     },
     default: Default::Is("1024"),
     variable_too: None,
-    help: "How many finished segment files are kept open; each costs a file handle and a map.",
+    help: "How many finished segment files are kept open; each costs a file handle and a map. At most a quarter of the limit of open files.",
 };
 
 pub(crate) static SHUTDOWN_TIMEOUT: Setting<Interval> = Setting {

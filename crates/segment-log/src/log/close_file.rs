@@ -1,0 +1,63 @@
+//! Closes the last segment's file when [too many](crate::writable_files) are open, and opens it again for the next write.
+//!
+//! Only a file that is synced to its end is closed: the kernel may report a failed write-back to no handle that is opened later.
+
+use std::sync::Arc;
+
+use super::LogInner;
+use super::write::{Current, Writer};
+use crate::error::SyncFailed;
+
+impl LogInner {
+    /// Counts the log among those with a file open for writing.
+    pub(super) fn count_file(&self, writer: &mut Writer) {
+        if !std::mem::replace(&mut writer.is_counted, true) {
+            self.shared.writable.add(self.this.clone());
+        }
+    }
+
+    /// Syncs and closes the file. Returns false where it could not be synced to its end: the log stays counted. Blocks.
+    pub(crate) fn close_file(self: &Arc<Self>) -> bool {
+        let _round = self.round.lock();
+        self.state.lock().is_closing = true;
+        // A failure shows in the state below.
+        let _ = self.sync_in_round(true);
+        let mut writer = self.writer.lock();
+        let mut state = self.state.lock();
+        state.is_closing = false;
+        let is_synced = state.synced == state.written
+            && writer.unsealed.is_empty()
+            && writer.leftovers.is_none();
+        if !is_synced && state.failed.is_none() && writer.current.is_some() {
+            return false;
+        }
+        // A log that has failed keeps its handle, and so does a full segment: it may be purged, and must still be sealed.
+        if let (Some(current), Some(active), None) = (&writer.current, &state.active, &state.failed)
+            && Arc::ptr_eq(&current.segment, &active.file)
+        {
+            let segment = current.segment.clone();
+            state.closed = Some(segment.clone());
+            drop(state);
+            segment.detach();
+            writer.current = None;
+        }
+        writer.is_counted = false;
+        true
+    }
+
+    /// Opens the file again if it was closed: before the log is written to, cut or sealed.
+    pub(super) fn reopen_file(&self, writer: &mut Writer) -> Result<(), SyncFailed> {
+        let state = self.state.lock();
+        let Some(segment) = state.closed.clone() else {
+            return Ok(());
+        };
+        state.check()?;
+        drop(state);
+        let file = segment.open_to_write(&*self.shared.disk);
+        let file = file.map_err(|error| SyncFailed::of_write(&segment.path, error))?;
+        writer.current = Some(Current::new(segment, file));
+        self.state.lock().closed = None;
+        self.count_file(writer);
+        Ok(())
+    }
+}

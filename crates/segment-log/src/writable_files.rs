@@ -1,0 +1,50 @@
+//! Bounds the number of logs whose last segment is open for writing, so that a broker can hold more logs than it may open files.
+//!
+//! The log that opened its file first closes it first. That costs it a sync, and its next append another one.
+
+use std::collections::VecDeque;
+use std::num::NonZeroUsize;
+use std::sync::Weak;
+
+use parking_lot::Mutex;
+
+use crate::log::LogInner;
+
+/// The logs that may have a file open for writing, each at most once, oldest first.
+pub(crate) struct WritableFiles {
+    logs: Mutex<VecDeque<Weak<LogInner>>>,
+    max: usize,
+}
+
+impl WritableFiles {
+    pub(crate) fn new(max: NonZeroUsize) -> Self {
+        Self {
+            logs: Mutex::default(),
+            max: max.get(),
+        }
+    }
+
+    /// Adds a log that is not listed.
+    pub(crate) fn add(&self, log: Weak<LogInner>) {
+        self.logs.lock().push_back(log);
+    }
+
+    /// Closes the files above the bound. A file that cannot be synced stays open, and the next call goes on with another one.
+    /// The caller holds no lock of any log. Blocks.
+    pub(crate) fn close_excess(&self) {
+        while let Some(oldest) = self.pop_excess() {
+            if oldest.upgrade().is_some_and(|log| !log.close_file()) {
+                return self.add(oldest);
+            }
+        }
+    }
+
+    pub(crate) fn has_excess(&self) -> bool {
+        self.logs.lock().len() > self.max
+    }
+
+    fn pop_excess(&self) -> Option<Weak<LogInner>> {
+        let mut logs = self.logs.lock();
+        (logs.len() > self.max).then(|| logs.pop_front())?
+    }
+}
