@@ -11,7 +11,7 @@ use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::{CreateTopicRequest, DescribeClusterRequest, GetTopicRequest};
 
 use crate::broker::{Broker, Durability, LISTENERS, PEER_LISTENER, connected, with_topics};
-use crate::harness::Pass;
+use crate::harness::{Pass, profile_if_asked};
 
 /// How many brokers, and replicas of each partition.
 pub(crate) const BROKERS: usize = 3;
@@ -145,10 +145,12 @@ impl Cluster {
 
     /// Runs a load, and adds the CPU time of all brokers to what it gave.
     pub(crate) fn measure(&self, load: impl FnOnce() -> Result<Pass>) -> Result<Pass> {
-        let before = self.cpu_seconds()?;
-        let mut pass = load()?;
-        pass.server_cpu_seconds = self.cpu_seconds()? - before;
-        Ok(pass)
+        profile_if_asked(&self.process_ids(), || {
+            let before = self.cpu_seconds()?;
+            let mut pass = load()?;
+            pass.server_cpu_seconds = self.cpu_seconds()? - before;
+            Ok(pass)
+        })
     }
 
     /// CPU seconds that all brokers together have used so far.

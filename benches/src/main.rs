@@ -94,6 +94,9 @@ fn run(options: Options) -> Result<()> {
     if let Some(floor) = options.serve {
         return floor.serve(options.data.context("--data is missing")?);
     }
+    if options.profile {
+        harness::profile_every_pass();
+    }
     let targets: Vec<_> = options.targets.iter().flat_map(|t| t.each()).collect();
     let broker = if targets.iter().any(|target| target.needs_broker()) {
         broker::program(options.broker.as_deref())?

@@ -28,6 +28,10 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 7)]
     pub(crate) rounds: usize,
 
+    /// Print where the servers spend their CPU time in each pass. Needs perf, which slows them a little.
+    #[arg(long)]
+    pub(crate) profile: bool,
+
     /// Batches per second for P5, half of what 64 partitions take if it is not given; and for P16, 5,000.
     #[arg(long)]
     pub(crate) rate: Option<f64>,

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::cpu_time::cpu_seconds;
-use super::{Pass, Resident};
+use super::{Pass, Resident, profile_if_asked};
 
 /// How long a child may take to say that it is ready.
 const READY_WITHIN: Duration = Duration::from_secs(30);
@@ -86,11 +86,13 @@ impl Child {
 
     /// Runs a load, and adds this process's CPU time and memory to what it gave.
     pub(crate) fn measure(&self, load: impl FnOnce() -> Result<Pass>) -> Result<Pass> {
-        let before = self.cpu_seconds()?;
-        let mut pass = load()?;
-        pass.server_cpu_seconds = self.cpu_seconds()? - before;
-        pass.server_memory = Resident::of(self.id())?;
-        Ok(pass)
+        profile_if_asked(&[self.id()], || {
+            let before = self.cpu_seconds()?;
+            let mut pass = load()?;
+            pass.server_cpu_seconds = self.cpu_seconds()? - before;
+            pass.server_memory = Resident::of(self.id())?;
+            Ok(pass)
+        })
     }
 
     /// Asks it to stop (SIGTERM), and waits until it has.

@@ -12,7 +12,7 @@ use rpc::v1::{ProduceBatch, ProduceRequest};
 use super::Setup;
 use crate::broker::{Durability, connected};
 use crate::cluster::{BROKERS, Cluster, files_of};
-use crate::harness::{Bound, Figure, Resident, Scratch, Spread};
+use crate::harness::{Bound, Figure, Pass, Resident, Scratch, Spread};
 use crate::load::encoded_batch;
 
 const TOPIC: &str = "idle";
@@ -53,7 +53,9 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let scratch = Scratch::new()?;
     let mut cluster = Cluster::start(&setup.broker, scratch.path())?;
     let empty = usage(&cluster)?;
-    let created = seconds(|| cluster.create_topic(TOPIC, partitions, Durability::Fsync))?;
+    let created = cluster
+        .measure(|| timed(|| cluster.create_topic(TOPIC, partitions, Durability::Fsync)))?
+        .seconds;
     note("rest", "created and in sync", created, "s", Bound::None);
     thread::sleep(SETTLES);
     let (full, count) = (usage(&cluster)?, partitions as f64);
@@ -80,7 +82,9 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     }
 
     cluster.kill(1)?;
-    let elected = seconds(|| await_successors(&cluster, 1))?;
+    let elected = cluster
+        .measure(|| timed(|| await_successors(&cluster, 1)))?
+        .seconds;
     note(
         "P11",
         "a broker killed, until all are led",
@@ -88,7 +92,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         "s",
         Bound::None,
     );
-    let started = seconds(|| cluster.restart(1))?;
+    let started = timed(|| cluster.restart(1))?.seconds;
     note(
         "P10",
         "started again, until all are in sync",
@@ -99,10 +103,13 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-fn seconds(act: impl FnOnce() -> Result<()>) -> Result<f64> {
+fn timed(act: impl FnOnce() -> Result<()>) -> Result<Pass> {
     let began = Instant::now();
     act()?;
-    Ok(began.elapsed().as_secs_f64())
+    Ok(Pass {
+        seconds: began.elapsed().as_secs_f64(),
+        ..Pass::default()
+    })
 }
 
 fn usage(cluster: &Cluster) -> Result<Usage> {

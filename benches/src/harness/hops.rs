@@ -1,0 +1,123 @@
+//! Where servers spend their CPU time during a pass. Samples come from `perf`.
+
+use std::process::{self, Command};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use anyhow::{Context, Result, ensure};
+use rustix::process::{Pid, Signal, kill_process};
+
+use super::{Pass, Scratch};
+
+/// A sample belongs to the first hop of which a word is in its stack: the kernel's frames, or else the function that runs.
+pub(crate) const HOPS: [(&str, &[&str]); 17] = [
+    ("kernel: write the file", &["sys_pwrite"]),
+    ("kernel: sync the file", &["sys_fdatasync", "sys_fsync"]),
+    (
+        "kernel: read, map",
+        &["sys_pread", "madvise", "sys_mmap", "sys_munmap"],
+    ),
+    ("kernel: receive", &["tcp_recvmsg"]),
+    ("kernel: send", &["tcp_sendmsg", "sys_sendfile"]),
+    ("kernel: page faults", &["page_fault"]),
+    ("kernel: sleep, wake", &["[kernel"]),
+    ("CRC-32C", &["crc_fast"]),
+    ("Kafka connection", &["kafka_"]),
+    (
+        "gRPC",
+        &["h2::", "hyper", "tonic", "prost", "grpc", "rpc::"],
+    ),
+    ("peer connections", &["replication::peer"]),
+    ("produce session, fetch", &["broker::"]),
+    ("openraft", &["openraft"]),
+    (
+        "log store and segment log",
+        &["replication::", "segment_log"],
+    ),
+    ("tokio", &["tokio", "mio::"]),
+    ("allocator, copies, clock", &["libc", "vdso"]),
+    ("the rest", &[""]),
+];
+
+static PROFILES_EVERY_PASS: AtomicBool = AtomicBool::new(false);
+
+/// Has [`profile_if_asked`] profile from now on.
+pub(crate) fn profile_every_pass() {
+    PROFILES_EVERY_PASS.store(true, Ordering::Relaxed);
+}
+
+/// Runs a pass, and prints its hops where `--profile` is given.
+pub(crate) fn profile_if_asked(
+    processes: &[u32],
+    run: impl FnOnce() -> Result<Pass>,
+) -> Result<Pass> {
+    if !PROFILES_EVERY_PASS.load(Ordering::Relaxed) {
+        return run();
+    }
+    let (pass, shares) = profile(processes, run)?;
+    let (total, unit) = match pass.batches {
+        0 => (pass.server_cpu_seconds * 1e3, "ms"),
+        _ => (pass.cpu_microseconds_per_batch(), "us a batch"),
+    };
+    let hops = HOPS.iter().zip(shares).filter(|(_, share)| *share >= 0.02);
+    let hops = hops.map(|((hop, _), share)| format!("{hop} {:.0} %", share * 100.0));
+    eprintln!(
+        "    CPU {total:.1} {unit}: {}",
+        hops.collect::<Vec<_>>().join("; ")
+    );
+    Ok(pass)
+}
+
+/// Samples processes during a pass. Returns each hop's share of their CPU time, in the order of [`HOPS`].
+pub(crate) fn profile(
+    processes: &[u32],
+    run: impl FnOnce() -> Result<Pass>,
+) -> Result<(Pass, Vec<f64>)> {
+    let scratch = Scratch::new()?;
+    let perf = |arguments: &str| {
+        let mut perf = Command::new("perf");
+        perf.current_dir(scratch.path()).args(arguments.split(' '));
+        perf
+    };
+    let processes: Vec<_> = processes.iter().map(u32::to_string).collect();
+    let record = "record -q -N -e cpu-clock -F 2999 -g --kernel-callchains -o perf.data";
+    let mut recording = perf(&format!("{record} -p {}", processes.join(",")))
+        .spawn()
+        .context("running perf; install linux-perf")?;
+    let pass = await_samples(&mut recording, &scratch).and_then(|()| run());
+    kill_process(Pid::from_child(&recording), Signal::INT)?;
+    recording.wait()?;
+    let pass = pass?;
+    let script = |arguments: &str| -> Result<String> {
+        let output = perf(&format!("script -i perf.data --no-inline -F {arguments}")).output()?;
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    };
+    let (stacks, leaves) = (script("ip,sym,dso")?, script("ip,sym,dso -G")?);
+    let in_kernel = |sample: &&str| sample.contains("[kernel");
+    let samples = stacks.split("\n\n").filter(in_kernel);
+    let samples = samples.chain(leaves.lines().filter(|leaf| !in_kernel(leaf)));
+    let hops: Vec<_> = samples.filter_map(hop_of).collect();
+    ensure!(
+        !hops.is_empty(),
+        "perf has taken no samples; it may need root"
+    );
+    let share = |hop| hops.iter().filter(|one| **one == hop).count() as f64 / hops.len() as f64;
+    Ok((pass, (0..HOPS.len()).map(share).collect()))
+}
+
+/// Waits until perf has attached and written its file's header: a short pass would be over before.
+fn await_samples(recording: &mut process::Child, scratch: &Scratch) -> Result<()> {
+    let data = scratch.path().join("perf.data");
+    while !data.metadata().is_ok_and(|file| file.len() > 0) {
+        ensure!(
+            recording.try_wait()?.is_none(),
+            "perf has ended; it may need root"
+        );
+        std::thread::sleep(std::time::Duration::from_millis(5));
+    }
+    Ok(())
+}
+
+fn hop_of(sample: &str) -> Option<usize> {
+    let mut hops = HOPS.iter();
+    hops.position(|(_, words)| words.iter().any(|word| sample.contains(word)))
+}
