@@ -157,6 +157,7 @@ fn no_seed_breaks_a_promise_and_every_fault_meets_every_step() {
     let is_whole = count >= SEEDS;
     if is_whole {
         tally.run_until_all_is_met(first + count);
+        tally.run_until_all_is_harmed(first + count);
     }
     tally.print();
     let bad = &tally.bad;
@@ -165,8 +166,6 @@ fn no_seed_breaks_a_promise_and_every_fault_meets_every_step() {
         let missing = tally.missing();
         assert!(missing.is_empty(), "never met: {missing:?}");
         assert!(tally.forgetful > 0, "no silent producer was forgotten");
-        for kind in ["Append", "Snapshot", "ReadEntries"] {
-            assert!(tally.harmed.contains_key(kind), "no {kind} was harmed");
-        }
+        assert_eq!(tally.unharmed(), None, "never harmed");
     }
 }

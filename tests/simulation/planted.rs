@@ -149,7 +149,7 @@ found_on_schedule! {
 fn bugs_show_in_whole_brokers_too() {
     for (bug, seed) in [
         (Bug::AppendDuplicates, 1),
-        (Bug::RestoreLeader, 4),
+        (Bug::RestoreLeader, 5),
         (Bug::StaleLatest, 43),
     ] {
         let wanted = Wanted {

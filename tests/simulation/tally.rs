@@ -28,7 +28,7 @@ pub(crate) struct Tally {
     term_max: (u64, u64),
     delivered: BTreeMap<String, u64>,
     /// What was copied and harmed on its way, by kind.
-    pub(crate) harmed: BTreeMap<String, u64>,
+    harmed: BTreeMap<String, u64>,
 }
 
 impl Tally {
@@ -83,6 +83,27 @@ impl Tally {
         }
     }
 
+    /// Runs seeds of the faults that copy and harm messages, until each kind was harmed.
+    pub(crate) fn run_until_all_is_harmed(&mut self, first: u64) {
+        let wanted = Wanted {
+            faults: Some("Corruption,Damage,Kill".to_owned()),
+            ..Wanted::default()
+        };
+        for round in 0..ROUNDS_MAX {
+            if self.unharmed().is_none() || !self.bad.is_empty() {
+                return;
+            }
+            let from = first + round * SEEDS_PER_ROUND;
+            self.run(from..from + SEEDS_PER_ROUND, &wanted);
+        }
+    }
+
+    /// A kind of message with entries that was never harmed on its way.
+    pub(crate) fn unharmed(&self) -> Option<&'static str> {
+        let mut kinds = ["Append", "Snapshot", "ReadEntries"].into_iter();
+        kinds.find(|kind| !self.harmed.contains_key(*kind))
+    }
+
     fn add(&mut self, outcome: Outcome, wanted: &Wanted) {
         self.finished += 1;
         self.acknowledged += outcome.acknowledged;
@@ -106,6 +127,9 @@ impl Tally {
             let mut again = format!("STRAND_SIM_SEED={}", outcome.seed);
             if let Some(aims) = &wanted.aims {
                 again += &format!(" STRAND_SIM_AIMS={aims}");
+            }
+            if let Some(faults) = &wanted.faults {
+                again += &format!(" STRAND_SIM_FAULTS={faults}");
             }
             println!("{again}: {} violations: {first}", outcome.violations.len());
             self.bad.push(again);
