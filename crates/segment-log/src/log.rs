@@ -67,7 +67,7 @@ pub struct LogSettings {
     pub index_interval_bytes: u64,
     /// What an append waits for.
     pub durability: Durability,
-    /// The most that is zero-filled ahead in one step, in bytes.
+    /// The most that is zero-filled ahead in one step, in bytes. The appends of that round wait until the zeros are synced.
     pub reserve_step_max: u64,
     /// How many bytes of whole batches are kept in memory once they are written.
     pub tail_cache_bytes: u64,
@@ -80,7 +80,7 @@ impl Default for LogSettings {
             segment_age: None,
             index_interval_bytes: 4096,
             durability: Durability::Fsync,
-            reserve_step_max: 4 << 20,
+            reserve_step_max: 512 << 10,
             tail_cache_bytes: 1 << 20,
         }
     }
