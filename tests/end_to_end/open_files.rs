@@ -2,8 +2,8 @@
 
 use strandline_tests::harness::{Broker, Plan};
 
-fn start_with_limit(flag: &str) -> Broker {
-    let limited = format!("ulimit {flag} 128 && exec \"$0\" \"$@\"");
+fn start_with_limit(flags: &str) -> Broker {
+    let limited = format!("ulimit {flags} && exec \"$0\" \"$@\"");
     Broker::start_as(Plan {
         under: ["sh", "-c", &limited].map(str::to_owned).to_vec(),
         ..Plan::default()
@@ -12,7 +12,7 @@ fn start_with_limit(flag: &str) -> Broker {
 
 #[test]
 fn a_topic_of_more_partitions_than_the_soft_limit_of_open_files_is_served() {
-    let broker = start_with_limit("-S -n");
+    let broker = start_with_limit("-S -n 128");
     broker
         .strand(&["topic", "create", "many", "--partitions", "150"])
         .ok();
@@ -33,7 +33,8 @@ fn a_topic_of_more_partitions_than_the_soft_limit_of_open_files_is_served() {
 
 #[test]
 fn more_partitions_than_the_hard_limit_of_open_files_are_written_read_and_recovered() {
-    let mut broker = start_with_limit("-n");
+    // The quarter that segments leave must hold the three dozen files of an empty broker, and the connections.
+    let mut broker = start_with_limit("-n 280");
     let lines: String = (0..1_000).map(|key| format!("{key}:{key}\n")).collect();
     let topics = ["fsync", "page-cache"];
     for topic in topics {
