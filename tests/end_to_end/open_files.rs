@@ -33,36 +33,36 @@ fn a_topic_of_more_partitions_than_the_soft_limit_of_open_files_is_served() {
 
 #[test]
 fn more_partitions_than_the_hard_limit_of_open_files_are_written_read_and_recovered() {
-    // The quarter that segments leave must hold the three dozen files of an empty broker, and the connections.
+    // The quarter that segments leave must hold the three dozen files of an empty broker, and those of one fetch.
     let mut broker = start_with_limit("-n 280");
-    let lines: String = (0..1_000).map(|key| format!("{key}:{key}\n")).collect();
-    let topics = ["fsync", "page-cache"];
-    for topic in topics {
-        let config = format!("durability={topic}");
+    let lines: String = (0..200).map(|key| format!("{key}:{key}\n")).collect();
+    let topics: Vec<_> = (0..15).map(|number| format!("t{number}")).collect();
+    for (topic, durability) in topics.iter().zip(["fsync", "page-cache"].iter().cycle()) {
+        let config = format!("durability={durability}");
         let create = [
             "topic",
             "create",
             topic,
             "--partitions",
-            "150",
+            "20",
             "--config",
             &config,
         ];
         broker.strand(&create).ok();
     }
     for written in 1..=2 {
-        for topic in topics {
+        for topic in &topics {
             let produce = ["produce", topic, "--key-separator", ":"];
             broker.strand_in(&produce, lines.as_bytes()).ok();
         }
         broker.kill();
         broker.restart();
-        for topic in topics {
+        for topic in &topics {
             let read = broker.strand(&["consume", topic, "--from-beginning", "--until-end"]);
             let text = read.ok().text();
             let mut values: Vec<usize> = text.lines().map(|line| line.parse().unwrap()).collect();
             values.sort_unstable();
-            let expected: Vec<_> = (0..1_000 * written).map(|at| at / written).collect();
+            let expected: Vec<_> = (0..200 * written).map(|at| at / written).collect();
             assert_eq!(values, expected, "{topic}");
         }
     }
