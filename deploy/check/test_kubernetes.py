@@ -83,12 +83,33 @@ class Manifests(unittest.TestCase):
             self.assertIn("--timeout=1h", drain)
             self.assertGreater(pod["terminationGracePeriodSeconds"], 3600 + 30)
 
+    def test_clients_get_in_also_where_no_broker_is_ready(self):
+        for overlay in manifests.OVERLAYS:
+            for name, service in manifests.of_kind(overlay, "Service").items():
+                self.assertTrue(service["spec"].get("publishNotReadyAddresses"), name)
+
+    def test_page_cache_cannot_take_a_broker_beyond_the_memory_that_it_requested(self):
+        for overlay in manifests.OVERLAYS:
+            resources = manifests.container(overlay)["resources"]
+            self.assertEqual(resources["requests"]["memory"], resources["limits"]["memory"], overlay)
+
+    def test_a_broker_runs_as_many_threads_as_it_requested_cores(self):
+        for overlay in manifests.OVERLAYS:
+            container = manifests.container(overlay)
+            (cores,) = [one["valueFrom"] for one in container["env"] if one["name"] == "STRAND_CORES"]
+            self.assertEqual(cores, {"resourceFieldRef": {"resource": "requests.cpu", "divisor": "1"}})
+            self.assertIn("cpu", container["resources"]["requests"])
+
+    def test_brokers_start_on_nodes_without_a_zone(self):
+        for overlay in manifests.OVERLAYS:
+            for spread in manifests.stateful_set(overlay)["spec"]["template"]["spec"]["topologySpreadConstraints"]:
+                self.assertEqual(spread["whenUnsatisfiable"], "ScheduleAnyway", overlay)
+
     def test_production_puts_no_two_brokers_on_one_node_and_spreads_them_over_zones(self):
         pod = manifests.stateful_set("overlays/production")["spec"]["template"]["spec"]
         (rule,) = pod["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
         self.assertEqual(rule["topologyKey"], "kubernetes.io/hostname")
         (spread,) = pod["topologySpreadConstraints"]
-        self.assertEqual(spread["whenUnsatisfiable"], "DoNotSchedule")
         self.assertEqual(spread["topologyKey"], "topology.kubernetes.io/zone")
 
     def test_each_listener_has_a_network_policy_of_its_own(self):

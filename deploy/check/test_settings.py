@@ -1,5 +1,6 @@
 """What the manifests tell the binary: every flag, variable and setting is one that it takes."""
 
+import configparser
 import os
 import pathlib
 import re
@@ -92,6 +93,20 @@ class Settings(unittest.TestCase):
         (command,) = re.findall(r"^ExecStart=\S+ (.*)$", unit, re.MULTILINE)
         settings = self.in_force("strand-0", command.split(), variables)
         self.assertEqual(settings["advertise_grpc"], "{hostname}.example.com:7700")
+
+
+class Supervisors(unittest.TestCase):
+    def test_systemd_starts_a_failing_broker_again_for_ever_with_pauses(self):
+        unit = configparser.ConfigParser(interpolation=None)
+        unit.read(manifests.DEPLOY / "systemd/strand.service")
+        self.assertEqual(unit["Unit"]["StartLimitIntervalSec"], "0")
+        self.assertEqual(unit["Service"]["Restart"], "on-failure")
+        self.assertEqual(unit["Service"]["RestartSec"], "5s")
+
+    def test_compose_lets_brokers_open_many_files(self):
+        compose = yaml.safe_load((manifests.DEPLOY / "compose/compose.yaml").read_text())
+        for service in compose["services"].values():
+            self.assertEqual(service["ulimits"]["nofile"], {"soft": 65536, "hard": 65536})
 
 
 class Commands(unittest.TestCase):

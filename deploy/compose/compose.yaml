@@ -22,6 +22,9 @@ x-broker: &broker
   restart: on-failure
   # Finishing what is in flight, at most 30 s, and more.
   stop_grace_period: 60s
+  # Each partition and each connection takes an open file. Docker Engine 29 gives containers 1,024 (moby/moby#51485).
+  ulimits:
+    nofile: {soft: 65536, hard: 65536}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -27,7 +27,8 @@ spec:
       port: 9092
       targetPort: kafka
 ---
-# Any ready broker, for clients: whichever they reach answers for all.
+# Any broker, for clients: whichever they reach answers for all. Also one that is not ready: a single partition that cannot
+# be served makes all its brokers so, and they still serve every other. Readiness guards updates and evictions.
 apiVersion: v1
 kind: Service
 metadata:
@@ -35,6 +36,7 @@ metadata:
 spec:
   selector:
     app.kubernetes.io/name: strandline
+  publishNotReadyAddresses: true
   ports:
     - name: grpc
       port: 7700

@@ -13,7 +13,8 @@ spec:
     rollingUpdate:
       # Brokers below this number keep their version: raise it to try a new one on the last broker first.
       partition: 0
-  # Ready means caught up; this long after it the next broker may go.
+  # Ready means caught up; this long after it the next broker may go. Older clusters ignore this with `Parallel`
+  # (kubernetes/kubernetes#119234; 1.34 honours it), and stop the next broker as soon as this one is ready, which is safe.
   minReadySeconds: 10
   revisionHistoryLimit: 10
   selector:
@@ -24,6 +25,8 @@ spec:
     # Who scales down by mistake loses nothing. A decommissioned broker's claim is to be deleted by hand: its disk does
     # not get in again.
     whenScaled: Retain
+  # Kubernetes refuses any change of this (kubernetes/enhancements#661). For larger volumes: raise the size in each claim,
+  # `kubectl delete statefulset strandline --cascade=orphan`, which leaves the pods running, then apply the new size.
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -90,6 +93,13 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            # One thread for each requested core, rounded up. A process sees a CPU limit but not a request: without this it
+            # would start a thread for every core of the node.
+            - name: STRAND_CORES
+              valueFrom:
+                resourceFieldRef:
+                  resource: requests.cpu
+                  divisor: "1"
           ports:
             - name: grpc
               containerPort: 7700
@@ -125,10 +135,12 @@ spec:
                 # budget holds back evictions only. It leads again after its next start. So an update that comes while a
                 # broker is away waits for it, an hour at most.
                 command: [/strand, cluster, drain, --self, --wait, --timeout=1h]
+          # Memory: request = limit. The kubelet counts the page cache of a broker that is read from as used, and first evicts
+          # pods that use more than they requested, without a drain (kubernetes.io, "Node-pressure Eviction", active_file).
           resources:
             requests:
               cpu: 250m
-              memory: 1Gi
+              memory: 2Gi
             limits:
               memory: 2Gi
           securityContext:

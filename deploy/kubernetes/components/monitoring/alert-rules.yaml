@@ -75,8 +75,10 @@ spec:
           annotations:
             summary: "The data disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
             description: >-
-              A full disk refuses records (nothing is lost, and they are taken again once there is space). Enlarge the
-              volume, keep less (retention.ms, retention.bytes), or add a broker and rebalance.
+              A full disk refuses records (nothing is lost, and they are taken again once there is space). Keep less
+              (retention.ms, retention.bytes), add a broker and rebalance, or enlarge the volumes: raise the size in each
+              claim, `kubectl delete statefulset strandline --cascade=orphan`, then apply the new size.
+        # A broker refuses records only with about 1 MiB left, and 8 KiB for each log (crates/segment-log/src/space.rs).
         - alert: StrandlineDiskFull
           expr: strandline_data_free_bytes / strandline_data_size_bytes < 0.05
           for: 1m
@@ -85,7 +87,8 @@ spec:
           annotations:
             summary: "The data disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
             description: >-
-              It refuses records about now. Enlarge the volume, or keep less (retention.ms, retention.bytes).
+              It will refuse records soon. Keep less (retention.ms, retention.bytes), or enlarge the volumes: raise the size
+              in each claim, `kubectl delete statefulset strandline --cascade=orphan`, then apply the new size.
         - alert: StrandlineSyncFailed
           expr: increase(strandline_failed_syncs_total[15m]) > 0
           labels:

@@ -26,14 +26,11 @@ spec:
               labelSelector:
                 matchLabels:
                   app.kubernetes.io/name: strandline
-      topologySpreadConstraints:
-        - $patch: replace
-        - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: strandline
+      # The base spreads brokers over zones where it can. This insists on it, but then no broker starts on a node without the
+      # label topology.kubernetes.io/zone: clouds set it; kubeadm, k3s and kind do not.
+      # topologySpreadConstraints:
+      #   - topologyKey: topology.kubernetes.io/zone
+      #     whenUnsatisfiable: DoNotSchedule
       containers:
         - name: strand
           resources:
@@ -41,5 +38,6 @@ spec:
               cpu: "2"
               memory: 4Gi
             limits:
-              # No limit on CPU: a throttled leader is a slow partition. What is not used here caches segment files.
-              memory: 8Gi
+              # No limit on CPU: a throttled leader is a slow partition. Memory that the broker does not use caches segment
+              # files; keep it equal to the request, or a busy broker is the first pod that its node evicts.
+              memory: 4Gi
