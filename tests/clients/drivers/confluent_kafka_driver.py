@@ -79,6 +79,9 @@ class ConfluentKafka:
             "errors": [error_of(m.error().name(), m.error().str())["error"] for m in messages if m.error()],
         }
 
+    def assignment(self):
+        return {"partitions": [place.partition for place in self.consumer.assignment()]}
+
     def commit(self):
         try:
             self.consumer.commit(asynchronous=False)

@@ -84,6 +84,10 @@ public final class Driver {
             case "close_producer" -> producer.close();
             case "open_consumer" -> openConsumer(topic, command);
             case "poll" -> poll(command.get("max_wait_ms").asLong(), answer);
+            case "assignment" -> {
+                ArrayNode partitions = answer.putArray("partitions");
+                consumer.assignment().forEach(owned -> partitions.add(owned.partition()));
+            }
             case "commit" -> consumer.commitSync();
             case "close_consumer" -> consumer.close();
             case "create_topic" -> {
