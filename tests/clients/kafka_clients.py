@@ -8,6 +8,7 @@ from driver import Driver
 
 DRIVERS = pathlib.Path(__file__).with_name("drivers")
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp"]
+GO = DRIVERS / "go" / "target" / "go-driver"
 
 COMMANDS = {
     "confluent-kafka": [sys.executable, DRIVERS / "confluent_kafka_driver.py"],
@@ -17,6 +18,8 @@ COMMANDS = {
     "rdkafka": [DRIVERS / "rdkafka" / "target" / "debug" / "rdkafka-driver"],
     "kcat": [sys.executable, DRIVERS / "kcat_driver.py"],
     "kafka-clients": [*JAVA, f"{DRIVERS}/kafka-clients/target/classes:{DRIVERS}/kafka-clients/target/lib/*", "Driver"],
+    "franz-go": [GO, "franz-go"],
+    "sarama": [GO, "sarama"],
 }
 # The one that does what others cannot: it has all of it.
 REFERENCE = "confluent-kafka"
