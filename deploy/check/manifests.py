@@ -11,7 +11,8 @@ import unittest
 import yaml
 
 DEPLOY = pathlib.Path(__file__).resolve().parent.parent
-OVERLAYS = ["base", "overlays/development", "overlays/production"]
+WITH_OUTSIDE = "../check/with-outside"
+OVERLAYS = ["base", "overlays/development", "overlays/production", WITH_OUTSIDE]
 
 
 def needs(tool, lacking):

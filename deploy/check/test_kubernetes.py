@@ -11,6 +11,8 @@ import manifests
 
 # The oldest that is promised, the first that tells pods their zone, and the newest whose schemas there are.
 VERSIONS = ["1.32", "1.35", "1.37"]
+# The label in which the StatefulSet's controller gives each pod its number.
+POD_INDEX = "apps.kubernetes.io/pod-index"
 OUR_SCHEMAS = yaml.safe_load((pathlib.Path(__file__).parent / "monitoring.schema.yaml").read_text())
 
 
@@ -57,14 +59,15 @@ class Manifests(unittest.TestCase):
     def test_selectors_select_the_pods(self):
         for overlay in manifests.OVERLAYS:
             spec = manifests.stateful_set(overlay)["spec"]
-            labels = spec["template"]["metadata"]["labels"].items()
+            labels = spec["template"]["metadata"]["labels"]
+            pods = [{**labels, POD_INDEX: str(index)}.items() for index in range(spec["replicas"])]
             selectors = [spec["selector"]["matchLabels"]]
             selectors += [one["spec"]["selector"] for one in manifests.of_kind(overlay, "Service").values()]
             for kind, path in [("PodDisruptionBudget", "selector"), ("NetworkPolicy", "podSelector")]:
                 things = manifests.of_kind(overlay, kind).values()
                 selectors += [one["spec"][path]["matchLabels"] for one in things]
             for selector in selectors:
-                self.assertLessEqual(selector.items(), labels)
+                self.assertTrue(any(selector.items() <= pod for pod in pods), selector)
 
     def test_a_service_is_scraped(self):
         (monitor,) = manifests.of_kind("overlays/production", "ServiceMonitor").values()
@@ -124,6 +127,27 @@ class Manifests(unittest.TestCase):
             "strandline-http": {"http"},
         }
         self.assertEqual(ports, expected)
+
+    def test_each_broker_has_the_node_port_that_it_advertises_outside(self):
+        overlay = manifests.WITH_OUTSIDE
+        variables = {one["name"]: one for one in manifests.container(overlay)["env"]}
+        advertised = variables["STRAND_ADVERTISE_KAFKA_LISTENERS"]["value"]
+        self.assertEqual(variables["NODE_ADDRESS"]["valueFrom"], {"fieldRef": {"fieldPath": "status.hostIP"}})
+        names = list(variables)
+        self.assertLess(names.index("NODE_ADDRESS"), names.index("STRAND_ADVERTISE_KAFKA_LISTENERS"))
+        for broker in range(manifests.stateful_set(overlay)["spec"]["replicas"]):
+            service = manifests.of_kind(overlay, "Service")[f"strandline-outside-{broker}"]["spec"]
+            self.assertEqual(service["selector"][POD_INDEX], str(broker))
+            (port,) = service["ports"]
+            self.assertEqual(port["targetPort"], "outside")
+            self.assertEqual(advertised.format(id=broker), f"outside=$(NODE_ADDRESS):{port['nodePort']}")
+
+    def test_the_outside_component_opens_its_own_port_and_no_other(self):
+        before, after = (
+            manifests.of_kind(overlay, "NetworkPolicy")["strandline-clients"]["spec"]["ingress"]
+            for overlay in ("overlays/production", manifests.WITH_OUTSIDE)
+        )
+        self.assertEqual(after, [*before, {"ports": [{"port": "outside"}]}])
 
 
 if __name__ == "__main__":

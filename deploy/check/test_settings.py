@@ -19,7 +19,7 @@ ON_HOST = ["unshare", "--uts", "sh", "-c", 'echo "$0" >/proc/sys/kernel/hostname
 
 
 def runs_with_a_host_name():
-    return subprocess.run([*ON_HOST, "host-0", "true"], capture_output=True).returncode == 0
+    return subprocess.run([*ON_HOST, "host-0", "true"], capture_output=True, check=False).returncode == 0
 
 
 def variables_of_the_image():
@@ -37,6 +37,7 @@ class Settings(unittest.TestCase):
             env={"PATH": os.environ["PATH"], **variables},
             capture_output=True,
             text=True,
+            check=False,
         )
         self.assertEqual(ran.returncode, 0, f"{arguments} {variables}: {ran.stderr}")
         return tomllib.loads(ran.stdout)
@@ -45,8 +46,9 @@ class Settings(unittest.TestCase):
     def test_kubernetes(self):
         for overlay in manifests.OVERLAYS:
             container = manifests.container(overlay)
-            variables = {**variables_of_the_image(), "POD_NAMESPACE": "somewhere"}
-            variables |= {one["name"]: one["value"] for one in container["env"] if "value" in one}
+            variables = {**variables_of_the_image(), "POD_NAMESPACE": "somewhere", "STRAND_CORES": "1"}
+            values = {one["name"]: one["value"] for one in container["env"] if "value" in one}
+            variables |= {name: value.replace("$(NODE_ADDRESS)", "192.0.2.1") for name, value in values.items()}
             with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
                 file.write(manifests.settings_file(overlay))
                 file.flush()
@@ -65,6 +67,9 @@ class Settings(unittest.TestCase):
             mounts = [mount["mountPath"] for mount in container["volumeMounts"]]
             self.assertIn(str(pathlib.PurePath(settings["data"]).parent), mounts)
             ports = {port["name"]: port["containerPort"] for port in container["ports"]}
+            if overlay == manifests.WITH_OUTSIDE:
+                self.assertEqual(settings["kafka_listeners"], f"outside=0.0.0.0:{ports.pop('outside')}")
+                self.assertEqual(settings["advertise_kafka_listeners"], "outside=192.0.2.1:3009{id}")
             for listener, port in ports.items():
                 self.assertEqual(settings[listener], f"0.0.0.0:{port}")
             probes = [container[kind]["grpc"]["port"] for kind in ("startupProbe", "readinessProbe")]
@@ -75,7 +80,12 @@ class Settings(unittest.TestCase):
         compose = yaml.safe_load((manifests.DEPLOY / "compose/compose.yaml").read_text())
         self.assertEqual(len(compose["services"]), 3)
         for name, service in compose["services"].items():
-            settings = self.in_force(service["hostname"], service["command"], variables_of_the_image())
+            variables = variables_of_the_image() | service["environment"]
+            settings = self.in_force(service["hostname"], service["command"], variables)
+            listened_port = settings["kafka"].rpartition(":")[2]
+            self.assertIn(f"{settings['advertise_kafka']}:{listened_port}", service["ports"])
+            self.assertEqual(settings["kafka_listeners"], "inside=0.0.0.0:29092")
+            self.assertEqual(settings["advertise_kafka_listeners"], "inside={hostname}:29092")
             self.assertEqual(settings["id"], "hostname")
             self.assertEqual(service["hostname"], name)
             self.assertEqual(settings["advertise_peer"], "{hostname}:7701")
@@ -115,7 +125,7 @@ class Commands(unittest.TestCase):
         for overlay in manifests.OVERLAYS:
             binary, *arguments = manifests.container(overlay)["lifecycle"]["preStop"]["exec"]["command"]
             self.assertEqual(binary, "/strand")
-            ran = subprocess.run([STRAND, *arguments, "--help"], capture_output=True, text=True)
+            ran = subprocess.run([STRAND, *arguments, "--help"], capture_output=True, text=True, check=False)
             self.assertEqual(ran.returncode, 0, ran.stderr)
             # Help is shown whatever else is asked: each flag must stand in it.
             flags = [argument.split("=")[0] for argument in arguments if argument.startswith("--")]

@@ -1,7 +1,9 @@
 # Three brokers on one machine, from the image of deploy/image:
 #   docker compose --file deploy/compose/compose.yaml up
 # Whichever of them is asked answers for all: strand topic list --server 127.0.0.1:7700 (or :7710, :7720). Metrics and
-# health are at 7702, 7712 and 7722. Kafka clients on this machine connect to 127.0.0.1:9092 (or :9102, :9112).
+# health are at 7702, 7712 and 7722.
+# Kafka clients on this machine connect to 127.0.0.1:9092 (or :9102, :9112); those in containers of the network
+# strandline_default to broker-0:29092 (or broker-1, broker-2). Each is told the addresses of the listener it came through.
 name: strandline
 
 x-broker: &broker
@@ -15,6 +17,8 @@ x-broker: &broker
     - --advertise-peer={hostname}:7701
     # Clients outside this network cannot follow this address; then the broker that they reach sends their requests on.
     - --advertise-grpc={hostname}:7700
+    - --kafka-listeners=inside=0.0.0.0:29092
+    - --advertise-kafka-listeners=inside={hostname}:29092
     - --shutdown-timeout=30s
   build:
     context: ../..
@@ -33,7 +37,7 @@ services:
   broker-0:
     <<: *broker
     hostname: broker-0
-    # A Kafka client goes to the address that it is told, so that must be this machine's.
+    # A Kafka client goes to the address that it is told, so for this machine's clients that must be this machine's.
     environment: {STRAND_KAFKA: "0.0.0.0:9092", STRAND_ADVERTISE_KAFKA: "127.0.0.1:9092"}
     ports: ["127.0.0.1:7700:7700", "127.0.0.1:7702:7702", "127.0.0.1:9092:9092"]
     volumes: ["data-0:/var/lib/strandline"]
