@@ -32,7 +32,7 @@ class AlertRules(unittest.TestCase):
         self.alerts = {rule["alert"] for group in spec["groups"] for rule in group["rules"]}
 
     def promtool(self, *arguments):
-        ran = subprocess.run(["promtool", *arguments], cwd=self.directory, capture_output=True, text=True)
+        ran = subprocess.run(["promtool", *arguments], cwd=self.directory, capture_output=True, text=True, check=False)
         self.assertEqual(ran.returncode, 0, ran.stdout + ran.stderr)
 
     def test_the_rules_are_sound(self):

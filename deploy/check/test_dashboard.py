@@ -42,7 +42,7 @@ class Dashboard(unittest.TestCase):
         with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
             yaml.safe_dump({"groups": [{"name": "dashboard", "rules": rules}]}, file)
             file.flush()
-            ran = subprocess.run(["promtool", "check", "rules", file.name], capture_output=True, text=True)
+            ran = subprocess.run(["promtool", "check", "rules", file.name], capture_output=True, text=True, check=False)
         self.assertEqual(ran.returncode, 0, ran.stdout + ran.stderr)
 
     def test_every_panel_says_what_it_shows_and_asks_the_chosen_prometheus(self):

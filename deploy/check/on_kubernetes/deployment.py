@@ -1,0 +1,154 @@
+"""The base manifests in one namespace, under an overlay that makes them quick, and the commands of their operator."""
+
+import json
+import os
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from .steps import Failure, NotYet, eventually, output_of, run
+
+CHECKOUT = Path(__file__).resolve().parents[3]
+MANIFESTS = CHECKOUT / "deploy/kubernetes"
+# Tags of the image.
+RELEASED = "released"
+CURRENT = "current"
+# Debug builds on a busy machine miss the default heartbeats, and would hold one election after the other.
+PATIENT_SETTINGS = 'election_timeout = "2400ms"\nheartbeat_interval = "400ms"\n'
+# The exit code of `strand` for, among others, a topic that exists.
+INPUT_REFUSED = 4
+
+
+@dataclass(frozen=True)
+class Overlay:
+    """What an operator changes between two applies."""
+
+    tag: str
+    replicas: int = 3
+    # Lines for strand.toml.
+    settings: str = ""
+    components: tuple[str, ...] = ()
+    storage: str = "10Gi"
+
+
+@dataclass(frozen=True)
+class Pod:
+    name: str
+    uid: str
+    revision: str
+    is_ready: bool
+    node: str | None
+    node_address: str | None
+    container_id: str | None
+
+    def broker_process(self) -> int:
+        """The process id of the broker, found by its container's control group."""
+        for process in Path("/proc").glob("[0-9]*"):
+            try:
+                is_broker = (process / "cmdline").read_bytes().startswith(b"/strand\0broker\0")
+                if is_broker and self.container_id and self.container_id in (process / "cgroup").read_text():
+                    return int(process.name)
+            except OSError:
+                continue
+        raise Failure(f"no broker runs in container {self.container_id} of {self.name}")
+
+
+class Deployment:
+    def __init__(self, namespace: str, program: str, directory: Path) -> None:
+        self.namespace = namespace
+        self.kubectl_command = ["kubectl", f"--namespace={namespace}"]
+        self.strand_command = [program, f"--server=strandline.{namespace}.svc:7700"]
+        self.directory = directory / namespace
+        self.directory.mkdir(exist_ok=True)
+
+    def kubectl(self, *arguments: str) -> str:
+        return output_of([*self.kubectl_command, *arguments])
+
+    def strand(self, *arguments: str) -> str:
+        return output_of([*self.strand_command, *arguments])
+
+    def create_topic(self, name: str, *options: str) -> None:
+        # An attempt that timed out may have created it.
+        output_of([*self.strand_command, "topic", "create", name, *options], good_statuses=(0, INPUT_REFUSED))
+
+    def apply(self, overlay: Overlay) -> list[Pod]:
+        """Applies the manifests, and waits as `settled` does."""
+        self.write(overlay)
+        self.kubectl("apply", "--kustomize", str(self.directory))
+        return self.settled()
+
+    def settled(self, replacing: frozenset[str | None] = frozenset()) -> list[Pod]:
+        """Waits until exactly the wanted pods exist, up to date and ready, and none has a container id of `replacing`."""
+
+        def attempt() -> list[Pod]:
+            stateful_set, *pods = json.loads(self.kubectl("get", "statefulsets,pods", "--output=json"))["items"]
+            status = stateful_set["status"]
+            if status.get("observedGeneration") != stateful_set["metadata"]["generation"]:
+                raise NotYet("the controller has not seen the StatefulSet")
+            found = sorted(map(parse_pod, pods), key=lambda pod: pod.name)
+            good = all(
+                pod.is_ready and pod.revision == status["updateRevision"] and pod.container_id not in replacing
+                for pod in found
+            )
+            if not good or len(found) != stateful_set["spec"]["replicas"]:
+                raise NotYet(f"pods are not ready at revision {status['updateRevision']}: {found}")
+            return found
+
+        return eventually(attempt)
+
+    def remove(self) -> None:
+        """Stops all brokers at once, without their drains."""
+        self.kubectl("delete", "statefulset", "strandline", "--cascade=orphan", "--ignore-not-found")
+        self.kubectl("delete", "pods", "--all", "--grace-period=1", "--wait=false")
+
+    def print_state(self) -> None:
+        """Prints what explains a failure."""
+        logs = ["logs", "--selector=app.kubernetes.io/name=strandline", "--prefix", "--tail=60", "--ignore-errors"]
+        for arguments in (["get", "pods", "--output=wide"], ["events", "--types=Warning"], logs, [*logs, "--previous"]):
+            ran = run([*self.kubectl_command, "--request-timeout=30s", *arguments])
+            print(f"$ kubectl {' '.join(arguments)}\n{ran.stdout}{ran.stderr}", flush=True)
+
+    def write(self, overlay: Overlay) -> None:
+        """Writes the overlay's kustomization into `directory`."""
+        settings = (MANIFESTS / "base/strand.toml").read_text() + PATIENT_SETTINGS + overlay.settings
+        (self.directory / "strand.toml").write_text(settings)
+        namespace = {"name": self.namespace, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}
+        (self.directory / "namespace.yaml").write_text(
+            json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": namespace})
+        )
+        container = "/spec/template/spec/containers/0"
+        changes = {
+            "/spec/replicas": overlay.replicas,
+            "/spec/minReadySeconds": 0,
+            "/spec/volumeClaimTemplates/0/spec/resources/requests/storage": overlay.storage,
+            f"{container}/startupProbe/periodSeconds": 1,
+            f"{container}/readinessProbe/periodSeconds": 1,
+            f"{container}/resources/requests/memory": "1Gi",
+            f"{container}/resources/limits/memory": "1Gi",
+        }
+        patch = [{"op": "replace", "path": path, "value": value} for path, value in changes.items()]
+        # kustomize takes no absolute paths.
+        manifests = os.path.relpath(MANIFESTS, self.directory.resolve())
+        kustomization = {
+            "namespace": self.namespace,
+            "resources": ["namespace.yaml", f"{manifests}/base"],
+            "components": [f"{manifests}/components/{name}" for name in overlay.components],
+            "images": [{"name": "strandline", "newTag": overlay.tag}],
+            "configMapGenerator": [{"name": "strandline", "behavior": "replace", "files": ["strand.toml"]}],
+            "patches": [{"target": {"kind": "StatefulSet"}, "patch": json.dumps(patch)}],
+        }
+        (self.directory / "kustomization.yaml").write_text(json.dumps(kustomization))
+
+
+def parse_pod(pod: dict[str, Any]) -> Pod:
+    metadata, status = pod["metadata"], pod["status"]
+    (container,) = status.get("containerStatuses") or [{}]
+    return Pod(
+        name=metadata["name"],
+        uid=metadata["uid"],
+        revision=metadata["labels"]["controller-revision-hash"],
+        is_ready=container.get("ready", False) and "deletionTimestamp" not in metadata,
+        node=pod["spec"].get("nodeName"),
+        node_address=status.get("hostIP"),
+        container_id=container.get("containerID", "").partition("://")[2] or None,
+    )

@@ -1,0 +1,171 @@
+"""What is done to the brokers. Runs inside the cluster's network, with the arguments PROGRAM DIRECTORY.
+
+Nothing here asserts how long something takes: the machine may be busy.
+"""
+
+import json
+import os
+import signal
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+from . import records
+from .deployment import CURRENT, RELEASED, Deployment, Overlay
+from .kafka_metadata import Address, advertised_brokers
+from .steps import Failure, NotYet, eventually, expect, say, step
+
+MANY_PARTITIONS = int(os.environ.get("STRAND_TEST_PARTITIONS", "200"))
+FIRST_NODE_PORT = 30090
+
+
+def main(program: str, directory: Path) -> int:
+    for namespace, scenario in (("fresh", fresh_cluster), ("upgraded", upgraded_cluster)):
+        deployment = Deployment(namespace, program, directory)
+        try:
+            scenario(deployment)
+            deployment.remove()
+        except Failure as failure:
+            deployment.print_state()
+            say(f"FAILED: {failure}")
+            return 1
+    return 0
+
+
+def fresh_cluster(deployment: Deployment) -> None:
+    """Today's program forms a cluster, survives crashes, and bears many partitions."""
+    with step("apply"):
+        deployment.apply(Overlay(CURRENT))
+    with step("crash two containers"):
+        crash_two_containers(deployment)
+    with step(f"a topic of {MANY_PARTITIONS} partitions"):
+        fill_many_partitions(deployment)
+
+
+def upgraded_cluster(deployment: Deployment) -> None:
+    """One producer writes from the last release on, through all that an operator does. Nothing is lost or doubled."""
+    with step("apply the last release, and write"):
+        deployment.apply(Overlay(RELEASED))
+        deployment.create_topic("numbers", "--partitions=4")
+        producer = records.Producer(deployment, "numbers")
+        producer.catch_up()
+    overlay = Overlay(CURRENT)
+    updated = replace(overlay, settings="default_partitions = 2\n", components=("outside",))
+    for name, action in (
+        ("upgrade", lambda: deployment.apply(overlay)),
+        ("delete a pod", lambda: delete_pod(deployment)),
+        ("drain a node", lambda: drain_node(deployment)),
+        ("scale to 4 and back", lambda: scale(deployment, overlay)),
+        ("update a setting, and add a listener", lambda: update(deployment, updated)),
+        ("connect from outside", lambda: connect_from_outside(deployment)),
+        ("ask for larger volumes", lambda: enlarge_volumes(deployment, updated)),
+    ):
+        with step(name):
+            action()
+            producer.catch_up()
+    count = producer.finish()
+    with step(f"read {count} records back"):
+        records.read_back(deployment, "numbers", count)
+
+
+def crash_two_containers(deployment: Deployment) -> None:
+    """The page cache outlives containers, so no partition waits for an operator to accept a loss."""
+    if not can_witness_page_cache(deployment.directory):
+        say("SKIPPED: the crash of two containers: it counts as a power cut where volumes are not on ext4, xfs or f2fs")
+        return
+    deployment.create_topic("cached", "--partitions=3", "--config=durability=page-cache")
+    records.write(deployment, "cached", 1000)
+    crashing = deployment.settled()[:2]
+    for process in [pod.broker_process() for pod in crashing]:
+        os.kill(process, signal.SIGKILL)
+    deployment.settled(replacing=frozenset(pod.container_id for pod in crashing))
+    records.read_back(deployment, "cached", 1000)
+
+
+def can_witness_page_cache(directory: Path) -> bool:
+    """As `filesystem_id` in crates/segment-log/src/disk/linux.rs."""
+    device = directory.stat().st_dev
+    name = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}").resolve().name
+    return any(Path("/sys/fs", kind, name).exists() for kind in ("ext4", "xfs", "f2fs"))
+
+
+def fill_many_partitions(deployment: Deployment) -> None:
+    # Containers start with 1,024 open files. A debug build bears too few partitions to run into that, so ask the kernel.
+    for pod in deployment.settled():
+        limits = Path(f"/proc/{pod.broker_process()}/limits").read_text().splitlines()
+        ((soft, hard),) = [limit.split()[3:5] for limit in limits if limit.startswith("Max open files")]
+        expect(f"the soft limit of open files in {pod.name}", soft, hard)
+    deployment.create_topic("many", f"--partitions={MANY_PARTITIONS}")
+    records.write(deployment, "many", 5 * MANY_PARTITIONS)
+    records.read_back(deployment, "many", 5 * MANY_PARTITIONS)
+    deployment.settled()
+
+
+def delete_pod(deployment: Deployment) -> None:
+    pod = deployment.settled()[1]
+    deployment.kubectl("delete", "pod", pod.name, "--wait=false")
+    deployment.settled(replacing=frozenset([pod.container_id]))
+
+
+def drain_node(deployment: Deployment) -> None:
+    node = deployment.settled()[0].node
+    assert node, "a ready pod has a node"
+    deployment.kubectl("drain", node, "--pod-selector=app.kubernetes.io/name=strandline")
+    expect(f"pods left on {node}", [pod.name for pod in deployment.settled() if pod.node == node], [])
+    deployment.kubectl("uncordon", node)
+
+
+def scale(deployment: Deployment, overlay: Overlay) -> None:
+    def replicas_on_broker_3() -> int:
+        brokers = json.loads(deployment.strand("cluster", "describe", "--json"))["brokers"]
+        return sum(broker["replicas"] for broker in brokers if broker["id"] == 3)
+
+    def rebalance() -> None:
+        # The broker that plans the moves may not have heard the new one yet.
+        deployment.strand("cluster", "rebalance", "--wait")
+        if replicas_on_broker_3() == 0:
+            raise NotYet("a rebalance moves nothing to broker 3")
+
+    deployment.apply(replace(overlay, replicas=4))
+    eventually(rebalance)
+    deployment.strand("cluster", "decommission", "3", "--yes", "--wait")
+    deployment.apply(overlay)
+    deployment.kubectl("delete", "pvc", "data-strandline-3", "--ignore-not-found")
+
+
+def update(deployment: Deployment, updated: Overlay) -> None:
+    deployment.apply(updated)
+    deployment.create_topic("by-default")
+    partitions = json.loads(deployment.strand("topic", "describe", "by-default", "--json"))["partitions"]
+    expect("partitions of a topic created after the update", len(partitions), 2)
+
+
+def connect_from_outside(deployment: Deployment) -> None:
+    """A Kafka client is told the addresses of the listener that it came through."""
+    pods = deployment.settled()
+    outside = {broker: (str(pod.node_address), FIRST_NODE_PORT + broker) for broker, pod in enumerate(pods)}
+    domain = f"{deployment.namespace}.svc"
+    inside = {broker: (f"{pod.name}.strandline-brokers.{domain}", 9092) for broker, pod in enumerate(pods)}
+    for listener in outside.values():
+        wait_until_advertised(listener, outside)
+    wait_until_advertised((f"strandline.{domain}", 9092), inside)
+
+
+def wait_until_advertised(listener: Address, wanted: dict[int, Address]) -> None:
+    def attempt() -> None:
+        if (found := advertised_brokers(listener)) != wanted:
+            raise NotYet(f"{listener} advertises {found}, not {wanted}")
+
+    eventually(attempt)
+
+
+def enlarge_volumes(deployment: Deployment, overlay: Overlay) -> None:
+    """The StatefulSet takes a new size without a restart. The claims stay as they are: these volumes cannot grow."""
+    before = [pod.uid for pod in deployment.settled()]
+    deployment.kubectl("delete", "statefulset", "strandline", "--cascade=orphan", "--ignore-not-found")
+    after = [pod.uid for pod in deployment.apply(replace(overlay, storage="20Gi"))]
+    expect("pods after the StatefulSet was replaced", after, before)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1], Path(sys.argv[2])))
