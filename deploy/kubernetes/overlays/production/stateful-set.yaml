@@ -29,8 +29,13 @@ spec:
       # The base spreads brokers over zones where it can. This insists on it, but then no broker starts on a node without the
       # label topology.kubernetes.io/zone: clouds set it; kubeadm, k3s and kind do not.
       # topologySpreadConstraints:
+      #   - $patch: replace
       #   - topologyKey: topology.kubernetes.io/zone
+      #     maxSkew: 1
       #     whenUnsatisfiable: DoNotSchedule
+      #     labelSelector:
+      #       matchLabels:
+      #         app.kubernetes.io/name: strandline
       containers:
         - name: strand
           resources:
