@@ -1,6 +1,9 @@
 """Runs brokers for a test, on free loopback ports, with data of their own."""
 
+import contextlib
+import itertools
 import os
+import random
 import re
 import select
 import socket
@@ -9,6 +12,11 @@ import tempfile
 
 READY_S = 60
 READY = re.compile(r"strand broker \d+ ready: grpc ([^,]+), kafka ([^,]+), http ([^,]+), ")
+# Below the ports that Linux hands out by itself: a connection could take one of those while its broker is not listening.
+PORTS = range(10_000, 32_768)
+
+# From a random place, so that runs side by side keep apart.
+ports = itertools.islice(itertools.cycle(PORTS), random.randrange(len(PORTS)), None)
 
 
 class Broker:
@@ -101,9 +109,10 @@ def stop(process):
 
 
 def free_addresses(count):
-    """Nobody listens there now."""
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    addresses = [f"127.0.0.1:{found.getsockname()[1]}" for found in sockets]
-    for found in sockets:
-        found.close()
+    """Nobody listens there now, and no earlier call has returned them."""
+    addresses = []
+    while len(addresses) < count:
+        port = next(ports)
+        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            addresses.append(f"127.0.0.1:{port}")
     return addresses
