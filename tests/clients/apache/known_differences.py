@@ -1,0 +1,107 @@
+"""Where Strandline answers otherwise than Apache Kafka by design, or because a feature is not there. Faults do not belong here."""
+
+from fnmatch import fnmatchcase
+
+from apache.comparison import ABSENT, Difference
+
+UNSUPPORTED = "UnsupportedVersionException"
+INVALID_CONFIG = "InvalidConfigurationException"
+INVALID_REQUEST = "InvalidRequestException"
+# As a shell pattern, which reads a plain bracket as the start of a set.
+EMPTY_LIST = "[[]]"
+
+
+def absent_apis(*names: str) -> dict[str, str]:
+    return {f"api versions/{name}": ABSENT for name in names}
+
+
+# Each difference is named by a phrase of its line in the README's list "Where it differs from Kafka". Below the name stand the
+# calls that show it, each with Strandline's answer. Both are shell patterns.
+KNOWN: dict[str, dict[str, str]] = {
+    "no transactions": {
+        "transactions: list": UNSUPPORTED,
+        "transactions: describe unknown": UNSUPPORTED,
+        "transactions: begin": "KafkaException",
+        **absent_apis("*Txn*", "*Transactions"),
+    },
+    "no compaction": {"delete records of a compacted topic": "starts at 1"},
+    "no SASL, TLS or ACLs": {
+        "acls: *": UNSUPPORTED,
+        "credentials: *": UNSUPPORTED,
+        **absent_apis("*Acls", "Sasl*", "*ScramCredentials", "*DelegationToken"),
+    },
+    "no quotas": {"quotas: *": UNSUPPORTED, **absent_apis("*ClientQuotas")},
+    "no share groups or streams groups": {
+        "describe share group": UNSUPPORTED,
+        "describe streams group": UNSUPPORTED,
+        **absent_apis("*Share*", "StreamsGroup*"),
+    },
+    "no KRaft quorum": {
+        "features": EMPTY_LIST,
+        "update unknown feature": UNSUPPORTED,
+        "describe metadata quorum": UNSUPPORTED,
+        "unregister unknown broker": UNSUPPORTED,
+        **absent_apis("DescribeQuorum", "*RaftVoter", "Unregister*", "UpdateFeatures"),
+    },
+    "no `__consumer_offsets`": {"internal topics": EMPTY_LIST},
+    "`DescribeProducers` and `ListConfigResources`": {
+        "describe producers": UNSUPPORTED,
+        "list config resources": UNSUPPORTED,
+        "list client metrics": UNSUPPORTED,
+        **absent_apis("DescribeProducers", "ListConfigResources"),
+    },
+    "newest version of some requests": {
+        "api versions/AlterPartitionReassignments": "0 to 0",
+        "api versions/ApiVersions": "0 to 4",
+        "api versions/DeleteGroups": "0 to 2",
+        "api versions/DescribeLogDirs": "1 to 4",
+        "api versions/Fetch": "4 to 17",
+        "api versions/ListOffsets": "1 to 10",
+        "api versions/OffsetCommit": "2 to 9",
+        "api versions/OffsetFetch": "1 to 9",
+        "offset earliest pending upload*": UNSUPPORTED,
+    },
+    "`min.insync.replicas` is the quorum": {
+        "set min.insync.replicas=2": INVALID_CONFIG,
+        # Kafka's controller sets a default for the cluster by itself (KIP-966).
+        "topic configs/min.insync.replicas/is set": "false",
+    },
+    "no unclean elections": {"set unclean.leader.election.enable=true": INVALID_CONFIG},
+    "`segment.bytes` is 128 MiB": {
+        "topic configs/segment.bytes/value": "134217728",
+        "broker configs/log.segment.bytes": "134217728",
+    },
+    "`durability` and `message.downconversion.enable`": {
+        "topic configs/durability": "*'fsync'*",
+        "topic configs/message.downconversion.enable": "*'true'*",
+    },
+    "deleting an unknown config is refused": {"delete unknown topic config": INVALID_CONFIG},
+    "only the broker configs that mean something here": {"types of broker configs/*": ABSENT},
+    "only the replication throttles can be changed": {"set log.retention.ms of *": INVALID_REQUEST},
+    "no configs of groups or loggers": {
+        "group configs": INVALID_REQUEST,
+        "set group config": INVALID_REQUEST,
+        "broker loggers": INVALID_REQUEST,
+    },
+    "`a.b` and `a_b`": {"create topic that collides with a dot": "*'has an id': 'true'*"},
+}
+
+
+def unknown(found: list[Difference]) -> list[Difference]:
+    """The differences that have no name."""
+    patterns = [pattern for calls in KNOWN.values() for pattern in calls.items()]
+    return [difference for difference in found if not any(matches(difference, *pattern) for pattern in patterns)]
+
+
+def outdated(found: list[Difference]) -> list[str]:
+    """The entries of the table that no difference bears out."""
+    return [
+        f"{name}: {call}: `{ours}`"
+        for name, calls in KNOWN.items()
+        for call, ours in calls.items()
+        if not any(matches(difference, call, ours) for difference in found)
+    ]
+
+
+def matches(difference: Difference, call: str, ours: str) -> bool:
+    return fnmatchcase(difference.call, call) and fnmatchcase(difference.ours, ours)

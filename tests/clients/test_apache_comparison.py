@@ -1,0 +1,34 @@
+"""Strandline answers the calls of Kafka's tools and of Kafbat UI as Apache Kafka does, but for what the README lists."""
+
+import pathlib
+import re
+import unittest
+
+from apache.comparison import compare
+from apache.jvm import require_installed
+from apache.known_differences import KNOWN, outdated, unknown
+
+README = pathlib.Path(__file__).parents[2] / "README.md"
+
+
+class Comparison(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        require_installed()
+        cls.differences = compare()
+
+    def test_every_difference_has_a_name(self):
+        if found := unknown(self.differences):
+            self.fail("mend these, or name them in apache/known_differences.py:\n" + "\n".join(map(str, found)))
+
+    def test_every_named_difference_still_exists(self):
+        if found := outdated(self.differences):
+            self.fail("take these out of apache/known_differences.py and the README:\n" + "\n".join(found))
+
+
+class Readme(unittest.TestCase):
+    def test_every_named_difference_is_listed(self):
+        listed = re.search(r"Where it differs from Kafka(.*?)(?:^#|\Z)", README.read_text(), re.DOTALL | re.MULTILINE)[1]
+        listed = " ".join(listed.lower().split())
+        if missing := [name for name in KNOWN if name.lower() not in listed]:
+            self.fail("the README's list lacks these phrases:\n" + "\n".join(missing))
