@@ -24,6 +24,7 @@ pub mod control;
 mod header;
 mod record;
 mod stored;
+mod survey;
 mod validate;
 mod varint;
 
@@ -32,6 +33,7 @@ pub use codec::{Codec, CodecError};
 pub use header::{BatchHeader, HeaderError, ProducerStamp};
 pub use record::{Record, RecordError, RecordHeader, Records};
 pub use stored::{Batch, BatchError};
+pub use survey::{RecordSurvey, may_understate_time};
 pub use validate::{InvalidBatch, ProduceLimits, validate_produced};
 
 /// The size of a batch header, in bytes.

@@ -15,6 +15,7 @@ pub mod partitioner;
 pub mod position;
 pub mod spelling;
 pub mod timestamp;
+pub mod vocabulary;
 
 pub use clock::{Clock, SystemClock};
 pub use disk_epoch::DiskEpoch;

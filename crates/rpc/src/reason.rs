@@ -133,6 +133,8 @@ reasons! {
     TooFewBrokers = "TOO_FEW_BROKERS": FailedPrecondition, Refused, Never;
     /// A leadership was not handed over: nobody else is in sync, or the other one did not take it.
     NotTransferred = "NOT_TRANSFERRED": Unavailable, Unavailable, Safe;
+    /// A broker is down or too old for what was asked for; `broker` tells which.
+    UpgradeFirst = "UPGRADE_FIRST": FailedPrecondition, Refused, Never;
     /// Someone else changed the topic at the same time.
     Conflict = "CONFLICT": Aborted, Unavailable, Safe;
 
@@ -150,6 +152,8 @@ reasons! {
     UnknownAttributes = "UNKNOWN_ATTRIBUTES": InvalidArgument, Refused, Never;
     /// A batch has a producer id, and a negative epoch or sequence.
     NegativeSequence = "NEGATIVE_SEQUENCE": InvalidArgument, Refused, Never;
+    /// A record for a compacted topic has no key.
+    MissingKey = "MISSING_KEY": InvalidArgument, Refused, Never;
     /// A timestamp is further from now than the topic allows.
     TimestampOutOfRange = "TIMESTAMP_OUT_OF_RANGE": InvalidArgument, Refused, Never;
     /// A batch is larger than the topic's `max.message.bytes`.
@@ -188,7 +192,7 @@ reasons! {
     PartitionNotOwned = "PARTITION_NOT_OWNED": FailedPrecondition, Refused, Never;
     /// The metadata of a committed offset is too long.
     CommitMetadataTooLarge = "COMMIT_METADATA_TOO_LARGE": InvalidArgument, OverLimit, Never;
-    /// The group's members speak another protocol.
+    /// The group's members speak another protocol and are no consumers, or a broker is too old for a group of both.
     OtherGroupProtocol = "OTHER_GROUP_PROTOCOL": FailedPrecondition, Refused, Never;
     /// What was asked for needs a group without members.
     GroupHasMembers = "GROUP_HAS_MEMBERS": FailedPrecondition, Refused, Never;

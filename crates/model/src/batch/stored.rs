@@ -138,6 +138,13 @@ impl Batch {
         self.header.set_crc(self.computed_crc());
     }
 
+    /// Corrects the largest timestamp; the CRC changes.
+    pub fn set_max_timestamp(&mut self, max: Timestamp) {
+        self.header
+            .set_timestamps(self.header.base_timestamp(), max);
+        self.header.set_crc(self.computed_crc());
+    }
+
     /// Gives the batch a place in an idempotent producer's sequence; the CRC changes.
     pub fn set_producer(&mut self, stamp: ProducerStamp) {
         self.header.set_producer(stamp);

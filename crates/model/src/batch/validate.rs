@@ -76,6 +76,14 @@ pub enum InvalidBatch {
         /// The first sequence number.
         sequence: i32,
     },
+    /// The topic is compacted, and a record has no key, or cannot be read to tell.
+    #[error(
+        "record {position} has no key that can be read, and the topic has cleanup.policy=compact; give every record a key"
+    )]
+    MissingKey {
+        /// Which record, counted from 0.
+        position: usize,
+    },
     /// A timestamp too far from now.
     #[error(
         "the batch has the timestamp {timestamp}, allowed are {earliest} to {latest} (message.timestamp.before.max.ms, message.timestamp.after.max.ms)"

@@ -39,6 +39,7 @@ impl From<&InvalidBatch> for v1::Error {
         let reason = match error {
             InvalidBatch::Corrupt(_) => Reason::CorruptBatch,
             InvalidBatch::TooLarge { .. } => Reason::BatchTooLarge,
+            InvalidBatch::MissingKey { .. } => Reason::MissingKey,
             InvalidBatch::Control => Reason::ControlBatch,
             InvalidBatch::Transactional => Reason::TransactionalBatch,
             InvalidBatch::UnknownAttributes { .. } => Reason::UnknownAttributes,

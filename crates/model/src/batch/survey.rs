@@ -1,0 +1,50 @@
+//! What only the records of a batch can tell, where its header is not enough.
+
+use std::time::Duration;
+
+use super::{Batch, BatchHeader, Records};
+use crate::Timestamp;
+use crate::limits::DECOMPRESSED_BYTES_MAX;
+
+/// A header whose largest timestamp is more recent than this is believed.
+const RECENT: Duration = Duration::from_secs(60);
+
+/// What a walk over all records of a batch has found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RecordSurvey {
+    /// The first record that has no key or cannot be read, counted from 0.
+    pub first_keyless: Option<usize>,
+    /// The largest timestamp; `None` where any record cannot be read.
+    pub max_timestamp: Option<Timestamp>,
+}
+
+impl RecordSurvey {
+    /// Decompresses the batch, to at most [`DECOMPRESSED_BYTES_MAX`].
+    pub fn of(batch: &Batch) -> Self {
+        let mut survey = Self {
+            first_keyless: None,
+            max_timestamp: None,
+        };
+        let Ok(records) = Records::of(batch, DECOMPRESSED_BYTES_MAX) else {
+            survey.first_keyless = Some(0);
+            return survey;
+        };
+        // An error is the last item.
+        for (position, record) in records.enumerate() {
+            let record = record.ok();
+            if record.as_ref().is_none_or(|record| record.key.is_none()) {
+                survey.first_keyless.get_or_insert(position);
+            }
+            let timestamp = record.map(|record| record.timestamp);
+            survey.max_timestamp = timestamp.and(timestamp.max(survey.max_timestamp));
+        }
+        survey
+    }
+}
+
+/// Whether the header's largest timestamp may be too small, so that retention would delete fresh records. Kafka's broker computes
+/// it itself, and clients rely on that: kafkajs counts only the timestamps that it was given, Sarama before 1.45.1 writes -1.
+pub fn may_understate_time(header: &BatchHeader, now: Timestamp) -> bool {
+    let claimed = header.max_timestamp();
+    claimed < header.base_timestamp() || claimed.plus(RECENT) < now
+}
