@@ -34,11 +34,13 @@ pub enum Bug {
     StaleLatest,
     /// The noted end is not lowered before a truncation.
     KeepNotedEnd,
+    /// A producer's batch is proposed although one before it was refused.
+    ProposeBehindRefused,
 }
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::AcknowledgeBeforeSync,
         Self::SkipVoteSync,
         Self::SaveVoteWithoutAppends,
@@ -54,6 +56,7 @@ impl Bug {
         Self::ReadUncommitted,
         Self::StaleLatest,
         Self::KeepNotedEnd,
+        Self::ProposeBehindRefused,
     ];
 }
 

@@ -4,10 +4,11 @@
 //! staged since. The filesystem is asked again once an eighth of the answer, or 1 MiB, is spoken for: others fill the
 //! disk too.
 
+use std::collections::BTreeSet;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use thiserror::Error;
@@ -80,10 +81,15 @@ pub(crate) struct SpaceBudget {
     state: Mutex<BudgetState>,
     unwritten: AtomicU64,
     logs: AtomicU64,
+    /// Whether `state` has refused logs; read by every write.
+    has_refused: AtomicBool,
 }
 
 #[derive(Debug, Default)]
 struct BudgetState {
+    /// The logs whose last write failed for want of space: `statvfs` knows no quotas of users and groups. Other logs find out by
+    /// themselves; that of the metadata must still be able to delete a topic.
+    refused: BTreeSet<PathBuf>,
     /// The filesystem's last answer.
     free: u64,
     /// Spoken for since that answer, used or not.
@@ -109,7 +115,7 @@ impl SpaceBudget {
     pub(crate) fn reserve(
         self: &Arc<Self>,
         disk: &dyn Disk,
-        log: &std::path::Path,
+        log: &Path,
         bytes: u64,
     ) -> Result<SpaceReservation, NoSpace> {
         let mut state = self.state.lock();
@@ -119,10 +125,13 @@ impl SpaceBudget {
             // Much may have been freed since it was asked.
             self.ask(&mut state, disk);
         }
-        if !state.has(bytes, kept_back) {
+        // A write that waits is tried again, and shows when that is over. Without one the next batch has to find out.
+        let is_refused = state.refused.contains(log) && self.unwritten.load(Ordering::Relaxed) > 0;
+        if is_refused || !state.has(bytes, kept_back) {
+            let free = state.free.saturating_sub(state.since_answer);
             return Err(NoSpace {
                 needed: bytes,
-                free: state.free.saturating_sub(state.since_answer),
+                free: if is_refused { 0 } else { free },
                 kept_back,
                 path: log.to_owned(),
             });
@@ -133,6 +142,21 @@ impl SpaceBudget {
             budget: self.clone(),
             bytes,
         })
+    }
+
+    /// Notes how a write of batches went.
+    pub(crate) fn note_write(&self, log: &Path, written: &io::Result<()>) {
+        let is_refused = written.as_ref().is_err_and(is_full);
+        if !is_refused && !self.has_refused.load(Ordering::Relaxed) {
+            return;
+        }
+        let refused = &mut self.state.lock().refused;
+        match is_refused {
+            true => refused.insert(log.to_owned()),
+            false => refused.remove(log),
+        };
+        self.has_refused
+            .store(!refused.is_empty(), Ordering::Relaxed);
     }
 
     /// Takes space to be zero-filled ahead; `false` where others were promised it.
@@ -206,4 +230,26 @@ pub(crate) fn is_full(error: &io::Error) -> bool {
 
 fn free_bytes(disk: &dyn Disk) -> io::Result<u64> {
     disk.free_bytes()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::SimulatedDisk;
+
+    #[test]
+    fn beyond_a_quota_a_log_takes_nothing_until_its_write_succeeds() {
+        let disk = SimulatedDisk::new(1).mount();
+        let budget = Arc::new(SpaceBudget::of(&*disk));
+        let reserve = || budget.reserve(&*disk, "log".as_ref(), 100).map(drop);
+        let waiting = budget.unwritten(100);
+        budget.note_write("log".as_ref(), &Err(io::ErrorKind::QuotaExceeded.into()));
+        assert_eq!(reserve().unwrap_err().free, 0);
+        assert!(budget.reserve(&*disk, "metadata".as_ref(), 100).is_ok());
+        budget.note_write("log".as_ref(), &Ok(()));
+        assert_eq!(reserve(), Ok(()));
+        budget.note_write("log".as_ref(), &Err(io::ErrorKind::QuotaExceeded.into()));
+        drop(waiting);
+        assert_eq!(reserve(), Ok(()), "its log was deleted");
+    }
 }

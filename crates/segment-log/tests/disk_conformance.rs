@@ -9,9 +9,6 @@ use segment_log::disk::{
 };
 use tempfile::TempDir;
 
-#[cfg(target_os = "linux")]
-const EIO: i32 = 5;
-
 #[test]
 fn the_real_disk_passes_the_suite() {
     for (name, check) in CHECKS {
@@ -71,7 +68,7 @@ fn a_page_that_cannot_be_read_in_is_an_error_and_not_a_signal() {
     drop(file.slice(0..8192).unwrap());
     std::fs::File::create(directory.path().join("cut.log")).unwrap();
     let error = file.slice(4096..8192).unwrap_err();
-    assert_eq!(error.raw_os_error(), Some(EIO));
+    assert_eq!(error.kind(), std::io::ErrorKind::UnexpectedEof);
 }
 
 /// Runs in a process of its own: the child is this test program, told by the environment what to do.

@@ -67,8 +67,9 @@ pub(super) fn allocate(_file: &File, _position: u64, _length: u64) -> io::Result
     Ok(())
 }
 
-/// Reads the pages of a mapped range into the page table, so that a bad sector is an error and not a
-/// signal. `position` need not be aligned. Does nothing on kernels before 5.14.
+/// Enters the pages of a mapped range into the page table. `position` need not be aligned. Does nothing on kernels before 5.14.
+///
+/// The pages are to be in the page cache: until 6.9 (Linux commit 631426ba1d45) this call tries a bad sector again for ever.
 #[cfg(target_os = "linux")]
 pub(super) fn populate(map: &memmap2::MmapRaw, position: usize, length: usize) -> io::Result<()> {
     use rustix::io::Errno;
@@ -97,7 +98,20 @@ pub(super) fn populate(
     Ok(())
 }
 
-/// The kernel's id of this boot, and the id of the mounted filesystem that `root` is on. Where the kernel has none, the id
+/// Whether the filesystem that `root` is on never overwrites a block: btrfs, ZFS or bcachefs, by the magic numbers of statfs(2).
+#[cfg(target_os = "linux")]
+pub(super) fn copies_on_write(root: &Path) -> bool {
+    const MAGIC_NUMBERS: [u32; 3] = [0x9123_683e, 0x2fc1_2fc1, 0xca45_1a4e];
+    rustix::fs::statfs(root).is_ok_and(|found| MAGIC_NUMBERS.contains(&(found.f_type as u32)))
+}
+
+/// Unknown elsewhere.
+#[cfg(not(target_os = "linux"))]
+pub(super) fn copies_on_write(_root: &Path) -> bool {
+    false
+}
+
+/// The kernel's id of this boot, and the id of the mounted filesystem that `root` is on. Where the kernel has none, the unique id
 /// of the mount: a container or a service with a mount namespace of its own gets another one at each start although the
 /// page cache has survived, which costs time and no data.
 #[cfg(target_os = "linux")]
@@ -114,12 +128,13 @@ pub(super) fn cache_id(root: &Path) -> io::Result<Option<CacheId>> {
     let Ok(boot) = u128::from_str_radix(&boot, 16) else {
         return Ok(None);
     };
-    let asked = StatxFlags::MNT_ID | MOUNT_ID_UNIQUE;
-    let found = statx(CWD, root, AtFlags::empty(), asked)?;
+    let found = statx(CWD, root, AtFlags::empty(), MOUNT_ID_UNIQUE)?;
     if let Some(filesystem) = filesystem_id(found.stx_dev_major, found.stx_dev_minor) {
         return Ok(Some(CacheId::new(boot, filesystem | IS_FILESYSTEM)));
     }
-    let says_mount = found.stx_mask & asked.bits() != 0;
+    // The plain id of older kernels will not do: a volume that is lost and mounted again often gets its old one
+    // (`mnt_alloc_id` in fs/namespace.c takes the lowest that is free).
+    let says_mount = found.stx_mask & MOUNT_ID_UNIQUE.bits() != 0;
     Ok(says_mount.then(|| CacheId::new(boot, found.stx_mnt_id)))
 }
 

@@ -54,9 +54,28 @@ impl Mapping {
     pub(super) fn length(&self) -> usize {
         self.map.len()
     }
+
+    /// Whether the page cache holds all of a range; false for one outside the map.
+    pub(super) fn is_cached(&self, range: &Range<usize>) -> bool {
+        let page = rustix::param::page_size();
+        let mut states = [0_u8; 1024];
+        let step = states.len() * page;
+        let mut starts = (range.start - range.start % page..range.end).step_by(step);
+        range.end <= self.length()
+            && starts.all(|start| {
+                let bytes = step.min(range.end - start);
+                let address = self.map.as_mut_ptr().wrapping_add(start);
+                // SAFETY: the address is that of a page of the map, the bytes lie within it, and `states` has room for one
+                // byte for each of their pages. Nothing of the map is touched.
+                let result =
+                    unsafe { libc::mincore(address.cast(), bytes, states.as_mut_ptr().cast()) };
+                let mut states = states.iter().take(bytes.div_ceil(page));
+                result == 0 && states.all(|state| state & 1 == 1)
+            })
+    }
 }
 
-/// A slice of a map, read in. `range` must lie within the map and within the file.
+/// A slice of a map, entered into the page table. `range` must lie within the map and within the file.
 ///
 /// Errors: what reading the pages gives (EIO for a bad sector), `UnexpectedEof` outside the map.
 pub(super) fn slice(mapping: &Arc<Mapping>, range: Range<usize>) -> io::Result<Bytes> {

@@ -8,7 +8,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Instant;
 
@@ -32,6 +32,7 @@ pub struct RealDisk {
     /// making a directory and syncing its name, so existing is not enough.
     durable_directories: Mutex<HashSet<PathBuf>>,
     open_files: Arc<OpenFiles>,
+    overwrites_in_place: OnceLock<bool>,
 }
 
 impl RealDisk {
@@ -41,6 +42,7 @@ impl RealDisk {
             root: root.into(),
             durable_directories: Mutex::new(HashSet::new()),
             open_files: Arc::default(),
+            overwrites_in_place: OnceLock::new(),
         }
     }
 
@@ -204,6 +206,10 @@ impl Disk for RealDisk {
     fn free_bytes(&self) -> io::Result<u64> {
         let filesystem = rustix::fs::statvfs(&self.root)?;
         Ok(filesystem.f_bavail.saturating_mul(filesystem.f_frsize))
+    }
+
+    fn overwrites_in_place(&self) -> bool {
+        *(self.overwrites_in_place).get_or_init(|| !linux::copies_on_write(&self.root))
     }
 
     fn cache_id(&self) -> io::Result<Option<CacheId>> {

@@ -94,6 +94,11 @@ pub trait Disk: Send + Sync + 'static {
     /// Bytes that an unprivileged writer may still use.
     fn free_bytes(&self) -> io::Result<u64>;
 
+    /// Whether overwriting a block reuses it. On a copy-on-write filesystem, zeros written ahead gain nothing.
+    fn overwrites_in_place(&self) -> bool {
+        true
+    }
+
     /// Where bytes live now that are written and not synced; `None` where the system does not say.
     fn cache_id(&self) -> io::Result<Option<CacheId>>;
 }
@@ -128,8 +133,14 @@ pub trait DiskFile: Send + Sync + 'static {
         self.read_at(position, buffer).map(|()| true)
     }
 
+    /// Whether any read since the last call may have had to ask the device. The kernel reads ahead, so any part of the file may
+    /// then have come from there.
+    fn take_cache_miss(&self) -> bool {
+        false
+    }
+
     /// As [`slice`](Self::slice), but nothing is read in: for a caller that does not touch the bytes, and has the kernel send them
-    /// from [`descriptor`](Self::descriptor).
+    /// from [`descriptor`](Self::descriptor). `WouldBlock` where the page cache lacks any of them.
     fn slice_unread(&self, range: Range<u64>) -> io::Result<Bytes> {
         self.slice(range)
     }

@@ -167,7 +167,7 @@ impl LogInner {
         });
         let position = active.place(&header, now, interval);
         let total = batch.total_bytes() as u64;
-        // What this process writes needs no check when it is read back.
+        // What this process writes needs no check while it stays in the page cache.
         active.file.verified.lock().add(position..position + total);
         let segment = active.file.clone();
         if let Some(term) = header.term() {

@@ -242,12 +242,12 @@ impl MappedWindow<'_> {
         }
     }
 
-    /// Reads a batch in, and checks its checksum if that has not been done since the start.
+    /// Reads a batch in, and checks its checksum if that has not been done since it came from the disk.
     fn check(&mut self, cursor: &Cursor, header: &BatchHeader) -> Result<(), ReadLogError> {
         let range = cursor.position..cursor.position + header.total_bytes() as u64;
         // Read in here, not with the whole run: an unreadable batch must not take those before it along.
         let bytes = self.get(range.clone(), 0)?;
-        if self.at.segment.verified.lock().covers(&range) {
+        if (self.at.segment.verified.lock()).still_covers(&range, &*self.opened.file) {
             return Ok(());
         }
         let sound = Batch::parse(bytes).and_then(|batch| batch.check_crc());

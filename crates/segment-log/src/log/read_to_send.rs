@@ -22,8 +22,8 @@ struct Run {
 }
 
 impl Log {
-    /// What [`Log::read_from`] would answer, where nothing but headers has to be read for it: batches that are large, were checked
-    /// since the start and are in the page cache. Else `None`. Does not block.
+    /// What [`Log::read_from`] would answer, where nothing but headers has to be read for it: batches that are large, are in the page
+    /// cache and were checked since they came there. Else `None`. Does not block.
     ///
     /// The slices in `batches` say how long the runs are, and are to be sent from `files`: nothing of them was read in, and whoever
     /// touches them may wait for the disk, or die of a bad sector.
@@ -96,7 +96,7 @@ impl LogInner {
                     break;
                 }
                 let range = cursor.position..next.position;
-                if total < BATCH_BYTES_MIN || !at.segment.verified.lock().covers(&range) {
+                if total < BATCH_BYTES_MIN {
                     return None;
                 }
                 run = Some(Run {
@@ -134,13 +134,13 @@ fn cached_header(at: &Located, opened: &Opened, cursor: &Cursor) -> Option<Batch
         .then_some(header)
 }
 
-/// Adds a run whose last byte is in the page cache, too: what is read in ahead of it comes in order.
+/// Adds a run that is in the page cache, and was checked since it came there.
 fn add_run(at: &Located, opened: &Opened, run: &Run, fetched: &mut Fetched) -> Option<()> {
-    let last = FilePosition::new(run.end - 1);
-    if !matches!(opened.file.read_cached(last, &mut [0]), Ok(true)) {
+    let range = run.start..run.end;
+    let bytes = opened.file.slice_unread(range.clone()).ok()?;
+    if !(at.segment.verified.lock()).still_covers(&range, &*opened.file) {
         return None;
     }
-    let bytes = opened.file.slice_unread(run.start..run.end).ok()?;
     fetched.bytes += bytes.len();
     fetched.batches.push(bytes);
     fetched.files.push(Some(FilePart {

@@ -145,7 +145,7 @@ impl LogInner {
         let end = last.position + last.batch.total_bytes() as u64;
         let is_synced = durability == Durability::Fsync && !writer.is_journaled;
         let current = self.enter(writer, &first.segment)?;
-        if is_synced {
+        if is_synced && self.shared.disk.overwrites_in_place() {
             self.zero_fill(current, first.position, end, step_max);
         }
         let at = FilePosition::new(first.position);
@@ -162,6 +162,7 @@ impl LogInner {
         } else {
             write()
         };
+        self.shared.budget.note_write(&self.path, &written);
         written.map_err(|error| {
             // What a full disk took of it is in the way of smaller writes; it was not told to anybody yet.
             let _ = current.file.set_length(length);

@@ -83,7 +83,7 @@ pub(crate) fn walk(
         let range = at.position..at.position + total;
         let reads_body = match depth {
             Depth::Headers => false,
-            Depth::Checked(ranges) => !ranges.lock().covers(&range),
+            Depth::Checked(ranges) => !ranges.lock().still_covers(&range, file),
             Depth::Batches => true,
         };
         let mut batch = None;

@@ -1,13 +1,24 @@
-//! Which byte ranges of a segment have been CRC-checked since the start.
+//! Which byte ranges of a segment have been CRC-checked since they came from the disk.
 
 use std::ops::Range;
+
+use crate::disk::DiskFile;
 
 /// Disjoint, ascending, never touching ranges.
 #[derive(Debug, Default)]
 pub(crate) struct VerifiedRanges(Vec<Range<u64>>);
 
 impl VerifiedRanges {
-    pub(crate) fn covers(&self, range: &Range<u64>) -> bool {
+    /// Whether a range of `file` that was just read needs no check. What has left the page cache may come back with a flipped
+    /// bit, so after any read from the disk everything is checked again.
+    pub(crate) fn still_covers(&mut self, range: &Range<u64>, file: &dyn DiskFile) -> bool {
+        if file.take_cache_miss() {
+            self.0.clear();
+        }
+        self.covers(range)
+    }
+
+    fn covers(&self, range: &Range<u64>) -> bool {
         let behind = self.0.partition_point(|known| known.start <= range.start);
         behind
             .checked_sub(1)

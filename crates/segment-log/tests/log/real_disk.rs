@@ -156,3 +156,39 @@ fn a_deleted_file_is_cut_only_once_nobody_reads_it() {
     disk.remove_large_file(name).unwrap();
     assert!(seen.metadata().unwrap().len() <= 16 << 20);
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_bit_that_flips_on_the_disk_is_found_though_its_batch_was_served_before() {
+    use std::os::unix::fs::FileExt;
+    // Not in /tmp, which may be in memory: there nothing leaves the page cache.
+    let root = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let directory = open(root.path());
+    let log = directory.open_log(path(), LogSettings::default()).unwrap();
+    let (done, written) = mpsc::channel();
+    let done = Box::new(move |outcome: Result<(), _>| done.send(outcome.is_ok()).unwrap());
+    let batch = records(0, 1, 1, 100_000, 0);
+    log.append(LogIndex::new(0), vec![batch], done).unwrap();
+    assert!(written.recv().unwrap());
+    let (from, to) = (Offset::ZERO, Offset::new(1));
+    assert!(log.read_to_send(from, to, 1).is_some());
+
+    let file = root.path().join(path()).join("00000000000000000000.0.log");
+    let file = std::fs::File::options()
+        .read(true)
+        .write(true)
+        .open(file)
+        .unwrap();
+    let mut byte = [0];
+    file.read_exact_at(&mut byte, 50_000).unwrap();
+    file.write_all_at(&[byte[0] ^ 1], 50_000).unwrap();
+    file.sync_all().unwrap();
+    rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).unwrap();
+
+    // The first attempt has the kernel read the file in again.
+    for _ in 0..3 {
+        assert!(log.read_to_send(from, to, 1).is_none());
+        let error = log.read_from(from, to, 1).unwrap_err().to_string();
+        assert!(error.contains("00000000000000000000.0.log"), "{error}");
+    }
+}

@@ -7,7 +7,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use model::FilePosition;
@@ -22,6 +22,9 @@ use super::OpenFile;
 static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
 const ZERO_PARTS_PER_CALL: u64 = 16;
 
+/// How much is read into the page cache with one call.
+const READ_IN_BYTES: usize = 256 << 10;
+
 pub(super) struct RealFile {
     file: File,
     /// For the messages of errors and signals.
@@ -29,6 +32,8 @@ pub(super) struct RealFile {
     length: AtomicU64,
     /// The map of the file as long as it was at some time; replaced when a slice needs more.
     mapping: Mutex<Option<Arc<Mapping>>>,
+    /// See [`DiskFile::take_cache_miss`]. Set before the read, so that whoever finds its pages in the cache sees it.
+    has_missed_cache: AtomicBool,
     /// In every map, too.
     open: Arc<OpenFile>,
     /// Held during a sync; why one has failed. The kernel tells a failed write-back once per open file: of two threads
@@ -50,6 +55,8 @@ impl RealFile {
             path,
             length: AtomicU64::new(length),
             mapping: Mutex::new(None),
+            // Earlier handles may have read anything in.
+            has_missed_cache: AtomicBool::new(length > 0),
             open: Arc::new(open),
             failed_sync: Mutex::new(None),
         }
@@ -67,18 +74,37 @@ impl RealFile {
         Ok(grown)
     }
 
-    /// A slice of the map, as `take` takes it.
+    /// Reads a range into the page cache. Unlike a page fault or an advice, a read reports a bad sector on every kernel.
+    fn read_in(&self, range: Range<usize>) -> io::Result<()> {
+        let mut buffer = vec![0; range.len().min(READ_IN_BYTES)];
+        for start in range.clone().step_by(READ_IN_BYTES) {
+            buffer.truncate(range.end - start);
+            self.file.read_exact_at(&mut buffer, start as u64)?;
+        }
+        Ok(())
+    }
+
+    fn note_unless_cached(&self, is_cached: bool) -> bool {
+        if !is_cached {
+            self.has_missed_cache.store(true, Ordering::SeqCst);
+        }
+        is_cached
+    }
+
+    /// A slice of the map, as `take` takes it; it is told whether the page cache holds the range.
     fn mapped(
         &self,
         range: Range<u64>,
-        take: fn(&Arc<Mapping>, Range<usize>) -> io::Result<Bytes>,
+        take: impl FnOnce(&Arc<Mapping>, Range<usize>, bool) -> io::Result<Bytes>,
     ) -> io::Result<Bytes> {
         self.check_within_length(&range)?;
         if range.start == range.end {
             return Ok(Bytes::new());
         }
         let range = as_usize(range.start)?..as_usize(range.end)?;
-        take(&self.map_to(range.end)?, range)
+        let map = self.map_to(range.end)?;
+        let is_cached = self.note_unless_cached(map.is_cached(&range));
+        take(&map, range, is_cached)
     }
 
     fn check_within_length(&self, range: &Range<u64>) -> io::Result<()> {
@@ -142,23 +168,37 @@ impl DiskFile for RealFile {
     }
 
     fn read_at(&self, position: FilePosition, buffer: &mut [u8]) -> io::Result<()> {
-        let start = position.get();
-        self.check_within_length(&(start..position.plus(buffer.len() as u64).get()))?;
-        self.file.read_exact_at(buffer, start)
+        match self.read_cached(position, buffer)? {
+            true => Ok(()),
+            false => self.file.read_exact_at(buffer, position.get()),
+        }
     }
 
     fn slice(&self, range: Range<u64>) -> io::Result<Bytes> {
-        self.mapped(range, mapping::slice)
+        self.mapped(range, |map, range, is_cached| {
+            if !is_cached {
+                self.read_in(range.clone())?;
+            }
+            mapping::slice(map, range)
+        })
     }
 
     fn read_cached(&self, position: FilePosition, buffer: &mut [u8]) -> io::Result<bool> {
         let start = position.get();
         self.check_within_length(&(start..position.plus(buffer.len() as u64).get()))?;
-        linux::read_cached(&self.file, start, buffer)
+        Ok(self.note_unless_cached(linux::read_cached(&self.file, start, buffer)?))
+    }
+
+    fn take_cache_miss(&self) -> bool {
+        self.has_missed_cache.load(Ordering::SeqCst)
+            && self.has_missed_cache.swap(false, Ordering::SeqCst)
     }
 
     fn slice_unread(&self, range: Range<u64>) -> io::Result<Bytes> {
-        self.mapped(range, mapping::slice_unread)
+        self.mapped(range, |map, range, is_cached| match is_cached {
+            true => mapping::slice_unread(map, range),
+            false => Err(ErrorKind::WouldBlock.into()),
+        })
     }
 
     fn descriptor(&self) -> Option<BorrowedFd<'_>> {
