@@ -14,6 +14,7 @@ mod form_cluster;
 mod reassign_partitions;
 mod register_broker;
 mod replace_replica;
+mod update_broker_configs;
 mod update_topic_configs;
 
 use crate::command::Command;
@@ -44,6 +45,7 @@ impl ClusterState {
             Command::DecommissionBroker(broker) => self.decommission_broker(*broker),
             Command::NoteDoubts(command) => self.note_doubts(command),
             Command::AcceptLoss(command) => self.accept_loss(command),
+            Command::UpdateBrokerConfigs(command) => self.update_broker_configs(command),
         };
         debug_assert_eq!(self.broken_invariant(), None, "after {command:?}");
         result

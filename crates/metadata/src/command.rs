@@ -46,6 +46,20 @@ pub enum Command {
     NoteDoubts(NoteDoubts),
     /// Accepts the loss of what replicas may have forgotten; again: no change, whatever they may have forgotten since.
     AcceptLoss(AcceptLoss),
+    /// Sets and removes configs of a broker, or of all.
+    UpdateBrokerConfigs(UpdateBrokerConfigs),
+}
+
+/// See [`Command::UpdateBrokerConfigs`]. Again: no change. Names and values are the proposer's to check, so that a new config
+/// needs no new version.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UpdateBrokerConfigs {
+    /// The broker; `None`: the defaults of all.
+    pub broker: Option<BrokerId>,
+    /// The configs to set.
+    pub set: BTreeMap<String, String>,
+    /// The configs to remove.
+    pub remove: BTreeSet<String>,
 }
 
 /// See [`Command::FormCluster`]. Again with the same cluster id: no change.

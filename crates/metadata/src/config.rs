@@ -7,12 +7,13 @@
 mod describe;
 mod error;
 mod parse;
-mod suggest;
+mod spelled;
 mod table;
 mod topic_config;
 
 pub use describe::{ConfigDescription, ConfigSource, describe};
 pub use error::ConfigError;
+pub use spelled::in_stored_form;
 pub use table::{ConfigEffect, ConfigKind, ConfigRow, TOPIC_CONFIGS, row};
 pub use topic_config::{CleanupPolicy, TopicConfig};
 

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! message   "SM"  kind  version  item          kind: 'C' command, 'A' answer, 'S' snapshot
-//!            2     1       1                   version: 6
+//!            2     1       1                   version: 6 or 7
 //!
 //! item      'n'  number (8)                    every number, id of a broker, replica, partition …;
 //!                                              signed ones in two's complement
@@ -20,9 +20,9 @@
 //! ```
 //!
 //! A value has one encoding only. A reader takes nothing it does not know: a field or variant of a newer
-//! version skipped by one replica and applied by another would set them apart. So whoever changes a
-//! struct has brokers read the new version one release before any of them writes it: while they are
-//! upgraded one by one, a replica of the older release stops at what it cannot read.
+//! version skipped by one replica and applied by another would set them apart. So each message is
+//! written in the oldest version that can say it, and a command of a newer one is proposed only once
+//! every broker reads it. Version 7 adds the configs of brokers.
 //!
 //! No count is believed: a list is read item by item, each of at least one byte, so what is allocated is
 //! bounded by the bytes at hand. There is no checksum here; whoever stores the bytes has one.
@@ -47,8 +47,14 @@ use reader::Reader;
 use stored::Stored;
 use writer::Writer;
 
-/// The version written, and the newest one read.
-pub const FORMAT_VERSION: u8 = 6;
+/// The newest version read.
+pub const FORMAT_VERSION: u8 = 7;
+
+/// The version of the first release: every broker reads it, and no older one is written.
+pub const FORMAT_VERSION_RELEASED: u8 = 6;
+
+/// The version since which brokers have configs.
+const BROKER_CONFIGS_SINCE: u8 = 7;
 
 /// The oldest version read: brokers without states, partitions that have never moved.
 pub const FORMAT_VERSION_OLDEST: u8 = 1;
@@ -63,13 +69,21 @@ const SNAPSHOT: u8 = b'S';
 pub struct EncodeError(#[from] DecodeError);
 
 impl Command {
+    /// The oldest version that can say it, and its answer.
+    pub const fn least_version(&self) -> u8 {
+        match self {
+            Self::UpdateBrokerConfigs(_) => BROKER_CONFIGS_SINCE,
+            _ => FORMAT_VERSION_RELEASED,
+        }
+    }
+
     /// The command's bytes.
     ///
     /// # Errors
     /// Where it holds more than a reader accepts (a text above 64 KiB, say): such a command must not be
     /// proposed, since no replica could apply it.
     pub fn encode(&self) -> Result<Bytes, EncodeError> {
-        let bytes = encode(COMMAND, self);
+        let bytes = encode(COMMAND, self.least_version(), self);
         Self::decode(&bytes)?;
         Ok(bytes)
     }
@@ -80,14 +94,32 @@ impl Command {
     /// Where the bytes are not a command of this version, whole and nothing more. A replica that meets
     /// this in a committed entry must stop, not skip it.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        decode(COMMAND, bytes)
+        let command: Self = decode(COMMAND, bytes)?;
+        // An older broker could not read it under that version.
+        let version = bytes
+            .get(3)
+            .map_or(0, |version| FORMAT_VERSION_RELEASED.max(*version));
+        match command.least_version() > version {
+            true => Err(DecodeError::Inconsistent {
+                invariant: "a command is as new as its version at most",
+            }),
+            false => Ok(command),
+        }
     }
 }
 
 impl ClusterState {
+    /// The oldest version that a broker must read to take part. It never goes down: the log holds the commands that raised it.
+    pub const fn least_version(&self) -> u8 {
+        match self.broker_configs {
+            Some(_) => BROKER_CONFIGS_SINCE,
+            None => FORMAT_VERSION_RELEASED,
+        }
+    }
+
     /// The state as a snapshot.
     pub fn encode_snapshot(&self) -> Bytes {
-        encode(SNAPSHOT, self)
+        encode(SNAPSHOT, self.least_version(), self)
     }
 
     /// Reads a snapshot, and checks what must be true of it.
@@ -105,7 +137,11 @@ impl ClusterState {
 
 /// The bytes of what a proposer is told.
 pub fn encode_answer(answer: &Result<Answer, Refusal>) -> Bytes {
-    encode(ANSWER, answer)
+    let version = match answer {
+        Ok(Answer::BrokerConfigsUpdated) => BROKER_CONFIGS_SINCE,
+        _ => FORMAT_VERSION_RELEASED,
+    };
+    encode(ANSWER, version, answer)
 }
 
 /// Reads what a proposer is told.
@@ -116,8 +152,8 @@ pub fn decode_answer(bytes: &[u8]) -> Result<Result<Answer, Refusal>, DecodeErro
     decode(ANSWER, bytes)
 }
 
-fn encode<T: Stored>(kind: u8, value: &T) -> Bytes {
-    let mut writer = Writer::new([b'S', b'M', kind, FORMAT_VERSION]);
+fn encode<T: Stored>(kind: u8, version: u8, value: &T) -> Bytes {
+    let mut writer = Writer::new([b'S', b'M', kind, version]);
     value.write(&mut writer);
     writer.finish()
 }

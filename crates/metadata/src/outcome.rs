@@ -94,11 +94,15 @@ pub enum Answer {
         /// Of how many doubts it was not before.
         accepted: u64,
     },
+    /// The configs of a broker, or of all, are as the command says.
+    BrokerConfigsUpdated,
 }
 
 /// A change that brokers act upon: they open, drop or reconfigure replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
+    /// Configs of brokers have changed.
+    BrokerConfigsChanged,
     /// The cluster has its identity.
     ClusterFormed,
     /// A broker came, moved or restarted.

@@ -162,7 +162,10 @@ impl ClusterState {
 
     /// The first brokers register one after the other once the cluster has formed. Those that have yet to count: a topic
     /// keeps the number of replicas that it is created with.
-    fn resolve_replication_factor(
+    ///
+    /// # Errors
+    /// [`Refusal`], where a topic cannot have so many.
+    pub fn resolve_replication_factor(
         &self,
         wanted: Option<u16>,
     ) -> Result<ReplicationFactor, Refusal> {

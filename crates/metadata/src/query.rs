@@ -26,6 +26,11 @@ impl ClusterState {
         self.formed.map(|formed| formed.cluster)
     }
 
+    /// How many brokers have formed the cluster; 0 before that.
+    pub fn initial_brokers(&self) -> u32 {
+        self.formed.map_or(0, |formed| formed.initial_brokers)
+    }
+
     /// The limits in force: the defaults before the cluster is formed.
     pub fn limits(&self) -> Limits {
         self.formed.map(|formed| formed.limits).unwrap_or_default()

@@ -38,6 +38,8 @@ pub struct ClusterState {
     /// The topics deleted last, oldest first.
     pub(crate) deleted_topics: VecDeque<TopicId>,
     pub(crate) next_producer: u64,
+    /// By broker, the defaults of all under `None`. Absent until the first is set.
+    pub(crate) broker_configs: Option<BTreeMap<Option<BrokerId>, BTreeMap<String, String>>>,
 }
 
 impl ClusterState {

@@ -1,8 +1,9 @@
 //! Checks the text of one config against its row and turns it into a typed value.
 
+use model::spelling::closest;
+
 use super::error::ConfigError;
-use super::suggest::closest;
-use super::table::{ConfigEffect, ConfigKind, ConfigRow, row};
+use super::table::{ConfigEffect, ConfigKind, ConfigRow, TOPIC_CONFIGS, row};
 
 /// The longest value of a config, in bytes.
 pub(crate) const CONFIG_VALUE_BYTES_MAX: usize = 4096;
@@ -23,7 +24,7 @@ pub(super) enum ConfigValue {
 pub(crate) fn require_row(name: &str) -> Result<&'static ConfigRow, ConfigError> {
     row(name).ok_or_else(|| ConfigError::Unknown {
         name: clipped(name),
-        closest: closest(name).map(str::to_owned),
+        closest: closest(name, TOPIC_CONFIGS.iter().map(|row| row.name)).map(str::to_owned),
     })
 }
 

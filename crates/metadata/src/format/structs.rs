@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use model::{BrokerId, DiskEpoch, ReplicaId};
 
+use super::BROKER_CONFIGS_SINCE;
 use super::decode_error::DecodeError;
 use super::reader::Reader;
 use super::stored::Stored;
@@ -13,7 +14,8 @@ use crate::broker::{Broker, BrokerState};
 use crate::command::{
     AcceptLoss, AcceptedDoubt, AddPartitions, AllocateProducerIds, CompleteMoves, CompletedMove,
     ConfirmRemoved, CreateTopic, DrainBroker, EndedDoubt, FormCluster, NoteDoubts, NotedDoubt,
-    PartitionPlace, ReassignPartitions, Reassignment, RegisterBroker, UpdateTopicConfigs,
+    PartitionPlace, ReassignPartitions, Reassignment, RegisterBroker, UpdateBrokerConfigs,
+    UpdateTopicConfigs,
 };
 use crate::doubt::Doubt;
 use crate::limits::Limits;
@@ -55,6 +57,7 @@ records! {
     FormCluster { cluster, initial_brokers, limits }
     CreateTopic { id, name, replication_factor, partitions, configs }
     UpdateTopicConfigs { topic, set, remove }
+    UpdateBrokerConfigs { broker, set, remove }
     AddPartitions { topic, first, partitions }
     AllocateProducerIds { broker, count }
     ReassignPartitions { moves }
@@ -246,10 +249,10 @@ impl Stored for Topic {
 const STATE_FIELDS: usize = 7;
 
 /// (identity or absent, brokers, replaced disks, next replica id, topics by id, deleted topics, next
-/// producer id); names and counts are derived.
+/// producer id, from version 7 on the configs of brokers); names and counts are derived.
 impl Stored for ClusterState {
     fn write(&self, writer: &mut Writer) {
-        writer.list(STATE_FIELDS);
+        writer.list(STATE_FIELDS + usize::from(self.broker_configs.is_some()));
         self.formed.write(writer);
         writer.list(self.brokers.len());
         for broker in self.brokers.values() {
@@ -263,10 +266,14 @@ impl Stored for ClusterState {
         }
         self.deleted_topics.write(writer);
         self.next_producer.write(writer);
+        if let Some(configs) = &self.broker_configs {
+            configs.write(writer);
+        }
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        reader.record(STATE_FIELDS)?;
+        let has_configs = reader.version() >= BROKER_CONFIGS_SINCE;
+        reader.record(STATE_FIELDS + usize::from(has_configs))?;
         let mut state = Self {
             formed: Stored::read(reader)?,
             brokers: read_ascending(reader, |broker: &Broker| broker.id)?,
@@ -277,6 +284,7 @@ impl Stored for ClusterState {
         let topics = read_ascending(reader, Topic::id)?;
         state.deleted_topics = Stored::read(reader)?;
         state.next_producer = Stored::read(reader)?;
+        state.broker_configs = has_configs.then(|| Stored::read(reader)).transpose()?;
         for topic in topics.values() {
             state.partitions_total += topic.partitions().len() as u64;
             let name = topic.name().clone();

@@ -58,7 +58,7 @@ variants! { Command
         1 FormCluster, 2 SetLimits, 3 RegisterBroker, 4 CreateTopic, 5 DeleteTopic,
         6 UpdateTopicConfigs, 7 AddPartitions, 8 AllocateProducerIds, 9 ReassignPartitions,
         10 CompleteMoves, 11 ConfirmRemoved, 12 DrainBroker, 13 UndrainBroker, 14 DecommissionBroker,
-        15 NoteDoubts, 16 AcceptLoss
+        15 NoteDoubts, 16 AcceptLoss, 17 UpdateBrokerConfigs
     }
     with {}
 }
@@ -80,6 +80,7 @@ variants! { Answer
         12 BrokerStateSet { state }
         13 DoubtsNoted { changed }
         14 LossAccepted { accepted }
+        15 BrokerConfigsUpdated {}
     }
 }
 

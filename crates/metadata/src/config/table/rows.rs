@@ -7,7 +7,7 @@ use super::{ConfigEffect, ConfigKind, ConfigRow};
 const NO_RECOMPRESSION: &str = "the broker never recompresses";
 const NO_COMPACTION: &str = "compaction does not exist yet";
 const NO_TIERS: &str = "tiered storage does not exist yet";
-const NO_THROTTLE: &str = "replication is not throttled by replica";
+const NO_THROTTLE: &str = "a broker's replication throttle holds for all partitions that move";
 const FLUSH: &str =
     "syncs are governed by `durability`: with `fsync` every acknowledged record is synced";
 
@@ -246,7 +246,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
             min: -1,
             max: i64::MAX,
         },
-        default: Some("0"),
+        default: Some("-1"),
         effect: ConfigEffect::StoredWithoutEffect(NO_TIERS),
         documentation: "How many bytes a segment may lag before it is copied to remote storage.",
     },

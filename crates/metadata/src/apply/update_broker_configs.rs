@@ -1,0 +1,79 @@
+//! Sets and removes the configs that brokers have while they run.
+
+use model::BrokerId;
+
+use crate::command::UpdateBrokerConfigs;
+use crate::outcome::{Answer, Effect, Outcome};
+use crate::refusal::Refusal;
+use crate::state::ClusterState;
+
+impl ClusterState {
+    /// A config as it is set for one broker, or with `None` as the default of all.
+    pub fn broker_config(&self, broker: Option<BrokerId>, name: &str) -> Option<&str> {
+        Some(self.broker_configs.as_ref()?.get(&broker)?.get(name)?)
+    }
+
+    pub(super) fn update_broker_configs(
+        &mut self,
+        command: &UpdateBrokerConfigs,
+    ) -> Result<Outcome, Refusal> {
+        self.formed()?;
+        if let Some(broker) = command.broker.filter(|id| !self.brokers.contains_key(id)) {
+            return Err(Refusal::UnknownBroker { broker });
+        }
+        let before = self.broker_configs.clone();
+        let all = self.broker_configs.get_or_insert_default();
+        let configs = all.entry(command.broker).or_default();
+        configs.retain(|name, _| !command.remove.contains(name));
+        configs.extend(command.set.clone());
+        all.retain(|_, configs| !configs.is_empty());
+        Ok(match self.broker_configs == before {
+            true => Outcome::unchanged(Answer::BrokerConfigsUpdated),
+            false => Outcome::changed(Answer::BrokerConfigsUpdated, Effect::BrokerConfigsChanged),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::ClusterId;
+
+    use super::*;
+    use crate::command::FormCluster;
+    use crate::{Command, Limits};
+
+    #[test]
+    fn version_7_is_written_from_the_first_config_on_and_for_good() {
+        let update = |set: &[(&str, &str)], remove: &[&str]| {
+            Command::UpdateBrokerConfigs(UpdateBrokerConfigs {
+                broker: None,
+                set: set
+                    .iter()
+                    .map(|(name, value)| (name.to_string(), value.to_string()))
+                    .collect(),
+                remove: remove.iter().map(ToString::to_string).collect(),
+            })
+        };
+        let form = Command::FormCluster(FormCluster {
+            cluster: ClusterId::from_bytes([7; 16]),
+            initial_brokers: 1,
+            limits: Limits::default(),
+        });
+        let mut state = ClusterState::new();
+        for (command, version, value) in [
+            (form, 6, None),
+            (update(&[("rate", "5")], &[]), 7, Some("5")),
+            (update(&[], &["rate"]), 7, None),
+        ] {
+            let bytes = command.encode().unwrap();
+            state.apply(&Command::decode(&bytes).unwrap()).unwrap();
+            let snapshot = state.encode_snapshot();
+            assert_eq!([bytes[3], snapshot[3]], [version; 2]);
+            assert_eq!(ClusterState::decode_snapshot(&snapshot).unwrap(), state);
+            assert_eq!(state.broker_config(None, "rate"), value);
+        }
+        let mut as_version_6 = update(&[], &[]).encode().unwrap().to_vec();
+        as_version_6[3] = 6;
+        assert!(Command::decode(&as_version_6).is_err());
+    }
+}

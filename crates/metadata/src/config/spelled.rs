@@ -1,0 +1,128 @@
+//! Turns configs as people write them (`7 days`, `1GB`, `Yes`, `PageCache`) into the form that Kafka has and topics store.
+//!
+//! It runs before a command is proposed: replicas, those of earlier versions too, see the stored form only.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use model::vocabulary::{self, WordError};
+
+use super::error::ConfigError;
+use super::parse::{CONFIG_VALUE_BYTES_MAX, clipped, parse};
+use super::table::{ConfigKind, ConfigRow, row};
+
+/// What `retention.ms` and `retention.bytes` take for -1.
+const NO_LIMIT: [&str; 4] = ["forever", "infinite", "unlimited", "none"];
+
+/// The configs in their stored form. Values that have it already, and those that mean nothing, stay as they are: applying the
+/// command refuses the latter, with the config's bounds.
+///
+/// # Errors
+/// [`ConfigError::Refused`] for a value with more than one meaning.
+pub fn in_stored_form(
+    mut configs: BTreeMap<String, String>,
+) -> Result<BTreeMap<String, String>, ConfigError> {
+    for (name, value) in &mut configs {
+        let is_left = value.len() > CONFIG_VALUE_BYTES_MAX || parse(name, value).is_ok();
+        let Some(row) = row(name).filter(|_| !is_left) else {
+            continue;
+        };
+        match stored_form(row, value) {
+            Ok(Some(stored)) => *value = stored,
+            Err(WordError::Ambiguous(reason)) => {
+                return Err(ConfigError::Refused {
+                    name: name.clone(),
+                    value: clipped(value),
+                    reason: reason.to_owned(),
+                });
+            }
+            Ok(None) | Err(WordError::Malformed(_) | WordError::TooLarge) => {}
+        }
+    }
+    Ok(configs)
+}
+
+fn stored_form(row: &ConfigRow, text: &str) -> Result<Option<String>, WordError> {
+    let choice = |choices: &[&'static str], word: &str| {
+        let mut choices = choices.iter().copied();
+        choices.find(|name| vocabulary::names_choice(word, name))
+    };
+    Ok(match row.kind {
+        ConfigKind::Integer { .. } => Some(integer(row.name, text)?),
+        ConfigKind::Boolean => vocabulary::yes_or_no(text).map(|switch| switch.to_string()),
+        ConfigKind::Choice(choices) => choice(choices, text).map(str::to_owned),
+        ConfigKind::List(choices) => {
+            let words = text.split(',').map(|word| choice(choices, word));
+            let words: Option<Vec<_>> = words.collect();
+            words.map(|words| words.join(","))
+        }
+        ConfigKind::Ratio | ConfigKind::ReplicaList => None,
+    })
+}
+
+/// Kafka's names end in their unit.
+fn integer(name: &str, text: &str) -> Result<String, WordError> {
+    let is_no_limit = |word: &&str| vocabulary::names_choice(text, word);
+    if name.starts_with("retention.") && NO_LIMIT.iter().any(is_no_limit) {
+        return Ok("-1".to_owned());
+    }
+    Ok(match name.rsplit('.').next() {
+        Some("ms") if text.contains(char::is_alphabetic) => {
+            let bare = Duration::from_millis(1);
+            (vocabulary::duration(text, Some(bare))?.as_millis()).to_string()
+        }
+        Some("bytes") => vocabulary::size(text)?.to_string(),
+        _ => vocabulary::count(text)?.to_string(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stored(name: &str, value: &str) -> Result<String, String> {
+        let configs = BTreeMap::from([(name.to_owned(), value.to_owned())]);
+        let configs = in_stored_form(configs).map_err(|error| error.to_string())?;
+        Ok(configs[name].clone())
+    }
+
+    #[test]
+    fn words_become_what_kafka_stores() {
+        for (name, value, expected) in [
+            ("retention.ms", "7 days", "604800000"),
+            ("retention.ms", "Forever", "-1"),
+            ("retention.bytes", "1.5 GB", "1610612736"),
+            ("max.message.bytes", "16M", "16777216"),
+            ("segment.ms", "90min", "5400000"),
+            ("flush.messages", "10_000", "10000"),
+            ("preallocate", "yes", "true"),
+            ("durability", "PageCache", "page-cache"),
+            ("cleanup.policy", "Compact, DELETE", "compact,delete"),
+            ("message.timestamp.type", "log_append_time", "LogAppendTime"),
+        ] {
+            assert_eq!(stored(name, value).as_deref(), Ok(expected), "{value}");
+            assert!(parse(name, expected).is_ok(), "{expected}");
+        }
+    }
+
+    #[test]
+    fn stored_forms_and_nonsense_stay_as_they_are() {
+        for (name, value) in [
+            ("retention.ms", "-1"),
+            ("retention.ms", "86.400"),
+            ("retention.ms", "soon"),
+            ("retention.ms", "1GB"),
+            ("segment.ms", "forever"),
+            ("compression.gzip.level", "1"),
+            ("no.such.config", "1d"),
+        ] {
+            assert_eq!(stored(name, value).as_deref(), Ok(value));
+        }
+    }
+
+    #[test]
+    fn a_month_is_not_taken_for_a_minute() {
+        let refusal = stored("retention.ms", "1M").unwrap_err();
+        assert!(refusal.contains("minutes or months"), "{refusal}");
+    }
+}
