@@ -87,7 +87,7 @@ pub(crate) struct Group<M: Machine> {
     pub(crate) shared: Arc<Shared<M>>,
     pub(crate) instances: Arc<Instances<M>>,
     pub(crate) home: Handle,
-    replica: ReplicaId,
+    pub(crate) replica: ReplicaId,
     settings: ReplicationSettings,
     /// Held while members are changed or leadership is handed over: one such thing at a time.
     changing: tokio::sync::Mutex<()>,

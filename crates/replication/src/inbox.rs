@@ -164,6 +164,10 @@ impl<M: Machine> Worker<M> {
                 let answer = Box::pin(answer).await;
                 reply.settle(answer.map(|answer| PeerReply::of_head(answer.encode())));
             }
+            RequestKind::AppliedIndex => {
+                let index = group.shared.applied.read().position.next().get();
+                reply.answer(PeerReply::of_head(index.to_be_bytes().to_vec()));
+            }
             RequestKind::Pulse => reply.refuse("a pulse is not for a group"),
             RequestKind::Vote | RequestKind::PreVote => {
                 process::spawn(others::vote(group, from, request, reply));

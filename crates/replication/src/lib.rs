@@ -54,5 +54,5 @@ pub use status::{GroupEnds, GroupStatus};
 pub use segment_log::disk::unmap_free_heap;
 pub use segment_log::{
     Fetched, FilePart, Log, LogSettings, NoSpace, OpenLogError, ReadFromError, ReadLogError,
-    SegmentDamage, SegmentInfo, SyncFailed, TermEnd,
+    SegmentDamage, SegmentInfo, SyncFailed, TermEnd, planted,
 };

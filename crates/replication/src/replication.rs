@@ -92,6 +92,16 @@ impl Replication {
         &self.around.settings
     }
 
+    /// Bytes that are free on the disk; `None` where it does not say.
+    pub fn free_bytes(&self) -> Option<u64> {
+        self.directory().disk().free_bytes().ok()
+    }
+
+    /// Feeds replicas that are behind no faster than this, in bytes per second; `None` takes that back.
+    pub fn throttle(&self, bytes_per_second: Option<u64>) {
+        self.around.pace.set_throttle(bytes_per_second);
+    }
+
     pub(crate) fn directory(&self) -> &Arc<LogDirectory> {
         &self.around.directory
     }
@@ -475,11 +485,16 @@ fn remove_files(around: &Surroundings, path: &Path, key: &[u8]) -> Result<(), Re
     around.directory.remove_log(path)?;
     around.votes.forget(key)?;
     forget_newcomer(&**disk, path).map_err(io)?;
-    if let Some(topic) = path.parent()
-        && disk.exists(topic).map_err(io)?
-        && disk.list(topic).map_err(io)?.is_empty()
-    {
-        disk.remove_directory(topic).map_err(io)?;
+    let Some(topic) = path.parent() else {
+        return Ok(());
+    };
+    let remove_if_empty = || match disk.list(topic)?.is_empty() {
+        true => disk.remove_directory(topic),
+        false => Ok(()),
+    };
+    match remove_if_empty() {
+        // Another partition of the topic was removed at the same time.
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
+        removed => Ok(removed.map_err(io)?),
     }
-    Ok(())
 }

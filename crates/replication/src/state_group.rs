@@ -3,21 +3,27 @@
 pub(crate) mod forward;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use model::{LogIndex, ReplicaId};
 use parking_lot::RwLock;
 use segment_log::LogSettings;
 use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
 
 use crate::error::{ProposeError, ReadIndexError, ReconfigureError, TransferError};
 use crate::group::Group;
 use crate::members::{Follower, Members, Reconfigured};
+use crate::peer::{PeerRequest, RequestKind};
 use crate::raft::machine::Commands;
 use crate::status::GroupStatus;
 
 /// The state is stored, and the log before it deleted, each time this many bytes of commands were written.
 const SEGMENT_BYTES: u64 = 1 << 20;
+
+/// How often a replica that catches up looks: entries that are no commands wake nobody.
+const CATCH_UP_INTERVAL: Duration = Duration::from_millis(2);
 
 /// A pure state machine: the same commands give the same state and answers everywhere. The default one is that before
 /// the first command.
@@ -80,6 +86,40 @@ impl<M: StateMachine> StateGroup<M> {
     /// Behind the last entry that is applied here: a state is as new as another one, wherever that is, if this is no less.
     pub fn applied_index(&self) -> LogIndex {
         self.group.shared.applied.read().position.next()
+    }
+
+    /// Waits until all is applied here that the leader had applied when this was called; for `within` at most, and not at all
+    /// where no leader is heard, or it is of a version that does not say.
+    pub async fn catch_up(&self, within: Duration) {
+        let here = self.group.replica;
+        let Some(leader) = self
+            .leader()
+            .filter(|leader| *leader != here && self.hears_leader())
+        else {
+            return;
+        };
+        let request = PeerRequest {
+            group: self.group.id,
+            kind: RequestKind::AppliedIndex,
+            head: Bytes::new(),
+            entries: Vec::new(),
+        };
+        let caught_up = async {
+            let reply = self
+                .group
+                .peers
+                .call(leader, request, within)
+                .await
+                .ok()?
+                .await
+                .ok()?;
+            let index = LogIndex::new(u64::from_be_bytes(*reply.head.first_chunk()?));
+            while self.applied_index() < index {
+                sleep(CATCH_UP_INTERVAL).await;
+            }
+            Some(())
+        };
+        let _ = timeout(within, caught_up).await;
     }
 
     /// Has a quorum confirm that this replica leads: what it has applied is no older than what any leader has told before.

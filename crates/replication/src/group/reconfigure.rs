@@ -117,6 +117,11 @@ impl<M: Machine> Group<M> {
             return Ok(Step::Finish);
         }
         let now = self.members();
+        // No throttle while a voter that is behind is needed for the quorum.
+        let moves = !wanted.voters.is_subset(&now.voters)
+            && self.in_the_way(&now.voters, &self.followers()).is_none();
+        let moves_in_term = if moves { term } else { u64::MAX };
+        (self.shared.moves_in_term).store(moves_in_term, std::sync::atomic::Ordering::Relaxed);
         let is_there = |id: &&ReplicaId| now.voters.contains(id) || now.learners.contains(id);
         let missing: Vec<_> = wanted.voters.union(&wanted.learners).collect();
         let missing = missing.into_iter().filter(|id| !is_there(id));

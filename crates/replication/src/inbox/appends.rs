@@ -117,7 +117,11 @@ impl<M: Machine> Appends<M> {
         let entries = match self.check(from, &append).await {
             Ok(entries) => entries,
             Err(reason) => {
-                tracing::warn!(log = %self.shared.log.path().display(), %from, %reason, "append refused");
+                // What a replaced leader still sends may well contradict its successor.
+                let committed = *self.shared.committed.lock();
+                if committed.is_none_or(|last| *last.leader_id <= append.vote.leader_id.term) {
+                    tracing::warn!(log = %self.shared.log.path().display(), %from, %reason, "append refused");
+                }
                 return reply.refuse(reason);
             }
         };

@@ -8,15 +8,18 @@ use super::{PeerSettings, Standing};
 pub(super) const PROTOCOL: u32 = 1;
 
 /// The newest [`Hello::peer_format`].
-const PEER_FORMAT: u32 = 1;
+const PEER_FORMAT: u32 = 2;
 
 /// What a broker says of itself, first on every stream, in both directions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hello {
     /// The version that it speaks.
     pub protocol: u32,
-    /// The newest requests that it reads: 0 those of the first release, 1 also those of hibernation. It is sent no newer ones.
+    /// The newest requests that it reads: 0 those of the first release, 1 also those of hibernation, 2 also
+    /// [`RequestKind::AppliedIndex`](super::RequestKind::AppliedIndex). It is sent no newer ones.
     pub peer_format: u32,
+    /// The newest version of the metadata's format that it reads; the first release says 0.
+    pub metadata_format: u32,
     /// Its cluster's name.
     pub cluster_name: String,
     /// Its number.
@@ -53,6 +56,7 @@ impl Hello {
         Self {
             protocol: PROTOCOL,
             peer_format: PEER_FORMAT,
+            metadata_format: settings.metadata_format,
             cluster_name: settings.cluster_name.clone(),
             broker: settings.broker,
             disk: settings.disk,
@@ -138,6 +142,7 @@ mod tests {
         Hello {
             protocol: PROTOCOL,
             peer_format: PEER_FORMAT,
+            metadata_format: 0,
             cluster_name: "sea".to_owned(),
             broker: BrokerId::new(broker),
             disk: DiskId::from_bytes([broker as u8; 16]),

@@ -47,6 +47,10 @@ pub struct BrokerNumbers {
     pub leaders: u64,
     /// It hands its leaderships on.
     pub draining: bool,
+    /// The most replicas that it takes; earlier versions do not say.
+    pub replicas_max: Option<u64>,
+    /// Bytes that are free on its disk; earlier versions do not say.
+    pub free_bytes: Option<u64>,
 }
 
 /// Who leads, by all that is told.

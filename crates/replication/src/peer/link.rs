@@ -90,7 +90,10 @@ impl Link {
                     wait = (wait * 2).min(limits.backoff_max);
                     (reason, next)
                 }
-                Ended::Refused(reason) => (reason, jitter.of(limits.refused_wait)),
+                Ended::Refused(reason) => {
+                    *shared.last_refused.lock() = Some(reason.clone());
+                    (reason, jitter.of(limits.refused_wait))
+                }
             };
             self.counters.failures.fetch_add(1, Ordering::Relaxed);
             self.down(&shared, &reason);

@@ -77,6 +77,8 @@ pub(super) struct Shared {
     pub(super) seed_trouble: Mutex<BTreeMap<String, String>>,
     /// Why brokers were refused last.
     refusals: Mutex<BTreeMap<BrokerId, String>>,
+    /// Why a connection to another broker was refused last, unless one has worked since.
+    pub(super) last_refused: Mutex<Option<String>>,
     policy: RwLock<Option<Arc<dyn PeerPolicy>>>,
     /// Counts the times that every peer is to be judged again.
     pub(super) recheck: watch::Sender<u64>,
@@ -125,6 +127,7 @@ impl PeerNetwork {
             doubles: Doubles::default(),
             seed_trouble: Mutex::default(),
             refusals: Mutex::default(),
+            last_refused: Mutex::default(),
             policy: RwLock::default(),
             recheck: watch::channel(0).0,
             stop: watch::channel(false).0,
@@ -162,6 +165,11 @@ impl PeerNetwork {
     /// What every peer that was ever met has said of itself.
     pub fn peers(&self) -> Vec<KnownPeer> {
         self.shared.roster.all()
+    }
+
+    /// Why a connection to another broker was refused last, unless one has worked since.
+    pub(super) fn last_refused(&self) -> Option<String> {
+        self.shared.last_refused.lock().clone()
     }
 
     /// Judges peers from now on, those that are connected too.
@@ -366,6 +374,7 @@ impl Shared {
         self.turns.forget(broker);
         self.leaders.forget_broker(broker);
         self.refusals.lock().remove(&broker);
+        *self.last_refused.lock() = None;
     }
 
     /// Whether requests can be sent to a peer.

@@ -49,11 +49,13 @@ pub enum RequestKind {
     Hibernate,
     /// One heartbeat for all groups that hibernate under the sender.
     Pulse,
+    /// How far a group's leader has applied. The reply's head is the index after that, a big-endian u64.
+    AppliedIndex,
 }
 
 impl RequestKind {
     /// All of them; the place is the number on the wire.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Append,
         Self::Heartbeat,
         Self::Vote,
@@ -64,6 +66,7 @@ impl RequestKind {
         Self::ReadEntries,
         Self::Hibernate,
         Self::Pulse,
+        Self::AppliedIndex,
     ];
 
     /// The number on the wire.
@@ -80,6 +83,7 @@ impl RequestKind {
     pub const fn peer_format(self) -> u32 {
         match self {
             Self::Hibernate | Self::Pulse => 1,
+            Self::AppliedIndex => 2,
             _ => 0,
         }
     }
@@ -92,7 +96,8 @@ impl RequestKind {
             | Self::PreVote
             | Self::TransferLeader
             | Self::Hibernate
-            | Self::Pulse => true,
+            | Self::Pulse
+            | Self::AppliedIndex => true,
             Self::Append | Self::Snapshot | Self::Propose | Self::ReadEntries => false,
         }
     }

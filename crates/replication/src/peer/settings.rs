@@ -9,6 +9,8 @@ use super::Standing;
 /// Who this broker is, whom it looks for, and the limits of its connections.
 #[derive(Clone, Debug)]
 pub struct PeerSettings {
+    /// The newest version of the metadata's format that this broker reads.
+    pub metadata_format: u32,
     /// The cluster's name: brokers of another one are refused.
     pub cluster_name: String,
     /// This broker's number.

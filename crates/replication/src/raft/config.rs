@@ -50,8 +50,9 @@ fn config(settings: &ReplicationSettings) -> Config {
     Config {
         cluster_name: String::new(),
         heartbeat_interval: heartbeat,
-        // Who has just acknowledged entries knows that the leader lives.
-        heartbeat_min_interval: Some(heartbeat / 2),
+        // Who has just acknowledged entries knows that the leader lives. openraft refuses this where a heartbeat that is
+        // put off might come after the shortest timeout.
+        heartbeat_min_interval: (2 * heartbeat <= third).then_some(heartbeat / 2),
         election_timeout_min: third,
         election_timeout_max: lease,
         // A leader that is heard but hears nobody must fall silent, or nobody else is elected.
@@ -70,5 +71,24 @@ fn config(settings: &ReplicationSettings) -> Config {
         // A leader that lost an unsynced tail would resume its term and use log ids twice.
         enable_leader_restore: Some(planted::has(Bug::RestoreLeader)),
         ..Config::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_election_timeout_of_four_heartbeats_or_more_is_taken() {
+        for heartbeat in [13, 100, 400, 15_000].map(Duration::from_millis) {
+            for tenths in 40..70 {
+                let settings = ReplicationSettings {
+                    heartbeat_interval: heartbeat,
+                    election_timeout: heartbeat * tenths / 10,
+                    ..ReplicationSettings::new(model::ReplicaId::new(0))
+                };
+                assert_eq!(Configs::new(&settings).err(), None);
+            }
+        }
     }
 }

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds, RangeInclusive};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use std::vec;
 
@@ -44,6 +44,8 @@ pub(crate) struct LogReader {
     near: Option<Near>,
     stopping: Arc<AtomicBool>,
     pace: Arc<Pace>,
+    moves_in_term: Arc<AtomicU64>,
+    committed: Arc<parking_lot::Mutex<Option<RaftLogId>>>,
     replay: Arc<Replay>,
 }
 
@@ -63,6 +65,8 @@ impl LogReader {
             near: None,
             stopping: shared.stopping.clone(),
             pace: shared.pace.clone(),
+            moves_in_term: shared.moves_in_term.clone(),
+            committed: shared.committed.clone(),
             replay: shared.replay.clone(),
         }
     }
@@ -254,11 +258,19 @@ impl RaftLogReader<Types> for LogReader {
                 .log
                 .last_base()
                 .is_some_and(|newest| range.start < newest);
+            // A throttle holds while this leader moves the group, for what is committed: a quorum has that.
+            let moves_in_term = self.moves_in_term.load(Ordering::Relaxed);
+            let is_throttled = (self.committed.lock())
+                .is_some_and(|last| start < last.index && *last.leader_id == moves_in_term);
             let read = move |log: &Log| Ok(log.read_entries(range.clone(), ENTRIES_BYTES_MAX)?);
             batches = patiently(&self.log, &self.stopping, read).await?;
+            let bytes = batches.iter().map(|(_, batch)| batch.total_bytes() as u64);
+            let bytes = bytes.sum();
             if is_far_behind {
-                let bytes = batches.iter().map(|(_, batch)| batch.total_bytes() as u64);
-                self.pace.take(bytes.sum()).await;
+                self.pace.take(bytes).await;
+            }
+            if is_throttled {
+                self.pace.take_throttled(bytes).await;
             }
         }
         let entries = batches.into_iter();

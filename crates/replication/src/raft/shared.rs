@@ -77,7 +77,7 @@ pub(crate) struct Shared<M> {
     pub(crate) applied: RwLock<Applied<M>>,
     /// The producers as of the log's very end.
     pub(crate) tail: Mutex<Producers>,
-    pub(crate) committed: Mutex<Option<RaftLogId>>,
+    pub(crate) committed: Arc<Mutex<Option<RaftLogId>>>,
     pub(crate) snapshot: Mutex<Option<StoredSnapshot>>,
     /// Held while a snapshot is stored, which blocks: the one above is looked at on the group's core.
     pub(crate) storing_snapshot: Mutex<()>,
@@ -99,6 +99,8 @@ pub(crate) struct Shared<M> {
     pub(crate) not_sent_below: Arc<AtomicU64>,
     /// Of feeding followers from the disk.
     pub(crate) pace: Arc<Pace>,
+    /// The term in which this replica, as the leader, feeds replicas that are to become voters; `u64::MAX` where there are none.
+    pub(crate) moves_in_term: Arc<AtomicU64>,
     /// Who waits for answers to proposals.
     pub(crate) waiting: Arc<Waiting>,
     pub(crate) ends: watch::Sender<GroupEnds>,
@@ -132,7 +134,7 @@ impl<M: Machine> Shared<M> {
         // Kept for whoever waits later.
         log.on_failure(Box::new(move || tell.notify_one()));
         let shared = Self {
-            committed: Mutex::new(committed),
+            committed: Arc::new(Mutex::new(committed)),
             log,
             votes,
             clock,
@@ -151,6 +153,7 @@ impl<M: Machine> Shared<M> {
             replay: Arc::default(),
             not_sent_below: Arc::default(),
             pace,
+            moves_in_term: Arc::new(AtomicU64::new(u64::MAX)),
             waiting: Arc::default(),
             ends: watch::Sender::new(GroupEnds {
                 log_start,

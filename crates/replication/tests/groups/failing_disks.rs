@@ -96,7 +96,8 @@ async fn a_leader_that_syncs_in_the_background_hands_over_once_a_sync_fails() {
         durability: Durability::PageCache,
         ..LogSettings::default()
     };
-    let mut cluster = Cluster::found(&[0, 1, 2], settings).await;
+    // An election would sync what is to fail.
+    let mut cluster = Cluster::of_three_calm(settings).await;
     cluster.produce(stamped(1, 0, 0, 1)).await;
     cluster.caught_up(1).await;
     let leader = cluster.leader().await;

@@ -229,7 +229,8 @@ async fn a_learner_gets_everything_and_says_that_it_is_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_that_has_fallen_behind_is_made_no_voter_until_it_keeps_up_again() {
     let limit = LAG_MAX;
-    let mut cluster = Cluster::found_with(&[0, 1, 2], LogSettings::default(), calm_with_small_lag).await;
+    let mut cluster =
+        Cluster::found_with(&[0, 1, 2], LogSettings::default(), calm_with_small_lag).await;
     cluster.start(3).await;
     let with_learner = Members {
         learners: BTreeSet::from([ReplicaId::new(3)]),
@@ -368,7 +369,8 @@ async fn only_a_voter_that_keeps_up_is_handed_leadership() {
 #[tokio::test(flavor = "multi_thread")]
 async fn who_is_further_behind_than_the_bound_is_not_in_sync_and_is_not_handed_leadership() {
     let limit = LAG_MAX;
-    let cluster = Cluster::found_with(&[0, 1, 2], LogSettings::default(), calm_with_small_lag).await;
+    let cluster =
+        Cluster::found_with(&[0, 1, 2], LogSettings::default(), calm_with_small_lag).await;
     let leader = cluster.leader().await;
     let slow = (leader + 1) % 3;
     takes_no_entries(&cluster, slow);

@@ -89,6 +89,7 @@ pub(crate) fn broker(number: u32, initial_brokers: u32, addresses: &[String]) ->
     let advertised_peer = addresses[number as usize].clone();
     Broker {
         settings: PeerSettings {
+            metadata_format: 0,
             cluster_name: "test".to_owned(),
             broker: BrokerId::new(number),
             disk: DiskId::from_bytes(id),

@@ -152,7 +152,8 @@ async fn answer<F: Future + Unpin>(asking: &mut Option<F>) -> F::Output {
 pub async fn announce(network: &PeerNetwork, joining: &dyn Joining) -> Result<(), String> {
     let peers = network.peers().into_iter();
     let members = peers.filter(|peer| peer.connected && peer.hello.standing.member().is_some());
-    let mut refused = "no member is connected".to_owned();
+    let mut refused =
+        (network.last_refused()).unwrap_or_else(|| "no member is connected".to_owned());
     for member in members {
         match ask_replica(network, joining, member.hello.broker).await {
             Ok(_) => return Ok(()),

@@ -78,6 +78,8 @@ pub(in crate::peer) fn decode(bytes: Bytes) -> Result<Message, Malformed> {
         }
         Body::Numbers(numbers) => Message::Numbers(BrokerNumbers {
             disk_bytes: numbers.disk_bytes,
+            replicas_max: numbers.replicas_max,
+            free_bytes: numbers.free_bytes,
             replicas: numbers.replicas,
             leaders: numbers.leaders,
             draining: numbers.draining,
@@ -157,6 +159,7 @@ fn of_hello(hello: wire::Hello) -> Result<Hello, Malformed> {
     Ok(Hello {
         protocol: hello.protocol,
         peer_format: hello.peer_format,
+        metadata_format: hello.metadata_format,
         cluster_name: hello.cluster_name,
         broker: BrokerId::new(hello.broker),
         disk: DiskId::from_bytes(disk),

@@ -89,6 +89,8 @@ fn to_body(message: Message) -> Body {
         }),
         Message::Numbers(numbers) => Body::Numbers(wire::BrokerNumbers {
             disk_bytes: numbers.disk_bytes,
+            replicas_max: numbers.replicas_max,
+            free_bytes: numbers.free_bytes,
             replicas: numbers.replicas,
             leaders: numbers.leaders,
             draining: numbers.draining,
@@ -139,6 +141,7 @@ fn to_hello(hello: Hello) -> wire::Hello {
     wire::Hello {
         protocol: hello.protocol,
         peer_format: hello.peer_format,
+        metadata_format: hello.metadata_format,
         cluster_name: hello.cluster_name,
         broker: hello.broker.get(),
         disk: Bytes::copy_from_slice(hello.disk.as_bytes()),

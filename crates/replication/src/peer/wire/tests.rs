@@ -44,6 +44,7 @@ fn messages() -> Vec<Message> {
     let hello = Hello {
         protocol: 1,
         peer_format: 0,
+        metadata_format: 0,
         cluster_name: "sea".to_owned(),
         broker: BrokerId::new(2),
         disk: DiskId::from_bytes([8; 16]),
@@ -107,6 +108,8 @@ fn messages() -> Vec<Message> {
         },
         Message::Numbers(BrokerNumbers {
             disk_bytes: 1,
+            replicas_max: None,
+            free_bytes: None,
             replicas: 2,
             leaders: 3,
             draining: true,
