@@ -8,6 +8,7 @@
 //!                              ├─ sessions    who was heard of when: not replicated
 //!                              ├─ consumer    members that are told their partitions (KIP-848); assign: which
 //!                              ├─ classic     members that share them out themselves
+//!                              ├─ mixed       both kinds in one group
 //!                              └─ commit, committed, describe, delete, delete_offsets
 //! ```
 //! But for `coordinator` and this file all is pure: the state, the request and the moment go in, changes and answers come out.
@@ -25,6 +26,7 @@ mod describe;
 mod group;
 mod machine;
 mod membership;
+mod mixed;
 mod offsets;
 mod partition_id;
 mod request;

@@ -81,6 +81,18 @@ pub enum GroupError {
         /// The limit.
         limit: usize,
     },
+    /// The group's coordinator holds as much as it may.
+    #[error(
+        "the coordinator of group `{group}` holds {limit} {of}, and takes no more; delete groups that are not used"
+    )]
+    CoordinatorFull {
+        /// The group.
+        group: GroupName,
+        /// The limit.
+        limit: usize,
+        /// What it counts.
+        of: &'static str,
+    },
     /// What the members tell each other is too much.
     #[error(
         "the members of group `{group}` would tell each other {bytes} bytes, the limit is {limit}; subscribe to fewer topics, by a pattern for example"

@@ -1,5 +1,5 @@
 //! Groups whose members share partitions out among themselves: Kafka's first group protocol. The coordinator sees that all
-//! join, names a leader, and hands on what that one assigns; it never looks into what members tell each other.
+//! join, names a leader, and hands on what that one assigns; it assigns nothing itself (but see `mixed`).
 //!
 //! ```text
 //! Empty ──join──▶ Preparing ──all have joined, or time is over──▶ Completing ──the leader assigns──▶ Stable
@@ -9,6 +9,7 @@
 //! Source: Kafka's `ClassicGroup`. One thing differs: a rebalance under way is replicated as it goes, so it survives its
 //! coordinator.
 
+pub(super) mod embedded;
 pub(super) mod join;
 mod member;
 mod progress;
@@ -34,7 +35,8 @@ pub(crate) struct ClassicGroup {
     pub(crate) protocol_type: String,
     /// How far it is.
     pub(crate) phase: Phase,
-    /// The protocol that all members of this generation speak.
+    /// The protocol that all members of this generation speak. In a group without members: the coordinator's assignor, where
+    /// that has assigned last.
     pub(crate) protocol: Option<String>,
     /// Who shares the partitions out.
     pub(crate) leader: Option<MemberId>,
@@ -166,9 +168,10 @@ impl ClassicGroup {
         }
     }
 
-    /// Nobody is left: whoever joins next begins anew.
+    /// Nobody is left: the next member begins again.
     fn end(&mut self) {
         *self = Self {
+            protocol_type: std::mem::take(&mut self.protocol_type),
             issued: std::mem::take(&mut self.issued),
             ..Self::default()
         };

@@ -62,6 +62,7 @@ impl Request for CommitOffsets {
 impl CommitOffsets {
     fn commit(&self, round: &mut Round<'_>) -> Result<Vec<Result<(), CommitError>>, GroupError> {
         self.check_committer(round.group(&self.group))?;
+        round.check_room(&self.group, 0)?;
         let (mut results, mut committed) = (Vec::new(), Vec::new());
         for (place, new) in &self.offsets {
             let checked = self.check(round, place, new);
@@ -91,12 +92,7 @@ impl CommitOffsets {
         };
         let unknown = || unknown_member(&self.group, &by.member);
         let group = group.ok_or_else(unknown)?;
-        check_instance(
-            &self.group,
-            &group.classic,
-            by.instance.as_deref(),
-            &by.member,
-        )?;
+        check_instance(&self.group, group, by.instance.as_deref(), &by.member)?;
         let current = match group.protocol() {
             Some(GroupProtocol::Consumer) => {
                 group.consumer.members.get(&by.member).map(|one| one.epoch)
@@ -107,12 +103,15 @@ impl CommitOffsets {
             _ => None,
         };
         let current = current.ok_or_else(unknown)?;
-        let is_classic = group.protocol() == Some(GroupProtocol::Classic);
+        let is_classic = group.classic.members.contains_key(&by.member);
         if is_classic && group.classic.phase == Phase::Completing && by.epoch == current {
             return Err(GroupError::RebalanceInProgress { group: name() });
         }
         // What a member of a consumer group owns may have been its own for long.
-        let is_stale = by.epoch > current || (by.epoch < current && (is_classic || !by.must_own));
+        let is_stale = match is_classic {
+            true => !group.is_generation_of(&by.member, by.epoch),
+            false => by.epoch > current || (by.epoch < current && !by.must_own),
+        };
         if is_stale {
             return Err(GroupError::StaleGeneration {
                 group: name(),

@@ -99,6 +99,18 @@ impl ConsumerGroup {
         members.flat_map(|member| member.owned().copied()).collect()
     }
 
+    /// Has a member begin to give up what it shall not have, and gives it nothing. Whether it has anything to give up, or could get
+    /// anything now.
+    pub(super) fn has_news_for(&mut self, id: &MemberId) -> bool {
+        let owned = self.owned();
+        let Some(member) = self.members.get_mut(id).map(Arc::make_mut) else {
+            return false;
+        };
+        let held = member.owned().copied().collect();
+        member.give_up(&held, member.epoch);
+        !member.revoking.is_empty() || member.missing().any(|of| !owned.contains(of))
+    }
+
     /// Brings a member as far as it can come now, given what it held when it was at `epoch`. What is free by now and shall be
     /// its own is assigned at `next_epoch`; whether anything was. `owned` is kept as [`ConsumerGroup::owned`] has it.
     pub(super) fn advance(

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use model::GroupName;
 
+use super::classic::embedded::CONSUMER_TYPE;
 use super::request::{Desk, Request};
 use super::round::Place;
 use crate::{DeleteOffsetError, GroupError};
@@ -31,15 +32,26 @@ impl Request for DeleteOffsets {
             let group = self.group.clone();
             return Some(Err(GroupError::UnknownGroup { group }));
         };
-        // What members of a classic group subscribe to, only they know.
-        let is_classic = !group.classic.members.is_empty();
+        // What members that are no consumers subscribe to, only they know.
+        let is_of_consumers = group.classic.protocol_type == CONSUMER_TYPE;
+        let subscriptions = group
+            .classic
+            .members
+            .values()
+            .map(|one| one.subscription().filter(|_| is_of_consumers));
+        let subscriptions: Option<Vec<_>> = subscriptions.collect();
+        let is_wanted = |topic| {
+            subscriptions
+                .as_ref()
+                .is_none_or(|all| all.iter().any(|one| one.topics.contains(&topic)))
+        };
         let mut gone = BTreeSet::new();
         let decide = |place: &Place| {
             let (topic, partition) = place.clone();
             let Some(id) = round.partition(place) else {
                 return Err(DeleteOffsetError::UnknownPartition { topic, partition });
             };
-            if is_classic || group.consumer.topics.contains_key(&id.topic) {
+            if is_wanted(topic.clone()) || group.consumer.topics.contains_key(&id.topic) {
                 return Err(DeleteOffsetError::Subscribed { topic });
             }
             gone.insert(id);

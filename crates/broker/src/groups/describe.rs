@@ -21,7 +21,9 @@ pub struct GroupListing {
     pub state: GroupState,
     /// What its members speak; `None` where it has none.
     pub protocol: Option<GroupProtocol>,
-    /// What they share out, in Kafka's words: `consumer` or `connect`; empty where there are none.
+    /// The same, or what its last members spoke.
+    pub kind: GroupProtocol,
+    /// What they share out, in Kafka's words: `consumer` or `connect`; empty where it never had any.
     pub protocol_type: String,
     /// How many members it has.
     pub members: usize,
@@ -36,6 +38,8 @@ pub struct GroupDescription {
     pub epoch: u32,
     /// How partitions are shared out: an assignor of the coordinator's, or the protocol of a classic group's members.
     pub assignor: Option<String>,
+    /// The coordinator's assignor, as it was set last.
+    pub last_assignor: &'static str,
     /// By id.
     pub members: BTreeMap<MemberId, MemberDescription>,
     /// What it has committed, by partition.
@@ -53,6 +57,8 @@ pub struct MemberDescription {
     pub assigned: BTreeSet<Place>,
     /// What it shall have in the end.
     pub target: BTreeSet<Place>,
+    /// Whether it speaks the classic protocol.
+    pub is_classic: bool,
     /// What a member of a classic group has told the leader, in the protocol that all speak.
     pub told: Bytes,
     /// What the leader has given it.
@@ -87,6 +93,7 @@ impl Request for DescribeGroup {
             listing: listing(name, group),
             epoch: group.epoch,
             assignor: assignor(group),
+            last_assignor: group.consumer.assignor.as_str(),
             members: members(group, desk.round),
             committed: committed.collect(),
         }))
@@ -99,6 +106,7 @@ pub(super) fn listing(name: &GroupName, group: &Group) -> GroupListing {
         group: name.clone(),
         state: group.state(),
         protocol: group.protocol(),
+        kind: group.kind(),
         protocol_type: match group.protocol() {
             Some(GroupProtocol::Consumer) => "consumer".to_owned(),
             _ => group.classic.protocol_type.clone(),
@@ -122,6 +130,7 @@ fn members(group: &Group, round: &Round<'_>) -> BTreeMap<MemberId, MemberDescrip
             epoch: one.epoch,
             assigned: one.owned().filter_map(places).collect(),
             target: one.target.iter().filter_map(places).collect(),
+            is_classic: group.classic.members.contains_key(id),
             ..MemberDescription::default()
         };
         (id.clone(), described)
@@ -129,14 +138,8 @@ fn members(group: &Group, round: &Round<'_>) -> BTreeMap<MemberId, MemberDescrip
     let protocol = group.classic.protocol.as_deref().unwrap_or_default();
     let classic = group.classic.members.iter().map(|(id, one)| {
         let described = MemberDescription {
-            settings: MemberSettings {
-                instance: one.instance.clone(),
-                client_id: one.client_id.clone(),
-                client_host: one.client_host.clone(),
-                session_timeout_ms: one.session_timeout_ms,
-                rebalance_timeout_ms: one.rebalance_timeout_ms,
-                ..MemberSettings::default()
-            },
+            settings: one.settings(BTreeSet::new()),
+            is_classic: true,
             epoch: group.epoch,
             told: one.metadata(protocol),
             given: one.assignment.clone(),
@@ -144,5 +147,6 @@ fn members(group: &Group, round: &Round<'_>) -> BTreeMap<MemberId, MemberDescrip
         };
         (id.clone(), described)
     });
-    consumer.chain(classic).collect()
+    // Of a member that stands among both, the later one counts.
+    classic.chain(consumer).collect()
 }

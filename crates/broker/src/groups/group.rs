@@ -1,13 +1,16 @@
 //! A consumer group, whichever protocol its members speak.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use metadata::ClusterState;
 use model::{MemberId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::classic::ClassicGroup;
+use super::classic::embedded::CONSUMER_TYPE;
 use super::consumer::ConsumerGroup;
+use super::mixed::hand_back;
 
 /// Most members of a group.
 pub(crate) const MEMBERS_MAX: usize = 10_000;
@@ -19,7 +22,7 @@ pub(crate) const GROUP_BYTES_MAX: usize = 4 << 20;
 /// What an assigned partition takes, about, in bytes.
 const PARTITION_BYTES: usize = 24;
 
-/// A consumer group but for its offsets. Its members speak one protocol at a time; an empty group may change it.
+/// A consumer group but for its offsets. Where it has members of both protocols, the classic ones stand among both.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Group {
     /// Counts up whenever anybody is given partitions: no partition has two owners at one epoch. A classic group's
@@ -90,7 +93,7 @@ impl GroupState {
 }
 
 impl Group {
-    /// The protocol that its members speak; `None` where it has none.
+    /// The protocol by which partitions are assigned; `None` where it has no members.
     pub(crate) fn protocol(&self) -> Option<GroupProtocol> {
         if !self.consumer.members.is_empty() {
             Some(GroupProtocol::Consumer)
@@ -99,6 +102,42 @@ impl Group {
         } else {
             None
         }
+    }
+
+    /// The same, or the one by which they were assigned last.
+    pub(crate) fn kind(&self) -> GroupProtocol {
+        self.protocol().unwrap_or(match self.classic.protocol {
+            Some(_) => GroupProtocol::Consumer,
+            None => GroupProtocol::Classic,
+        })
+    }
+
+    /// Takes members out. An empty group stays of its kind.
+    pub(crate) fn remove(&mut self, gone: &BTreeSet<MemberId>, cluster: &ClusterState) {
+        let kind = self.kind();
+        self.consumer.members.retain(|id, _| !gone.contains(id));
+        self.classic.remove(gone);
+        hand_back(self, cluster);
+        if self.is_empty() && kind == GroupProtocol::Consumer {
+            self.classic.protocol_type = CONSUMER_TYPE.to_owned();
+            self.classic.protocol = Some(self.consumer.assignor.as_str().to_owned());
+        }
+    }
+
+    /// The generation of a classic member: the group's, or its own epoch where the coordinator assigns.
+    pub(crate) fn generation_of(&self, member: &MemberId) -> u32 {
+        let assigned = self.consumer.members.get(member);
+        assigned.map_or(self.epoch, |member| member.epoch)
+    }
+
+    /// Whether a classic member may speak of this generation. Until the first join after the coordinator has assigned, each has
+    /// one of its own, also where the coordinator has taken over again since.
+    pub(crate) fn is_generation_of(&self, member: &MemberId, generation: u32) -> bool {
+        let is_handed_back = self.consumer.members.is_empty() && self.classic.leader.is_none();
+        let current = self.generation_of(member);
+        let is_taken_over = !self.consumer.members.is_empty()
+            && (self.classic.members.get(member)).is_some_and(|known| !known.has_joined);
+        generation == current || ((is_handed_back || is_taken_over) && generation < current)
     }
 
     /// Whether nobody is a member.
@@ -134,10 +173,9 @@ impl Group {
 
     /// Its members.
     pub(crate) fn members(&self) -> impl Iterator<Item = &MemberId> {
-        self.consumer
-            .members
-            .keys()
-            .chain(self.classic.members.keys())
+        let classic = self.classic.members.keys();
+        let classic = classic.filter(|_| self.consumer.members.is_empty());
+        self.consumer.members.keys().chain(classic)
     }
 
     /// What it takes to write the whole group, about, in bytes.
@@ -151,8 +189,13 @@ impl Group {
 
     /// The first invariant that does not hold, named. Checked after every change in debug builds.
     pub(crate) fn broken_invariant(&self) -> Option<&'static str> {
-        if !self.consumer.members.is_empty() && !self.classic.members.is_empty() {
-            return Some("the members speak one protocol");
+        let (consumer, classic) = (&self.consumer.members, &self.classic.members);
+        let are_among =
+            classic.len() < consumer.len() && classic.keys().all(|id| consumer.contains_key(id));
+        if !consumer.is_empty() && !are_among {
+            return Some(
+                "the coordinator assigns to all members or to none, and not to classic ones alone",
+            );
         }
         let mut owners = BTreeMap::new();
         for (id, member) in &self.consumer.members {

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::assign::Assignor;
 use super::consumer::{ConsumerGroup, Member, MemberSettings};
 use super::group::{GROUP_BYTES_MAX, Group, GroupProtocol, MEMBERS_MAX};
+use super::mixed::take_over;
 use super::request::{Desk, Request};
 use super::round::{Place, Round};
 use super::sessions::Sessions;
@@ -111,7 +112,7 @@ impl Request for JoinGroup {
     fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Assigned, GroupError>> {
         // What was decided before may not have been written.
         if !self.is_in || member(desk.round, &self.group, &self.member).is_err() {
-            match self.enter(desk.round) {
+            match self.enter_any_group(desk) {
                 Err(error) => return Some(Err(error)),
                 Ok(has_news) => {
                     self.is_in = true;
@@ -130,10 +131,24 @@ impl Request for JoinGroup {
 }
 
 impl JoinGroup {
+    fn enter_any_group(&self, desk: &mut Desk<'_, '_>) -> Result<bool, GroupError> {
+        let (round, name) = (&mut *desk.round, &self.group);
+        round.check_room(name, self.settings.subscription.bytes())?;
+        take_over(round, name)?;
+        let entered = self.enter(round);
+        let group = round.group_mut(name);
+        if entered.is_ok() {
+            group.classic.members.remove(&self.member);
+        }
+        // It may have replaced a classic run of its instance, or have been refused.
+        round.hand_back(name);
+        desk.sessions.watch_rebalance(name, desk.round);
+        entered
+    }
+
     /// Takes the member in; whether that changes who shall have what.
-    fn enter(&self, round: &mut Round<'_>) -> Result<bool, GroupError> {
+    pub(super) fn enter(&self, round: &mut Round<'_>) -> Result<bool, GroupError> {
         let name = &self.group;
-        check_protocol(name, round.group(name), GroupProtocol::Consumer)?;
         self.check_limits(round.group(name))?;
         let group = round.group_mut(name);
         // Kafka's members say 0 before they are in.
@@ -300,28 +315,13 @@ pub(super) fn unknown_member(group: &GroupName, member: &MemberId) -> GroupError
     }
 }
 
-/// Sees that the members, where there are any, speak this protocol.
-pub(super) fn check_protocol(
-    name: &GroupName,
-    group: Option<&Group>,
-    wanted: GroupProtocol,
-) -> Result<(), GroupError> {
-    match group.and_then(Group::protocol) {
-        Some(spoken) if spoken != wanted => Err(GroupError::OtherProtocol {
-            group: name.clone(),
-            spoken,
-        }),
-        _ => Ok(()),
-    }
-}
-
 fn member<'r>(
     round: &'r Round<'_>,
     name: &GroupName,
     id: &MemberId,
 ) -> Result<&'r Member, GroupError> {
     let group = round.group(name);
-    check_protocol(name, group, GroupProtocol::Consumer)?;
+    let group = group.filter(|group| !group.classic.members.contains_key(id));
     let found = group.and_then(|group| group.consumer.members.get(id));
     found
         .map(|member| &**member)

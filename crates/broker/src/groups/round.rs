@@ -10,9 +10,15 @@ use super::PartitionId;
 use super::group::Group;
 use super::offsets::Committed;
 use super::state::{Change, Groups, Kept, changes};
+use crate::GroupError;
 
 /// How many bytes are written in one round, about. A group that is touched last may add all of its own.
 pub(crate) const ROUND_BYTES_MAX: usize = 1 << 20;
+
+/// The most groups of one coordinator, and the most bytes of their members. Small members are let in without counting those.
+const GROUPS_MAX: usize = 100_000;
+const MEMBERS_BYTES_MAX: usize = 128 << 20;
+const SMALL_MEMBER_BYTES: usize = 2 << 10;
 
 /// What is decided, and upon what.
 pub(crate) struct Round<'a> {
@@ -154,6 +160,36 @@ impl<'a> Round<'a> {
         }
     }
 
+    /// Sees that the coordinator can take this group, where it is new, and so many more bytes of what members say.
+    ///
+    /// # Errors
+    /// [`GroupError::CoordinatorFull`].
+    pub(crate) fn check_room(&self, name: &GroupName, bytes: usize) -> Result<(), GroupError> {
+        let groups = &self.state.groups;
+        let full = |limit, of| {
+            Err(GroupError::CoordinatorFull {
+                group: name.clone(),
+                limit,
+                of,
+            })
+        };
+        if groups.len() >= GROUPS_MAX && self.group(name).is_none() {
+            return full(GROUPS_MAX, "groups");
+        }
+        let others = groups.iter().filter(|(other, _)| *other != name);
+        // Groups that run go on rebalancing where new ones are refused.
+        let limit = match self.group(name).is_none_or(Group::is_empty) {
+            true => MEMBERS_BYTES_MAX,
+            false => 2 * MEMBERS_BYTES_MAX,
+        };
+        if bytes > SMALL_MEMBER_BYTES
+            && others.map(|(_, kept)| kept.group.bytes()).sum::<usize>() > limit
+        {
+            return full(limit, "bytes of subscriptions and assignments");
+        }
+        Ok(())
+    }
+
     /// Takes note of what a request adds that is to be written.
     pub(crate) fn weigh(&mut self, bytes: usize) {
         self.bytes += bytes;
@@ -189,14 +225,19 @@ impl<'a> Round<'a> {
         self.changes.push(Change::Remove { name: name.clone() });
     }
 
+    /// Lets a group's members assign again, where only classic ones are left.
+    pub(crate) fn hand_back(&mut self, name: &GroupName) {
+        let cluster = self.cluster;
+        super::mixed::hand_back(self.group_mut(name), cluster);
+    }
+
     /// Takes members out of a group: they have left, or are gone.
     pub(crate) fn remove_members(&mut self, name: &GroupName, gone: &BTreeSet<MemberId>) {
-        let time = self.time;
+        let (time, cluster) = (self.time, self.cluster);
         let group = self.group_mut(name);
         let before = group.consumer.members.len();
-        group.consumer.members.retain(|id, _| !gone.contains(id));
+        group.remove(gone, cluster);
         let are_fewer = group.consumer.members.len() < before;
-        group.classic.remove(gone);
         if group.is_empty() {
             group.empty_since = time;
         }

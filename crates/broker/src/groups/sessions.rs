@@ -165,7 +165,10 @@ impl Sessions {
     /// Brings a classic group's rebalance as far as it can come: to be called whenever anybody has come or gone.
     pub(crate) fn watch_rebalance(&mut self, name: &GroupName, round: &mut Round<'_>) {
         let now = round.now;
-        let classic = round.group(name).map(|group| &group.classic);
+        let group = round
+            .group(name)
+            .filter(|group| group.consumer.members.is_empty());
+        let classic = group.map(|group| &group.classic);
         let is_under_way =
             |classic: &&ClassicGroup| classic.phase != Phase::Stable && !classic.members.is_empty();
         let Some(classic) = classic.filter(is_under_way) else {

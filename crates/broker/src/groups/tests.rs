@@ -3,5 +3,6 @@
 mod classic;
 mod commits;
 mod members;
+mod mixed;
 mod stage;
 mod storm;

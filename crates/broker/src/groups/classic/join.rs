@@ -6,12 +6,17 @@ use bytes::Bytes;
 use model::{GroupName, MemberId};
 use tokio::time::Instant;
 
-use super::super::group::{GROUP_BYTES_MAX, GroupProtocol, MEMBERS_MAX};
-use super::super::membership::{check_protocol, unknown_member};
+use super::super::group::{GROUP_BYTES_MAX, Group, GroupProtocol, MEMBERS_MAX};
+use super::super::membership::{JoinGroup, unknown_member};
+use super::super::mixed;
 use super::super::request::{Desk, Request};
 use super::super::sessions::Sessions;
+use super::embedded::CONSUMER_TYPE;
 use super::{ClassicGroup, ClassicMember, JoinProtocol, Phase, Progress, bytes_told};
 use crate::GroupError;
+
+/// Named as the leader where the coordinator assigns. The id of a member ends in a UUID.
+const NO_LEADER: &str = "coordinator";
 
 /// Joins a classic group, or joins it again. The answer waits until all have.
 #[derive(Clone, Debug)]
@@ -67,6 +72,7 @@ impl Request for JoinClassicGroup {
     }
 
     fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Joined, GroupError>> {
+        let is_first_decision = self.progress.member().is_none();
         let id = match self.progress.member() {
             Some(id) => id.clone(),
             None => match self.enter(desk) {
@@ -79,6 +85,16 @@ impl Request for JoinClassicGroup {
         let Some(member) = known.and_then(|group| group.classic.members.get(&id)) else {
             return Some(Err(unknown_member(&self.group, &id)));
         };
+        if let Some(group) = known.filter(|group| !group.consumer.members.is_empty()) {
+            // What it gets is known once all who join in this round are in.
+            if is_first_decision && group.consumer.is_to_aim {
+                return None;
+            }
+            let owned = member.subscription().unwrap_or_default().owned;
+            mixed::advance(desk.round, &self.group, &id, &owned);
+            let group = desk.round.group(&self.group)?;
+            return Some(self.joined_mixed(group, id));
+        }
         // Another rebalance has begun before this one was answered: it waits for that, too.
         if known.is_some_and(|group| group.classic.phase == Phase::Preparing) && !member.has_joined
         {
@@ -101,17 +117,18 @@ impl Request for JoinClassicGroup {
 
 /// An instance that is another member by now is fenced.
 pub(crate) fn check_instance(
-    group: &GroupName,
-    classic: &ClassicGroup,
+    name: &GroupName,
+    group: &Group,
     instance: Option<&str>,
     member: &MemberId,
 ) -> Result<(), GroupError> {
     let Some(instance) = instance else {
         return Ok(());
     };
-    match classic.instance(instance) {
+    let classic = group.classic.instance(instance);
+    match classic.or_else(|| group.consumer.instance(instance)) {
         Some(current) if current != member => Err(GroupError::FencedInstance {
-            group: group.clone(),
+            group: name.clone(),
             instance: instance.to_owned(),
         }),
         _ => Ok(()),
@@ -123,12 +140,25 @@ impl JoinClassicGroup {
     fn enter(&self, desk: &mut Desk<'_, '_>) -> Result<MemberId, GroupError> {
         let round = &mut *desk.round;
         let group = round.group(&self.group);
-        check_protocol(&self.group, group, GroupProtocol::Classic)?;
+        round.check_room(&self.group, bytes_told(&self.protocols))?;
+        let is_mixed = group.is_some_and(|group| !group.consumer.members.is_empty());
+        // What is too large is refused below, and not decoded.
+        let fits = bytes_told(&self.protocols) <= GROUP_BYTES_MAX;
+        let subscription = (is_mixed && fits)
+            .then(|| self.as_member(None).subscription())
+            .flatten();
+        let subscription = subscription.filter(|_| self.protocol_type == CONSUMER_TYPE);
+        if is_mixed && fits && subscription.is_none() {
+            return Err(GroupError::OtherProtocol {
+                group: self.group.clone(),
+                spoken: GroupProtocol::Consumer,
+            });
+        }
         let no_group = ClassicGroup::default();
         let classic = group.map_or(&no_group, |group| &group.classic);
         let instance = self.instance.as_deref();
-        if let Some(member) = &self.member {
-            check_instance(&self.group, classic, instance, member)?;
+        if let Some((group, member)) = group.zip(self.member.as_ref()) {
+            check_instance(&self.group, group, instance, member)?;
         }
         let replaced = instance.and_then(|name| classic.instance(name)).cloned();
         let id = match (&self.member, &replaced) {
@@ -174,8 +204,52 @@ impl JoinClassicGroup {
             });
         }
         round.weigh(bytes_told(&self.protocols));
-        self.take_in(desk, &id, replaced);
+        let Some(subscription) = subscription else {
+            self.take_in(desk, &id, replaced);
+            return Ok(id);
+        };
+        let member = self.as_member(None);
+        let settings = member.settings(subscription.topics);
+        JoinGroup::new(self.group.clone(), id.clone(), settings, None).enter(round)?;
+        let group = round.group_mut(&self.group);
+        group.classic.issued.remove(&id);
+        group.classic.protocol_type.clone_from(&self.protocol_type);
+        group.classic.members.insert(id.clone(), Arc::new(member));
+        // It may have replaced the last run of its instance, and that may have been the last one of the other protocol.
+        round.hand_back(&self.group);
         Ok(id)
+    }
+
+    /// The member that it is, with what it was assigned before.
+    fn as_member(&self, before: Option<&ClassicMember>) -> ClassicMember {
+        ClassicMember {
+            instance: self.instance.clone(),
+            client_id: self.client_id.clone(),
+            client_host: self.client_host.clone(),
+            session_timeout_ms: self.session_timeout_ms,
+            rebalance_timeout_ms: self.rebalance_timeout_ms,
+            protocols: self.protocols.clone(),
+            assignment: before
+                .map(|known| known.assignment.clone())
+                .unwrap_or_default(),
+            has_joined: true,
+        }
+    }
+
+    /// Where the coordinator assigns, no member leads.
+    fn joined_mixed(&self, group: &Group, member: MemberId) -> Result<Joined, GroupError> {
+        Ok(Joined {
+            generation: group.generation_of(&member),
+            protocol_type: self.protocol_type.clone(),
+            protocol: self
+                .protocols
+                .first()
+                .map(|one| one.name.clone())
+                .unwrap_or_default(),
+            leader: MemberId::new(NO_LEADER).map_err(|_| unknown_member(&self.group, &member))?,
+            members: Vec::new(),
+            member,
+        })
     }
 
     fn take_in(&self, desk: &mut Desk<'_, '_>, id: &MemberId, replaced: Option<MemberId>) {
@@ -199,18 +273,7 @@ impl JoinClassicGroup {
             }
             None => true,
         };
-        let member = ClassicMember {
-            instance: self.instance.clone(),
-            client_id: self.client_id.clone(),
-            client_host: self.client_host.clone(),
-            session_timeout_ms: self.session_timeout_ms,
-            rebalance_timeout_ms: self.rebalance_timeout_ms,
-            protocols: self.protocols.clone(),
-            assignment: known
-                .map(|known| known.assignment.clone())
-                .unwrap_or_default(),
-            has_joined: true,
-        };
+        let member = self.as_member(known.as_deref());
         classic.members.insert(id.clone(), Arc::new(member));
         if is_news {
             classic.rebalance();

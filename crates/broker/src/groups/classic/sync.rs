@@ -7,7 +7,8 @@ use model::{GroupName, MemberId};
 use tokio::time::Instant;
 
 use super::super::group::{GROUP_BYTES_MAX, GroupProtocol};
-use super::super::membership::{check_protocol, unknown_member};
+use super::super::membership::unknown_member;
+use super::super::mixed;
 use super::super::request::{Desk, Request};
 use super::super::sessions::Sessions;
 use super::join::check_instance;
@@ -51,22 +52,27 @@ fn check_member(
     generation: u32,
 ) -> Result<(), GroupError> {
     let group = desk.round.group(name);
-    check_protocol(name, group, GroupProtocol::Classic)?;
     let group = group.ok_or_else(|| unknown_member(name, id))?;
-    check_instance(name, &group.classic, instance, id)?;
+    check_instance(name, group, instance, id)?;
     if !group.classic.members.contains_key(id) {
         return Err(unknown_member(name, id));
     }
-    if generation != group.epoch {
+    if !group.is_generation_of(id, generation) {
         return Err(GroupError::StaleGeneration {
             group: name.clone(),
             member: id.clone(),
             generation,
-            current: group.epoch,
+            current: group.generation_of(id),
             protocol: GroupProtocol::Classic,
         });
     }
     Ok(())
+}
+
+/// Whether the coordinator assigns.
+fn is_mixed(desk: &Desk<'_, '_>, name: &GroupName) -> bool {
+    let group = desk.round.group(name);
+    group.is_some_and(|group| !group.consumer.members.is_empty())
 }
 
 impl Request for SyncClassicGroup {
@@ -94,10 +100,18 @@ impl SyncClassicGroup {
         let member = (&self.group, &self.member, self.instance.as_deref());
         check_member(desk, member, self.generation)?;
         self.progress.hear(desk, &self.group, &self.member);
+        if is_mixed(desk, &self.group) {
+            return Ok(Some(mixed::assignment(
+                desk.round,
+                &self.group,
+                &self.member,
+            )));
+        }
+        let bytes = self.assignments.values().map(Bytes::len).sum();
+        desk.round.check_room(&self.group, bytes)?;
         let classic = &mut desk.round.group_mut(&self.group).classic;
         let leads = classic.leader.as_ref() == Some(&self.member);
         if classic.phase == Phase::Completing && leads {
-            let bytes = self.assignments.values().map(Bytes::len).sum();
             if bytes > GROUP_BYTES_MAX {
                 let (group, limit) = (self.group.clone(), GROUP_BYTES_MAX);
                 return Err(GroupError::TooLarge {
@@ -138,12 +152,16 @@ impl Request for ClassicHeartbeat {
         if checked.is_ok() {
             desk.hear(&self.group, &self.member);
         }
-        let is_joining = || {
+        let mut is_joining = || {
+            if is_mixed(desk, &self.group) {
+                return mixed::must_join_again(desk.round, &self.group, &self.member);
+            }
             let group = desk.round.group(&self.group);
             group.is_some_and(|group| group.classic.phase == Phase::Preparing)
         };
+        let is_joining = checked.is_ok() && is_joining();
         Some(match checked {
-            Ok(()) if is_joining() => Err(GroupError::RebalanceInProgress {
+            Ok(()) if is_joining => Err(GroupError::RebalanceInProgress {
                 group: self.group.clone(),
             }),
             checked => checked,

@@ -12,7 +12,7 @@ use super::super::{
 use super::stage::{Stage, group, member, settings};
 use crate::GroupError;
 
-fn joining(name: &str, protocols: &[&str]) -> JoinClassicGroup {
+pub(super) fn joining(name: &str, protocols: &[&str]) -> JoinClassicGroup {
     let protocol = |name: &&str| JoinProtocol {
         name: (*name).to_owned(),
         metadata: Bytes::from((*name).to_owned()),
@@ -41,7 +41,7 @@ fn known(joined: &Joined, protocols: &[&str]) -> JoinClassicGroup {
     }
 }
 
-fn syncing(joined: &Joined, given: &[(&MemberId, &'static str)]) -> SyncClassicGroup {
+pub(super) fn syncing(joined: &Joined, given: &[(&MemberId, &'static str)]) -> SyncClassicGroup {
     SyncClassicGroup {
         group: group(),
         member: joined.member.clone(),
@@ -55,7 +55,7 @@ fn syncing(joined: &Joined, given: &[(&MemberId, &'static str)]) -> SyncClassicG
     }
 }
 
-fn beating(joined: &Joined) -> ClassicHeartbeat {
+pub(super) fn beating(joined: &Joined) -> ClassicHeartbeat {
     ClassicHeartbeat {
         group: group(),
         member: joined.member.clone(),
