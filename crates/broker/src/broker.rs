@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use crate::fetch::FetchBudget;
 use crate::groups::Coordinators;
 use crate::meters::Meters;
 use crate::neighbours::Neighbours;
@@ -29,7 +30,9 @@ pub struct Broker {
     pub(crate) neighbours: Arc<dyn Neighbours>,
     pub(crate) partitions: Partitions,
     pub(crate) produce_budget: ByteBudget,
-    pub(crate) fetch_budget: ByteBudget,
+    pub(crate) fetch_budget: FetchBudget,
+    /// Bounds how many batches are decompressed at a time to check their records.
+    pub(crate) surveys: [Arc<tokio::sync::Semaphore>; 2],
     pub(crate) producer_ids: ProducerIds,
     /// Held by who creates a topic for a first produce, so that it is proposed once.
     pub(crate) auto_creation: tokio::sync::Mutex<()>,

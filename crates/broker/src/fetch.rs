@@ -1,10 +1,12 @@
 //! Reads records by offset; waits for them where there are not enough yet.
 
+mod budget;
 mod confirm;
 mod handles;
 mod read;
 mod wait;
 
+pub(crate) use budget::FetchBudget;
 pub(crate) use read::{read_error, stored_error};
 pub use wait::PartitionReader;
 
@@ -59,7 +61,14 @@ pub struct FetchAnswer {
 /// A part of the broker's budget for answers under way.
 #[derive(Debug, Default)]
 pub struct FetchPermit {
-    _permit: Option<OwnedSemaphorePermit>,
+    share: Option<OwnedSemaphorePermit>,
+}
+
+impl FetchPermit {
+    /// Whether it holds any bytes.
+    pub const fn holds_memory(&self) -> bool {
+        self.share.is_some()
+    }
 }
 
 /// What was read of one partition.

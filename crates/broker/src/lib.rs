@@ -11,6 +11,7 @@
 //!   └─ in background   reconcile, retention, scrub
 //! ```
 
+mod arrival;
 mod broker;
 mod cluster;
 mod error;
@@ -21,6 +22,7 @@ mod hearsay;
 mod leader_epochs;
 mod leadership;
 mod list_offsets;
+mod listeners;
 mod meters;
 mod movement;
 mod neighbours;
@@ -36,6 +38,7 @@ mod start;
 mod state;
 #[cfg(test)]
 mod test_seed;
+mod throttles;
 mod topics;
 
 // What the answers and errors of the broker speak of, so that its users need not name the crate.
@@ -44,8 +47,9 @@ pub use metadata::{
     BrokerState, ConfigDescription, ConfigError, ConfigKind, ConfigSource, DoubtState, Refusal,
 };
 
-pub use replication::{FilePart, TermEnd};
+pub use replication::{ByteBudget, ByteShare, FilePart, TermEnd};
 
+pub use arrival::{Arrival, ArrivalMemory};
 pub use broker::Broker;
 pub use cluster::{
     BrokerDescription, ClusterDescription, KafkaNode, LeaderMove, Move, MoveState, PartitionWish,
@@ -73,6 +77,7 @@ pub use produce::{Destination, OwnSlot, ProduceResult, ProduceSession, Produced,
 pub use readiness::{NotReady, NotReadyReason, Readiness};
 pub use settings::{BrokerIdentity, BrokerSettings, Formation};
 pub use start::{registered_replica, registration};
+pub use throttles::Throttle;
 pub use topics::{
     AcceptedLoss, CreateTopic, CreatedTopic, PartitionDescription, ReplicaDoubt, TopicDescription,
     TopicListing, TopicsAndGaps,

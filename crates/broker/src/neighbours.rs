@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use metadata::format::FORMAT_VERSION;
 use model::{BrokerId, ReplicaId, Term, TopicId};
 use replication::peer::GroupId;
 
@@ -12,6 +13,16 @@ pub trait Neighbours: Send + Sync + 'static {
 
     /// Whether a broker is heard of. This one always is.
     fn is_reachable(&self, broker: BrokerId) -> bool;
+
+    /// The newest version of the metadata's format that another broker reads; `None` where it is not connected.
+    fn metadata_format(&self, broker: BrokerId) -> Option<u8> {
+        self.is_reachable(broker).then_some(FORMAT_VERSION)
+    }
+
+    /// Whether a broker was of the first release when it was last heard of, connected or not.
+    fn was_of_first_release(&self, _broker: BrokerId) -> bool {
+        false
+    }
 
     /// What a broker bears, as it told last.
     fn load(&self, broker: BrokerId) -> Option<BrokerLoad>;
@@ -59,6 +70,10 @@ pub struct BrokerLoad {
     pub leaders: u64,
     /// Whether it hands its leaderships on, because it drains or stops.
     pub is_leaving: bool,
+    /// The most replicas that it takes; earlier versions do not say.
+    pub replicas_max: Option<u64>,
+    /// Bytes that are free on its disk; earlier versions do not say.
+    pub free_bytes: Option<u64>,
 }
 
 /// Where a broker is.

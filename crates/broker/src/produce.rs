@@ -1,6 +1,7 @@
 //! Produces batches: a session submits them, their results come back in the same order.
 
 mod auto_create;
+mod check;
 mod home;
 mod last_topic;
 mod outcome;

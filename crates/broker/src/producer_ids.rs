@@ -1,14 +1,20 @@
 //! Issues producer ids from blocks that the cluster hands out.
 
+use std::time::Duration;
+
 use metadata::command::AllocateProducerIds;
 use metadata::{Answer, Command};
 use model::ProducerId;
 use tokio::sync::Mutex;
+use tokio::time::sleep;
 
 use crate::{Broker, ChangeError, InitProducerError};
 
 /// How many ids are asked for at a time.
 const BLOCK: u64 = 1_000;
+
+/// How often a broker that waits for a block looks whether the metadata has a leader. A block that comes later is never used.
+const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The block at hand: ids that nobody was given yet.
 #[derive(Debug, Default)]
@@ -28,7 +34,19 @@ impl Broker {
             broker: self.settings.identity.broker,
             count: BLOCK,
         });
-        match self.change(command).await? {
+        // Clients try again, and elsewhere: a broker that is cut off must not keep them waiting.
+        let cut_off = async {
+            sleep(LOOK_INTERVAL).await;
+            while self.metadata.leader().is_some() && self.metadata.hears_leader() {
+                sleep(LOOK_INTERVAL).await;
+            }
+        };
+        let answer = tokio::select! {
+            biased;
+            answer = self.change(command) => answer?,
+            () = cut_off => return Err(ChangeError::NoQuorum.into()),
+        };
+        match answer {
             Answer::ProducerIds { first, count } => {
                 *block = first.get() + 1..first.get() + count;
                 Ok(first)

@@ -258,7 +258,10 @@ impl Broker {
         // all others from clients, and with them the partitions that can do without it.
         let can_spare_one = status.voters.len() > 2;
         let does_quorum_keep_up = status.in_sync.len() > status.voters.len() / 2;
-        let is_there = |leader: &ReplicaId| !can_spare_one || self.hears(*leader);
+        // A leader's broker may be back while its replica does not lead, and no quorum is left to elect another.
+        let is_heard = |leader| leader == self.replica() || partition.group.hears_leader();
+        let is_there =
+            |leader: &ReplicaId| !can_spare_one || (self.hears(*leader) && is_heard(*leader));
         let is_lost = placed.is_some_and(|p| self.lost(topic, partition.partition, p).is_some());
         let is_one_away = || status.voters.iter().any(|voter| !self.hears(*voter));
         let waits_in_vain = self.started.elapsed() > OTHERS_WAIT_MAX;

@@ -1,5 +1,6 @@
 //! What can be set of a broker. Each setting stands with its default and its bounds; `server` checks them once.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -54,6 +55,10 @@ pub struct BrokerSettings {
     pub identity: BrokerIdentity,
     /// How it has come to its cluster. Default alone.
     pub formation: Formation,
+    /// Where Kafka clients reach its further listeners, by name: `host:port`. Default none.
+    pub kafka_listeners: BTreeMap<String, String>,
+    /// No partition is created that would give it more replicas than this. Default: no limit.
+    pub replicas_max: u64,
     /// `auto.create.topics.enable`: whether the first produce creates a missing topic. Default true.
     pub auto_create_topics: bool,
     /// `num.partitions`: how many partitions a topic has that does not say. Default 1, bounds
@@ -127,6 +132,8 @@ impl BrokerSettings {
         Self {
             identity,
             formation: Formation::Alone,
+            kafka_listeners: BTreeMap::new(),
+            replicas_max: u64::MAX,
             auto_create_topics: true,
             default_partitions: 1,
             produce_bytes_in_flight_max: 256 << 20,

@@ -19,9 +19,10 @@ use model::Clock;
 use parking_lot::Mutex;
 use replication::process::spawn;
 use replication::{ByteBudget, Replication};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
+use crate::fetch::FetchBudget;
 use crate::groups::{self, Coordinators};
 use crate::meters::Meters;
 use crate::neighbours::{Neighbours, NoNeighbours};
@@ -29,10 +30,13 @@ use crate::partitions::{Partitions, Reconciler, free_memory, heal};
 use crate::producer_ids::ProducerIds;
 use crate::topics::Placing;
 use crate::{Broker, BrokerSettings, Formation, StartError};
-use crate::{hearsay, leadership, movement, retention, scrub};
+use crate::{hearsay, leadership, listeners, movement, retention, scrub, throttles};
 
 /// How long a start waits for the rest of the cluster before it goes on without.
 const JOIN_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// Each may decompress a batch to 64 MiB.
+const SURVEYS_MAX: usize = 2;
 
 impl Broker {
     /// Starts a broker alone on the groups of its data directory; forms a cluster where there is none. When this
@@ -67,7 +71,8 @@ impl Broker {
         let metadata = metadata::open(&replication, &neighbours, formation).await?;
         let broker = Arc::new(Self {
             produce_budget: ByteBudget::new(settings.produce_bytes_in_flight_max),
-            fetch_budget: ByteBudget::new(settings.fetch_bytes_in_flight_max),
+            fetch_budget: FetchBudget::new(settings.fetch_bytes_in_flight_max),
+            surveys: [(); 2].map(|()| Arc::new(Semaphore::new(SURVEYS_MAX))),
             producer_ids: ProducerIds::default(),
             partitions: Partitions::new(),
             auto_creation: tokio::sync::Mutex::default(),
@@ -107,6 +112,8 @@ impl Broker {
             spawn(retention::run(broker.clone())),
             spawn(scrub::run(broker.clone())),
             spawn(heal::run(broker.clone())),
+            spawn(listeners::run(broker.clone())),
+            spawn(throttles::run(broker.clone())),
             spawn(free_memory::run(broker.clone())),
         ]);
         Ok(broker)

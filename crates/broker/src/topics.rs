@@ -1,6 +1,7 @@
 //! Creates, shows, changes and deletes topics.
 
 mod accept_loss;
+mod capacity;
 mod create;
 mod create_partitions;
 mod delete;

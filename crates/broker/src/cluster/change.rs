@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::command::{DrainBroker, ReassignPartitions, Reassignment};
-use metadata::{Answer, Command, Refusal};
+use metadata::{Answer, Command, Placement, Refusal};
 use model::{BrokerId, PartitionIndex, TopicName};
 
 use super::{LeaderMove, Move};
@@ -83,7 +83,10 @@ impl Broker {
         let proposed = if moves.is_empty() {
             Ok(())
         } else {
-            self.propose_moves(moves, validate_only).await
+            match self.check_capacity(&self.added_by(&moves), &[]) {
+                Ok(()) => self.propose_moves(moves, validate_only).await,
+                refused => refused,
+            }
         };
         let answer = |planned: Result<(Reassignment, Move), Refusal>| {
             let (_, shown) = planned?;
@@ -177,6 +180,19 @@ impl Broker {
             (&left.topic, left.partition).cmp(&(&right.topic, right.partition))
         });
         Ok(moves)
+    }
+
+    /// The replicas that moves make.
+    fn added_by(&self, moves: &[Reassignment]) -> Vec<Placement> {
+        let added = |wanted: &Reassignment| {
+            let mut replicas = wanted.replicas.clone();
+            self.state(|state| {
+                let now = state.topic(wanted.topic)?.partition(wanted.partition)?;
+                replicas.retain(|replica| !now.replicas.contains(replica));
+                Some(Placement { replicas })
+            })
+        };
+        moves.iter().filter_map(added).collect()
     }
 
     /// Proposes moves, or only tries them out.

@@ -9,6 +9,7 @@ use replication::peer::GroupId;
 
 use super::needed::needed;
 use crate::Broker;
+use crate::leader_epochs::hears_leader;
 use crate::neighbours::BrokerLoad;
 use crate::partitions::LocalPartition;
 
@@ -137,6 +138,8 @@ impl Broker {
         BrokerLoad {
             disk_bytes: open.iter().map(|(_, partition)| partition.bytes()).sum(),
             replicas: open.len() as u64,
+            replicas_max: Some(self.settings.replicas_max),
+            free_bytes: self.replication.free_bytes(),
             leaders: open.iter().filter(|(_, one)| leads(one)).count() as u64,
             is_leaving: self.leaving.load(Ordering::Acquire) || !self.may_lead(self.replica()),
         }
@@ -208,7 +211,10 @@ impl Broker {
                     partition: index,
                 };
                 let view = self.leader_view(topic.name(), group);
-                let view = view.filter(|view| self.hears(view.leader));
+                let local = self.partitions.find(topic.name(), index).ok();
+                let is_heard =
+                    |term| local.is_none_or(|local| hears_leader(&local.partition, term));
+                let view = view.filter(|view| self.hears(view.leader) && is_heard(view.term));
                 match &view {
                     Some(view) => {
                         let is_alone = partition.replicas == [view.leader];

@@ -13,6 +13,20 @@ impl Broker {
         Some(self.last_leadership(topic, partition)?.0)
     }
 
+    /// Whether a partition has a quorum without any one of its replicas.
+    pub fn survives_a_replica(&self, topic: &TopicName, partition: PartitionIndex) -> bool {
+        let replicas = self.state(|state| {
+            Some(
+                state
+                    .topic_named(topic)?
+                    .partition(partition)?
+                    .replicas
+                    .len(),
+            )
+        });
+        replicas.is_some_and(|replicas| replicas >= 3)
+    }
+
     /// Whether a leader is there: without a quorum its followers elect no other, and go on taking it for the leader when
     /// its broker has died.
     pub(crate) fn hears(&self, leader: ReplicaId) -> bool {

@@ -1,9 +1,10 @@
 //! The brokers as Kafka's clients see them: those that are there, and where.
 
-use metadata::BrokerState;
+use metadata::{BrokerState, ClusterState};
 use model::{BrokerId, ClusterId, TopicId, TopicName};
 
 use crate::Broker;
+use crate::listeners::published;
 
 /// A broker that Kafka's clients can connect to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,19 +20,32 @@ pub struct KafkaNode {
 impl Broker {
     /// The brokers that are there and listen for Kafka's clients, by id. Where this one reaches fewer than half of them it is
     /// rather cut off than left alone, and names them all: a client that knows no other broker could not go on elsewhere.
-    pub fn kafka_nodes(&self) -> Vec<KafkaNode> {
-        let node = |known: &metadata::Broker| {
+    ///
+    /// With the addresses of the listener of this name; `None`: of the first one.
+    pub fn kafka_nodes(&self, listener: Option<&str>) -> Vec<KafkaNode> {
+        let here = self.settings.identity.broker;
+        let node = |known: &metadata::Broker, state: &ClusterState| {
             Some(KafkaNode {
                 id: known.id,
-                address: known.kafka_address.clone()?,
+                address: match listener {
+                    None => known.kafka_address.clone()?,
+                    Some(name) if known.id == here => {
+                        self.settings.kafka_listeners.get(name)?.clone()
+                    }
+                    Some(name) => published(state, known.id).remove(name)?.to_owned(),
+                },
                 rack: known.rack.clone(),
             })
         };
         // A decommissioned broker stays registered.
         let stays = |known: &&metadata::Broker| known.state != BrokerState::Decommissioned;
-        let nodes: Vec<_> =
-            self.state(|state| state.brokers().filter(stays).filter_map(node).collect());
-        let here = self.settings.identity.broker;
+        let nodes: Vec<_> = self.state(|state| {
+            state
+                .brokers()
+                .filter(stays)
+                .filter_map(|known| node(known, state))
+                .collect()
+        });
         let is_there = |node: &KafkaNode| node.id == here || self.neighbours.is_reachable(node.id);
         let there: Vec<_> = nodes
             .iter()
@@ -42,6 +56,17 @@ impl Broker {
             true => nodes,
             false => there,
         }
+    }
+
+    /// The addresses of all of a broker's listeners for Kafka's clients.
+    pub fn kafka_addresses_of(&self, broker: BrokerId) -> Vec<String> {
+        self.state(|state| {
+            let first = state
+                .broker(broker)
+                .and_then(|known| known.kafka_address.clone());
+            let further = published(state, broker).into_values().map(str::to_owned);
+            first.into_iter().chain(further).collect()
+        })
     }
 
     /// The broker that leads the cluster's metadata, as far as this one knows.

@@ -31,6 +31,40 @@ pub enum ChangeError {
         /// What there is, in bytes.
         free: u64,
     },
+    /// A broker would hold more replicas than it has memory for; nothing has changed.
+    #[error(
+        "broker {broker} would hold {wanted} replicas, its replicas_max is {limit}; use fewer partitions, add brokers, or give it more memory"
+    )]
+    TooManyReplicas {
+        /// The broker.
+        broker: BrokerId,
+        /// How many it would hold.
+        wanted: u64,
+        /// How many it takes.
+        limit: u64,
+    },
+    /// A broker has no disk space for new replicas; nothing has changed.
+    #[error(
+        "the new partitions need {needed} bytes of disk on broker {broker}, {free} are free; delete records or enlarge the disk"
+    )]
+    NoSpaceForReplicas {
+        /// The broker.
+        broker: BrokerId,
+        /// What is needed, in bytes.
+        needed: u64,
+        /// What there is, in bytes.
+        free: u64,
+    },
+    /// A broker may not be able to read the change; nothing has changed.
+    #[error("the change needs version {needed} of the metadata's format on every broker, and broker {broker} {}", match .reads { Some(reads) => format!("reads only {reads}; upgrade it first"), None => "is down; start or decommission it".to_owned() })]
+    UpgradeFirst {
+        /// The broker.
+        broker: BrokerId,
+        /// The version of the change.
+        needed: u8,
+        /// The newest that it reads; `None` where it is not connected.
+        reads: Option<u8>,
+    },
     /// Too many changes wait to be committed; nothing has changed.
     #[error(
         "{bytes} bytes of changes wait to be committed, the limit is {limit}; try again in a moment"

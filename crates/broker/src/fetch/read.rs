@@ -22,6 +22,14 @@ impl ReadOnce {
     pub(super) fn has_errors(&self) -> bool {
         self.partitions.iter().any(Result::is_err)
     }
+
+    /// The bytes that are on the heap. The others are page cache, which the kernel sends and may drop.
+    pub(super) fn bytes_without_file(&self) -> u64 {
+        let read = self.partitions.iter().flatten();
+        let runs = read.flat_map(|read| read.batches.iter().zip(&read.files));
+        let on_heap = runs.filter(|(_, file)| file.is_none());
+        on_heap.map(|(run, _)| run.len() as u64).sum()
+    }
 }
 
 /// How the bytes that are read go on.

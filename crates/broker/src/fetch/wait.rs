@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::confirm::confirm;
 use super::handles::{FoundPartition, TopicHandles};
 use super::read::{Delivery, ReadOnce, read_all};
-use super::{FetchAnswer, FetchPartition, FetchPermit, FetchRequest};
+use super::{FetchAnswer, FetchPartition, FetchRequest};
 use crate::Broker;
 
 /// How often a fetch that waits looks whether its leaders hear from a quorum.
@@ -71,7 +71,7 @@ impl PartitionReader {
         let broker = &self.broker;
         let wanted = &request.partitions[..];
         if wanted.is_empty() {
-            return broker.answer(&[], &[], ReadOnce::default()).await;
+            return broker.answer(&[], &[], ReadOnce::default(), delivery).await;
         }
         let wait_max = request.wait_max.min(broker.settings.fetch_wait_max);
         let deadline = Instant::now() + wait_max;
@@ -106,7 +106,7 @@ impl PartitionReader {
                 *error = broker.once_repaired(error.clone());
             }
         }
-        let answer = broker.answer(wanted, &found, read).await;
+        let answer = broker.answer(wanted, &found, read, delivery).await;
         broker.meters.fetch_seconds.record(began.elapsed());
         answer
     }
@@ -119,15 +119,16 @@ impl Broker {
         wanted: &[FetchPartition],
         found: &[FoundPartition],
         read: ReadOnce,
+        delivery: Delivery,
     ) -> FetchAnswer {
         self.count(wanted, found, &read);
-        let permit = match read.bytes {
-            0 => None,
-            bytes => self.fetch_budget.take(bytes).await,
+        let bytes = match delivery {
+            Delivery::InMemory => read.bytes,
+            Delivery::FromFiles => read.bytes_without_file(),
         };
         FetchAnswer {
             partitions: read.partitions,
-            permit: FetchPermit { _permit: permit },
+            permit: self.fetch_budget.take(bytes).await,
         }
     }
 

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use model::batch::BatchHeader;
 use model::{PartitionIndex, ProducerId, TopicName};
+use replication::planted::{self, Bug};
 use tokio::time::Instant;
 
 use super::Destination;
@@ -99,7 +100,7 @@ impl Refused {
         batch: Numbered,
         submitted: Instant,
     ) -> Result<Numbered, ProduceError> {
-        if self.0.is_empty() {
+        if self.0.is_empty() || planted::has(Bug::ProposeBehindRefused) {
             return Ok(batch);
         }
         let Some(last) = self.0.get_mut(&batch.series) else {

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use metadata::TopicConfig;
-use model::batch::{Batch, ProduceLimits, validate_produced};
-use model::{Acks, PartitionIndex, Timestamp, TimestampType, TopicName};
+use model::batch::Batch;
+use model::{Acks, PartitionIndex, TopicName};
 use replication::AnswerSink;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
+use super::check::check;
 use super::home::Home;
 use super::last_topic::LastTopic;
 use super::outcome::{not_proposed, unknown, weaker};
@@ -151,7 +151,7 @@ impl<L> Unfinished<'_, L> {
         sink: &Arc<dyn AnswerSink>,
     ) -> Result<(), ProduceError> {
         let config = topic.topic.config();
-        let append_time = check(&mut batch, config, &partition, broker)?;
+        let append_time = check(&mut batch, config, &partition, broker).await?;
         let bytes = batch.total_bytes() as u64;
         let refused = |error| match broker.is_stopping() {
             true => PartitionError::ShuttingDown.into(),
@@ -179,32 +179,6 @@ impl<L> Unfinished<'_, L> {
         let proposed = admission.propose(batch, to.offset, sink, tag).await;
         proposed.map_err(refused)
     }
-}
-
-/// Checks a batch against the topic's limits, and stamps it where the topic says so: with the time that is returned then.
-fn check(
-    batch: &mut Batch,
-    config: &TopicConfig,
-    partition: &LocalPartition,
-    broker: &Broker,
-) -> Result<Option<Timestamp>, ProduceError> {
-    let now = broker.clock.now();
-    let limits = ProduceLimits {
-        batch_bytes_max: config.batch_bytes_max,
-        timestamp_type: config.timestamp_type,
-        timestamp_before_max: config.timestamp_before_max,
-        timestamp_after_max: config.timestamp_after_max,
-    };
-    validate_produced(batch, &limits, now).map_err(|reason| ProduceError::Invalid {
-        topic: partition.topic.clone(),
-        partition: partition.partition,
-        reason,
-    })?;
-    if config.timestamp_type == TimestampType::CreateTime {
-        return Ok(None);
-    }
-    batch.set_append_time(now);
-    Ok(Some(now))
 }
 
 impl<L> Drop for Unfinished<'_, L> {

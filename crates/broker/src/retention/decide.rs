@@ -82,7 +82,11 @@ fn is_expired(segment: &SegmentInfo, config: &TopicConfig, now: Timestamp) -> bo
 
 /// When a segment's youngest record came, as far as it can be believed.
 fn youngest(segment: &SegmentInfo) -> Option<Timestamp> {
-    match (segment.max_timestamp, segment.last_append) {
+    // -1 is Kafka's word for none, and what some clients leave in every header.
+    let claimed = segment
+        .max_timestamp
+        .filter(|claimed| claimed.as_millis() >= 0);
+    match (claimed, segment.last_append) {
         (Some(claimed), Some(appended)) => Some(claimed.min(appended)),
         (claimed, appended) => claimed.or(appended),
     }

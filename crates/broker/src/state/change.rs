@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use metadata::format::decode_answer;
-use metadata::{Answer, ClusterState, Command};
+use metadata::{Answer, BrokerState, ClusterState, Command};
 use model::{BrokerId, ReplicaId};
 use replication::ProposeError;
 use tokio::time::{Instant, timeout};
@@ -19,6 +19,9 @@ const LEADER_RETRY: Duration = Duration::from_millis(50);
 
 /// How long a change made elsewhere is waited for to show here.
 const APPLIED_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// Where the leader takes longer, a client is better served with what is known here.
+const REFRESH_WAIT_MAX: Duration = Duration::from_millis(500);
 
 impl Broker {
     /// Proposes a command, wherever the metadata is led, and waits until it is applied here.
@@ -61,6 +64,7 @@ impl Broker {
         if self.is_stopping() {
             return Err(ChangeError::ShuttingDown);
         }
+        self.check_all_read(command.least_version())?;
         let bytes = command.encode().map_err(|error| ChangeError::TooLarge {
             reason: error.to_string(),
         })?;
@@ -70,6 +74,49 @@ impl Broker {
             reason: error.to_string(),
         })?;
         Ok(answer?)
+    }
+
+    /// Sees that every broker reads a version: a replica stops at a command that it cannot read.
+    pub(crate) fn check_all_read(&self, needed: u8) -> Result<(), ChangeError> {
+        // From then on older brokers are refused.
+        if needed <= self.metadata_version() {
+            return Ok(());
+        }
+        let here = self.settings.identity.broker;
+        let others: Vec<BrokerId> = self.state(|state| {
+            // Those of the first that have yet to register count, too. A broker that began alone may have any number.
+            let first = (0..state.initial_brokers()).filter(|_| state.initial_brokers() > 1);
+            let first = first.map(BrokerId::new);
+            let all = first.chain(state.brokers().map(|known| known.id));
+            let has_left = |id| {
+                state
+                    .broker(id)
+                    .is_some_and(|known| known.state == BrokerState::Decommissioned)
+            };
+            all.filter(|id| *id != here && !has_left(*id)).collect()
+        });
+        for broker in others {
+            let reads = self.neighbours.metadata_format(broker);
+            if reads.is_none_or(|reads| reads < needed) {
+                return Err(ChangeError::UpgradeFirst {
+                    broker,
+                    needed,
+                    reads,
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// The version of the metadata's format that a broker must read to take part.
+    pub fn metadata_version(&self) -> u8 {
+        self.state(ClusterState::least_version)
+    }
+
+    /// Waits briefly until the changes that any broker has acknowledged show here: before a client is told how things are, or a
+    /// change is planned.
+    pub async fn refresh_metadata(&self) {
+        self.metadata.catch_up(REFRESH_WAIT_MAX).await;
     }
 
     /// Waits (bounded) until a command that was applied elsewhere shows here: until it would change nothing.

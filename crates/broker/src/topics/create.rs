@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use metadata::command::CreateTopic as CreateCommand;
+use metadata::config::in_stored_form;
 use metadata::plan::TopicWarning;
 use metadata::{Command, NewTopic, Partition, Refusal, TopicPlan};
 use model::{PartitionIndex, TopicId, TopicName};
@@ -35,7 +36,7 @@ impl Broker {
                 .unwrap_or(self.settings.default_partitions),
             replication_factor: wanted.replication_factor,
             placement: wanted.placement,
-            configs: wanted.configs,
+            configs: in_stored_form(wanted.configs).map_err(Refusal::from)?,
         };
         let deadline = Instant::now() + BROKERS_WAIT_MAX;
         if wanted.validate_only {
@@ -73,8 +74,8 @@ impl Broker {
         loop {
             applied.mark_unchanged();
             let refused = match self.place(|state, known| state.plan_topic(known, id, new)) {
-                Err(refused @ Refusal::StillForming { .. }) => refused,
-                planned => return Ok(planned?),
+                Err(ChangeError::Refused(refused @ Refusal::StillForming { .. })) => refused,
+                planned => return planned,
             };
             if !matches!(timeout_at(deadline, applied.changed()).await, Ok(Ok(()))) {
                 return Err(refused.into());

@@ -47,12 +47,11 @@ impl Broker {
         total: u32,
         placement: Option<&[Vec<BrokerId>]>,
     ) -> Result<(TopicPlan, Coming<'_>), ChangeError> {
-        let planned = self.place(|state, known| {
+        self.place(|state, known| {
             Ok(TopicPlan {
                 command: state.plan_partitions(known, name, total, placement)?,
                 warning: None,
             })
-        });
-        Ok(planned?)
+        })
     }
 }

@@ -9,9 +9,19 @@ use replication::peer::GroupId;
 use super::{PartitionDescription, ReplicaDoubt, TopicDescription, TopicListing, TopicsAndGaps};
 use crate::leader_epochs::hears_leader;
 use crate::partitions::{Local, LocalPartition, OpenTopic};
-use crate::{Broker, ChangeError, PartitionError};
+use crate::{Broker, ChangeError, ConfigDescription, PartitionError};
 
 impl Broker {
+    /// The replication factor and the configs of a topic whose creator says nothing.
+    pub fn topic_defaults(&self) -> (u16, Vec<ConfigDescription>) {
+        let factor = self.state(|state| state.resolve_replication_factor(None));
+        let factor = factor.unwrap_or(metadata::ReplicationFactor::ONE);
+        (
+            factor.get(),
+            metadata::config::describe(&Default::default(), factor),
+        )
+    }
+
     /// One topic with its configs.
     ///
     /// # Errors

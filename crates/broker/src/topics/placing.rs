@@ -7,7 +7,7 @@ use metadata::placement::Circumstances;
 use metadata::{ClusterState, Command, Placement, Refusal, TopicPlan};
 use parking_lot::Mutex;
 
-use crate::Broker;
+use crate::{Broker, ChangeError};
 
 /// What is on its way, by a number for each command.
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ impl Broker {
     pub(super) fn place(
         &self,
         plan: impl FnOnce(&ClusterState, &Circumstances) -> Result<TopicPlan, Refusal>,
-    ) -> Result<(TopicPlan, Coming<'_>), Refusal> {
+    ) -> Result<(TopicPlan, Coming<'_>), ChangeError> {
         let avoid = self.unreachable();
         let mut all = self.placing.0.lock();
         let known = Circumstances {
@@ -43,6 +43,7 @@ impl Broker {
             Command::AddPartitions(command) => command.partitions.clone(),
             _ => Vec::new(),
         };
+        self.check_capacity(&placed, &known.coming)?;
         let number = all.last_key_value().map_or(0, |(last, _)| last + 1);
         all.insert(number, placed);
         let placing = &self.placing;

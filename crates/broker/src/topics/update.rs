@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::command::UpdateTopicConfigs;
-use metadata::{ClusterState, Command};
+use metadata::config::in_stored_form;
+use metadata::{ClusterState, Command, Refusal};
 use model::TopicName;
 
 use super::TopicDescription;
@@ -25,7 +26,7 @@ impl Broker {
         let id = topic.id();
         let command = Command::UpdateTopicConfigs(UpdateTopicConfigs {
             topic: id,
-            set,
+            set: in_stored_form(set).map_err(Refusal::from)?,
             remove,
         });
         if validate_only {

@@ -1,10 +1,11 @@
 use std::time::Duration;
 
 use broker::BrokerSettings;
-use model::{Offset, Timestamp};
+use model::batch::{BatchBuilder, Codec};
+use model::{Clock, Offset, Timestamp};
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{Node, batch_at, eventually, name, numbered, settings, start, start_with};
+use crate::harness::{Node, batch_at, eventually, name, settings, start, start_with};
 
 async fn retain(node: &Node) -> Offset {
     let applied = node.broker.apply_retention(&name("t")).await.unwrap();
@@ -122,7 +123,15 @@ async fn a_compacted_topic_keeps_everything() {
         ("retention.bytes", "1"),
     ];
     node.create("t", 1, &configs).await;
-    node.produce_values("t", numbered("v", 10)).await;
+    let mut keyed = BatchBuilder::new(Codec::None);
+    keyed.push(node.clock.now(), Some(b"k"), Some(b"v"), &[]);
+    let batches = vec![keyed.build().unwrap(); 10];
+    assert!(
+        node.produce_all("t", batches)
+            .await
+            .iter()
+            .all(Result::is_ok)
+    );
     node.clock.advance(Duration::from_secs(3600));
     assert_eq!(retain(&node).await, Offset::ZERO);
     node.stop().await;

@@ -103,7 +103,7 @@ async fn a_decommissioned_broker_is_not_named_to_kafka_clients_nor_counted_as_aw
     decommissioned.unwrap();
     stage.sees(2, BrokerState::Decommissioned).await;
     let named = |stage: &Stage| {
-        let nodes = stage.broker(0).kafka_nodes().into_iter();
+        let nodes = stage.broker(0).kafka_nodes(None).into_iter();
         nodes.map(|node| node.id.get()).collect::<Vec<_>>()
     };
     assert_eq!(named(&stage), [0, 1]);

@@ -114,3 +114,24 @@ async fn after_a_power_cut_of_all_an_operator_accepts_the_loss_of_page_cache_top
     stage.all_ready().await;
     assert_eq!(stage.values("lax").await.len(), left.len() + 1);
 }
+
+#[tokio::test]
+async fn a_leader_that_is_back_in_doubt_is_no_leader_for_the_replica_that_remembers() {
+    let mut stage = Stage::of(3).await;
+    create_lax(&stage).await;
+    stage.produce_values("lax", numbered("v", 3)).await;
+    let leader = stage.leader("lax").await;
+    let (other, witness) = ((leader + 1) % 3, (leader + 2) % 3);
+    for broker in [other, leader] {
+        stage.cut_power(broker).await;
+    }
+    stage.start_all(&[other, leader]).await;
+    eventually("the partition counts as without a leader", async || {
+        let broker = stage.broker(witness);
+        let is_known = doubts(&stage, witness).len() == 2;
+        is_known
+            && broker.readiness().not_ready.len() == 1
+            && broker.describe_cluster().leaderless == 1
+    })
+    .await;
+}

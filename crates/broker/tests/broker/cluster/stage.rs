@@ -249,6 +249,13 @@ impl Stage {
             if are_lost && from == of && request.kind == RequestKind::Propose {
                 request.entries = vec![Bytes::new(); 2];
             }
+            // As the leader it would not have to send them.
+            if are_lost
+                && from == of
+                && matches!(request.kind, RequestKind::Vote | RequestKind::PreVote)
+            {
+                request.head = Bytes::new();
+            }
         });
     }
 

@@ -1,0 +1,171 @@
+//! The memory of requests while they arrive, all connections of a port together.
+//!
+//! A request takes it in steps as its bytes come: announcing a large one costs the broker nothing.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::sleep;
+
+/// The unit of the semaphore; smaller requests are not counted.
+const PERMIT_BYTES: usize = 1 << 10;
+
+/// How often a request that holds a part looks whether there is enough for its next step.
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The memory that requests may take while they arrive.
+#[derive(Clone, Debug)]
+pub struct ArrivalMemory {
+    free: Arc<Semaphore>,
+    permits: usize,
+    /// Held by the one request that arrives without regard to what is free; see [`Arrival::grow`].
+    reserve: Arc<Semaphore>,
+}
+
+/// The memory of one request, until this is dropped.
+#[derive(Debug)]
+pub struct Arrival {
+    memory: ArrivalMemory,
+    held: Option<OwnedSemaphorePermit>,
+    reserve: Option<OwnedSemaphorePermit>,
+}
+
+impl ArrivalMemory {
+    /// So many bytes in all, for requests of `request_bytes_max` at most.
+    pub fn new(request_bytes_max: usize, bytes: usize) -> Self {
+        // The reserve is for one request; small settings leave as much to the others.
+        let reserve = request_bytes_max.min(bytes / 2);
+        let permits = ((bytes - reserve) / PERMIT_BYTES).min(u32::MAX as usize);
+        Self {
+            free: Arc::new(Semaphore::new(permits)),
+            permits,
+            reserve: Arc::new(Semaphore::new(1)),
+        }
+    }
+
+    /// A request begins to arrive. It holds nothing yet.
+    pub fn arrive(&self) -> Arrival {
+        Arrival {
+            memory: self.clone(),
+            held: None,
+            reserve: None,
+        }
+    }
+
+    /// Whether a request has found no memory free and arrives in the reserve.
+    pub fn is_short(&self) -> bool {
+        self.reserve.available_permits() == 0
+    }
+}
+
+impl Arrival {
+    /// Takes what is missing to so many bytes in all, if that is free.
+    pub fn try_grow(&mut self, bytes: usize) -> bool {
+        let missing = self.missing(bytes);
+        if missing == 0 {
+            return true;
+        }
+        let more = self.memory.free.clone().try_acquire_many_owned(missing);
+        more.map(|more| self.add(more)).is_ok()
+    }
+
+    /// Waits until the request may take so many bytes in all.
+    ///
+    /// Requests that hold a part and wait for the rest could wait for each other for ever. So where nothing is free one of them,
+    /// however small, arrives in the reserve, to its end; then the next one does.
+    pub async fn grow(&mut self, bytes: usize) {
+        if self.try_grow(bytes) {
+            return;
+        }
+        let reserve = self.memory.reserve.clone().acquire_owned();
+        let reserve = tokio::select! {
+            biased;
+            () = self.take(bytes) => None,
+            reserve = reserve => reserve.ok(),
+        };
+        self.reserve = reserve;
+    }
+
+    /// Only requests that hold nothing yet queue, and their first steps are small: a large step at the head of the queue would
+    /// collect all that is free, and small requests would wait for it.
+    async fn take(&mut self, bytes: usize) {
+        let first_step = self
+            .memory
+            .free
+            .clone()
+            .acquire_many_owned(self.missing(bytes));
+        if self.held.is_none() {
+            // The semaphore is never closed.
+            self.held = first_step.await.ok();
+        }
+        while !self.try_grow(bytes) {
+            sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    fn missing(&self, bytes: usize) -> u32 {
+        let held = self.held.as_ref().map_or(0, |held| held.num_permits());
+        let wanted = (bytes / PERMIT_BYTES).min(self.memory.permits);
+        match self.reserve {
+            Some(_) => 0,
+            None => u32::try_from(wanted.saturating_sub(held)).unwrap_or(u32::MAX),
+        }
+    }
+
+    fn add(&mut self, more: OwnedSemaphorePermit) {
+        match &mut self.held {
+            Some(held) => held.merge(more),
+            None => self.held = Some(more),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn requests_that_hold_all_memory_between_them_arrive_one_after_the_other() {
+        let memory = ArrivalMemory::new(64 << 10, 128 << 10);
+        let [mut first, mut second, mut third] =
+            [memory.arrive(), memory.arrive(), memory.arrive()];
+        first.grow(32 << 10).await;
+        second.grow(32 << 10).await;
+        assert!(!memory.is_short());
+        first.grow(64 << 10).await;
+        assert!(memory.is_short());
+        assert!(second.grow(64 << 10).now_or_never().is_none());
+        assert!(third.grow(2 << 10).now_or_never().is_none());
+        drop(first);
+        second.grow(64 << 10).await;
+        drop(second);
+        third.grow(2 << 10).await;
+        assert!(!memory.is_short());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn small_requests_arrive_while_a_large_one_waits_for_its_next_step() {
+        // 156 KiB, and a reserve of 100 KiB.
+        let memory = ArrivalMemory::new(100 << 10, 256 << 10);
+        let [mut first, mut second, mut third] =
+            [memory.arrive(), memory.arrive(), memory.arrive()];
+        first.grow(100 << 10).await;
+        second.grow(16 << 10).await;
+        third.grow(16 << 10).await;
+        second.grow(64 << 10).await;
+        assert!(memory.is_short());
+        let mut waiting = pin!(third.grow(64 << 10));
+        assert!(waiting.as_mut().now_or_never().is_none());
+        let mut small = memory.arrive();
+        assert!(small.grow(8 << 10).now_or_never().is_some());
+        // The large one goes on once there is enough, although the reserve is still in use.
+        drop(first);
+        waiting.await;
+        assert!(memory.is_short());
+    }
+}

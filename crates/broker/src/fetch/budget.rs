@@ -1,0 +1,56 @@
+//! The memory of fetched batches that are not sent yet.
+
+use std::sync::Arc;
+
+use replication::ByteBudget;
+
+use super::FetchPermit;
+use crate::Broker;
+
+/// Answers up to this size have an eighth of the budget to themselves: readers that keep up do not queue behind bulk.
+const SMALL_BYTES: u64 = 64 << 10;
+
+/// The memory that all fetches together may be sending.
+#[derive(Debug)]
+pub(crate) struct FetchBudget {
+    any: ByteBudget,
+    small: ByteBudget,
+    /// Each fetch that waits holds a clone.
+    waiters: Arc<()>,
+}
+
+impl FetchBudget {
+    pub(crate) fn new(bytes: u64) -> Self {
+        Self {
+            any: ByteBudget::new(bytes - bytes / 8),
+            small: ByteBudget::new(bytes / 8),
+            waiters: Arc::default(),
+        }
+    }
+
+    pub(super) async fn take(&self, bytes: u64) -> FetchPermit {
+        if bytes == 0 {
+            return FetchPermit::default();
+        }
+        let own = if bytes <= SMALL_BYTES {
+            &self.small
+        } else {
+            &self.any
+        };
+        let share = match self.any.try_take(bytes).or_else(|| own.try_take(bytes)) {
+            Some(share) => share,
+            None => {
+                let _waiting = self.waiters.clone();
+                own.take(bytes).await
+            }
+        };
+        FetchPermit { share }
+    }
+}
+
+impl Broker {
+    /// Whether a fetch waits for memory that other answers hold. Listeners then close connections that take theirs too slowly.
+    pub fn is_short_of_fetch_memory(&self) -> bool {
+        Arc::strong_count(&self.fetch_budget.waiters) > 1
+    }
+}

@@ -1,0 +1,77 @@
+//! Checks a produced batch against its topic's configs, and completes its timestamps.
+
+use metadata::TopicConfig;
+use model::batch::{
+    Batch, Codec, InvalidBatch, ProduceLimits, RecordSurvey, may_understate_time, validate_produced,
+};
+use model::{Timestamp, TimestampType};
+use replication::process::blocking;
+
+use crate::partitions::LocalPartition;
+use crate::{Broker, PartitionError, ProduceError};
+
+/// Checks a batch, and stamps it where the topic says so: with the time that is returned then.
+pub(super) async fn check(
+    batch: &mut Batch,
+    config: &TopicConfig,
+    partition: &LocalPartition,
+    broker: &Broker,
+) -> Result<Option<Timestamp>, ProduceError> {
+    let now = broker.clock.now();
+    let invalid = |reason| ProduceError::Invalid {
+        topic: partition.topic.clone(),
+        partition: partition.partition,
+        reason,
+    };
+    let limits = ProduceLimits {
+        batch_bytes_max: config.batch_bytes_max,
+        timestamp_type: config.timestamp_type,
+        timestamp_before_max: config.timestamp_before_max,
+        timestamp_after_max: config.timestamp_after_max,
+    };
+    validate_produced(batch, &limits, now).map_err(invalid)?;
+    let keeps_time = config.timestamp_type == TimestampType::CreateTime;
+    if config.cleanup.compact || (keeps_time && may_understate_time(batch.header(), now)) {
+        let survey = survey(batch, config.cleanup.compact, broker).await?;
+        if let Some(position) = survey.first_keyless.filter(|_| config.cleanup.compact) {
+            return Err(invalid(InvalidBatch::MissingKey { position }));
+        }
+        let claimed = batch.header().max_timestamp();
+        if let Some(max) = survey
+            .max_timestamp
+            .filter(|max| keeps_time && *max > claimed)
+        {
+            batch.set_max_timestamp(max);
+            validate_produced(batch, &limits, now).map_err(invalid)?;
+        }
+    }
+    if keeps_time {
+        return Ok(None);
+    }
+    batch.set_append_time(now);
+    Ok(Some(now))
+}
+
+/// Decompressing may take long and much memory: few batches at a time, and not on a core. Compacted topics have turns of their
+/// own: a backfill of old records does not hold them up.
+async fn survey(
+    batch: &Batch,
+    is_compacted: bool,
+    broker: &Broker,
+) -> Result<RecordSurvey, PartitionError> {
+    if batch.header().codec() == Ok(Codec::None) {
+        return Ok(RecordSurvey::of(batch));
+    }
+    let [of_compacted, of_others] = &broker.surveys;
+    let turns = if is_compacted {
+        of_compacted
+    } else {
+        of_others
+    };
+    let (batch, turn) = (batch.clone(), turns.clone().acquire_owned().await);
+    let survey = blocking(move || {
+        let _turn = turn;
+        RecordSurvey::of(&batch)
+    });
+    survey.await.map_err(|_| PartitionError::ShuttingDown)
+}

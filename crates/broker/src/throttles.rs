@@ -1,0 +1,114 @@
+//! Kafka's replication throttles: set for one broker or for all while they run, and kept in the cluster's metadata.
+//!
+//! The sender keeps the rate. It feeds the new replicas of all partitions that move, together, no faster than its own leader rate and the lowest
+//! follower rate of the other brokers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use metadata::command::UpdateBrokerConfigs;
+use metadata::{BrokerState, ClusterState, Command};
+use model::BrokerId;
+
+use crate::{Broker, ChangeError};
+
+/// A bound on bytes per second.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Throttle {
+    /// What a broker sends.
+    Leader,
+    /// What each other broker sends to it.
+    Follower,
+    /// What it moves between its disks. It has one, so nothing ever exceeds this.
+    BetweenDisks,
+}
+
+impl Throttle {
+    /// All of them.
+    pub const ALL: [Self; 3] = [Self::Leader, Self::Follower, Self::BetweenDisks];
+
+    /// Kafka's name, under which it is stored.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Leader => "leader.replication.throttled.rate",
+            Self::Follower => "follower.replication.throttled.rate",
+            Self::BetweenDisks => "replica.alter.log.dirs.io.max.bytes.per.second",
+        }
+    }
+
+    fn set_for(self, broker: Option<BrokerId>, state: &ClusterState) -> Option<u64> {
+        state.broker_config(broker, self.name())?.parse().ok()
+    }
+}
+
+impl Broker {
+    /// A throttle as it is set for one broker, or with `None` as the default of all.
+    pub fn throttle(&self, broker: Option<BrokerId>, throttle: Throttle) -> Option<u64> {
+        self.state(|state| throttle.set_for(broker, state))
+    }
+
+    /// Sets throttles of one broker, or with `None` the defaults of all; a rate of `None` removes one.
+    ///
+    /// # Errors
+    /// [`ChangeError`]. What changes nothing always succeeds, also beside brokers of the first release.
+    pub async fn set_throttles(
+        &self,
+        broker: Option<BrokerId>,
+        rates: BTreeMap<Throttle, Option<u64>>,
+    ) -> Result<(), ChangeError> {
+        if rates
+            .iter()
+            .all(|(throttle, rate)| self.throttle(broker, *throttle) == *rate)
+        {
+            return Ok(());
+        }
+        let (mut set, mut remove) = (BTreeMap::new(), BTreeSet::new());
+        for (throttle, rate) in rates {
+            match rate {
+                Some(rate) => drop(set.insert(throttle.name().to_owned(), rate.to_string())),
+                None => drop(remove.insert(throttle.name().to_owned())),
+            }
+        }
+        let command = UpdateBrokerConfigs {
+            broker,
+            set,
+            remove,
+        };
+        self.change(Command::UpdateBrokerConfigs(command))
+            .await
+            .map(drop)
+    }
+}
+
+/// Keeps the rate in force that the metadata says, until the broker stops.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    let here = broker.settings.identity.broker;
+    let mut applied = broker.metadata.applied();
+    loop {
+        applied.mark_unchanged();
+        broker
+            .replication
+            .throttle(broker.state(|state| rate_of_sender(here, state)));
+        tokio::select! {
+            biased;
+            () = broker.stops() => return,
+            changed = applied.changed() => if changed.is_err() { return },
+        }
+    }
+}
+
+fn rate_of_sender(sender: BrokerId, state: &ClusterState) -> Option<u64> {
+    let present = state
+        .brokers()
+        .filter(|known| known.state != BrokerState::Decommissioned);
+    let rates = present.filter_map(|known| {
+        let throttle = if known.id == sender {
+            Throttle::Leader
+        } else {
+            Throttle::Follower
+        };
+        let own = throttle.set_for(Some(known.id), state);
+        own.or_else(|| throttle.set_for(None, state))
+    });
+    rates.min()
+}

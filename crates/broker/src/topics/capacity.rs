@@ -1,0 +1,65 @@
+//! Refuses partitions that a broker could not open, before they are created.
+
+use std::collections::BTreeMap;
+
+use metadata::Placement;
+use model::ReplicaId;
+
+use crate::{Broker, ChangeError};
+
+/// What an empty replica takes on the disk: its directory, a few small files, and what its log keeps back.
+const REPLICA_DISK_BYTES: u64 = 32 << 10;
+
+impl Broker {
+    /// Checks `new` partitions against what each broker has said of itself; `coming` are on their way already.
+    pub(crate) fn check_capacity(
+        &self,
+        new: &[Placement],
+        coming: &[Placement],
+    ) -> Result<(), ChangeError> {
+        let mut held = count(coming.iter().flat_map(|placed| &placed.replicas));
+        self.state(|state| {
+            let partitions = state.topics().flat_map(|topic| topic.partitions());
+            for replica in partitions.flat_map(|partition| &partition.replicas) {
+                *held.entry(*replica).or_default() += 1;
+            }
+        });
+        for (replica, added) in count(new.iter().flat_map(|placed| &placed.replicas)) {
+            let Some(broker) = self.broker_of(replica) else {
+                continue;
+            };
+            let (limit, free) = if replica == self.replica() {
+                (
+                    Some(self.settings.replicas_max),
+                    self.replication.free_bytes(),
+                )
+            } else {
+                let load = self.neighbours.load(broker).unwrap_or_default();
+                (load.replicas_max, load.free_bytes)
+            };
+            let wanted = held.get(&replica).unwrap_or(&0) + added;
+            if let Some(limit) = limit.filter(|limit| wanted > *limit) {
+                return Err(ChangeError::TooManyReplicas {
+                    broker,
+                    wanted,
+                    limit,
+                });
+            }
+            let needed = added * REPLICA_DISK_BYTES;
+            if let Some(free) = free.filter(|free| needed > *free) {
+                return Err(ChangeError::NoSpaceForReplicas {
+                    broker,
+                    needed,
+                    free,
+                });
+            }
+        }
+        Ok(())
+    }
+}
+
+fn count<'a>(replicas: impl Iterator<Item = &'a ReplicaId>) -> BTreeMap<ReplicaId, u64> {
+    let mut counts = BTreeMap::new();
+    replicas.for_each(|replica| *counts.entry(*replica).or_default() += 1);
+    counts
+}
