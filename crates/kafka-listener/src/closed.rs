@@ -21,6 +21,11 @@ pub(crate) enum Closed {
     /// It does not send the rest of a request, or does not take a response.
     #[error("the client has {0} for {1:?}")]
     Stalled(&'static str, Duration),
+    /// A large response does not fit the socket, and others have all memory for those.
+    #[error(
+        "a response of {0} bytes cannot be kept: other clients do not take theirs; raise request_bytes_max if they are only slow"
+    )]
+    NoMemory(usize),
     /// What it sends is not Kafka's protocol.
     #[error(
         "this is not Kafka's protocol but looks like {0}; this port speaks Kafka's, without TLS"

@@ -4,24 +4,23 @@ use std::mem;
 use std::pin::pin;
 use std::sync::Arc;
 
-use broker::{PartitionReader, ProduceSession, Results};
+use broker::{ByteShare, PartitionReader, ProduceSession, Results};
 use bytes::Bytes;
 use futures_util::FutureExt;
 use kafka_wire::{Api, Reader, RequestHeader, response_frame};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::call::Call;
 use crate::closed::Closed;
 use crate::frames::{Frame, Frames};
 use crate::handlers::produce::Place;
 use crate::handlers::{answer, api_versions};
-use crate::listener::Listener;
+use crate::listener::{Client, Listener};
 use crate::reply::Reply;
-use crate::room::Taken;
-use crate::send::{Files, send};
+use crate::send::{Files, Kept, send};
 
 /// How many requests of one connection may wait for their responses to be sent: only requests with records go on before.
 const UNANSWERED_MAX: u32 = 256;
@@ -36,8 +35,7 @@ const MEMORY_MIN: usize = 64 << 10;
 /// A connection, whatever core serves it.
 pub(crate) struct Connection {
     listener: Arc<Listener>,
-    /// Where the client is.
-    client: String,
+    client: Client,
     frames: Frames,
     session: ProduceSession<Place>,
     reader: PartitionReader,
@@ -54,7 +52,7 @@ pub(crate) struct Moving {
 /// A connection that is served.
 struct Served<'a> {
     listener: &'a Arc<Listener>,
-    client: &'a str,
+    client: &'a Client,
     stream: &'a TcpStream,
 }
 
@@ -64,7 +62,9 @@ struct Asked {
     api: Api,
     body: Reader,
     /// What is made of it takes this much.
-    _room: Taken,
+    _room: ByteShare,
+    may_wait: bool,
+    oversized: Option<usize>,
 }
 
 /// A request whose response is on its way.
@@ -87,7 +87,7 @@ struct Ready {
 }
 
 impl Connection {
-    pub(crate) fn new(listener: Arc<Listener>, client: String) -> Self {
+    pub(crate) fn new(listener: Arc<Listener>, client: Client) -> Self {
         let (session, results) = listener.broker.produce_session();
         Self {
             reader: listener.broker.partition_reader(),
@@ -150,16 +150,28 @@ impl Served<'_> {
             let moves = session
                 .home()
                 .is_some_and(|home| here.is_emptier(home.id()));
+            let settings = &self.listener.settings;
             let frame = tokio::select! {
-                frame = frames.next(self.stream, &self.listener.settings) => frame?,
-                () = &mut stopped => None,
+                frame = frames.next(self.stream, settings) => frame,
+                () = &mut stopped => return Ok(None),
                 // Everything is answered. What has come of the next request goes along.
                 _ = places.acquire_many(UNANSWERED_MAX), if moves => return Ok(session.home().cloned()),
             };
-            let Some(frame) = frame else {
-                return Ok(None);
+            let frame = match frame {
+                Ok(Some(frame)) => frame,
+                Ok(None) => return Ok(None),
+                Err(closed @ Closed::TooLarge { bytes, .. }) => tokio::select! {
+                    frame = frames.without_records(self.stream, settings, bytes) => frame.ok_or(closed)?,
+                    () = &mut stopped => return Ok(None),
+                },
+                // It is not idle while it takes a response.
+                Err(Closed::Idle(_)) if places.available_permits() < UNANSWERED_MAX as usize => {
+                    continue;
+                }
+                Err(closed) => return Err(closed),
             };
             let since = Instant::now();
+            (self.client.on_request)();
             let asked = self.take_in(frame).await?;
             let (api, version) = (asked.api, asked.header.version);
             let correlation_id = asked.header.correlation_id;
@@ -200,14 +212,21 @@ impl Served<'_> {
         })?;
         let memory = match api {
             // It is large because of its batches, not of its lists; and batches count elsewhere once they are handed on.
-            Api::Produce => bytes,
+            Api::Produce if frame.oversized.is_none() => bytes,
             _ => bytes * MEMORY_PER_BYTE,
         };
+        let room = &self.listener.settings.room;
+        let waiting = waits(api).then(|| room.try_wait(memory)).flatten();
         Ok(Asked {
             header,
             api,
             body: body.with_memory_max(memory + MEMORY_MIN),
-            _room: self.listener.settings.room.answer(memory).await,
+            may_wait: waiting.is_some(),
+            oversized: frame.oversized,
+            _room: match waiting {
+                Some(share) => share,
+                None => room.answer(memory).await,
+            },
         })
     }
 
@@ -230,13 +249,15 @@ impl Served<'_> {
             broker: self.listener.broker.clone(),
             settings: self.listener.settings.clone(),
             version,
+            may_wait: asked.may_wait,
+            oversized: asked.oversized,
             client_id,
-            client_host: self.client.to_owned(),
+            client_host: self.client.host.clone(),
+            listener: self.client.listener.clone(),
         };
         let answered = answer(api, asked.body, &call, session, reader);
         // Who waits for others, or for records, may be gone before there is an answer. Anything else is done all the same.
-        let waits = matches!(api, Api::Fetch | Api::JoinGroup | Api::SyncGroup);
-        if !waits || has_more {
+        if !waits(api) || has_more {
             return answered.await;
         }
         tokio::select! {
@@ -265,21 +286,29 @@ impl Served<'_> {
             let next = if let Ok(next) = unanswered.try_recv() {
                 next
             } else {
-                self.send(&mut ready, &Files::default()).await?;
+                self.send(&mut ready, &Files::default(), None).await?;
                 match unanswered.recv().await {
                     Some(next) => next,
                     None => return Ok(()),
                 }
             };
-            let (body, files, _permit) = match next.reply {
+            let (body, files, kept) = match next.reply {
                 Reply::Ready(body) => (body, Files::default(), None),
-                Reply::Fetched(body, files, permit) => (body, files, Some(permit)),
+                Reply::Fetched(fetched) => {
+                    if !fetched.delay.is_zero()
+                        && let Some(_share) =
+                            self.listener.settings.room.try_keep(fetched.kept.bytes)
+                    {
+                        sleep(fetched.delay).await;
+                    }
+                    (fetched.body, fetched.files, Some(fetched.kept))
+                }
                 Reply::Produced(produced) => {
                     let mut finish =
                         pin!(produced.finish(results, &self.listener.broker, next.version));
                     let finished = finish.as_mut().now_or_never();
                     if !matches!(finished, Some(Ok(_))) {
-                        self.send(&mut ready, &Files::default()).await?;
+                        self.send(&mut ready, &Files::default(), None).await?;
                     }
                     let body = match finished {
                         Some(finished) => finished?,
@@ -296,24 +325,38 @@ impl Served<'_> {
             ready.pieces.extend(frame);
             ready.requests.push((next.api, next.since));
             if ready.bytes >= READY_BYTES_MAX || next.api != Api::Produce {
-                self.send(&mut ready, &files).await?;
+                self.send(&mut ready, &files, kept).await?;
             }
         }
     }
 
-    async fn send(&self, ready: &mut Ready, files: &Files) -> Result<(), Closed> {
+    /// `kept`: what a response with batches keeps; others keep their bytes.
+    async fn send(
+        &self,
+        ready: &mut Ready,
+        files: &Files,
+        kept: Option<Kept>,
+    ) -> Result<(), Closed> {
         let Ready {
             pieces,
             bytes,
             requests,
         } = mem::take(ready);
         if !pieces.is_empty() {
-            let time = self.listener.settings.time_for(bytes);
-            send(self.stream, pieces, files, time).await?;
+            let kept = kept.unwrap_or(Kept {
+                bytes,
+                ..Kept::default()
+            });
+            send(self.stream, pieces, files, kept, self.listener).await?;
         }
         for (api, since) in requests {
             self.listener.meters.answered(api, since.elapsed());
         }
         Ok(())
     }
+}
+
+/// Whether the answer may wait for records, or for other members of a group.
+const fn waits(api: Api) -> bool {
+    matches!(api, Api::Fetch | Api::JoinGroup | Api::SyncGroup)
 }

@@ -55,6 +55,7 @@ pub(crate) const fn batch(reason: &InvalidBatch) -> ErrorCode {
         InvalidBatch::Corrupt(BatchError::Header(HeaderError::UnsupportedMagic { .. }))
         | InvalidBatch::Corrupt(BatchError::TrailingBytes { .. })
         | InvalidBatch::Control
+        | InvalidBatch::MissingKey { .. }
         | InvalidBatch::Transactional
         | InvalidBatch::UnknownAttributes { .. }
         | InvalidBatch::WrongCount { .. }
@@ -112,7 +113,12 @@ pub(crate) const fn change(error: &ChangeError) -> ErrorCode {
     match error {
         ChangeError::Refused(refusal) => refusal::of(refusal),
         ChangeError::TooLarge { .. } => ErrorCode::InvalidRequest,
-        ChangeError::NoSpace { .. } | ChangeError::Stopped { .. } => ErrorCode::KafkaStorageError,
+        ChangeError::TooManyReplicas { .. } | ChangeError::UpgradeFirst { .. } => {
+            ErrorCode::PolicyViolation
+        }
+        ChangeError::NoSpace { .. }
+        | ChangeError::NoSpaceForReplicas { .. }
+        | ChangeError::Stopped { .. } => ErrorCode::KafkaStorageError,
         ChangeError::NotLeader { .. }
         | ChangeError::NoQuorum
         | ChangeError::TooManyWaiting { .. }
@@ -137,9 +143,9 @@ pub(crate) const fn group(error: &GroupError) -> ErrorCode {
             ErrorCode::InconsistentGroupProtocol
         }
         GroupError::HasMembers { .. } => ErrorCode::NonEmptyGroup,
-        GroupError::TooManyMembers { .. } | GroupError::TooLarge { .. } => {
-            ErrorCode::GroupMaxSizeReached
-        }
+        GroupError::TooManyMembers { .. }
+        | GroupError::CoordinatorFull { .. }
+        | GroupError::TooLarge { .. } => ErrorCode::GroupMaxSizeReached,
         GroupError::SessionTimeout { .. } => ErrorCode::InvalidSessionTimeout,
         GroupError::Pattern(_) => ErrorCode::InvalidRegularExpression,
         GroupError::RebalanceInProgress { .. } => ErrorCode::RebalanceInProgress,

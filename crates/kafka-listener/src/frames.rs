@@ -4,6 +4,7 @@ use std::io::{self, ErrorKind};
 use std::mem::MaybeUninit;
 use std::time::Duration;
 
+use broker::Arrival;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_wire::Api;
 use tokio::io::Interest;
@@ -11,8 +12,9 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::closed::Closed;
-use crate::room::Arriving;
-use crate::settings::Settings;
+use crate::settings::{Settings, bytes_due_in};
+
+mod oversized;
 
 /// The length, which does not count itself.
 const LENGTH_BYTES: usize = 4;
@@ -37,7 +39,9 @@ const GROWTH: usize = 4;
 /// A request's bytes, and the memory that they count for.
 pub(crate) struct Frame {
     pub(crate) bytes: Bytes,
-    pub(crate) _room: Option<Arriving>,
+    /// The length of a produce request above the limit. Its records are left out of `bytes`.
+    pub(crate) oversized: Option<usize>,
+    pub(crate) _room: Option<Arrival>,
 }
 
 /// What has come of a connection.
@@ -45,7 +49,7 @@ pub(crate) struct Frame {
 pub(crate) struct Frames {
     buffer: BytesMut,
     /// The memory of the request that has begun. It stays with the bytes when [`Frames::next`] is cancelled.
-    arriving: Option<Arriving>,
+    arriving: Option<Arrival>,
 }
 
 impl Frames {
@@ -68,7 +72,9 @@ impl Frames {
                 // Who announces a request and sends nothing of it holds no memory.
                 self.receive(stream, 0, settings).await?;
             }
-            let arriving = self.arriving.get_or_insert_with(|| settings.room.arrive());
+            let arriving = self
+                .arriving
+                .get_or_insert_with(|| settings.room.arriving.arrive());
             arriving.grow(step).await;
             self.reserve(step);
             self.fill(stream, step, settings).await?;
@@ -80,6 +86,7 @@ impl Frames {
         }
         Ok(Some(Frame {
             bytes: bytes.slice(LENGTH_BYTES..),
+            oversized: None,
             _room: self.arriving.take(),
         }))
     }
@@ -163,8 +170,9 @@ impl Frames {
                 let what = "not sent the rest of a request";
                 return Err(Closed::Stalled(what, at_most));
             }
-            if self.buffer.len() == had && settings.room.is_short() {
-                let what = "sent no more of a request, for whose memory others wait,";
+            let is_slow = self.buffer.len() - had < bytes_due_in(silence_max);
+            if is_slow && settings.room.arriving.is_short() {
+                let what = "sent too little of a request, for whose memory others wait,";
                 return Err(Closed::Stalled(what, silence_max));
             }
         }

@@ -2,7 +2,9 @@
 
 mod alter_configs;
 mod alter_partition_reassignments;
+mod alter_replica_log_dirs;
 pub(crate) mod api_versions;
+mod broker_configs;
 mod configs;
 mod consumer_group_describe;
 mod consumer_group_heartbeat;
@@ -32,6 +34,7 @@ mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
+mod operations;
 pub(crate) mod produce;
 mod sync_group;
 
@@ -63,10 +66,36 @@ where
     R: Handle + Send,
     R::Response: Send,
 {
-    let response = read::<R>(body, call.version)?.handle(call).await;
+    let request = read::<R>(body, call.version)?;
+    if needs_fresh_metadata(R::API) {
+        call.broker.refresh_metadata().await;
+    }
+    let response = request.handle(call).await;
     let mut written = Writer::default();
     response.write(&mut written, R::API.form(call.version))?;
     Ok(Reply::Ready(written))
+}
+
+/// Whether a request shows the cluster's metadata, or plans a change by it: right after a change every broker is to say the same.
+const fn needs_fresh_metadata(api: Api) -> bool {
+    matches!(
+        api,
+        Api::Metadata
+            | Api::DescribeTopicPartitions
+            | Api::DescribeConfigs
+            | Api::ListPartitionReassignments
+            | Api::CreateTopics
+            | Api::DeleteTopics
+            | Api::CreatePartitions
+            | Api::AlterConfigs
+            | Api::IncrementalAlterConfigs
+            | Api::AlterPartitionReassignments
+            | Api::AlterReplicaLogDirs
+            | Api::DescribeLogDirs
+            | Api::DescribeCluster
+            | Api::ElectLeaders
+            | Api::DeleteRecords
+    )
 }
 
 macro_rules! handled {
@@ -109,6 +138,7 @@ handled! {
     OffsetForLeaderEpoch: offset_for_leader_epoch::OffsetForLeaderEpochRequest;
     DescribeConfigs: describe_configs::DescribeConfigsRequest;
     AlterConfigs: alter_configs::AlterConfigsRequest;
+    AlterReplicaLogDirs: alter_replica_log_dirs::AlterReplicaLogDirsRequest;
     DescribeLogDirs: describe_log_dirs::DescribeLogDirsRequest;
     CreatePartitions: create_partitions::CreatePartitionsRequest;
     DeleteGroups: delete_groups::DeleteGroupsRequest;

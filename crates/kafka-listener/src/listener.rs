@@ -5,6 +5,7 @@ use std::sync::Arc;
 use broker::Broker;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 use crate::closed::Closed;
 use crate::connection::{Connection, Moving};
@@ -22,6 +23,13 @@ pub struct Listener {
     pub(crate) load: Load,
 }
 
+/// The other end of a connection.
+pub(crate) struct Client {
+    pub(crate) host: String,
+    pub(crate) listener: Option<Arc<str>>,
+    pub(crate) on_request: Box<dyn Fn() + Send + Sync>,
+}
+
 impl Listener {
     /// A listener onto this broker.
     pub fn new(broker: Arc<Broker>, settings: Settings) -> Arc<Self> {
@@ -36,7 +44,16 @@ impl Listener {
 
     /// Serves one connection to its end: the client's, or once `stopped` says true, when what has come is answered. A broker
     /// that does not know its cluster yet takes none, so that clients try the next one.
-    pub async fn serve(self: Arc<Self>, stream: TcpStream, stopped: watch::Receiver<bool>) {
+    ///
+    /// `listener` names the port that accepted it, unless that is the first one: the client is told the other brokers' ports of
+    /// that name. `on_request` is called with each whole request.
+    pub async fn serve(
+        self: Arc<Self>,
+        stream: TcpStream,
+        listener: Option<Arc<str>>,
+        on_request: impl Fn() + Send + Sync + 'static,
+        stopped: watch::Receiver<bool>,
+    ) {
         if !self.broker.is_registered() {
             return;
         }
@@ -44,7 +61,11 @@ impl Listener {
             return;
         };
         let _open = self.meters.open();
-        let client = peer.ip().to_string();
+        let client = Client {
+            host: peer.ip().to_string(),
+            listener,
+            on_request: Box::new(on_request),
+        };
         match serve(Connection::new(self.clone(), client), stream, stopped).await {
             Ok(()) => tracing::debug!(%peer, "a Kafka client has gone"),
             Err(reason) if reason.is_usual() => {
@@ -73,12 +94,18 @@ async fn serve(
     }) = served
     {
         let stopped = stopped.clone();
-        let serving = to.spawn(async move {
+        let serve = async move {
             let stream = TcpStream::from_std(stream)?;
             connection.serve(stream, stopped).await
-        });
+        };
+        // The task ends with the set, where this future is dropped.
+        let mut serving = JoinSet::new();
+        serving.spawn_on(serve, &to);
         // An error means that the core has stopped.
-        served = serving.await.unwrap_or(Ok(None))?;
+        served = match serving.join_next().await {
+            Some(Ok(served)) => served?,
+            _ => None,
+        };
     }
     Ok(())
 }

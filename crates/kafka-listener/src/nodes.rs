@@ -4,6 +4,7 @@ use broker::{Broker, KafkaNode};
 use kafka_wire::messages::current_leader::{LeaderIdAndEpoch, NodeEndpoint};
 use model::{BrokerId, Term};
 
+use crate::call::Call;
 use crate::numbers;
 
 /// A broker's number, host and port, as responses tell them.
@@ -31,17 +32,24 @@ impl Node {
 }
 
 /// The brokers that are there.
-pub(crate) fn all(broker: &Broker) -> Vec<Node> {
-    let known = broker.kafka_nodes().into_iter();
+pub(crate) fn all(call: &Call) -> Vec<Node> {
+    let known = call
+        .broker
+        .kafka_nodes(call.listener.as_deref())
+        .into_iter();
     known.filter_map(Node::of).collect()
 }
 
 /// Where these brokers are: the leaders that a response names.
-pub(crate) fn endpoints(broker: &Broker, leaders: &[BrokerId]) -> Vec<NodeEndpoint> {
+pub(crate) fn endpoints(
+    broker: &Broker,
+    listener: Option<&str>,
+    leaders: &[BrokerId],
+) -> Vec<NodeEndpoint> {
     if leaders.is_empty() {
         return Vec::new();
     }
-    let mut known = broker.kafka_nodes();
+    let mut known = broker.kafka_nodes(listener);
     known.retain(|node| leaders.contains(&node.id));
     let endpoint = |node: Node| NodeEndpoint {
         node_id: node.id,

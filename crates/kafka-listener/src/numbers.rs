@@ -1,5 +1,7 @@
 //! Kafka's numbers, which are signed and say "none" with -1, and the broker's words.
 
+use std::collections::BTreeSet;
+
 use kafka_wire::ErrorCode;
 use model::{BrokerId, Offset, PartitionIndex, Term, TopicName};
 
@@ -46,4 +48,10 @@ pub(crate) fn topic(name: &str) -> Result<TopicName, ErrorCode> {
 /// What lies between a number and zero, as a length of time in milliseconds or a count.
 pub(crate) fn positive(number: i32) -> u32 {
     u32::try_from(number).unwrap_or(0)
+}
+
+/// The brokers of one partition; `None` where a number is negative or stands twice.
+pub(crate) fn replicas(ids: &[i32]) -> Option<Vec<BrokerId>> {
+    let are_distinct = BTreeSet::from_iter(ids).len() == ids.len();
+    are_distinct.then(|| ids.iter().copied().map(broker).collect())?
 }

@@ -5,11 +5,9 @@ use std::time::Duration;
 use broker::Broker;
 use kafka_wire::{Reader, Request, Wire, request_frame};
 use model::BrokerId;
-use tokio::io::AsyncReadExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-
-use crate::send::{Files, send};
 
 /// The client id of a request that was passed on: it is not passed on again.
 pub(crate) const PASSED_ON: &str = "strandline-broker";
@@ -30,18 +28,29 @@ pub(crate) async fn pass_on<R: Request>(
     request: &R,
     version: i16,
 ) -> Result<R::Response, String> {
-    let mut nodes = broker.kafka_nodes().into_iter();
-    let node = nodes.find(|node| node.id == to);
-    let address = node.ok_or(format!("broker {to} is not there"))?.address;
-    let asked = timeout(ANSWER_MAX, ask(&address, request, version)).await;
+    let asked = timeout(
+        ANSWER_MAX,
+        ask(broker.kafka_addresses_of(to), request, version),
+    )
+    .await;
     let answer = asked.unwrap_or_else(|_| Err(format!("no answer for {ANSWER_MAX:?}")));
-    answer.map_err(|reason| format!("broker {to} at {address}: {reason}"))
+    answer.map_err(|reason| format!("broker {to}: {reason}"))
 }
 
-async fn ask<R: Request>(address: &str, request: &R, version: i16) -> Result<R::Response, String> {
-    let stream = TcpStream::connect(address).await;
-    let stream = stream.map_err(|error| error.to_string())?;
-    ask_over(stream, request, version, PASSED_ON).await
+/// Asks at the first address that takes a connection: some listeners are reached only from outside.
+async fn ask<R: Request>(
+    addresses: Vec<String>,
+    request: &R,
+    version: i16,
+) -> Result<R::Response, String> {
+    let mut reason = "it has no address".to_owned();
+    for address in addresses {
+        match TcpStream::connect(&address).await {
+            Ok(stream) => return ask_over(stream, request, version, PASSED_ON).await,
+            Err(error) => reason = format!("{address}: {error}"),
+        }
+    }
+    Err(reason)
 }
 
 /// Asks as a client of this name, and reads the answer.
@@ -53,8 +62,7 @@ pub(crate) async fn ask_over<R: Request>(
 ) -> Result<R::Response, String> {
     let frame = request_frame(request, version, 0, client_id).map_err(|error| error.to_string())?;
     let broken = |error: std::io::Error| error.to_string();
-    let sent = send(&stream, frame, &Files::default(), ANSWER_MAX).await;
-    sent.map_err(|error| error.to_string())?;
+    stream.write_all(&frame.concat()).await.map_err(broken)?;
     let length = stream.read_u32().await.map_err(broken)?;
     if length > RESPONSE_BYTES_MAX {
         return Err(format!(

@@ -6,15 +6,17 @@ mod from_file;
 use std::collections::{HashMap, VecDeque};
 use std::io::{self, ErrorKind, IoSlice};
 use std::pin::pin;
-use std::time::Duration;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
-use broker::{FetchedPartition, FilePart};
+use broker::{FetchPermit, FetchedPartition, FilePart};
 use bytes::{Buf, Bytes};
 use futures_util::FutureExt;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::closed::Closed;
+use crate::listener::Listener;
+use crate::settings::bytes_due_in;
 pub(crate) use from_file::CAN_SEND;
 use from_file::send_from_file;
 
@@ -47,27 +49,67 @@ impl Files {
     }
 }
 
-/// Sends all pieces, as fast as the client takes them, within so much time.
+/// The memory that a response keeps until it is sent.
+#[derive(Default)]
+pub(crate) struct Kept {
+    /// Beside that of batches, in bytes.
+    pub(crate) bytes: usize,
+    /// That of batches.
+    pub(crate) permit: FetchPermit,
+}
+
+/// Sends all pieces, as fast as the client takes them. As in Kafka, any progress counts, unless others need the memory.
 pub(crate) async fn send(
     stream: &TcpStream,
     pieces: Vec<Bytes>,
     files: &Files,
-    at_most: Duration,
+    kept: Kept,
+    listener: &Listener,
 ) -> Result<(), Closed> {
-    let mut sending = pin!(send_all(stream, pieces, files));
+    let sent = AtomicUsize::new(0);
+    let mut sending = pin!(send_all(stream, pieces, files, &sent));
     // Most of the time the socket takes all of it at once: no timer is set for that.
-    if let Some(sent) = sending.as_mut().now_or_never() {
-        return sent;
+    if let Some(done) = sending.as_mut().now_or_never() {
+        return done;
     }
-    let sent = timeout(at_most, sending).await;
-    sent.unwrap_or(Err(Closed::Stalled("not taken a response", at_most)))
+    let (room, idle_max) = (&listener.settings.room, listener.settings.idle_max);
+    let share = room
+        .try_keep(kept.bytes)
+        .ok_or(Closed::NoMemory(kept.bytes))?;
+    // A socket takes more only once a third of its buffer is free: a slow reader shows no progress for seconds.
+    let interval = listener.settings.silence_max();
+    let mut moved_at = Instant::now();
+    loop {
+        sent.store(0, Ordering::Relaxed);
+        if let Ok(done) = timeout(interval.min(idle_max), sending.as_mut()).await {
+            return done;
+        }
+        let moved = sent.load(Ordering::Relaxed);
+        let is_in_the_way = (share.is_some() && room.is_short_for_responses())
+            || (kept.permit.holds_memory() && listener.broker.is_short_of_fetch_memory());
+        if is_in_the_way && moved < bytes_due_in(interval) {
+            let what = "taken too little of a response, whose memory others need,";
+            return Err(Closed::Stalled(what, interval));
+        }
+        if moved > 0 {
+            moved_at = Instant::now();
+        } else if moved_at.elapsed() >= idle_max {
+            return Err(Closed::Stalled("not taken a response", idle_max));
+        }
+    }
 }
 
-async fn send_all(stream: &TcpStream, pieces: Vec<Bytes>, files: &Files) -> Result<(), Closed> {
+/// Adds what is sent to `progress`.
+async fn send_all(
+    stream: &TcpStream,
+    pieces: Vec<Bytes>,
+    files: &Files,
+    progress: &AtomicUsize,
+) -> Result<(), Closed> {
     let mut pieces = VecDeque::from(pieces);
     while let Some(first) = pieces.front() {
         if let Some(file) = files.of(first) {
-            send_from_file(stream, file, first.len()).await?;
+            send_from_file(stream, file, first.len(), progress).await?;
             pieces.pop_front();
             continue;
         }
@@ -79,6 +121,7 @@ async fn send_all(stream: &TcpStream, pieces: Vec<Bytes>, files: &Files) -> Resu
             .count();
         let sent = stream.try_write_vectored(slices.get(..count).unwrap_or_default());
         if let Some(sent) = or_wait(stream, sent).await? {
+            progress.fetch_add(sent, Ordering::Relaxed);
             pass(&mut pieces, sent);
         }
     }

@@ -10,6 +10,11 @@ const BYTES_PER_SECOND_MIN: usize = 64 << 10;
 /// Where memory is short, a client may stop half-way through a request for this part of [`Settings::stall_max`].
 const SILENCE_PART: u32 = 6;
 
+/// What the slowest client moves in this time.
+pub(crate) fn bytes_due_in(time: Duration) -> usize {
+    (BYTES_PER_SECOND_MIN as f64 * time.as_secs_f64()) as usize
+}
+
 /// Limits and habits of the listener.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -17,10 +22,9 @@ pub struct Settings {
     pub request_bytes_max: usize,
     /// The memory that requests may take, all connections together.
     pub room: Room,
-    /// `connections.max.idle.ms`: how long a connection may say nothing. Default 10 min.
+    /// `connections.max.idle.ms`: how long a connection may say nothing, or take nothing of a response. Default 10 min.
     pub idle_max: Duration,
-    /// How long a small request may take to arrive, and a small response to be taken; large ones longer, as long as a client of
-    /// 64 KiB/s needs. Default 30 s.
+    /// How long a small request may take to arrive; a large one longer, as long as a client of 64 KiB/s needs. Default 30 s.
     pub stall_max: Duration,
     /// Where the logs are, as tools are told.
     pub data_directory: String,

@@ -90,8 +90,8 @@ apis! {
     Fetch = 1, fetch::{FetchRequest, FetchResponse}, 4..=17, flexible from 12;
     ListOffsets = 2, list_offsets::{ListOffsetsRequest, ListOffsetsResponse}, 1..=10, flexible from 6;
     Metadata = 3, metadata::{MetadataRequest, MetadataResponse}, 0..=13, flexible from 9;
-    OffsetCommit = 8, offset_commit::{OffsetCommitRequest, OffsetCommitResponse}, 2..=9, flexible from 8;
-    OffsetFetch = 9, offset_fetch::{OffsetFetchRequest, OffsetFetchResponse}, 1..=9, flexible from 6;
+    OffsetCommit = 8, offset_commit::{OffsetCommitRequest, OffsetCommitResponse}, 2..=10, flexible from 8;
+    OffsetFetch = 9, offset_fetch::{OffsetFetchRequest, OffsetFetchResponse}, 1..=10, flexible from 6;
     FindCoordinator = 10, find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse}, 0..=6, flexible from 3;
     JoinGroup = 11, join_group::{JoinGroupRequest, JoinGroupResponse}, 0..=9, flexible from 6;
     Heartbeat = 12, heartbeat::{HeartbeatRequest, HeartbeatResponse}, 0..=4, flexible from 4;
@@ -107,6 +107,7 @@ apis! {
     OffsetForLeaderEpoch = 23, offset_for_leader_epoch::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse}, 2..=4, flexible from 4;
     DescribeConfigs = 32, describe_configs::{DescribeConfigsRequest, DescribeConfigsResponse}, 1..=4, flexible from 4;
     AlterConfigs = 33, alter_configs::{AlterConfigsRequest, AlterConfigsResponse}, 0..=2, flexible from 2;
+    AlterReplicaLogDirs = 34, alter_replica_log_dirs::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse}, 1..=2, flexible from 2;
     DescribeLogDirs = 35, describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse}, 1..=4, flexible from 2;
     CreatePartitions = 37, create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse}, 0..=3, flexible from 2;
     DeleteGroups = 42, delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse}, 0..=2, flexible from 2;

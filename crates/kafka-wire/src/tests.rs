@@ -1,6 +1,6 @@
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages as theirs;
-use kafka_protocol::protocol::{Decodable, Encodable};
+use kafka_protocol::protocol::{Decodable, Encodable, Message};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
@@ -24,10 +24,14 @@ fn written(message: &impl Wire, form: Form) -> Bytes {
 fn agree<Ours, Theirs>(api: Api)
 where
     Ours: Wire + PartialEq + std::fmt::Debug,
-    Theirs: Encodable + Decodable + std::fmt::Debug,
+    Theirs: Encodable + Decodable + Message + std::fmt::Debug,
 {
     let mut chance = StdRng::seed_from_u64(SEED);
-    for version in api.versions() {
+    // It lacks the requests for offsets by topic id; Kafka's Java client sends those in `tests/clients`.
+    let is_new = |version| {
+        matches!(api, Api::OffsetCommit | Api::OffsetFetch) && version > Theirs::VERSIONS.max
+    };
+    for version in api.versions().filter(|version| !is_new(*version)) {
         let form = api.form(version);
         for _ in 0..SAMPLES {
             let message = Ours::sample(&mut chance, form);
@@ -86,6 +90,7 @@ agree_on! {
     offset_for_leader_epoch: OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse;
     describe_configs: DescribeConfigsRequest, DescribeConfigsResponse;
     alter_configs: AlterConfigsRequest, AlterConfigsResponse;
+    alter_replica_log_dirs: AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse;
     describe_log_dirs: DescribeLogDirsRequest, DescribeLogDirsResponse;
     create_partitions: CreatePartitionsRequest, CreatePartitionsResponse;
     delete_groups: DeleteGroupsRequest, DeleteGroupsResponse;

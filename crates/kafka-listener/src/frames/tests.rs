@@ -86,13 +86,13 @@ async fn who_stops_half_way_is_dropped_where_others_wait_for_the_memory() {
         .await
         .unwrap();
     client.write_all(&vec![0; 512 << 10]).await.unwrap();
-    let mut other = settings.room.arrive();
+    let mut other = settings.room.arriving.arrive();
     other.grow(1 << 20).await;
     let mut frames = Frames::default();
     let stalled = frames.next(&stream, &settings).await.err().unwrap();
     assert_eq!(
         stalled.to_string(),
-        "the client has sent no more of a request, for whose memory others wait, for 166.666666ms"
+        "the client has sent too little of a request, for whose memory others wait, for 166.666666ms"
     );
 }
 
@@ -114,9 +114,9 @@ async fn a_request_keeps_its_memory_when_the_wait_for_its_rest_is_cancelled() {
         assert!(timeout(Duration::from_millis(20), next).await.is_err());
     }
     // All memory is held: another request finds only the reserve.
-    let mut other = settings.room.arrive();
+    let mut other = settings.room.arriving.arrive();
     other.grow(1 << 20).await;
-    assert!(settings.room.is_short());
+    assert!(settings.room.arriving.is_short());
     drop(other);
     let mut client = sent.await.unwrap();
     let sent = tokio::spawn(async move { client.write_all(&rest).await.unwrap() });
@@ -124,7 +124,7 @@ async fn a_request_keeps_its_memory_when_the_wait_for_its_rest_is_cancelled() {
     assert_eq!(frame.bytes.len(), 1 << 20);
     sent.await.unwrap();
     drop(frame);
-    let mut next = settings.room.arrive();
+    let mut next = settings.room.arriving.arrive();
     next.grow(1 << 20).await;
-    assert!(!settings.room.is_short());
+    assert!(!settings.room.arriving.is_short());
 }

@@ -1,14 +1,14 @@
-//! Replaces all configs of topics: what is not named returns to its default.
+//! Replaces all configs of topics and brokers: what is not named returns to its default.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::{ConfigDescription, ConfigSource};
+use broker::{ConfigDescription, ConfigSource, Throttle};
 use kafka_wire::messages::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterConfigsResourceResponse, AlterConfigsResponse,
 };
 
-use super::Handle;
-use super::configs::{Refused, check_kind, told, topic, update};
+use super::configs::{BROKER, Refused, check_kind, told, topic, update};
+use super::{Handle, broker_configs};
 use crate::call::Call;
 
 impl Handle for AlterConfigsRequest {
@@ -36,6 +36,22 @@ async fn alter(
     call: &Call,
 ) -> Result<(), Refused> {
     check_kind(resource.resource_type)?;
+    if resource.resource_type == BROKER {
+        let removed = Throttle::ALL
+            .into_iter()
+            .map(|throttle| (throttle.name(), None));
+        let set = resource
+            .configs
+            .iter()
+            .map(|config| (&*config.name, config.value.as_deref()));
+        return broker_configs::update(
+            &resource.resource_name,
+            removed.chain(set).collect(),
+            validate_only,
+            call,
+        )
+        .await;
+    }
     let set = resource.configs.iter();
     let set: BTreeMap<_, _> = set
         .filter_map(|config| Some((config.name.clone(), config.value.clone()?)))

@@ -68,8 +68,7 @@ fn wish(topic: &str, asked: &ReassignablePartition, call: &Call) -> Result<Parti
     let partition = partition.ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
     let brokers = match &asked.replicas {
         Some(replicas) => {
-            let brokers: Option<Vec<_>> = replicas.iter().copied().map(numbers::broker).collect();
-            brokers.ok_or((ErrorCode::InvalidReplicaAssignment, None))?
+            numbers::replicas(replicas).ok_or((ErrorCode::InvalidReplicaAssignment, None))?
         }
         None => {
             let moves = call.broker.moves(None).into_iter();

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::{ConfigKind, TopicDescription};
+use broker::{ConfigDescription, ConfigKind, TopicDescription};
 use kafka_wire::ErrorCode;
 
 use crate::call::Call;
@@ -16,6 +16,14 @@ pub(super) const BROKER: i8 = 4;
 pub(super) const SOURCE_TOPIC: i8 = 1;
 pub(super) const SOURCE_BROKER: i8 = 4;
 pub(super) const SOURCE_DEFAULT: i8 = 5;
+
+/// Types of values.
+pub(super) const BOOLEAN: i8 = 1;
+pub(super) const STRING: i8 = 2;
+pub(super) const INT: i8 = 3;
+pub(super) const LONG: i8 = 5;
+const DOUBLE: i8 = 6;
+pub(super) const LIST: i8 = 7;
 
 /// A request that is refused, and why.
 pub(super) type Refused = (ErrorCode, String);
@@ -53,25 +61,27 @@ pub(super) async fn update(
         .map_err(|error| (failure::change(&error), error.to_string()))
 }
 
-/// Only topics have configs that can be changed so.
+/// Refuses a resource that is neither a topic nor a broker.
 pub(super) fn check_kind(kind: i8) -> Result<(), Refused> {
-    let reason = match kind {
-        TOPIC => return Ok(()),
-        BROKER => "a broker's settings are given when it starts: `strand broker --help` lists them",
-        _ => "only topics have configs here",
-    };
-    Err((ErrorCode::InvalidRequest, reason.to_owned()))
+    match kind {
+        TOPIC | BROKER => Ok(()),
+        _ => Err((
+            ErrorCode::InvalidRequest,
+            "only topics and brokers have configs here".to_owned(),
+        )),
+    }
 }
 
-/// The type of a config's value, as Kafka numbers them.
-pub(super) const fn number_of(kind: ConfigKind) -> i8 {
-    match kind {
-        ConfigKind::Boolean => 1,
-        ConfigKind::Choice(_) => 2,
-        ConfigKind::Integer { max, .. } if max <= i32::MAX as i64 => 3,
-        ConfigKind::Integer { .. } => 5,
-        ConfigKind::Ratio => 6,
-        ConfigKind::List(_) | ConfigKind::ReplicaList => 7,
+/// The type of a config's value.
+pub(super) fn type_of(config: &ConfigDescription) -> i8 {
+    match config.kind {
+        ConfigKind::Boolean => BOOLEAN,
+        ConfigKind::Choice(_) if config.default.parse::<i32>().is_ok() => INT,
+        ConfigKind::Choice(_) => STRING,
+        ConfigKind::Integer { max, .. } if max <= i32::MAX.into() => INT,
+        ConfigKind::Integer { .. } => LONG,
+        ConfigKind::Ratio => DOUBLE,
+        ConfigKind::List(_) | ConfigKind::ReplicaList => LIST,
     }
 }
 

@@ -11,10 +11,12 @@ use model::MemberId;
 
 use super::Handle;
 use super::describe_groups::{find, state};
+use super::operations::{ON_GROUP, if_asked};
 use crate::call::Call;
 use crate::numbers;
 
-/// A member that speaks this protocol, not the first one.
+/// Which protocol a member speaks.
+const CLASSIC: i8 = 0;
 const CONSUMER: i8 = 1;
 
 impl Handle for ConsumerGroupDescribeRequest {
@@ -22,7 +24,10 @@ impl Handle for ConsumerGroupDescribeRequest {
         let mut groups = Vec::new();
         for group_id in BTreeSet::from_iter(self.group_ids) {
             groups.push(match find(&group_id, GroupProtocol::Consumer, call).await {
-                Ok(group) => show(group_id, group, call),
+                Ok(group) => DescribedGroup {
+                    authorized_operations: if_asked(self.include_authorized_operations, ON_GROUP),
+                    ..show(group_id, group, call)
+                },
                 Err((code, reason)) => DescribedGroup {
                     error_code: code.into(),
                     error_message: Some(reason),
@@ -52,7 +57,7 @@ fn show(group_id: String, group: GroupDescription, call: &Call) -> DescribedGrou
             subscribed_topic_regex: wanted.pattern,
             assignment: by_topic(&member.assigned, call),
             target_assignment: by_topic(&member.target, call),
-            member_type: CONSUMER,
+            member_type: if member.is_classic { CLASSIC } else { CONSUMER },
             ..Member::default()
         }
     };
@@ -61,7 +66,7 @@ fn show(group_id: String, group: GroupDescription, call: &Call) -> DescribedGrou
         group_state: state(group.listing.state).to_owned(),
         group_epoch: epoch,
         assignment_epoch: epoch,
-        assignor_name: group.assignor.unwrap_or_default(),
+        assignor_name: group.last_assignor.to_owned(),
         members: group.members.into_iter().map(member).collect(),
         ..DescribedGroup::default()
     }

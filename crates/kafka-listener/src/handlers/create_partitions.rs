@@ -6,7 +6,6 @@ use kafka_wire::messages::create_partitions::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic,
     CreatePartitionsTopicResult,
 };
-use model::BrokerId;
 
 use super::Handle;
 use crate::call::Call;
@@ -37,10 +36,8 @@ async fn grow(
     call: &Call,
 ) -> Result<(), (ErrorCode, Option<String>)> {
     let name = numbers::topic(&wanted.name).map_err(|code| (code, None))?;
-    let broker = |id: &i32| numbers::broker(*id);
-    let brokers = |ids: &Vec<i32>| -> Option<Vec<BrokerId>> { ids.iter().map(broker).collect() };
     let by_hand = wanted.assignments.as_ref().map(|all| {
-        let placed = all.iter().map(|one| brokers(&one.broker_ids));
+        let placed = all.iter().map(|one| numbers::replicas(&one.broker_ids));
         placed.collect::<Option<Vec<_>>>()
     });
     let placement = match by_hand {
@@ -49,6 +46,19 @@ async fn grow(
     };
     let total = numbers::positive(wanted.count);
     let placement = placement.as_deref();
+    let added = call
+        .broker
+        .partition_count(&name)
+        .and_then(|have| total.checked_sub(have));
+    if let Some((placed, added @ 1..)) = placement.zip(added)
+        && placed.len() != added as usize
+    {
+        let reason = format!(
+            "{added} partitions are added, and {} are assigned",
+            placed.len()
+        );
+        return Err((ErrorCode::InvalidReplicaAssignment, Some(reason)));
+    }
     let refused = |error: ChangeError| (failure::change(&error), Some(error.to_string()));
     if validate_only {
         return (call.broker)

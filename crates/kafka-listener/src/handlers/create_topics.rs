@@ -105,9 +105,11 @@ fn placement(assignments: &[CreatableReplicaAssignment]) -> Result<Vec<Vec<Broke
     if !are_all {
         return Err(refused("each partition from 0 on must be assigned once"));
     }
-    let brokers = |ids: &Vec<i32>| ids.iter().copied().map(numbers::broker).collect();
-    let placed: Option<_> = by_partition.into_values().map(brokers).collect();
-    placed.ok_or_else(|| refused("no broker has a negative number"))
+    let placed: Option<_> = by_partition
+        .into_values()
+        .map(|ids| numbers::replicas(ids))
+        .collect();
+    placed.ok_or_else(|| refused("a broker's number is negative, or stands twice for a partition"))
 }
 
 fn show(created: CreatedTopic) -> CreatableTopicResult {

@@ -6,6 +6,7 @@ use kafka_wire::messages::describe_cluster::{
 };
 
 use super::Handle;
+use super::operations::{ON_CLUSTER, if_asked};
 use crate::call::Call;
 use crate::{nodes, numbers};
 
@@ -28,7 +29,7 @@ impl Handle for DescribeClusterRequest {
         }
         let here = call.broker.settings().identity.broker;
         response.controller_id = numbers::wire_broker(call.broker.controller().or(Some(here)));
-        let brokers = nodes::all(&call.broker).into_iter();
+        let brokers = nodes::all(call).into_iter();
         let brokers = brokers.map(|node| DescribeClusterBroker {
             broker_id: node.id,
             host: node.host,
@@ -36,6 +37,8 @@ impl Handle for DescribeClusterRequest {
             rack: node.rack,
             is_fenced: false,
         });
+        response.cluster_authorized_operations =
+            if_asked(self.include_cluster_authorized_operations, ON_CLUSTER);
         response.brokers = brokers.collect();
         response
     }

@@ -9,11 +9,10 @@ use kafka_wire::messages::describe_configs::{
     DescribeConfigsResponse, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 
-use super::Handle;
 use super::configs::{
-    BROKER, Refused, SOURCE_BROKER, SOURCE_DEFAULT, SOURCE_TOPIC, TOPIC, check_kind, number_of,
-    setting_of, topic,
+    BROKER, Refused, SOURCE_DEFAULT, SOURCE_TOPIC, TOPIC, check_kind, setting_of, topic, type_of,
 };
+use super::{Handle, broker_configs};
 use crate::call::Call;
 
 type Shown = DescribeConfigsResourceResult;
@@ -67,12 +66,13 @@ fn describe(resource: &DescribeConfigsResource, call: &Call) -> Result<Vec<Shown
             let topic = topic(&resource.resource_name, call)?;
             Ok(topic.configs.into_iter().map(of_topic).collect())
         }
-        BROKER => Ok(of_broker(call)),
+        BROKER => broker_configs::describe(&resource.resource_name, call),
         kind => check_kind(kind).map(|()| Vec::new()),
     }
 }
 
 fn of_topic(config: ConfigDescription) -> Shown {
+    let config_type = type_of(&config);
     let default = DescribeConfigsSynonym {
         name: setting_of(config.name),
         value: Some(config.default),
@@ -98,42 +98,8 @@ fn of_topic(config: ConfigDescription) -> Shown {
         value: Some(config.value),
         config_source: source,
         synonyms,
-        config_type: number_of(config.kind),
+        config_type,
         documentation: Some(documentation),
         ..Shown::default()
     }
-}
-
-/// What clients and tools look at, by Kafka's names. All of it is set when the broker starts.
-fn of_broker(call: &Call) -> Vec<Shown> {
-    let settings = call.broker.settings();
-    let millis = |time: std::time::Duration| time.as_millis().to_string();
-    let minutes = settings.offsets_retention.as_secs() / 60;
-    let shown = [
-        (
-            "auto.create.topics.enable",
-            settings.auto_create_topics.to_string(),
-        ),
-        ("broker.id", settings.identity.broker.to_string()),
-        ("fetch.max.bytes", settings.fetch_bytes_max.to_string()),
-        ("log.dirs", call.settings.data_directory.clone()),
-        ("num.partitions", settings.default_partitions.to_string()),
-        ("offsets.retention.minutes", minutes.to_string()),
-        (
-            "producer.id.expiration.ms",
-            millis(settings.producer_expiry),
-        ),
-        (
-            "socket.request.max.bytes",
-            call.settings.request_bytes_max.to_string(),
-        ),
-    ];
-    let one = |(name, value): (&str, String)| Shown {
-        name: name.to_owned(),
-        value: Some(value),
-        read_only: true,
-        config_source: SOURCE_BROKER,
-        ..Shown::default()
-    };
-    shown.into_iter().map(one).collect()
 }

@@ -1,4 +1,4 @@
-//! Shows groups whose members share the partitions out among themselves, and those that have none.
+//! Shows groups whose members share the partitions out among themselves, or did so last.
 
 use std::collections::BTreeSet;
 
@@ -10,6 +10,7 @@ use kafka_wire::messages::describe_groups::{
 use model::{GroupName, MemberId};
 
 use super::Handle;
+use super::operations::{ON_GROUP, if_asked};
 use crate::call::Call;
 use crate::failure;
 
@@ -20,7 +21,10 @@ impl Handle for DescribeGroupsRequest {
     async fn handle(self, call: &Call) -> DescribeGroupsResponse {
         let mut groups = Vec::new();
         for group_id in BTreeSet::from_iter(self.groups) {
-            groups.push(describe(group_id, call).await);
+            groups.push(DescribedGroup {
+                authorized_operations: if_asked(self.include_authorized_operations, ON_GROUP),
+                ..describe(group_id, call).await
+            });
         }
         DescribeGroupsResponse {
             groups,
@@ -50,7 +54,7 @@ async fn describe(group_id: String, call: &Call) -> DescribedGroup {
     }
 }
 
-/// A group whose members, where it has any, speak this protocol.
+/// A group of this kind.
 pub(super) async fn find(
     group_id: &str,
     protocol: GroupProtocol,
@@ -60,8 +64,7 @@ pub(super) async fn find(
     let group = group.map_err(|error| (ErrorCode::InvalidGroupId, error.to_string()))?;
     let found = call.broker.describe_group(group).await;
     let found = found.map_err(|error| (failure::group(&error), error.to_string()))?;
-    // A group without members may become either, and has always been shown as one of the first protocol.
-    let spoken = found.listing.protocol.unwrap_or(GroupProtocol::Classic);
+    let spoken = found.listing.kind;
     if spoken != protocol {
         let spoken = spoken.as_str();
         let reason = format!("the members of group `{group_id}` speak the {spoken} protocol");

@@ -30,7 +30,8 @@ impl Handle for DescribeLogDirsRequest {
             let partitions = topic.partitions.iter();
             let held = partitions.filter(|one| {
                 let index = numbers::wire_partition(one.partition);
-                one.replicas.contains(&here) && of_topic.is_none_or(|some| some.contains(&index))
+                (one.replicas.contains(&here) || one.removing.contains(&here))
+                    && of_topic.is_none_or(|some| some.contains(&index))
             });
             let held: Vec<_> = held
                 .map(|one| DescribeLogDirsPartition {
@@ -43,9 +44,19 @@ impl Handle for DescribeLogDirsRequest {
             Some(DescribeLogDirsTopic { name, partitions })
         };
         let topics = call.broker.describe_topics(None).topics.into_iter();
+        let disk = rustix::fs::statvfs(&call.settings.data_directory).ok();
+        let bytes = |blocks: u64, block: u64| {
+            i64::try_from(blocks.saturating_mul(block)).unwrap_or(i64::MAX)
+        };
         let directory = DescribeLogDirsResult {
             log_dir: call.settings.data_directory.clone(),
             topics: topics.filter_map(show).collect(),
+            total_bytes: disk
+                .as_ref()
+                .map_or(-1, |disk| bytes(disk.f_blocks, disk.f_frsize)),
+            usable_bytes: disk
+                .as_ref()
+                .map_or(-1, |disk| bytes(disk.f_bavail, disk.f_frsize)),
             ..DescribeLogDirsResult::default()
         };
         DescribeLogDirsResponse {

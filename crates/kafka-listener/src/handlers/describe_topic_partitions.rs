@@ -10,6 +10,7 @@ use kafka_wire::messages::describe_topic_partitions::{
 
 use super::Handle;
 use super::metadata::{Reachable, numbers_of};
+use super::operations::ON_TOPIC;
 use crate::call::Call;
 use crate::numbers;
 
@@ -110,6 +111,7 @@ fn show(topic: broker::TopicDescription, there: &Reachable) -> Topic {
     Topic {
         partitions: partitions.collect(),
         name: Some(topic.name.to_string()),
+        topic_authorized_operations: ON_TOPIC,
         topic_id: topic.id.map(|id| *id.as_bytes()).unwrap_or_default(),
         ..Topic::default()
     }

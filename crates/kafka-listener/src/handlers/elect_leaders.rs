@@ -19,6 +19,7 @@ use crate::{failure, numbers};
 
 /// The election of the preferred replica. The other kind takes one that may lack records: there is no such thing here.
 const PREFERRED: i8 = 0;
+const UNCLEAN: i8 = 1;
 
 /// How a partition's election went.
 type Elected = (ErrorCode, Option<String>);
@@ -27,7 +28,7 @@ type Place = (TopicName, PartitionIndex);
 
 impl Handle for ElectLeadersRequest {
     async fn handle(self, call: &Call) -> ElectLeadersResponse {
-        if self.election_type != PREFERRED {
+        if ![PREFERRED, UNCLEAN].contains(&self.election_type) {
             return ElectLeadersResponse {
                 error_code: ErrorCode::InvalidRequest.into(),
                 ..ElectLeadersResponse::default()
@@ -39,7 +40,7 @@ impl Handle for ElectLeadersRequest {
         let mut elsewhere: BTreeMap<BrokerId, Vec<Place>> = BTreeMap::new();
         let mut here = Vec::new();
         for (topic, index, found) in partitions(wanted, asks_for_all, call) {
-            match to_elect(found) {
+            match to_elect(found, self.election_type) {
                 Ok((leader, preferred)) => {
                     let Ok(name) = TopicName::new(&topic) else {
                         continue;
@@ -107,10 +108,18 @@ fn partitions(
 }
 
 /// Who leads and who is preferred to; or why nothing is to be done.
-fn to_elect(partition: Option<PartitionDescription>) -> Result<(BrokerId, BrokerId), Elected> {
+fn to_elect(
+    partition: Option<PartitionDescription>,
+    kind: i8,
+) -> Result<(BrokerId, BrokerId), Elected> {
     let partition = partition.ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
     let preferred = partition.replicas.first().copied();
     match (partition.leader, preferred) {
+        (Some(_), _) if kind == UNCLEAN => Err((ErrorCode::ElectionNotNeeded, None)),
+        (None, _) if kind == UNCLEAN => {
+            let reason = "there are no unclean elections: bring a quorum back, or see `strand topic accept-loss`";
+            Err((ErrorCode::InvalidRequest, Some(reason.to_owned())))
+        }
         (Some(leader), Some(preferred)) if leader == preferred => {
             let reason = "the preferred replica leads already".to_owned();
             Err((ErrorCode::ElectionNotNeeded, Some(reason)))

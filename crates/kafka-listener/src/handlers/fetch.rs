@@ -12,8 +12,8 @@ use model::{BrokerId, Term, TopicId, TopicName};
 
 use crate::call::Call;
 use crate::closed::Closed;
-use crate::reply::Reply;
-use crate::send::{CAN_SEND, Files};
+use crate::reply::{Fetched, Reply};
+use crate::send::{CAN_SEND, Files, Kept};
 use crate::{failure, nodes, numbers};
 
 /// Since which version topics are named by their ids.
@@ -25,6 +25,9 @@ const HINTS_SINCE: i16 = 12;
 /// Since which version they say where that broker is.
 const ENDPOINTS_SINCE: i16 = 16;
 
+/// How long an empty response is held back at most, so that a client that could not wait does not ask again at once.
+const DELAY_MAX: Duration = Duration::from_millis(500);
+
 /// What is wanted of a partition, or why nothing is read of it.
 type Wanted = Result<FetchPartition, ErrorCode>;
 
@@ -34,10 +37,31 @@ pub(super) async fn answer(
     call: &Call,
     reader: &mut PartitionReader,
 ) -> Result<Reply, Closed> {
+    let wait_max = Duration::from_millis(numbers::positive(request.max_wait_ms).into());
+    let would_wait = request.min_bytes > 0 && !call.may_wait;
     let (response, files, permit) = respond(request, call, reader).await;
-    let mut written = Writer::default();
-    response.write(&mut written, Api::Fetch.form(call.version))?;
-    Ok(Reply::Fetched(written, files, permit))
+    let mut body = Writer::default();
+    response.write(&mut body, Api::Fetch.form(call.version))?;
+    let partitions = response
+        .responses
+        .iter()
+        .flat_map(|topic| &topic.partitions);
+    let runs = partitions
+        .filter_map(|partition| partition.records.as_ref())
+        .flat_map(|records| &records.0);
+    let batch_bytes: usize = runs.map(|run| run.len()).sum();
+    Ok(Reply::Fetched(Fetched {
+        kept: Kept {
+            bytes: body.bytes() - batch_bytes,
+            permit,
+        },
+        delay: match would_wait && batch_bytes == 0 {
+            true => wait_max.min(DELAY_MAX),
+            false => Duration::ZERO,
+        },
+        body,
+        files,
+    }))
 }
 
 async fn respond(
@@ -57,7 +81,7 @@ async fn respond(
     let wanted: Vec<Vec<Wanted>> = topics.map(|one| wanted(one, call, reader)).collect();
     let are_refused = wanted.iter().flatten().any(Result::is_err);
     // Who wants no bytes in particular takes what there is, and who is told of a mistake hears that at once.
-    let waits = request.min_bytes > 0 && !are_refused;
+    let waits = request.min_bytes > 0 && !are_refused && call.may_wait;
     let wait_max = if waits {
         numbers::positive(request.max_wait_ms)
     } else {
@@ -104,7 +128,7 @@ async fn respond(
     let response = FetchResponse {
         responses,
         node_endpoints: match call.version >= ENDPOINTS_SINCE {
-            true => nodes::endpoints(&call.broker, &leaders),
+            true => nodes::endpoints(&call.broker, call.listener.as_deref(), &leaders),
             false => Vec::new(),
         },
         ..FetchResponse::default()

@@ -1,8 +1,5 @@
 //! Tells which broker coordinates a group.
 
-use std::sync::Arc;
-
-use broker::Broker;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::find_coordinator::{
     Coordinator, FindCoordinatorRequest, FindCoordinatorResponse,
@@ -42,7 +39,7 @@ impl Handle for FindCoordinatorRequest {
 
 fn find(key: &str, key_type: i8, call: &Call) -> Coordinator {
     let found = match key_type {
-        OF_GROUPS => of_group(key, &call.broker),
+        OF_GROUPS => of_group(key, call),
         OF_TRANSACTIONS => Err(no_transactions(call.version)),
         _ => Err((
             ErrorCode::InvalidRequest,
@@ -68,11 +65,11 @@ fn find(key: &str, key_type: i8, call: &Call) -> Coordinator {
     }
 }
 
-fn of_group(name: &str, broker: &Arc<Broker>) -> Result<Node, (ErrorCode, String)> {
+fn of_group(name: &str, call: &Call) -> Result<Node, (ErrorCode, String)> {
     let group = GroupName::new(name);
     let group = group.map_err(|error| (ErrorCode::InvalidGroupId, error.to_string()))?;
-    let coordinator = broker.coordinator_of(&group);
-    let mut nodes = nodes::all(broker).into_iter();
+    let coordinator = call.broker.coordinator_of(&group);
+    let mut nodes = nodes::all(call).into_iter();
     let found = nodes.find(|node| Some(node.id) == coordinator.map(|id| id.get().cast_signed()));
     found.ok_or_else(|| {
         let reason = format!("nobody coordinates group `{group}` at this moment; try again");

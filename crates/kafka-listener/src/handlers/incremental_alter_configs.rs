@@ -1,4 +1,4 @@
-//! Changes single configs of topics.
+//! Changes single configs of topics and brokers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,8 +9,8 @@ use kafka_wire::messages::incremental_alter_configs::{
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };
 
-use super::Handle;
-use super::configs::{Refused, check_kind, told, topic, update};
+use super::configs::{BROKER, Refused, check_kind, told, topic, update};
+use super::{Handle, broker_configs};
 use crate::call::Call;
 
 /// What is to be done with a config.
@@ -46,12 +46,20 @@ async fn alter(
     check_kind(resource.resource_type)?;
     let (mut set, mut remove) = (BTreeMap::new(), BTreeSet::new());
     for config in &resource.configs {
-        let value = || config.value.clone().unwrap_or_default();
+        let name = &config.name;
+        let invalid = |reason: &str| (ErrorCode::InvalidRequest, format!("`{name}` {reason}"));
+        if set.contains_key(name) || remove.contains(name) {
+            return Err(invalid("is named twice"));
+        }
+        let value = || config.value.clone().ok_or_else(|| invalid("has no value"));
         match config.config_operation {
-            SET => drop(set.insert(config.name.clone(), value())),
+            SET => drop(set.insert(config.name.clone(), value()?)),
+            APPEND | SUBTRACT if resource.resource_type == BROKER => {
+                return Err(invalid("is no list"));
+            }
             DELETE => drop(remove.insert(config.name.clone())),
             APPEND | SUBTRACT => {
-                let changed = changed_list(resource, config, &value(), call)?;
+                let changed = changed_list(resource, config, &value()?, call)?;
                 set.insert(config.name.clone(), changed);
             }
             other => {
@@ -59,6 +67,17 @@ async fn alter(
                 return Err((ErrorCode::InvalidRequest, reason));
             }
         }
+    }
+    if resource.resource_type == BROKER {
+        let set = set.iter().map(|(name, value)| (&**name, Some(&**value)));
+        let configs = set.chain(remove.iter().map(|name| (&**name, None)));
+        return broker_configs::update(
+            &resource.resource_name,
+            configs.collect(),
+            validate_only,
+            call,
+        )
+        .await;
     }
     update(&resource.resource_name, set, remove, validate_only, call).await
 }

@@ -17,6 +17,9 @@ const MEMBERS_KNOW_THEIR_IDS_SINCE: i16 = 4;
 /// Since which version there may be no protocol.
 const NO_PROTOCOL_SINCE: i16 = 7;
 
+/// One member can make all others wait this long for it: 30 minutes, as the longest session.
+const REBALANCE_TIMEOUT_MS_MAX: u32 = 30 * 60 * 1000;
+
 impl Handle for JoinGroupRequest {
     async fn handle(self, call: &Call) -> JoinGroupResponse {
         let member_id = self.member_id.clone();
@@ -48,6 +51,9 @@ impl Handle for JoinGroupRequest {
 }
 
 fn request(asked: JoinGroupRequest, call: &Call) -> Result<JoinClassicGroup, ErrorCode> {
+    if !call.may_wait {
+        return Err(ErrorCode::CoordinatorNotAvailable);
+    }
     let group = GroupName::new(&asked.group_id).map_err(|_| ErrorCode::InvalidGroupId)?;
     let member = match asked.member_id.as_str() {
         "" => None,
@@ -69,7 +75,8 @@ fn request(asked: JoinGroupRequest, call: &Call) -> Result<JoinClassicGroup, Err
         session_timeout_ms,
         // The oldest version has one timeout for both.
         rebalance_timeout_ms: u32::try_from(asked.rebalance_timeout_ms)
-            .unwrap_or(session_timeout_ms),
+            .unwrap_or(session_timeout_ms)
+            .min(REBALANCE_TIMEOUT_MS_MAX),
         protocol_type: asked.protocol_type,
         protocols: protocols.collect(),
         progress: Progress::default(),

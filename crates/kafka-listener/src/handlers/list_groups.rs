@@ -19,10 +19,7 @@ impl Handle for ListGroupsRequest {
             group_id: group.group.to_string(),
             protocol_type: group.protocol_type,
             group_state: state(group.state).to_owned(),
-            group_type: group
-                .protocol
-                .map_or("classic", |spoken| spoken.as_str())
-                .to_owned(),
+            group_type: group.kind.as_str().to_owned(),
         });
         let wanted = listed.filter(|group| {
             is_wanted(&self.states_filter, &group.group_state)

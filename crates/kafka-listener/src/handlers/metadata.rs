@@ -11,8 +11,12 @@ use kafka_wire::messages::metadata::{
 use model::{BrokerId, Term, TopicId, TopicName};
 
 use super::Handle;
+use super::operations::{ON_CLUSTER, ON_TOPIC, if_asked};
 use crate::call::Call;
 use crate::{nodes, numbers};
+
+/// The most topics that one request creates. The others are unknown as yet, and the client asks again.
+const CREATIONS_MAX: usize = 16;
 
 impl Handle for MetadataRequest {
     async fn handle(self, call: &Call) -> MetadataResponse {
@@ -28,9 +32,12 @@ impl Handle for MetadataRequest {
                 let mut found = Vec::new();
                 // Whoever names a topic again and again is shown it once.
                 let mut seen = HashSet::new();
+                let may_create =
+                    self.allow_auto_topic_creation && call.broker.settings().auto_create_topics;
+                let mut creations = if may_create { CREATIONS_MAX } else { 0 };
                 for one in wanted {
                     if seen.insert((one.name.clone(), one.topic_id)) {
-                        found.push(named(one, self.allow_auto_topic_creation, call).await);
+                        found.push(named(one, &mut creations, call).await);
                     }
                 }
                 found
@@ -38,11 +45,17 @@ impl Handle for MetadataRequest {
         };
         // Behind the topics: a leader that they name is among the brokers, unless it has gone since.
         let there = Reachable::of(call);
-        let shown = |topic| there.topic(topic);
+        let shown = |topic| MetadataResponseTopic {
+            topic_authorized_operations: if_asked(
+                self.include_topic_authorized_operations,
+                ON_TOPIC,
+            ),
+            ..there.topic(topic)
+        };
         let topics = found
             .into_iter()
             .map(|one| one.map_or_else(|gone| gone, shown));
-        let brokers = nodes::all(&call.broker).into_iter();
+        let brokers = nodes::all(call).into_iter();
         let brokers = brokers.map(|node| MetadataResponseBroker {
             node_id: node.id,
             host: node.host,
@@ -55,34 +68,40 @@ impl Handle for MetadataRequest {
             cluster_id: call.broker.cluster_id().map(|id| id.to_string()),
             controller_id: numbers::wire_broker(call.broker.controller().or(Some(here))),
             topics: topics.collect(),
+            cluster_authorized_operations: if_asked(
+                self.include_cluster_authorized_operations,
+                ON_CLUSTER,
+            ),
             ..MetadataResponse::default()
         }
     }
 }
 
-/// A topic that is asked for, or what is said where there is none.
+/// A topic that is asked for, or what is said where there is none. A missing one is created while `creations` are left.
 async fn named(
     wanted: MetadataRequestTopic,
-    may_create: bool,
+    creations: &mut usize,
     call: &Call,
 ) -> Result<TopicDescription, MetadataResponseTopic> {
-    let name = match &wanted.name {
-        Some(name) => numbers::topic(name),
-        None => {
-            let id = TopicId::from_bytes(wanted.topic_id);
-            call.broker.topic_of_id(id).ok_or(ErrorCode::UnknownTopicId)
+    // Java's clients send an empty name with an id.
+    let is_by_id = wanted.name.is_none() || wanted.topic_id != [0; 16];
+    let found = match &wanted.name {
+        Some(name) if !is_by_id => match numbers::topic(name) {
+            Ok(name) => find(&name, creations, call).await,
+            Err(code) => Err(code),
+        },
+        _ => {
+            let name = call
+                .broker
+                .topic_of_id(TopicId::from_bytes(wanted.topic_id));
+            let found = name.and_then(|name| describe(&name, call));
+            found.ok_or(ErrorCode::UnknownTopicId)
         }
-    };
-    let found = match name {
-        Ok(name) => find(&name, may_create && wanted.name.is_some(), call).await,
-        Err(code) => Err(code),
     };
     found.map_err(|code| MetadataResponseTopic {
         error_code: code.into(),
         // Old versions have no null, and ask by names alone.
-        name: wanted
-            .name
-            .or_else(|| (call.version < 12).then(String::new)),
+        name: (wanted.name.filter(|_| !is_by_id)).or_else(|| (call.version < 12).then(String::new)),
         topic_id: wanted.topic_id,
         ..MetadataResponseTopic::default()
     })
@@ -90,17 +109,20 @@ async fn named(
 
 async fn find(
     name: &TopicName,
-    may_create: bool,
+    creations: &mut usize,
     call: &Call,
 ) -> Result<TopicDescription, ErrorCode> {
-    if may_create && call.broker.settings().auto_create_topics {
+    if *creations > 0 && call.broker.partition_count(name).is_none() {
+        *creations -= 1;
         // Why not is said by what is not there: the client asks again.
         let _ = call.broker.partitions_to_produce_to(name).await;
     }
-    let mut found = call
-        .broker
-        .describe_topics(Some(std::slice::from_ref(name)));
-    found.topics.pop().ok_or(ErrorCode::UnknownTopicOrPartition)
+    describe(name, call).ok_or(ErrorCode::UnknownTopicOrPartition)
+}
+
+fn describe(name: &TopicName, call: &Call) -> Option<TopicDescription> {
+    let names = std::slice::from_ref(name);
+    call.broker.describe_topics(Some(names)).topics.pop()
 }
 
 /// The brokers that are there.
@@ -108,7 +130,10 @@ pub(super) struct Reachable(HashSet<BrokerId>);
 
 impl Reachable {
     pub(super) fn of(call: &Call) -> Self {
-        let nodes = call.broker.kafka_nodes().into_iter();
+        let nodes = call
+            .broker
+            .kafka_nodes(call.listener.as_deref())
+            .into_iter();
         Self(nodes.map(|node| node.id).collect())
     }
 

@@ -6,11 +6,14 @@ use kafka_wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitResponse,
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
-use model::{GroupName, MemberId};
+use model::{GroupName, MemberId, TopicName};
 
 use super::Handle;
 use crate::call::Call;
 use crate::{failure, numbers};
+
+/// Since which version topics are named by their ids.
+const IDS_SINCE: i16 = 10;
 
 /// What is to be committed of a partition, or why it cannot be.
 type Wanted = Result<(Place, NewOffset), ErrorCode>;
@@ -18,7 +21,13 @@ type Wanted = Result<(Place, NewOffset), ErrorCode>;
 impl Handle for OffsetCommitRequest {
     async fn handle(self, call: &Call) -> OffsetCommitResponse {
         let wanted: Vec<Wanted> = (self.topics.iter())
-            .flat_map(|topic| topic.partitions.iter().map(|one| wanted(&topic.name, one)))
+            .flat_map(|topic| {
+                let name = call.topic(&topic.name, topic.topic_id, IDS_SINCE);
+                topic
+                    .partitions
+                    .iter()
+                    .map(move |one| wanted(name.clone()?, one))
+            })
             .collect();
         let offsets: Vec<_> = wanted.iter().flatten().cloned().collect();
         let mut committed = match offsets.is_empty() {
@@ -37,6 +46,7 @@ impl Handle for OffsetCommitRequest {
         };
         let topics = self.topics.iter().map(|topic| OffsetCommitResponseTopic {
             name: topic.name.clone(),
+            topic_id: topic.topic_id,
             partitions: topic.partitions.iter().map(&mut partition).collect(),
         });
         OffsetCommitResponse {
@@ -46,12 +56,9 @@ impl Handle for OffsetCommitRequest {
     }
 }
 
-fn wanted(topic: &str, asked: &OffsetCommitRequestPartition) -> Wanted {
+fn wanted(topic: TopicName, asked: &OffsetCommitRequestPartition) -> Wanted {
     let partition = numbers::partition(asked.partition_index);
-    let place = (
-        numbers::topic(topic)?,
-        partition.ok_or(ErrorCode::UnknownTopicOrPartition)?,
-    );
+    let place = (topic, partition.ok_or(ErrorCode::UnknownTopicOrPartition)?);
     let new = NewOffset {
         offset: numbers::offset(asked.committed_offset).ok_or(ErrorCode::OffsetOutOfRange)?,
         leader_epoch: u32::try_from(asked.committed_leader_epoch).ok(),

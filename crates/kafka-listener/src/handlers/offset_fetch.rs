@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, HashSet};
 use broker::{CommittedOffset, FetchOffsets};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::offset_fetch::{
-    OffsetFetchRequest, OffsetFetchRequestTopic, OffsetFetchResponse, OffsetFetchResponseGroup,
-    OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
-    OffsetFetchResponseTopics,
+    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
+    OffsetFetchResponse, OffsetFetchResponseGroup, OffsetFetchResponsePartition,
+    OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 use model::GroupName;
 
@@ -17,6 +17,9 @@ use crate::{failure, numbers};
 
 /// Since which version several groups are asked for at a time.
 const SEVERAL_SINCE: i16 = 8;
+
+/// Since which version topics are named by their ids.
+const IDS_SINCE: i16 = 10;
 
 /// Since which version a response has one code for the whole group.
 const CODE_OF_GROUP_SINCE: i16 = 2;
@@ -38,29 +41,53 @@ impl Handle for OffsetFetchRequest {
             if !seen.insert(group.group_id.clone()) {
                 continue;
             }
-            let asked = group.topics.map(|topics| {
-                let topics = topics.into_iter();
-                topics
-                    .map(|topic| (topic.name, topic.partition_indexes))
-                    .collect()
-            });
-            let found = find(&group.group_id, asked, call).await;
-            let code = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
-            let topics = found.unwrap_or_default().into_iter();
-            let topics = topics.map(|(name, partitions)| OffsetFetchResponseTopics {
-                name,
-                partitions: partitions.into_values().collect(),
-            });
-            groups.push(OffsetFetchResponseGroup {
-                group_id: group.group_id,
-                topics: topics.collect(),
-                error_code: code.into(),
-            });
+            groups.push(of_group(group, call).await);
         }
         OffsetFetchResponse {
             groups,
             ..OffsetFetchResponse::default()
         }
+    }
+}
+
+async fn of_group(group: OffsetFetchRequestGroup, call: &Call) -> OffsetFetchResponseGroup {
+    let by_id = call.version >= IDS_SINCE;
+    let mut topics = Vec::new();
+    let mut named = |topic: OffsetFetchRequestTopics| {
+        if !by_id {
+            return Some((topic.name, topic.partition_indexes));
+        }
+        match call.topic(&topic.name, topic.topic_id, IDS_SINCE) {
+            Ok(name) => return Some((name.to_string(), topic.partition_indexes)),
+            Err(code) => topics.push(OffsetFetchResponseTopics {
+                name: topic.name,
+                topic_id: topic.topic_id,
+                partitions: (topic.partition_indexes.iter())
+                    .map(|index| blank(*index, code))
+                    .collect(),
+            }),
+        }
+        None
+    };
+    let asked = (group.topics).map(|asked| asked.into_iter().filter_map(&mut named).collect());
+    let found = find(&group.group_id, asked, call).await;
+    let code = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
+    for (name, partitions) in found.unwrap_or_default() {
+        let id = numbers::topic(&name)
+            .ok()
+            .and_then(|name| call.broker.id_of_topic(&name));
+        if id.is_some() || !by_id {
+            topics.push(OffsetFetchResponseTopics {
+                name,
+                topic_id: id.map_or([0; 16], |id| *id.as_bytes()),
+                partitions: partitions.into_values().collect(),
+            });
+        }
+    }
+    OffsetFetchResponseGroup {
+        group_id: group.group_id,
+        topics,
+        error_code: code.into(),
     }
 }
 
@@ -124,17 +151,18 @@ async fn find(group: &str, asked: Option<Asked>, call: &Call) -> Result<Found, E
     Ok(found)
 }
 
+fn blank(partition_index: i32, code: ErrorCode) -> OffsetFetchResponsePartitions {
+    OffsetFetchResponsePartitions {
+        partition_index,
+        committed_offset: -1,
+        metadata: Some(String::new()),
+        error_code: code.into(),
+        ..OffsetFetchResponsePartitions::default()
+    }
+}
+
 fn nothing(asked: Asked, code: ErrorCode) -> Found {
-    let blank = |partition_index| {
-        let nothing = OffsetFetchResponsePartitions {
-            partition_index,
-            committed_offset: -1,
-            metadata: Some(String::new()),
-            error_code: code.into(),
-            ..OffsetFetchResponsePartitions::default()
-        };
-        (partition_index, nothing)
-    };
+    let blank = |index| (index, blank(index, code));
     let topics = asked.into_iter();
     let topics =
         topics.map(|(name, partitions)| (name, partitions.into_iter().map(blank).collect()));

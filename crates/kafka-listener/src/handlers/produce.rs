@@ -1,5 +1,6 @@
 //! Writes batches of records. They are handed on as they came; the response is put together as their results come.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{
@@ -24,7 +25,7 @@ use crate::{failure, nodes, numbers};
 const BATCHES_MAX: usize = 5_000;
 
 /// Since which version topics are named by their ids.
-const IDS_SINCE: i16 = 13;
+pub(crate) const IDS_SINCE: i16 = 13;
 
 /// Since which version responses say who leads where this broker does not.
 const HINTS_SINCE: i16 = 10;
@@ -45,6 +46,8 @@ pub(crate) struct Produced {
     deadline: Instant,
     /// Nobody reads the response.
     is_silent: bool,
+    /// The listener that the request came through.
+    listener: Option<Arc<str>>,
 }
 
 /// Submits the batches.
@@ -63,19 +66,18 @@ pub(super) async fn submit(
         waiting: 0,
         deadline: Instant::now() + timeout,
         is_silent: request.acks == 0,
+        listener: call.listener.clone(),
     };
     for topic in request.topic_data {
         let id = Some(TopicId::from_bytes(topic.topic_id)).filter(|_| call.version >= IDS_SINCE);
-        let name = match id {
-            Some(id) => (call.broker.topic_of_id(id)).ok_or(ErrorCode::UnknownTopicId),
-            None => numbers::topic(&topic.name),
-        };
+        let name = call.topic(&topic.name, topic.topic_id, IDS_SINCE);
         let mut answers = Vec::with_capacity(topic.partition_data.len());
         for data in topic.partition_data {
             let mut answer = blank(data.index);
             let checked = match &name {
                 Err(code) => Err(Refused::plain(*code)),
                 Ok(_) if !is_valid => Err(Refused::plain(ErrorCode::InvalidRequiredAcks)),
+                Ok(_) if call.oversized.is_some() => Err(Refused::oversized(call)),
                 // More answers than may wait; the client sends the rest again.
                 Ok(_) if produced.waiting >= BATCHES_MAX => {
                     Err(Refused::plain(ErrorCode::NotEnoughReplicas))
@@ -107,7 +109,7 @@ pub(super) async fn submit(
 /// Why a batch was not handed on.
 struct Refused {
     code: ErrorCode,
-    reason: Option<InvalidBatch>,
+    reason: Option<String>,
 }
 
 impl Refused {
@@ -115,9 +117,20 @@ impl Refused {
         Self { code, reason: None }
     }
 
+    fn oversized(call: &Call) -> Self {
+        let limit = call.settings.request_bytes_max;
+        let reason = call
+            .oversized
+            .map(|bytes| Closed::TooLarge { bytes, limit });
+        Self {
+            code: ErrorCode::MessageTooLarge,
+            reason: reason.map(|reason| reason.to_string()),
+        }
+    }
+
     fn tell(self, answer: &mut PartitionProduceResponse) {
         answer.error_code = self.code.into();
-        answer.error_message = self.reason.map(|reason| reason.to_string());
+        answer.error_message = self.reason;
     }
 }
 
@@ -125,7 +138,7 @@ impl From<InvalidBatch> for Refused {
     fn from(reason: InvalidBatch) -> Self {
         Self {
             code: failure::batch(&reason),
-            reason: Some(reason),
+            reason: Some(reason.to_string()),
         }
     }
 }
@@ -252,7 +265,7 @@ impl Produced {
                 leaders.extend(known.map(|(leader, _)| leader));
             }
         }
-        self.response.node_endpoints = nodes::endpoints(broker, &leaders);
+        self.response.node_endpoints = nodes::endpoints(broker, self.listener.as_deref(), &leaders);
     }
 }
 

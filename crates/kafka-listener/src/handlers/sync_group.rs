@@ -14,7 +14,7 @@ impl Handle for SyncGroupRequest {
     async fn handle(self, call: &Call) -> SyncGroupResponse {
         let (protocol_type, protocol_name) =
             (self.protocol_type.clone(), self.protocol_name.clone());
-        let given = match request(self) {
+        let given = match request(self, call) {
             Ok(request) => {
                 let given = call.broker.sync_classic_group(request).await;
                 given.map_err(|error| failure::group(&error))
@@ -37,7 +37,10 @@ impl Handle for SyncGroupRequest {
     }
 }
 
-fn request(asked: SyncGroupRequest) -> Result<SyncClassicGroup, ErrorCode> {
+fn request(asked: SyncGroupRequest, call: &Call) -> Result<SyncClassicGroup, ErrorCode> {
+    if !call.may_wait {
+        return Err(ErrorCode::CoordinatorNotAvailable);
+    }
     let Of {
         group,
         member,

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::os::fd::BorrowedFd;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use broker::FilePart;
 use rustix::io::Errno;
@@ -19,6 +20,7 @@ pub(super) async fn send_from_file(
     stream: &TcpStream,
     file: &FilePart,
     bytes: usize,
+    progress: &AtomicUsize,
 ) -> Result<(), Closed> {
     let mut position = file.position();
     let end = position + bytes as u64;
@@ -34,6 +36,7 @@ pub(super) async fn send_from_file(
             // A bad sector: no socket fails like this.
             file.mark_unreadable(error);
         }
+        progress.fetch_add(*sent.as_ref().unwrap_or(&0), Ordering::Relaxed);
         if or_wait(stream, sent).await? == Some(0) {
             // What is served stays in its file: this cannot be.
             return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());

@@ -21,7 +21,7 @@ const COUNT_AT: usize = 57;
 async fn frames_that_are_none_end_their_connection_and_no_other() {
     let stage = Stage::open().await;
     let mut other = stage.client().await;
-    let too_long = [&i32::MAX.to_be_bytes()[..], &[0, 0, 0, 3]].concat();
+    let too_long = [&i32::MAX.to_be_bytes()[..], &[0, 3, 0, 0]].concat();
     let negative = [&(-5_i32).to_be_bytes()[..], &[0, 0, 0, 3]].concat();
     let too_short = [&2_i32.to_be_bytes()[..], &[0, 3, 0, 0]].concat();
     let unknown_api = [&8_i32.to_be_bytes()[..], &[3, 231, 0, 0, 0, 0, 0, 0, 0, 0]].concat();

@@ -10,10 +10,13 @@ use kafka_wire::messages::heartbeat::HeartbeatRequest;
 use kafka_wire::messages::init_producer_id::InitProducerIdRequest;
 use kafka_wire::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
 use kafka_wire::messages::leave_group::{LeaveGroupRequest, MemberIdentity};
+use kafka_wire::messages::metadata::MetadataRequest;
 use kafka_wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use kafka_wire::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup};
+use kafka_wire::messages::offset_fetch::{
+    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
+};
 use kafka_wire::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
 
 use crate::stage::{Client, Stage};
@@ -60,6 +63,7 @@ fn commit(member: &str, generation: i32) -> OffsetCommitRequest {
                 committed_offset: 5,
                 ..OffsetCommitRequestPartition::default()
             }],
+            ..OffsetCommitRequestTopic::default()
         }],
         ..OffsetCommitRequest::default()
     }
@@ -198,4 +202,52 @@ async fn who_wants_a_transaction_is_told_at_once_that_there_is_none() {
     assert_ne!(client.ask(&begin, 4).await.error_code, 0);
     let plain = client.ask(&InitProducerIdRequest::default(), 4).await;
     assert!(plain.error_code == 0 && plain.producer_id >= 0);
+}
+
+#[tokio::test]
+async fn offsets_are_committed_and_found_by_topic_id() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of("t", 1).await;
+    let all = MetadataRequest {
+        topics: None,
+        ..MetadataRequest::default()
+    };
+    let known = client.ask(&all, 12).await.topics[0].topic_id;
+    for (topic_id, code, offset) in [
+        ([9; 16], ErrorCode::UnknownTopicId, -1),
+        (known, ErrorCode::None, 5),
+    ] {
+        let mut request = commit("", -1);
+        request.topics[0].topic_id = topic_id;
+        let topic = client.ask(&request, 10).await.topics.remove(0);
+        assert_eq!(
+            (topic.topic_id, topic.partitions[0].error_code),
+            (topic_id, code.into())
+        );
+        let request = OffsetFetchRequest {
+            groups: vec![OffsetFetchRequestGroup {
+                group_id: GROUP.to_owned(),
+                topics: Some(vec![OffsetFetchRequestTopics {
+                    topic_id,
+                    partition_indexes: vec![0],
+                    ..OffsetFetchRequestTopics::default()
+                }]),
+                ..OffsetFetchRequestGroup::default()
+            }],
+            ..OffsetFetchRequest::default()
+        };
+        let topic = client
+            .ask(&request, 10)
+            .await
+            .groups
+            .remove(0)
+            .topics
+            .remove(0);
+        let found = &topic.partitions[0];
+        assert_eq!(
+            (topic.topic_id, found.error_code, found.committed_offset),
+            (topic_id, code.into(), offset)
+        );
+    }
+    assert_eq!(committed(&mut client).await, Some(5));
 }

@@ -74,3 +74,26 @@ async fn memory_that_the_silent_hold_is_taken_from_them_once_it_is_needed() {
     let written = client.produce("t", large_batch(300_000)).await;
     assert_eq!(written.error_code, ErrorCode::None.into());
 }
+
+#[tokio::test]
+async fn a_request_above_the_limit_is_refused_partition_by_partition_and_the_connection_goes_on() {
+    let stage = Stage::open_with(|settings| *settings = Settings::new(1 << 20, 8 << 20)).await;
+    let mut client = stage.client_of("t", 12).await;
+    let oversized = produce_request("t", -1, vec![large_batch(900_000); 12]);
+    let small = produce_request("t", -1, vec![large_batch(10)]);
+    for (offset, version) in (0..).zip([3, 8, 9, 12]) {
+        let first = client.send(&oversized, version).await;
+        let second = client.send(&small, version).await;
+        let answer = client.answer::<ProduceRequest>(version, first).await;
+        let answers = answer.responses[0].partition_responses.iter();
+        let codes: Vec<_> = answers.map(|one| (one.index, one.error_code)).collect();
+        let refused = (0..12).map(|index| (index, ErrorCode::MessageTooLarge.into()));
+        assert_eq!(codes, refused.collect::<Vec<_>>());
+        let reason = &answer.responses[0].partition_responses[0].error_message;
+        let names_limit = |reason: &String| reason.contains("the limit of 1048576 bytes");
+        assert_eq!(reason.as_ref().is_some_and(names_limit), version >= 8);
+        let answer = client.answer::<ProduceRequest>(version, second).await;
+        let written = &answer.responses[0].partition_responses[0];
+        assert_eq!((written.error_code, written.base_offset), (0, offset));
+    }
+}

@@ -5,6 +5,8 @@ use kafka_wire::messages::metadata::MetadataRequest;
 use kafka_wire::messages::produce::ProduceRequest;
 use model::ProducerId;
 use model::batch::ProducerStamp;
+use model::batch::{BatchBuilder, Codec};
+use model::{Clock, Offset, SystemClock, Timestamp, TopicName};
 
 use crate::stage::{Stage, batch, numbered, produce_request};
 
@@ -104,4 +106,32 @@ async fn who_waits_for_no_answer_learns_of_a_refusal_by_the_end_of_the_connectio
         offsets.map(|one| one.base_offset).collect::<Vec<_>>(),
         [0, 1]
     );
+}
+
+#[tokio::test]
+async fn fresh_records_outlive_retention_whatever_time_their_header_claims() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of("t", 1).await;
+    let (old, now) = (Timestamp::from_millis(1_700_000_000_000), SystemClock.now());
+    // As kafkajs writes it where only the first record has a time of its own, and as Sarama did in every batch.
+    for (codec, claimed) in [
+        (Codec::None, old),
+        (Codec::Gzip, old),
+        (Codec::None, Timestamp::from_millis(-1)),
+    ] {
+        let mut builder = BatchBuilder::new(codec);
+        builder.push(old, None, Some(b"old"), &[]);
+        builder.push(now, None, Some(b"fresh"), &[]);
+        let mut batch = builder.build().unwrap();
+        batch.set_max_timestamp(claimed);
+        assert_eq!(client.produce("t", batch.to_bytes()).await.error_code, 0);
+        let topic = TopicName::new("t").unwrap();
+        stage.broker.apply_retention(&topic).await.unwrap();
+        let partitions = stage.broker.topic(&topic).unwrap().partitions;
+        assert_eq!(
+            partitions[0].log_start,
+            Offset::ZERO,
+            "{codec:?}, {claimed:?}"
+        );
+    }
 }

@@ -31,7 +31,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A broker whose Kafka port is served until this is dropped.
 pub(crate) struct Stage {
-    _broker: Arc<Broker>,
+    pub(crate) broker: Arc<Broker>,
     address: std::net::SocketAddr,
     _stop: watch::Sender<bool>,
     _cores: Arc<Cores>,
@@ -77,11 +77,11 @@ impl Stage {
         let (stop, stopped) = watch::channel(false);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(kafka.clone().serve(stream, stopped.clone()));
+                tokio::spawn(kafka.clone().serve(stream, None, || (), stopped.clone()));
             }
         });
         Self {
-            _broker: broker,
+            broker,
             address,
             _stop: stop,
             _cores: cores,

@@ -13,7 +13,8 @@ messages! {
     }
 
     struct OffsetCommitRequestTopic {
-        name: String,
+        name: String [..=9],
+        topic_id: [u8; 16] [10..],
         partitions: Vec<OffsetCommitRequestPartition>,
     }
 
@@ -30,7 +31,8 @@ messages! {
     }
 
     struct OffsetCommitResponseTopic {
-        name: String,
+        name: String [..=9],
+        topic_id: [u8; 16] [10..],
         partitions: Vec<OffsetCommitResponsePartition>,
     }
 

@@ -23,7 +23,8 @@ messages! {
     }
 
     struct OffsetFetchRequestTopics {
-        name: String,
+        name: String [..=9],
+        topic_id: [u8; 16] [10..],
         partition_indexes: Vec<i32>,
     }
 
@@ -54,7 +55,8 @@ messages! {
     }
 
     struct OffsetFetchResponseTopics {
-        name: String,
+        name: String [..=9],
+        topic_id: [u8; 16] [10..],
         partitions: Vec<OffsetFetchResponsePartitions>,
     }
 

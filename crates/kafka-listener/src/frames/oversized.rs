@@ -1,0 +1,178 @@
+//! Reads a produce request that is above the limit and drops its records as they come, so that each of its partitions can be
+//! refused. Upon a closed connection clients would send the same request again for ever.
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafka_wire::Api;
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout};
+
+use super::{Frame, Frames, LENGTH_BYTES};
+use crate::handlers::produce::IDS_SINCE;
+use crate::settings::{Settings, bytes_due_in};
+
+/// How much of the records is in memory at a time.
+const CHUNK_BYTES: usize = 64 << 10;
+
+/// The most that the request may have beside its records: names and numbers of thousands of partitions.
+const KEPT_BYTES_MAX: usize = 192 << 10;
+
+/// A request while it is read.
+struct Skim<'a> {
+    frames: &'a mut Frames,
+    stream: &'a TcpStream,
+    settings: &'a Settings,
+    /// How much of it is still to come.
+    left: usize,
+    /// When its progress was last looked at, and how much was left then.
+    looked: (Instant, usize),
+    kept: BytesMut,
+    is_flexible: bool,
+}
+
+impl Frames {
+    /// Goes on where [`Frames::next`] has found a request of `bytes` too large. Returns it without its records; `None` where it is
+    /// no produce request. Not cancel safe.
+    pub(crate) async fn without_records(
+        &mut self,
+        stream: &TcpStream,
+        settings: &Settings,
+        bytes: usize,
+    ) -> Option<Frame> {
+        self.buffer.advance(LENGTH_BYTES);
+        if Api::of_key((&*self.buffer).get_i16()) != Some(Api::Produce) {
+            return None;
+        }
+        let mut room = settings.room.arriving.arrive();
+        let memory = settings.request_bytes_max.min(CHUNK_BYTES + KEPT_BYTES_MAX);
+        let mut skim = Skim {
+            frames: self,
+            stream,
+            settings,
+            left: bytes,
+            looked: (Instant::now(), bytes),
+            kept: BytesMut::new(),
+            is_flexible: false,
+        };
+        // Who only announces a request holds no memory.
+        let version = skim.version().await?;
+        room.grow(memory).await;
+        skim.looked = (Instant::now(), skim.left);
+        timeout(settings.time_for(bytes), skim.rest(version))
+            .await
+            .ok()??;
+        Some(Frame {
+            bytes: skim.kept.freeze(),
+            oversized: Some(bytes),
+            _room: Some(room),
+        })
+    }
+}
+
+impl Skim<'_> {
+    /// Keeps the beginning of the header, and returns the request's version.
+    async fn version(&mut self) -> Option<i16> {
+        // Kind, version, correlation id.
+        let version = self.keep(2 + 2 + 4).await?.slice(2..).get_i16();
+        Api::Produce
+            .versions()
+            .contains(&version)
+            .then_some(version)
+    }
+
+    async fn rest(&mut self, version: i16) -> Option<()> {
+        // The client's id, whose length is never a varint.
+        self.string().await?;
+        self.is_flexible = Api::Produce.form(version).is_flexible;
+        self.tags().await?;
+        // Transactional id, acks, timeout.
+        self.string().await?;
+        self.keep(2 + 4).await?;
+        for _topic in 0..self.length(4).await? {
+            match version {
+                IDS_SINCE.. => drop(self.keep(16).await?),
+                _ => self.string().await?,
+            }
+            for _partition in 0..self.length(4).await? {
+                self.keep(4).await?;
+                self.records().await?;
+                self.tags().await?;
+            }
+            self.tags().await?;
+        }
+        self.tags().await?;
+        (self.left == 0).then_some(())
+    }
+
+    /// Drops a partition's records, and keeps a null in their place.
+    async fn records(&mut self) -> Option<()> {
+        let before = self.kept.len();
+        let mut left = self.length(4).await?;
+        self.kept.truncate(before);
+        match self.is_flexible {
+            true => self.kept.put_u8(0),
+            false => self.kept.put_i32(-1),
+        }
+        while left > 0 {
+            left -= self.take(left.min(CHUNK_BYTES)).await?.len();
+        }
+        Some(())
+    }
+
+    async fn string(&mut self) -> Option<()> {
+        let length = self.length(2).await?;
+        self.keep(length).await.map(drop)
+    }
+
+    async fn tags(&mut self) -> Option<()> {
+        if self.is_flexible {
+            for _ in 0..self.varint().await? {
+                let (_tag, length) = (self.varint().await?, self.varint().await?);
+                self.keep(length).await?;
+            }
+        }
+        Some(())
+    }
+
+    /// The length of a string or a list, which has `width` bytes in versions that are not flexible. That of a null is 0.
+    async fn length(&mut self, width: usize) -> Option<usize> {
+        match self.is_flexible {
+            true => Some(self.varint().await?.saturating_sub(1)),
+            false => Some(usize::try_from(self.keep(width).await?.get_int(width)).unwrap_or(0)),
+        }
+    }
+
+    async fn varint(&mut self) -> Option<usize> {
+        let mut value = 0;
+        for shift in (0..u32::BITS).step_by(7) {
+            let byte = self.keep(1).await?.get_u8();
+            value |= usize::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                return Some(value);
+            }
+        }
+        None
+    }
+
+    async fn keep(&mut self, count: usize) -> Option<Bytes> {
+        (count <= KEPT_BYTES_MAX.saturating_sub(self.kept.len())).then_some(())?;
+        let bytes = self.take(count).await?;
+        self.kept.put_slice(&bytes);
+        Some(bytes)
+    }
+
+    async fn take(&mut self, count: usize) -> Option<Bytes> {
+        let passed = self.looked.0.elapsed();
+        if passed >= self.settings.silence_max() {
+            let is_slow = self.looked.1 - self.left < bytes_due_in(passed);
+            if is_slow && self.settings.room.arriving.is_short() {
+                return None;
+            }
+            self.looked = (Instant::now(), self.left);
+        }
+        self.left = self.left.checked_sub(count)?;
+        self.frames.reserve(count);
+        let filled = self.frames.fill(self.stream, count, self.settings).await;
+        filled.ok()?;
+        Some(self.frames.buffer.split_to(count).freeze())
+    }
+}

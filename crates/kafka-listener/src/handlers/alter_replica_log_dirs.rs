@@ -1,0 +1,34 @@
+//! Moves replicas between a broker's directories. It has one, so there is nothing to do; plans of reassignments name it all the same.
+
+use kafka_wire::ErrorCode;
+use kafka_wire::messages::alter_replica_log_dirs::{
+    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
+    AlterReplicaLogDirsResponse,
+};
+
+use super::Handle;
+use crate::call::Call;
+
+impl Handle for AlterReplicaLogDirsRequest {
+    async fn handle(self, call: &Call) -> AlterReplicaLogDirsResponse {
+        let mut response = AlterReplicaLogDirsResponse::default();
+        for directory in self.dirs {
+            let code = match directory.path == call.settings.data_directory {
+                true => ErrorCode::None,
+                false => ErrorCode::LogDirNotFound,
+            };
+            let result = |partition_index| AlterReplicaLogDirPartitionResult {
+                partition_index,
+                error_code: code.into(),
+            };
+            let topics = directory.topics.into_iter();
+            response
+                .results
+                .extend(topics.map(|topic| AlterReplicaLogDirTopicResult {
+                    topic_name: topic.name,
+                    partitions: topic.partitions.into_iter().map(result).collect(),
+                }));
+        }
+        response
+    }
+}
