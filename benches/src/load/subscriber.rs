@@ -69,6 +69,7 @@ async fn read(load: &CatchUp<'_>, server: SocketAddr) -> Result<Pass> {
 
 fn request(request: Request) -> SubscribeRequest {
     SubscribeRequest {
+        leave: Vec::new(),
         request: Some(request),
     }
 }

@@ -45,6 +45,7 @@ async fn pass_on(server: SocketAddr, topic: &str, count: u64) -> Result<Pass> {
         ..SubscribeStart::default()
     };
     requests.send(frame(&SubscribeRequest {
+        leave: Vec::new(),
         request: Some(Request::Start(start)),
     })?)?;
     let mut latencies = Latencies::default();

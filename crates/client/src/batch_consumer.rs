@@ -135,17 +135,10 @@ impl BatchConsumer {
         if self.places.remove(partition).is_none() {
             return;
         }
-        // The stream would go on sending it: the next one does without.
-        let holds =
-            |(_, stream): &(&Source, &SubscribeStream)| stream.partitions.contains(partition);
-        let source = self
-            .streams
-            .iter()
-            .find(holds)
-            .map(|(source, _)| source.clone());
-        if let Some(source) = source {
-            self.drop_stream(&source);
-        }
+        let goes_on = |stream: &mut SubscribeStream| {
+            !stream.leave(partition) || !stream.partitions.is_empty()
+        };
+        self.streams.retain(|_, stream| goes_on(stream));
         self.ready.retain(|(_, result)| !is_of(result, partition));
     }
 
@@ -211,15 +204,7 @@ impl BatchConsumer {
     fn open(&mut self, source: Source, share: i64) {
         let now = Instant::now();
         let address = source.clone().unwrap_or_else(|| self.client.address());
-        let Some(api) = self.client.consumer_api_at(&address) else {
-            for place in self.places.values_mut() {
-                if place.leader == source {
-                    place.fails(None);
-                }
-            }
-            self.client.detours().begin(&address);
-            return;
-        };
+        let api = self.client.consumer_api_at(&address);
         let mut positions = Vec::new();
         for (partition, place) in &mut self.places {
             if !place.is_read && place.not_before <= now && place.leader == source {

@@ -7,13 +7,21 @@ use std::time::Duration;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::client::AddressError;
+use crate::connector::Connector;
 use crate::detours::Detours;
 use crate::settings::ClientSettings;
 use crate::severing::{Severing, Tasks};
 
-/// A broker that is paused or cut off must be noticed well within a delivery's time: another leads long before.
-const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(4);
-const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(4);
+/// A broker that is paused or cut off must be noticed soon: another leads within a second. Pings are sent only while calls are
+/// open, for servers and gateways made of gRPC's own libraries close a connection that pings without any (gRPC's
+/// `doc/keepalive.md`). For quiet streams such a gateway must permit a ping each second.
+const PING_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long the answer to a ping may take where everything under way can be sent again.
+const PING_TIMEOUT_OF_STREAMS: Duration = Duration::from_secs(2);
+
+/// And where the outcome of a call would be unknown.
+const PING_TIMEOUT_OF_CALLS: Duration = Duration::from_secs(6);
 
 /// The brokers that are known.
 #[derive(Debug)]
@@ -22,6 +30,7 @@ pub(crate) struct Brokers {
     /// What was given at first: never forgotten.
     first: Vec<String>,
     known: Mutex<Known>,
+    connector: Connector,
     detours: Detours,
 }
 
@@ -31,7 +40,16 @@ struct Known {
     current: String,
     /// The others, the one to be asked next first.
     others: Vec<String>,
-    channels: BTreeMap<String, Channel>,
+    channels: BTreeMap<(String, Use), Channel>,
+}
+
+/// What a connection is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Use {
+    /// Requests that cannot simply be sent again.
+    Calls,
+    /// Subscriptions, and batches with sequence numbers.
+    Streams,
 }
 
 impl Brokers {
@@ -42,21 +60,21 @@ impl Brokers {
         let (current, others) = addresses.split_first().ok_or_else(|| AddressError {
             address: String::new(),
         })?;
-        let mut channels = BTreeMap::new();
-        for address in addresses {
-            let channel = channel(address, &settings).ok_or_else(|| AddressError {
-                address: address.clone(),
-            })?;
-            channels.insert(address.clone(), channel);
+        if let Some(address) = addresses.iter().find(|address| endpoint(address).is_none()) {
+            let address = address.clone();
+            return Err(AddressError { address });
         }
+        let connector = Connector::new(settings.connect_timeout);
+        connector.set_brokers(addresses.to_vec());
         Ok(Self {
             detours: Detours::new(settings.connect_timeout),
+            connector,
             settings,
             first: addresses.to_vec(),
             known: Mutex::new(Known {
                 current: current.clone(),
                 others: others.to_vec(),
-                channels,
+                channels: BTreeMap::new(),
             }),
         })
     }
@@ -68,33 +86,40 @@ impl Brokers {
 
     /// The broker to ask.
     pub(crate) fn current(&self) -> (String, Channel) {
-        let mut known = self.known();
-        let address = known.current.clone();
-        if let Some(channel) = known.channels.get(&address) {
-            return (address, channel.clone());
-        }
-        let channel = endpoint_or_none(&address, &self.settings).connect_lazy();
-        known.channels.insert(address.clone(), channel.clone());
+        let address = self.known().current.clone();
+        let channel = self.channel(&address, Use::Calls);
         (address, channel)
     }
 
     /// A connection to this address that nothing else uses, and what closes it.
-    pub(crate) fn own_channel(&self, address: &str) -> (Channel, Severing) {
+    pub(crate) fn own_channel(&self, address: &str, used_for: Use) -> (Channel, Severing) {
         let tasks = Tasks::default();
         let severing = tasks.severing();
-        let endpoint = endpoint_or_none(address, &self.settings).executor(tasks);
-        (endpoint.connect_lazy(), severing)
+        let endpoint = self.tuned(address, used_for).executor(tasks);
+        (self.connector.channel(&endpoint, address), severing)
     }
 
-    /// A connection to this address; `None` where it is none.
-    pub(crate) fn channel(&self, address: &str) -> Option<Channel> {
+    /// The shared connection to this address. What is no address is never reached.
+    pub(crate) fn channel(&self, address: &str, used_for: Use) -> Channel {
+        let open = || {
+            self.connector
+                .channel(&self.tuned(address, used_for), address)
+        };
         let mut known = self.known();
-        if let Some(channel) = known.channels.get(address) {
-            return Some(channel.clone());
-        }
-        let channel = channel(address, &self.settings)?;
-        known.channels.insert(address.to_owned(), channel.clone());
-        Some(channel)
+        let channel = known.channels.entry((address.to_owned(), used_for));
+        channel.or_insert_with(open).clone()
+    }
+
+    fn tuned(&self, address: &str, used_for: Use) -> Endpoint {
+        endpoint(address)
+            .unwrap_or_else(|| Endpoint::from_static("http://[::1]:0"))
+            .initial_stream_window_size(self.settings.stream_window_bytes)
+            .initial_connection_window_size(self.settings.connection_window_bytes)
+            .http2_keep_alive_interval(PING_INTERVAL)
+            .keep_alive_timeout(match used_for {
+                Use::Calls => PING_TIMEOUT_OF_CALLS,
+                Use::Streams => PING_TIMEOUT_OF_STREAMS,
+            })
     }
 
     /// These are the brokers now. What was given at first stays among them.
@@ -103,14 +128,16 @@ impl Brokers {
         let mut others: Vec<String> = Vec::new();
         for address in addresses.chain(self.first.iter().cloned()) {
             let is_new = address != known.current && !others.contains(&address);
-            if is_new && channel(&address, &self.settings).is_some() {
+            if is_new && endpoint(&address).is_some() {
                 others.push(address);
             }
         }
         let current = known.current.clone();
         known
             .channels
-            .retain(|address, _| *address == current || others.contains(address));
+            .retain(|(address, _), _| *address == current || others.contains(address));
+        self.connector
+            .set_brokers(others.iter().cloned().chain([current]).collect());
         known.others = others;
     }
 
@@ -136,26 +163,8 @@ impl Brokers {
     }
 }
 
-fn channel(address: &str, settings: &ClientSettings) -> Option<Channel> {
-    Some(endpoint(address, settings)?.connect_lazy())
-}
-
-/// What is no address is never reached.
-fn endpoint_or_none(address: &str, settings: &ClientSettings) -> Endpoint {
-    endpoint(address, settings).unwrap_or_else(|| Endpoint::from_static("http://[::1]:0"))
-}
-
-fn endpoint(address: &str, settings: &ClientSettings) -> Option<Endpoint> {
-    let endpoint = Endpoint::from_shared(format!("http://{address}")).ok()?;
-    let endpoint = endpoint
-        .connect_timeout(settings.connect_timeout)
-        .tcp_nodelay(true)
-        .initial_stream_window_size(settings.stream_window_bytes)
-        .initial_connection_window_size(settings.connection_window_bytes)
-        .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
-        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
-        .keep_alive_while_idle(true);
-    Some(endpoint)
+fn endpoint(address: &str) -> Option<Endpoint> {
+    Endpoint::from_shared(format!("http://{address}")).ok()
 }
 
 #[cfg(test)]

@@ -76,15 +76,17 @@ impl Client {
                 Err(status) => self.call_error_at(&status, &address),
             };
             if error.is_for_another() {
-                self.turn_away_from(&address);
+                self.leave(&address, !error.is_no_answer()).await;
             }
             let may_repeat = match repeat {
                 Repeat::Always => error.is_for_another() || error.outcome_is_unknown(),
                 Repeat::IfNotDone => error.is_for_another() && error.certainly_not_done(),
             };
-            if error.is_no_answer() {
-                out_of_reach += 1;
-            }
+            out_of_reach = if error.is_no_answer() {
+                out_of_reach + 1
+            } else {
+                0
+            };
             if !may_repeat || out_of_reach >= self.brokers_known() || Instant::now() + backoff > end
             {
                 return Err(error);
@@ -94,5 +96,13 @@ impl Client {
                 backoff = (backoff * 2).min(BACKOFF_MAX);
             }
         }
+    }
+
+    /// Turns away from a broker that cannot help. Where it is the only one known and `answers`, it is asked for the others first.
+    pub(crate) async fn leave(&self, address: &str, answers: bool) {
+        if answers && self.brokers_known() == 1 {
+            self.learn_others().await;
+        }
+        self.turn_away_from(address);
     }
 }

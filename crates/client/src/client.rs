@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rpc::v1;
 use thiserror::Error;
 use tonic::Status;
 use tonic::transport::Channel;
 
 use crate::admin::{Admin, BrokerDescription};
-use crate::brokers::Brokers;
+use crate::brokers::{Brokers, Use};
 use crate::call_error::CallError;
-use crate::calling::{Api, Consumers, Producers};
+use crate::calling::{Api, Clusters, Consumers, Producers};
 use crate::detours::Detours;
 use crate::settings::ClientSettings;
 use crate::severing::Severing;
@@ -82,6 +83,17 @@ impl Client {
         Ok(brokers)
     }
 
+    /// Asks the one broker that is known for the others: it may be cut off from them, and they are not from this client.
+    pub(crate) async fn learn_others(&self) {
+        let mut api = Clusters::over(self.broker_to_ask().1, self.message_bytes_max());
+        let listed = api.list_brokers(v1::ListBrokersRequest::default());
+        if let Ok(Ok(listed)) = tokio::time::timeout(self.settings.connect_timeout, listed).await {
+            let brokers = listed.into_inner().brokers.into_iter();
+            self.brokers
+                .learn(brokers.map(|broker| broker.grpc_address));
+        }
+    }
+
     /// Turns to another broker, where the one at this address is the one that is asked next.
     pub(crate) fn turn_away_from(&self, address: &str) {
         self.brokers.turn_away_from(address);
@@ -99,14 +111,14 @@ impl Client {
 
     /// The way to a broker for batches alone: where they wait for room in a partition, the broker takes nothing more of
     /// their connection, and who reads would wait with them.
-    pub(crate) fn producer_api_at(&self, address: &str) -> (Producers, Severing) {
-        let (channel, severing) = self.brokers.own_channel(address);
+    pub(crate) fn producer_api_at(&self, address: &str, used_for: Use) -> (Producers, Severing) {
+        let (channel, severing) = self.brokers.own_channel(address, used_for);
         (Api::over(channel, self.message_bytes_max()), severing)
     }
 
-    pub(crate) fn consumer_api_at(&self, address: &str) -> Option<Consumers> {
-        let channel = self.brokers.channel(address)?;
-        Some(Api::over(channel, self.message_bytes_max()))
+    pub(crate) fn consumer_api_at(&self, address: &str) -> Consumers {
+        let channel = self.brokers.channel(address, Use::Streams);
+        Api::over(channel, self.message_bytes_max())
     }
 
     /// The broker to ask next, and the way to it.

@@ -25,6 +25,7 @@ mod brokers;
 mod call_error;
 mod calling;
 mod client;
+mod connector;
 mod consumer;
 mod detours;
 mod producer;

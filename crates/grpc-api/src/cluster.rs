@@ -114,7 +114,10 @@ impl Cluster for ClusterService {
         _request: Request<v1::DescribeClusterRequest>,
     ) -> Result<Response<v1::DescribeClusterResponse>, Status> {
         let answer = async { Ok(self.describe()) };
-        self.meters.describe.call_joined(&self.broker, answer).await
+        self.meters
+            .describe
+            .call_refreshed(&self.broker, answer)
+            .await
     }
 
     async fn list_brokers(
@@ -126,7 +129,10 @@ impl Cluster for ClusterService {
                 brokers: self.describe().brokers,
             })
         };
-        self.meters.brokers.call_joined(&self.broker, answer).await
+        self.meters
+            .brokers
+            .call_refreshed(&self.broker, answer)
+            .await
     }
 
     async fn describe_partitions(
@@ -137,7 +143,7 @@ impl Cluster for ClusterService {
         let answer = self.describe_partitions(request.into_inner());
         self.meters
             .partitions
-            .call_joined(&self.broker, deadline.or_fail(answer))
+            .call_refreshed(&self.broker, deadline.or_fail(answer))
             .await
     }
 
@@ -152,7 +158,7 @@ impl Cluster for ClusterService {
             .transfer(request.into_inner(), forward, deadline);
         let meter = &self.meters.transfer_leadership;
         meter
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 
@@ -164,7 +170,7 @@ impl Cluster for ClusterService {
         let work = self.movements.reassign(request.into_inner());
         let meter = &self.meters.reassign;
         meter
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 
@@ -176,7 +182,7 @@ impl Cluster for ClusterService {
         let work = self.movements.rebalance(request.into_inner());
         let meter = &self.meters.rebalance;
         meter
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 
@@ -188,7 +194,7 @@ impl Cluster for ClusterService {
         let work = self.movements.drain(request.into_inner());
         let meter = &self.meters.drain;
         meter
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 
@@ -200,7 +206,7 @@ impl Cluster for ClusterService {
         let work = self.movements.undrain(request.into_inner());
         let meter = &self.meters.undrain;
         meter
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 
@@ -212,7 +218,7 @@ impl Cluster for ClusterService {
         let work = self.movements.decommission(request.into_inner());
         let meter = &self.meters.decommission;
         meter
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 
@@ -225,7 +231,7 @@ impl Cluster for ClusterService {
         let work = self.movements.list(request.into_inner(), forward, deadline);
         self.meters
             .list_moves
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 }

@@ -242,7 +242,9 @@ pub(crate) fn group(error: &GroupError) -> v1::Error {
             said(Reason::OtherGroupProtocol, group).with("protocol", spoken.as_str())
         }
         GroupError::HasMembers { group } => said(Reason::GroupHasMembers, group),
-        GroupError::TooManyMembers { group, limit } | GroupError::TooLarge { group, limit, .. } => {
+        GroupError::TooManyMembers { group, limit }
+        | GroupError::CoordinatorFull { group, limit, .. }
+        | GroupError::TooLarge { group, limit, .. } => {
             said(Reason::GroupTooLarge, group).with("limit", limit)
         }
         GroupError::SessionTimeout {
@@ -321,6 +323,15 @@ pub(crate) fn change(error: &ChangeError) -> v1::Error {
         ChangeError::NoSpace { needed, free } => said(Reason::NoSpace)
             .with("needed", needed)
             .with("free", free),
+        ChangeError::TooManyReplicas { broker, limit, .. } => said(Reason::TooManyPartitions)
+            .with("broker", broker)
+            .with("limit", limit),
+        ChangeError::NoSpaceForReplicas { needed, free, .. } => said(Reason::NoSpace)
+            .with("needed", needed)
+            .with("free", free),
+        ChangeError::UpgradeFirst { broker, .. } => {
+            said(Reason::UpgradeFirst).with("broker", broker)
+        }
         ChangeError::TooManyWaiting { bytes, limit } => said(Reason::Overloaded)
             .with("bytes", bytes)
             .with("limit", limit),

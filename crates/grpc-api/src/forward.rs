@@ -166,6 +166,7 @@ impl Hints {
     /// The error, with `leader` and `leader_address` where they are known. This broker is no hint: it has just said that
     /// it does not lead.
     pub(crate) fn complete(&self, error: v1::Error) -> v1::Error {
+        let error = self.unless_others_serve(error);
         if error.known_reason() != Some(Reason::NotLeader)
             || error.metadata.contains_key("leader_address")
         {
@@ -180,6 +181,19 @@ impl Hints {
         match leader.and_then(|leader| Some((leader, self.0.grpc_address_of(leader)?))) {
             Some((leader, address)) => error.with("leader", leader).with("leader_address", address),
             None => self.lost(&error.metadata).unwrap_or(error),
+        }
+    }
+
+    /// A replica that has stopped is one that does not lead, where the others can elect a leader: clients go on there.
+    fn unless_others_serve(&self, error: v1::Error) -> v1::Error {
+        let has_stopped = error.known_reason() == Some(Reason::PartitionStopped);
+        let place = has_stopped.then(|| place(&error.metadata)).flatten();
+        if !place.is_some_and(|(topic, partition)| self.0.survives_a_replica(&topic, partition)) {
+            return error;
+        }
+        v1::Error {
+            metadata: error.metadata,
+            ..v1::Error::new(Reason::NotLeader, error.message)
         }
     }
 

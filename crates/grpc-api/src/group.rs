@@ -206,7 +206,7 @@ fn partitions_of(group: &GroupDescription) -> std::collections::BTreeSet<Place> 
 }
 
 macro_rules! calls {
-    ($($rpc:ident($request:ident) -> $response:ident = $work:ident, $meter:ident;)*) => {
+    ($($rpc:ident($request:ident) -> $response:ident = $work:ident, $meter:ident, $call:ident;)*) => {
         #[tonic::async_trait]
         impl Group for GroupService {
             $(async fn $rpc(
@@ -217,20 +217,20 @@ macro_rules! calls {
                 let deadline = call.deadline;
                 // Boxed, here and below: what these are made of is too deep for the compiler otherwise.
                 let work = deadline.or_fail(self.$work(call).boxed());
-                self.meters.$meter.call_joined(&self.broker, work).await
+                self.meters.$meter.$call(&self.broker, work).await
             })*
         }
     };
 }
 
 calls! {
-    join_group(JoinGroupRequest) -> JoinGroupResponse = join, join;
-    heartbeat(HeartbeatRequest) -> HeartbeatResponse = heartbeat, heartbeat;
-    leave_group(LeaveGroupRequest) -> LeaveGroupResponse = leave, leave;
-    commit_offsets(CommitOffsetsRequest) -> CommitOffsetsResponse = commit, commit;
-    fetch_offsets(FetchOffsetsRequest) -> FetchOffsetsResponse = fetch, fetch;
-    list_groups(ListGroupsRequest) -> ListGroupsResponse = list, list;
-    describe_group(DescribeGroupRequest) -> DescribeGroupResponse = describe, describe;
-    reset_offsets(ResetOffsetsRequest) -> ResetOffsetsResponse = reset, reset;
-    delete_group(DeleteGroupRequest) -> DeleteGroupResponse = delete, delete;
+    join_group(JoinGroupRequest) -> JoinGroupResponse = join, join, call_joined;
+    heartbeat(HeartbeatRequest) -> HeartbeatResponse = heartbeat, heartbeat, call_joined;
+    leave_group(LeaveGroupRequest) -> LeaveGroupResponse = leave, leave, call_joined;
+    commit_offsets(CommitOffsetsRequest) -> CommitOffsetsResponse = commit, commit, call_joined;
+    fetch_offsets(FetchOffsetsRequest) -> FetchOffsetsResponse = fetch, fetch, call_joined;
+    list_groups(ListGroupsRequest) -> ListGroupsResponse = list, list, call_joined;
+    describe_group(DescribeGroupRequest) -> DescribeGroupResponse = describe, describe, call_refreshed;
+    reset_offsets(ResetOffsetsRequest) -> ResetOffsetsResponse = reset, reset, call_refreshed;
+    delete_group(DeleteGroupRequest) -> DeleteGroupResponse = delete, delete, call_joined;
 }

@@ -39,6 +39,19 @@ impl Meter {
         .await
     }
 
+    /// As [`Meter::call_joined`], once the changes that other brokers have acknowledged show here.
+    pub(crate) async fn call_refreshed<T>(
+        &self,
+        broker: &Broker,
+        work: impl Future<Output = Result<T, v1::Error>>,
+    ) -> Result<Response<T>, Status> {
+        let refreshed = async {
+            broker.refresh_metadata().await;
+            work.await
+        };
+        self.call_joined(broker, refreshed).await
+    }
+
     /// Does the work of one call, and turns its error into a status.
     pub(crate) async fn call<T>(
         &self,

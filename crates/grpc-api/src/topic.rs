@@ -167,7 +167,7 @@ impl Topic for TopicService {
         let work = self.create(request.into_inner());
         self.meters
             .create
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 
@@ -177,7 +177,7 @@ impl Topic for TopicService {
     ) -> Result<Response<v1::GetTopicResponse>, Status> {
         self.meters
             .get
-            .call_joined(&self.broker, async { self.get(request.get_ref()) })
+            .call_refreshed(&self.broker, async { self.get(request.get_ref()) })
             .await
     }
 
@@ -187,7 +187,7 @@ impl Topic for TopicService {
     ) -> Result<Response<v1::ListTopicsResponse>, Status> {
         self.meters
             .list
-            .call_joined(&self.broker, async { self.list(request.get_ref()) })
+            .call_refreshed(&self.broker, async { self.list(request.get_ref()) })
             .await
     }
 
@@ -199,7 +199,7 @@ impl Topic for TopicService {
         let work = self.update(request.into_inner());
         self.meters
             .update
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 
@@ -211,7 +211,7 @@ impl Topic for TopicService {
         let work = self.delete(request.into_inner());
         self.meters
             .delete
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 
@@ -223,7 +223,7 @@ impl Topic for TopicService {
         let work = self.create_partitions(request.into_inner());
         self.meters
             .create_partitions
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 
@@ -236,7 +236,7 @@ impl Topic for TopicService {
         let work = self.delete_records(request.into_inner(), forward, deadline);
         self.meters
             .delete_records
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 
@@ -248,7 +248,7 @@ impl Topic for TopicService {
         let work = self.accept(request.into_inner());
         self.meters
             .accept_loss
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 
@@ -261,7 +261,7 @@ impl Topic for TopicService {
         let work = self.apply_retention(request.into_inner(), forward, deadline);
         self.meters
             .apply_retention
-            .call_joined(&self.broker, deadline.or_fail(work))
+            .call_refreshed(&self.broker, deadline.or_fail(work))
             .await
     }
 }

@@ -105,6 +105,12 @@ impl Admin {
                 .map_err(|problem| self.client.malformed(problem).into()),
         };
         let results = answer.results.into_iter().zip(partitions);
-        Ok(results.map(read).collect())
+        let results: Vec<_> = results.map(read).collect();
+        let is_for_another = |result: &Result<_, _>| matches!(result, Err(OffsetsError::Partition { refusal, .. }) if refusal.is_for_another());
+        if results.iter().any(is_for_another) {
+            // It may be cut off from the other brokers.
+            self.client.leave(&self.client.address(), true).await;
+        }
+        Ok(results)
     }
 }

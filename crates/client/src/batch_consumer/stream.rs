@@ -26,6 +26,8 @@ pub(super) struct SubscribeStream {
     pub(super) address: String,
     /// What is read over it still.
     pub(super) partitions: BTreeSet<TopicPartition>,
+    /// Partitions that the broker is told to leave out with the next grant.
+    left: Vec<v1::LeftPartition>,
     /// The start, then a grant now and then.
     requests: mpsc::UnboundedSender<v1::SubscribeRequest>,
     responses: Responses,
@@ -60,9 +62,10 @@ impl SubscribeStream {
             let requests = UnboundedReceiverStream::new(queue);
             api.subscribe(requests).await.map(Response::into_inner)
         };
-        let stream = Self {
+        let mut stream = Self {
             address,
             partitions: positions.into_iter().map(|(of, _)| of).collect(),
+            left: Vec::new(),
             requests,
             responses: Box::pin(call.try_flatten_stream()),
             credit: share,
@@ -84,6 +87,18 @@ impl SubscribeStream {
         response
     }
 
+    /// Reads a partition no further; the others go on as they are. Whether it was read here.
+    pub(super) fn leave(&mut self, partition: &TopicPartition) -> bool {
+        let was_read = self.partitions.remove(partition);
+        if was_read {
+            self.left.push(v1::LeftPartition {
+                topic: partition.topic.as_str().to_owned(),
+                partition: rpc::wire_partition(partition.partition),
+            });
+        }
+        was_read
+    }
+
     /// What the broker may send ahead.
     pub(super) fn share(&self) -> i64 {
         self.share
@@ -92,16 +107,17 @@ impl SubscribeStream {
     /// Lets the broker send as much more as it has sent, once that is worth a message.
     pub(super) fn grant_what_was_used(&mut self) {
         let used = self.share.saturating_sub(self.credit);
-        if used > self.share / 4 {
+        if used > self.share / 4 || (used > 0 && !self.left.is_empty()) {
             self.request(Request::CreditBytes(used));
             self.credit = self.share;
         }
     }
 
-    fn request(&self, request: Request) {
+    fn request(&mut self, request: Request) {
         // Where the stream has just broken, its end is the next thing that it tells.
         let _ = self.requests.send(v1::SubscribeRequest {
             request: Some(request),
+            leave: std::mem::take(&mut self.left),
         });
     }
 }

@@ -102,3 +102,15 @@ async fn the_leader_that_is_named_is_asked_next_and_one_refused_for_good_is_read
     assert!(gone.is_err());
     assert_eq!(consumer.places.len(), 2);
 }
+
+#[tokio::test]
+async fn leaving_out_a_partition_keeps_the_stream_of_the_others() {
+    let mut consumer = reading(2);
+    consumer.unsubscribe(&partition(0));
+    assert!(consumer.places[&partition(1)].is_read);
+    assert_eq!(consumer.streams[&None].partitions, [partition(1)].into());
+    // What was under way for it is dropped.
+    hear(&mut consumer, refused(0, rpc::Reason::UnknownTopic)).unwrap();
+    consumer.unsubscribe(&partition(1));
+    assert!(consumer.streams.is_empty());
+}

@@ -18,6 +18,7 @@ use tonic::Status;
 use super::BatchProducerSettings;
 use super::error::ProduceError;
 use super::in_flight::InFlight;
+use crate::brokers::Use;
 use crate::call_error::CallError;
 use crate::calling::{Producers, Repeat};
 use crate::client::Client;
@@ -247,7 +248,7 @@ impl IdempotentDriver {
         if let Some(open) = open {
             return Some(open.number);
         }
-        let api = self.client.producer_api_at(&wanted);
+        let api = self.client.producer_api_at(&wanted, Use::Streams);
         let number = self.next_connection;
         self.next_connection += 1;
         let connection = Connection::open(number, wanted, only, api, self.tell.clone());

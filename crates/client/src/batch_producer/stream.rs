@@ -16,6 +16,7 @@ use tonic::{Response, Status};
 use super::delivery::Delivered;
 use super::gate::Gate;
 use super::in_flight::InFlight;
+use crate::brokers::Use;
 use crate::client::Client;
 use crate::severing::Severing;
 
@@ -46,7 +47,7 @@ impl ProduceStream {
         let leaving = Arc::clone(&exit);
         let messages =
             UnboundedReceiverStream::new(queue).take_while(move |_| ready(leaving.pass()));
-        let (mut api, severing) = client.producer_api_at(&client.address());
+        let (mut api, severing) = client.producer_api_at(&client.address(), Use::Calls);
         let call = async move { api.produce_stream(messages).await.map(Response::into_inner) };
         Self {
             outbound: Some(outbound),

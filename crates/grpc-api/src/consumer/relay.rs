@@ -4,6 +4,7 @@
 //! filled up as its messages are sent; and while the client's credit is used up, none is read, so that HTTP/2's windows
 //! hold them back. The client gets at most such a part more than it granted.
 
+use std::collections::HashSet;
 use std::pin::Pin;
 use std::task::Poll;
 use std::time::Duration;
@@ -45,6 +46,8 @@ struct Lane {
     target: Option<Target>,
     /// What of it is read still.
     partitions: Vec<v1::FetchPartition>,
+    /// Partitions that the leader is told to leave out with the next grant.
+    left: Vec<v1::LeftPartition>,
     requests: mpsc::UnboundedSender<v1::SubscribeRequest>,
     messages: Messages,
 }
@@ -92,6 +95,7 @@ impl Subscription {
         // The receiver is there still.
         let _ = requests.send(v1::SubscribeRequest {
             request: Some(Wish::Start(start)),
+            leave: Vec::new(),
         });
         let queue = UnboundedReceiverStream::new(queue);
         let messages: Messages = match &target {
@@ -117,6 +121,7 @@ impl Subscription {
         Lane {
             target,
             partitions,
+            left: Vec::new(),
             requests,
             messages,
         }
@@ -176,10 +181,18 @@ impl Relay {
             }
             Some(v1::SubscribeRequest {
                 request: Some(Wish::CreditBytes(bytes)),
+                leave,
             }) => {
+                if !leave.is_empty() {
+                    let leave = leave
+                        .iter()
+                        .map(|one| (one.topic.as_str(), one.partition))
+                        .collect();
+                    self.lanes.retain_mut(|lane| lane.leave(&leave));
+                }
                 self.credit = self.credit.saturating_add(grant(bytes)?);
                 if self.hands_credit_through {
-                    self.lanes.iter().for_each(|lane| lane.grant(bytes));
+                    self.lanes.iter_mut().for_each(|lane| lane.grant(bytes));
                 }
             }
             Some(_) => {
@@ -265,10 +278,23 @@ impl Lane {
         }
     }
 
-    fn grant(&self, bytes: i64) {
+    /// Reads these partitions no further. Whether any other is read still.
+    fn leave(&mut self, leave: &HashSet<(&str, i32)>) -> bool {
+        let is_left =
+            |read: &mut v1::FetchPartition| leave.contains(&(&read.topic, read.partition));
+        let left = self.partitions.extract_if(.., is_left);
+        self.left.extend(left.map(|read| v1::LeftPartition {
+            topic: read.topic,
+            partition: read.partition,
+        }));
+        !self.partitions.is_empty()
+    }
+
+    fn grant(&mut self, bytes: i64) {
         // Where the stream has just ended, that is the next thing that it tells.
         let _ = self.requests.send(v1::SubscribeRequest {
             request: Some(Wish::CreditBytes(bytes)),
+            leave: std::mem::take(&mut self.left),
         });
     }
 

@@ -3,6 +3,7 @@
 //! At most two messages are made ahead of the one that is being sent; the broker's permit for a message's bytes is kept
 //! until the next one is asked for.
 
+use std::collections::HashSet;
 use std::mem;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -27,6 +28,10 @@ use crate::stop::{StopSignal, shutting_down};
 /// How much is read for one message, in stored bytes: large enough that messages cost nothing, small enough that
 /// the first records do not wait for the last ones.
 const READ_BYTES: u64 = 1 << 20;
+
+/// The most partitions that are left between two reads, and the longest name of a topic.
+const LEFT_MAX: usize = 10_000;
+const TOPIC_BYTES_MAX: usize = 249;
 
 /// What a subscription needs.
 #[derive(Clone)]
@@ -73,6 +78,8 @@ pub(super) struct Reading {
     pub(super) credit: i64,
     /// Whether the client may still grant more.
     grants: bool,
+    /// Partitions that the client has left, and that are still among `partitions`.
+    left: HashSet<(String, i32)>,
 }
 
 impl Subscription {
@@ -118,6 +125,7 @@ impl Subscription {
         }
         let mut reader = self.broker.partition_reader();
         loop {
+            reading.drop_left();
             if reading.partitions.is_empty() || (reading.credit <= 0 && !reading.grants) {
                 return Err(End::Done);
             }
@@ -157,6 +165,7 @@ impl Subscription {
             format: format.map_err(|error| error.within("start"))?,
             credit: grant(start.credit_bytes).map_err(|error| error.within("start"))?,
             grants: true,
+            left: HashSet::new(),
         };
         Ok((reading, start))
     }
@@ -234,6 +243,15 @@ impl Reading {
         u64::try_from(self.credit).unwrap_or(1).clamp(1, READ_BYTES)
     }
 
+    fn drop_left(&mut self) {
+        let left = mem::take(&mut self.left);
+        if !left.is_empty() {
+            self.partitions.retain(|one| {
+                !left.contains(&(one.topic.to_string(), rpc::wire_partition(one.partition)))
+            });
+        }
+    }
+
     fn asked(&self) -> Vec<Asked> {
         let asked = |wanted: &FetchPartition| Asked {
             topic: wanted.topic.clone(),
@@ -249,7 +267,17 @@ impl Reading {
             None => self.grants = false,
             Some(v1::SubscribeRequest {
                 request: Some(Wish::CreditBytes(bytes)),
-            }) => self.credit = self.credit.saturating_add(grant(bytes)?),
+                leave,
+            }) => {
+                self.credit = self.credit.saturating_add(grant(bytes)?);
+                // Bounded, whatever a client names while a read waits.
+                let named = leave
+                    .into_iter()
+                    .filter(|one| one.topic.len() <= TOPIC_BYTES_MAX);
+                let named = named.take(LEFT_MAX.saturating_sub(self.left.len()));
+                self.left
+                    .extend(named.map(|one| (one.topic, one.partition)));
+            }
             Some(_) => {
                 let expected = "more credit; what to read is said once, in the first message";
                 return Err(InvalidField::missing("credit_bytes", expected).into());

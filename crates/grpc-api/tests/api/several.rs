@@ -365,6 +365,7 @@ async fn a_subscription_joins_what_several_leaders_have_within_the_credit() {
     several.create("t", 3).await;
     let (wishes, queue) = tokio::sync::mpsc::unbounded_channel();
     let wish = |request| v1::SubscribeRequest {
+        leave: Vec::new(),
         request: Some(request),
     };
     let start = v1::SubscribeStart {

@@ -22,7 +22,10 @@ impl Subscriber {
         let subscriber = wishes.clone();
         let request = Some(first);
         subscriber
-            .send(v1::SubscribeRequest { request })
+            .send(v1::SubscribeRequest {
+                request,
+                leave: Vec::new(),
+            })
             .await
             .unwrap();
         let messages = stage
@@ -38,7 +41,10 @@ impl Subscriber {
     async fn grant(&self, bytes: i64) {
         let request = Some(Wish::CreditBytes(bytes));
         self.wishes
-            .send(v1::SubscribeRequest { request })
+            .send(v1::SubscribeRequest {
+                request,
+                leave: Vec::new(),
+            })
             .await
             .unwrap();
     }
@@ -185,4 +191,31 @@ async fn subscriptions_end_when_the_api_stops() {
     let mut subscriber = Subscriber::start(&stage, first).await;
     stage.stop.stop();
     assert_eq!(reason(subscriber.next().await), "SHUTTING_DOWN");
+}
+
+#[tokio::test]
+async fn a_partition_that_is_left_is_read_no_further_and_the_others_go_on() {
+    let stage = Stage::open().await;
+    stage.create("t", 2, &[]).await;
+    stage.produce(vec![plain("t", 0, &["first"])]).await;
+    let both = vec![from("t", 0, 0), from("t", 1, 0)];
+    // The first batch uses all credit up.
+    let mut subscriber = Subscriber::start(&stage, start(both, 1, v1::RecordFormat::Plain)).await;
+    assert_eq!(subscriber.next().await.unwrap().results.len(), 1);
+    stage
+        .produce(vec![plain("t", 0, &["left"]), plain("t", 1, &["read"])])
+        .await;
+    let grant = v1::SubscribeRequest {
+        request: Some(Wish::CreditBytes(1 << 20)),
+        leave: vec![v1::LeftPartition {
+            topic: "t".to_owned(),
+            partition: 0,
+        }],
+    };
+    subscriber.wishes.send(grant).await.unwrap();
+    let mut results = Vec::new();
+    while results.is_empty() {
+        results = subscriber.next().await.unwrap().results;
+    }
+    assert_eq!((results.len(), results[0].partition), (1, 1));
 }
