@@ -17,6 +17,7 @@ x-broker: &broker
     - --advertise-peer={hostname}:7701
     # Clients outside this network cannot follow this address; then the broker that they reach sends their requests on.
     - --advertise-grpc={hostname}:7700
+    # Once all brokers have this listener, those of the first release cannot come back: add it after an upgrade has proved good.
     - --kafka-listeners=inside=0.0.0.0:29092
     - --advertise-kafka-listeners=inside={hostname}:29092
     - --shutdown-timeout=30s

@@ -63,6 +63,7 @@ pub(crate) fn start(
     );
     let advertised_grpc = advertised(settings.advertise_grpc.as_ref(), &settings.grpc, grpc);
     let peer_settings = PeerSettings {
+        metadata_format: metadata::format::FORMAT_VERSION.into(),
         cluster_name: settings.cluster_name.clone(),
         broker: BrokerId::new(settings.id),
         disk: directory.disk_id(),

@@ -4,21 +4,24 @@
 //! the partitions that live there: nothing steals work.
 //!
 //! ```text
-//! accept ── a place and a window for the connection ──▶ one tonic server per core and width of window
-//!   └─ admission: a place for each call ── arriving: room for each message ──▶ grpc-api
+//! accept ── a slot and a window for the connection ──▶ one tonic server per core and width of window
+//!   └─ admission: a slot for each call ── arriving: memory for each message ──▶ grpc-api
 //! ```
 
 mod accept;
 mod admission;
 mod arriving;
+mod calls;
 mod windows;
 
 use std::io;
 use std::net::TcpListener;
+use std::sync::Arc;
 
+use broker::Broker;
 use replication::Cores;
 use tokio::net::TcpStream;
-use tokio::sync::{OwnedSemaphorePermit, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
@@ -26,10 +29,10 @@ use tonic::service::Routes;
 use tonic::transport::Server;
 use tower::layer::util::{Identity, Stack};
 
-use self::accept::{Places, accept};
+use self::accept::accept;
 use self::admission::Admission;
-use self::arriving::Room;
 use self::windows::{WIDTHS, Window, Windows};
+use crate::connections::{ConnectionLimits, ConnectionSlot, Connections};
 use crate::held::Held;
 use crate::settings::Settings;
 
@@ -39,12 +42,7 @@ const HANDED_OVER_MAX: usize = 256;
 /// A connection on its way from the thread that accepted it to its core.
 struct Accepted {
     stream: std::net::TcpStream,
-    place: Place,
-}
-
-/// What a connection holds until it is closed.
-struct Place {
-    _connection: OwnedSemaphorePermit,
+    slot: ConnectionSlot,
     window: Window,
 }
 
@@ -67,15 +65,14 @@ impl GrpcServer {
         listener: TcpListener,
         cores: &Cores,
         routes: &Routes,
+        broker: Arc<Broker>,
         settings: &Settings,
     ) -> io::Result<Self> {
         let (stop, stopped) = watch::channel(false);
         // Half for messages, half for what is sent ahead of them.
         let half = settings.request_bytes_max / 2;
-        let admission = Admission::new(
-            settings.calls_max,
-            Room::new(half, settings.message_bytes_max),
-        );
+        let connections = Connections::new(ConnectionLimits::of_clients(settings.connections_max));
+        let admission = Admission::new(settings, half, connections.clone());
         let (mut tasks, mut queues) = (JoinSet::new(), Vec::new());
         for core in 0..cores.len() {
             let mut core_queues = CoreQueues::new();
@@ -90,8 +87,14 @@ impl GrpcServer {
             }
             queues.push(core_queues);
         }
-        let places = Places::new(settings.connections_max, Windows::new(half));
-        let accepting = accept(listener, queues, places, stopped)?;
+        let accepting = accept(
+            listener,
+            queues,
+            connections,
+            Windows::new(half),
+            broker,
+            stopped,
+        )?;
         tasks.spawn(async move {
             accepting.await;
             Ok(())
@@ -131,7 +134,7 @@ async fn serve(
 ) -> Result<(), tonic::transport::Error> {
     let connections = ReceiverStream::new(accepted).map(|accepted| {
         let stream = TcpStream::from_std(accepted.stream)?;
-        Ok::<_, io::Error>(Held::new(stream, accepted.place))
+        Ok::<_, io::Error>(Held::new(stream, accepted.slot, accepted.window))
     });
     let stop = async move {
         // An error means that the sender is gone: stop as well.

@@ -1,45 +1,86 @@
-//! A connection that holds its place among a bounded number of them until it is closed.
+//! A connection of an HTTP server that holds its slot, notes what it does, and fails once it has lost the slot.
 
 use std::io;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::sync::atomic::Ordering;
+use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tonic::transport::server::{Connected, TcpConnectInfo};
 
-/// A connection, and the place (a permit or several) that is given back with it.
-pub(crate) struct Held<S, P> {
-    stream: S,
-    _place: P,
+use crate::connections::ConnectionSlot;
+
+/// The empty line that ends the head of an HTTP/1 request, and the preface of HTTP/2.
+const END_OF_HEAD: &[u8] = b"\r\n\r\n";
+
+/// A connection, its slot, and what else is given back with it.
+pub(crate) struct Held<P> {
+    stream: TcpStream,
+    slot: ConnectionSlot,
+    /// How many bytes of [`END_OF_HEAD`] have come in a row.
+    greeting: usize,
+    _with: P,
 }
 
-impl<S, P> Held<S, P> {
-    pub(crate) fn new(stream: S, place: P) -> Self {
+impl<P> Held<P> {
+    pub(crate) fn new(stream: TcpStream, slot: ConnectionSlot, with: P) -> Self {
         Self {
             stream,
-            _place: place,
+            slot,
+            greeting: 0,
+            _with: with,
         }
+    }
+
+    fn check_open(&self, context: &Context<'_>) -> io::Result<()> {
+        match self.slot.activity.poll_closed(context) {
+            Poll::Ready(()) => Err(io::ErrorKind::ConnectionAborted.into()),
+            Poll::Pending => Ok(()),
+        }
+    }
+
+    fn received(&mut self, bytes: &[u8]) {
+        self.slot.activity.touch();
+        for byte in bytes {
+            match END_OF_HEAD.get(self.greeting) {
+                Some(next) => self.greeting = if byte == next { self.greeting + 1 } else { 0 },
+                None => break,
+            }
+        }
+        if self.greeting == END_OF_HEAD.len() {
+            self.slot.activity.greet();
+        }
+    }
+
+    fn sent(&self, bytes: usize) -> usize {
+        self.slot.activity.touch();
+        (self.slot.activity.sent_bytes).fetch_add(bytes, Ordering::Relaxed);
+        bytes
     }
 }
 
-impl<S: AsyncRead + Unpin, P: Unpin> AsyncRead for Held<S, P> {
+impl<P: Unpin> AsyncRead for Held<P> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(context, buffer)
+        self.check_open(context)?;
+        let before = buffer.filled().len();
+        ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
+        self.received(buffer.filled().get(before..).unwrap_or_default());
+        Poll::Ready(Ok(()))
     }
 }
 
-impl<S: AsyncWrite + Unpin, P: Unpin> AsyncWrite for Held<S, P> {
+impl<P: Unpin> AsyncWrite for Held<P> {
     fn poll_write(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(context, bytes)
+        self.poll_write_vectored(context, &[io::IoSlice::new(bytes)])
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -55,7 +96,9 @@ impl<S: AsyncWrite + Unpin, P: Unpin> AsyncWrite for Held<S, P> {
         context: &mut Context<'_>,
         parts: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(context, parts)
+        self.check_open(context)?;
+        let written = Pin::new(&mut self.stream).poll_write_vectored(context, parts);
+        written.map_ok(|bytes| self.sent(bytes))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -63,7 +106,7 @@ impl<S: AsyncWrite + Unpin, P: Unpin> AsyncWrite for Held<S, P> {
     }
 }
 
-impl<P> Connected for Held<TcpStream, P> {
+impl<P> Connected for Held<P> {
     type ConnectInfo = TcpConnectInfo;
 
     fn connect_info(&self) -> TcpConnectInfo {

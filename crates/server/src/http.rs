@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
@@ -12,15 +13,19 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::serve::Listener;
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::net::TcpListener;
 
+use crate::connections::{ConnectionLimits, Connections};
 use crate::health::Health;
 use crate::held::Held;
 use crate::metrics::{self, Metrics};
 
-/// Connections at a time; more wait. Whoever asks for health or metrics needs one.
-const CONNECTIONS_MAX: usize = 64;
+/// A new connection always gets in: a probe that is not answered has the broker killed.
+const LIMITS: ConnectionLimits = ConnectionLimits {
+    most: 64,
+    greeting_within: Duration::from_secs(5),
+    silent_after: Duration::ZERO,
+};
 
 /// What the handlers ask.
 #[derive(Clone)]
@@ -36,11 +41,15 @@ pub(crate) struct Shown {
 /// # Errors
 /// The listener cannot be used by the runtime.
 pub(crate) async fn serve(listener: std::net::TcpListener, shown: Shown) -> io::Result<()> {
+    let connections = Connections::new(LIMITS);
     let listener = Limited {
         listener: TcpListener::from_std(listener)?,
-        connections: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+        connections: connections.clone(),
     };
-    axum::serve(listener, router(shown)).await
+    tokio::select! {
+        served = axum::serve(listener, router(shown)) => served,
+        () = connections.sweep(|_| false) => Ok(()),
+    }
 }
 
 fn router(shown: Shown) -> Router {
@@ -108,21 +117,22 @@ async fn not_found(uri: Uri) -> Response {
     (StatusCode::NOT_FOUND, text).into_response()
 }
 
-/// Accepts no more connections than there are permits.
+/// Accepts connections within the limits.
 struct Limited {
     listener: TcpListener,
-    connections: Arc<Semaphore>,
+    connections: Connections,
 }
 
 impl Listener for Limited {
-    type Io = Held<TcpStream, Option<OwnedSemaphorePermit>>;
+    type Io = Held<()>;
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Self::Io, SocketAddr) {
-        // The semaphore is never closed.
-        let permit = self.connections.clone().acquire_owned().await.ok();
-        let (stream, address) = Listener::accept(&mut self.listener).await;
-        (Held::new(stream, permit), address)
+        // The connection before this one reads its request first: in a burst it would be the next to go.
+        tokio::task::yield_now().await;
+        let (stream, slot) = self.connections.accept(&self.listener).await;
+        let client = slot.client;
+        (Held::new(stream, slot, ()), client)
     }
 
     fn local_addr(&self) -> io::Result<SocketAddr> {

@@ -1,18 +1,20 @@
-//! The Kafka port: one thread accepts, every core serves its share of the connections.
+//! The Kafka ports: one thread accepts, every core serves its share of the connections.
 
+use std::future::poll_fn;
 use std::io;
 use std::net::TcpListener;
 use std::sync::Arc;
 
 use broker::Broker;
+use futures_util::future::select_all;
 use kafka_listener::Listener;
 use replication::Cores;
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::accept::next;
+use crate::connections::{ConnectionLimits, ConnectionSlot, Connections};
 use crate::settings::Settings;
 
 /// A running Kafka port.
@@ -24,30 +26,30 @@ pub(crate) struct KafkaServer {
 }
 
 impl KafkaServer {
-    /// Starts to accept on the caller's runtime, and to serve on the cores.
+    /// Starts to accept on the caller's runtime, and to serve on the cores. All ports but the first have a name.
     ///
     /// # Errors
     /// The listener cannot be used by the runtime.
     pub(crate) fn start(
-        listener: TcpListener,
+        ports: Vec<(Option<Arc<str>>, TcpListener)>,
         cores: &Cores,
         broker: Arc<Broker>,
         settings: &Settings,
     ) -> io::Result<Self> {
         let (stop, stopped) = watch::channel(false);
-        let listener = tokio::net::TcpListener::from_std(listener)?;
-        let most = usize::try_from(settings.connections_max).unwrap_or(Semaphore::MAX_PERMITS);
+        let watched = |(name, port)| Ok((name, tokio::net::TcpListener::from_std(port)?));
+        let ports = ports.into_iter().map(watched).collect::<io::Result<_>>()?;
         let kafka = Listener::new(broker, listener_settings(settings));
-        let doors = Doors {
-            listener,
-            places: Arc::new(Semaphore::new(most)),
+        let acceptor = Acceptor {
+            ports,
+            connections: Connections::new(ConnectionLimits::of_clients(settings.connections_max)),
             cores: (0..cores.len())
                 .map(|core| cores.handle(core).clone())
                 .collect(),
             kafka: kafka.clone(),
         };
         let mut serving = JoinSet::new();
-        serving.spawn(doors.serve(stopped));
+        serving.spawn(acceptor.serve(stopped));
         Ok(Self {
             stop,
             kafka,
@@ -81,47 +83,64 @@ impl KafkaServer {
     }
 }
 
-struct Doors {
-    listener: tokio::net::TcpListener,
-    places: Arc<Semaphore>,
+struct Acceptor {
+    ports: Vec<(Option<Arc<str>>, tokio::net::TcpListener)>,
+    connections: Connections,
     cores: Vec<Handle>,
     kafka: Arc<Listener>,
 }
 
-impl Doors {
-    async fn serve(self, mut stopped: watch::Receiver<bool>) {
-        let mut connections = JoinSet::new();
-        let take_place = || self.places.clone().try_acquire_owned().ok();
+impl Acceptor {
+    async fn serve(mut self, mut stopped: watch::Receiver<bool>) {
+        let mut tasks = JoinSet::new();
         let mut cores = self.cores.iter().cycle();
         let stop = stopped.clone();
+        let mut sweep = std::pin::pin!(self.connections.sweep(|_| false));
         loop {
-            tokio::select! {
-                (stream, place) = next(&self.listener, take_place) => {
-                    if let Some(core) = cores.next() {
-                        let served = serve(self.kafka.clone(), stream, place, stop.clone());
-                        connections.spawn_on(served, core);
-                    }
-                }
-                // Those that have ended make room.
-                Some(_) = connections.join_next() => {}
+            let ports = self.ports.iter();
+            let accepted =
+                select_all(ports.map(|(_, port)| Box::pin(self.connections.accept(port))));
+            let ((stream, slot), at) = tokio::select! {
+                (accepted, at, _) = accepted => (accepted, at),
+                Some(_) = tasks.join_next() => continue,
+                () = &mut sweep => continue,
                 // An error means that the sender is gone: stop as well.
                 _ = stopped.wait_for(|stop| *stop) => break,
+            };
+            let name = self.ports.get(at).and_then(|(name, _)| name.clone());
+            // The port that has accepted comes last next time: a flood on one does not starve the others.
+            self.ports.rotate_left(at + 1);
+            if let (Some(core), Ok(stream)) = (cores.next(), stream.into_std()) {
+                tasks.spawn_on(
+                    serve(self.kafka.clone(), stream, name, slot, stop.clone()),
+                    core,
+                );
             }
         }
-        drop(self.listener);
-        while connections.join_next().await.is_some() {}
+        self.ports.clear();
+        while tasks.join_next().await.is_some() {}
     }
 }
 
 async fn serve(
     kafka: Arc<Listener>,
     stream: std::net::TcpStream,
-    _place: OwnedSemaphorePermit,
+    listener: Option<Arc<str>>,
+    slot: ConnectionSlot,
     stopped: watch::Receiver<bool>,
 ) {
-    match TcpStream::from_std(stream) {
-        Ok(stream) => kafka.serve(stream, stopped).await,
-        Err(error) => tracing::error!(%error, "a connection cannot be served"),
+    let stream = match TcpStream::from_std(stream) {
+        Ok(stream) => stream,
+        Err(error) => return tracing::error!(%error, "a connection cannot be served"),
+    };
+    let activity = slot.activity.clone();
+    let on_request = move || {
+        activity.greet();
+        activity.touch();
+    };
+    tokio::select! {
+        () = kafka.serve(stream, listener, on_request, stopped) => {}
+        () = poll_fn(|context| slot.activity.poll_closed(context)) => {}
     }
 }
 
@@ -129,8 +148,9 @@ async fn serve(
 fn listener_settings(settings: &Settings) -> kafka_listener::Settings {
     let bytes = usize::try_from(settings.kafka_request_bytes_max).unwrap_or(usize::MAX);
     let memory = usize::try_from(settings.request_bytes_max).unwrap_or(usize::MAX);
+    let directory = std::path::absolute(&settings.data).unwrap_or_else(|_| settings.data.clone());
     kafka_listener::Settings {
-        data_directory: settings.data.display().to_string(),
+        data_directory: directory.display().to_string(),
         ..kafka_listener::Settings::new(bytes, memory)
     }
 }

@@ -3,10 +3,10 @@
 //! It wires the crates together and is the only place that reads flags, the environment and the config
 //! file. It knows no use case: what a request means is `broker`'s, how it is spoken is `grpc-api`'s.
 
-mod accept;
 mod advertised;
 mod args;
 mod cluster;
+mod connections;
 mod data_directory;
 mod grpc;
 mod health;
@@ -15,6 +15,7 @@ mod http;
 mod kafka;
 mod listen;
 mod logging;
+mod machine;
 mod membership;
 mod metrics;
 mod open_files;

@@ -2,13 +2,18 @@
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener};
+use std::time::Duration;
 
 use thiserror::Error;
+use tokio::task::JoinSet;
 
 use crate::settings::ListenAddress;
 
 /// Connections that may wait to be accepted.
 const BACKLOG: i32 = 4096;
+
+/// A client that comes so soon after the start waits for it.
+const QUICK_START: Duration = Duration::from_secs(3);
 
 /// A listener that is bound.
 #[derive(Debug)]
@@ -22,9 +27,10 @@ pub(crate) struct Bound {
 /// Why nothing can listen at an address.
 #[derive(Debug, Error)]
 #[error(
-    "{}: {address} (setting {setting}); {}choose another with --{setting}",
+    "{}: {address} (setting {setting}); {}choose another with --{}",
     reason(source),
-    hint(source)
+    hint(source),
+    setting.replace('_', "-")
 )]
 pub struct BindError {
     /// The setting.
@@ -62,6 +68,25 @@ pub(crate) fn bind(setting: &'static str, address: &ListenAddress) -> Result<Bou
         );
     }
     Ok(bound)
+}
+
+/// Closes the connections that come to these ports once a start has taken [`QUICK_START`], until the result is dropped: while a
+/// broker recovers or waits for its cluster, clients are to try another one.
+///
+/// # Errors
+/// No file handle is left.
+pub(crate) fn turn_away_clients<'a>(
+    ports: impl Iterator<Item = &'a Bound>,
+) -> io::Result<JoinSet<()>> {
+    let mut tasks = JoinSet::new();
+    for port in ports {
+        let listener = tokio::net::TcpListener::from_std(port.listener.try_clone()?)?;
+        tasks.spawn(async move {
+            tokio::time::sleep(QUICK_START).await;
+            while listener.accept().await.is_ok() {}
+        });
+    }
+    Ok(tasks)
 }
 
 fn reason(error: &io::Error) -> String {

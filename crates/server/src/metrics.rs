@@ -94,6 +94,7 @@ fn install() -> Result<Metrics, String> {
     metrics::set_global_recorder(recording).map_err(|error| error.to_string())?;
     // What is counted where it is seldom met stands at 0 until then, rather than nowhere.
     metrics::counter!("strandline_connections_refused_total").increment(0);
+    metrics::counter!("strandline_connections_evicted_total").increment(0);
     metrics::counter!("strandline_calls_refused_total").increment(0);
     Ok(metrics)
 }

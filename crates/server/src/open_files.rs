@@ -9,6 +9,8 @@ use std::num::NonZeroUsize;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use segment_log::LogDirectorySettings;
 
+use crate::machine;
+
 /// `OPEN_MAX` of macOS, which refuses more where the hard limit is "unlimited".
 const OPEN_MAX: u64 = 10_240;
 
@@ -38,10 +40,13 @@ pub fn raise_open_files_limit() {
     }
 }
 
-/// Lowers the bounds on open segment files to what the process may open.
+/// Lowers the bounds on open segment files to what the process may open and map.
 pub(crate) fn fit_open_files_limit(wanted: LogDirectorySettings) -> LogDirectorySettings {
     let limit = getrlimit(Resource::Nofile).current;
     let limit = limit.map_or(usize::MAX, |limit| limit.try_into().unwrap_or(usize::MAX));
+    // Every open segment file may be mapped, too.
+    let maps = machine::maps_max().and_then(|maps| usize::try_from(maps).ok());
+    let limit = limit.min(maps.unwrap_or(usize::MAX));
     let fitting = fit(wanted, limit);
     if fitting.open_segments_max < wanted.open_segments_max {
         let (wanted, now) = (wanted.open_segments_max, fitting.open_segments_max);
@@ -49,7 +54,7 @@ pub(crate) fn fit_open_files_limit(wanted: LogDirectorySettings) -> LogDirectory
             limit,
             wanted,
             now,
-            "lowered open_segments_max to a quarter of the limit of open files"
+            "lowered open_segments_max to a quarter of the limit of open files, or of vm.max_map_count"
         );
     }
     fitting

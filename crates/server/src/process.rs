@@ -7,6 +7,7 @@
 //!         ─ note the clean stop ─ unlock
 //! ```
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -28,7 +29,7 @@ use crate::grpc::GrpcServer;
 use crate::health::Health;
 use crate::http::{self, Shown};
 use crate::kafka::KafkaServer;
-use crate::listen::{Bound, bind};
+use crate::listen::{Bound, bind, turn_away_clients};
 use crate::membership;
 use crate::metrics::Metrics;
 use crate::settings::{Settings, table};
@@ -69,11 +70,16 @@ pub async fn serve(
     let grpc = bind(table::GRPC.name, &settings.grpc)?;
     let http = bind(table::HTTP.name, &settings.http)?;
     let kafka = bind(table::KAFKA.name, &settings.kafka)?;
+    let mut further = BTreeMap::new();
+    for (name, address) in &settings.kafka_listeners {
+        further.insert(name.clone(), bind(table::KAFKA_LISTENERS.name, address)?);
+    }
     let peer = match settings.is_alone() {
         true => None,
         false => Some(bind(table::PEER.name, &settings.peer)?),
     };
     log_start(&settings, &directory);
+    let turning_away = turn_away_clients([&grpc, &kafka].into_iter().chain(further.values()))?;
     let addresses = Ready {
         id: settings.id,
         grpc: grpc.address,
@@ -120,7 +126,7 @@ pub async fn serve(
         clock.clone(),
     )?;
 
-    let listeners = (grpc, kafka);
+    let listeners = (grpc, kafka, further);
     let start = start(
         &settings, &directory, &storage, place, &clock, &health, listeners,
     );
@@ -131,6 +137,7 @@ pub async fn serve(
             return Ok(directory.close()?);
         }
     };
+    drop(turning_away);
     let reporter = running.reporter.clone();
     let announced = async {
         announce(&health, &reporter, &addresses, ready).await;
@@ -165,9 +172,9 @@ async fn start(
     place: Place,
     clock: &Arc<dyn Clock>,
     health: &Arc<Health>,
-    (grpc, kafka): (Bound, Bound),
+    (grpc, kafka, further): (Bound, Bound, BTreeMap<String, Bound>),
 ) -> Result<Running, RunError> {
-    let broker_settings = broker_settings(settings, place.identity, place.formation);
+    let broker_settings = broker_settings(settings, place.identity, place.formation, &further);
     let replication = storage.replication().clone();
     let broker = match storage.network() {
         None => {
@@ -193,8 +200,15 @@ async fn start(
     grpc_api::set_started(&api.health).await;
     let cores = storage.cores();
     let listened_at = (grpc.address, kafka.address);
-    let grpc = GrpcServer::start(grpc.listener, cores, &api.routes, settings)?;
-    let kafka = KafkaServer::start(kafka.listener, cores, broker.clone(), settings)?;
+    let grpc = GrpcServer::start(grpc.listener, cores, &api.routes, broker.clone(), settings)?;
+    let further = further
+        .into_iter()
+        .map(|(name, bound)| (Some(name.into()), bound.listener));
+    let ports = [(None, kafka.listener)]
+        .into_iter()
+        .chain(further)
+        .collect();
+    let kafka = KafkaServer::start(ports, cores, broker.clone(), settings)?;
     let mut telling = JoinSet::new();
     telling.spawn(advertised::check(
         broker.clone(),

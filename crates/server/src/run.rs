@@ -7,9 +7,9 @@ use tokio::runtime::Builder;
 
 use crate::open_files::raise_open_files_limit;
 use crate::process::{Ready, serve};
-use crate::settings::Settings;
 use crate::settings::print::print_config;
 use crate::settings::sources::Sources;
+use crate::settings::{Settings, variables};
 use crate::signals::Signals;
 use crate::{BrokerArgs, RunError, logging};
 
@@ -21,11 +21,19 @@ pub fn run(args: BrokerArgs) -> Result<(), RunError> {
     let environment = |name: &str| std::env::var_os(name);
     let sources = Sources::gather(&args.flags, &environment)?;
     let settings = Settings::resolve(&sources)?;
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    let warnings = variables::warnings(names);
     if args.print_config {
+        for warning in warnings {
+            writeln!(std::io::stderr(), "warning: {warning}")?;
+        }
         let config = print_config(&sources)?;
         return Ok(std::io::stdout().write_all(config.as_bytes())?);
     }
     logging::start(&settings.log_level, settings.log_format);
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
     raise_open_files_limit();
     install_bus_error_handler()?;
     // Signals, HTTP and what is done now and then; connections and partitions live on the cores' threads.

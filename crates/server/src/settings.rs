@@ -2,6 +2,7 @@
 //!
 //! [`table`] holds every setting with its default and bounds. Nobody else reads the environment.
 
+mod by_machine;
 mod cluster;
 mod error;
 mod file;
@@ -10,9 +11,10 @@ pub(crate) mod kind;
 pub(crate) mod print;
 pub(crate) mod setting;
 pub(crate) mod sources;
-mod suggest;
 pub(crate) mod table;
+pub(crate) mod variables;
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -27,10 +29,13 @@ use cluster::Own;
 use model::limits::GRPC_MESSAGE_BYTES_DEFAULT;
 use sources::Sources;
 
-use crate::BrokerArgs;
+use crate::{BrokerArgs, machine};
 
 /// Kafka's `socket.request.max.bytes`.
 const KAFKA_REQUEST_BYTES_DEFAULT: u64 = 100 << 20;
+
+/// `request_bytes_max` where memory is not small.
+const REQUEST_BYTES_DEFAULT: u64 = 512 << 20;
 
 /// How log lines are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +67,10 @@ pub struct Settings {
     pub advertise_peer: Option<ListenAddress>,
     /// What Kafka's clients are told to connect to, where it was set.
     pub advertise_kafka: Option<ListenAddress>,
+    /// Further listeners for Kafka's clients, by name.
+    pub kafka_listeners: BTreeMap<String, ListenAddress>,
+    /// What their clients are told to connect to, where it was set.
+    pub advertise_kafka_listeners: BTreeMap<String, ListenAddress>,
     /// Where the other brokers are found; empty for a broker alone.
     pub cluster_peers: Vec<ListenAddress>,
     /// How many brokers form the cluster: those of the numbers below.
@@ -108,7 +117,9 @@ pub struct Settings {
     pub fetch_wait_max: Duration,
     /// What one partition may hold uncommitted, in bytes.
     pub uncommitted_bytes_max: u64,
-    /// Most open gRPC connections.
+    /// Most replicas that new partitions may bring this broker to.
+    pub replicas_max: u64,
+    /// Most open connections of a port.
     pub connections_max: u64,
     /// Most open calls of all connections.
     pub calls_max: u64,
@@ -149,8 +160,11 @@ impl Settings {
         let cluster_peers = sources.optional(&table::CLUSTER_PEERS)?.unwrap_or_default();
         let initial_brokers = sources.optional(&table::INITIAL_BROKERS)?.map(narrow);
         let message_bytes_max = sources.value(&table::MESSAGE_BYTES_MAX)?;
-        let request_bytes_max = sources.value(&table::REQUEST_BYTES_MAX)?;
         let kafka_request_bytes_max = sources.optional(&table::KAFKA_REQUEST_BYTES_MAX)?;
+        let request_bytes_max = request_bytes_max(sources)?;
+        let kafka_listeners = sources
+            .optional(&table::KAFKA_LISTENERS)?
+            .unwrap_or_default();
         let settings = Self {
             data: sources.value(&table::DATA)?,
             id: own.id,
@@ -161,6 +175,8 @@ impl Settings {
             advertise_grpc: own.address(sources, &table::ADVERTISE_GRPC)?,
             advertise_peer: own.address(sources, &table::ADVERTISE_PEER)?,
             advertise_kafka: own.address(sources, &table::ADVERTISE_KAFKA)?,
+            advertise_kafka_listeners: own.listener_addresses(sources, &kafka_listeners)?,
+            kafka_listeners,
             initial_brokers: cluster::initial_brokers(&cluster_peers, initial_brokers)?,
             cluster_peers,
             cluster_name: sources.value(&table::CLUSTER_NAME)?,
@@ -185,6 +201,7 @@ impl Settings {
             fetch_bytes_in_flight_max: sources.value(&table::FETCH_BYTES_IN_FLIGHT_MAX)?,
             fetch_wait_max: sources.value(&table::FETCH_WAIT_MAX)?,
             uncommitted_bytes_max: sources.value(&table::UNCOMMITTED_BYTES_MAX)?,
+            replicas_max: sources.value(&table::REPLICAS_MAX)?,
             connections_max: sources.value(&table::CONNECTIONS_MAX)?,
             calls_max: sources.value(&table::CALLS_MAX)?,
             streams_per_connection_max: narrow(sources.value(&table::STREAMS_PER_CONNECTION_MAX)?),
@@ -206,12 +223,17 @@ impl Settings {
 
     /// What no single setting's bounds can say.
     fn check_together(&self) -> Result<(), SettingsError> {
-        let listeners = [
+        let mut listeners = vec![
             (table::GRPC.name, &self.grpc),
             (table::PEER.name, &self.peer),
             (table::HTTP.name, &self.http),
             (table::KAFKA.name, &self.kafka),
         ];
+        listeners.extend(
+            self.kafka_listeners
+                .values()
+                .map(|address| (table::KAFKA_LISTENERS.name, address)),
+        );
         for (at, (first, address)) in listeners.iter().enumerate() {
             let mut others = listeners.iter().skip(at + 1);
             let same = others.find(|(_, other)| address.port != 0 && other == address);
@@ -223,6 +245,7 @@ impl Settings {
                 });
             }
         }
+        by_machine::check_threads(self.cores + self.sync_threads, machine::threads_max())?;
         cluster::check_election(self.election_timeout, self.heartbeat_interval)?;
         let messages = [
             (table::MESSAGE_BYTES_MAX.name, self.message_bytes_max),
@@ -259,6 +282,20 @@ fn kafka_request_bytes(message_bytes_max: u64, request_bytes_max: u64) -> u64 {
 /// The table's bounds keep these within 32 bits.
 fn narrow(value: u64) -> u32 {
     u32::try_from(value).unwrap_or(u32::MAX)
+}
+
+/// Where its default is fitted to a small machine, it still holds two of the largest requests that were asked for.
+fn request_bytes_max(sources: &Sources<'_>) -> Result<u64, SettingsError> {
+    let bytes = sources.value(&table::REQUEST_BYTES_MAX)?;
+    let given = sources.given(&table::REQUEST_BYTES_MAX)?;
+    if given.is_none_or(|given| given.source != Source::Default) {
+        return Ok(bytes);
+    }
+    let of_kafka = sources.optional(&table::KAFKA_REQUEST_BYTES_MAX)?;
+    let largest = sources
+        .value(&table::MESSAGE_BYTES_MAX)?
+        .max(of_kafka.unwrap_or(0));
+    Ok(bytes.max(REQUEST_BYTES_DEFAULT.min(2 * largest)))
 }
 
 #[cfg(test)]

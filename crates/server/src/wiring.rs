@@ -1,11 +1,13 @@
 //! Settings of the process turned into those of the crates it wires.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use broker::{BrokerIdentity, BrokerSettings, Formation};
 use model::BrokerId;
 
 use crate::data_directory::DataDirectory;
+use crate::listen::Bound;
 use crate::settings::{ListenAddress, Settings, host_name};
 
 /// Who this broker is; `peer_address` is where others reach it.
@@ -35,9 +37,22 @@ pub(crate) fn broker_settings(
     settings: &Settings,
     identity: BrokerIdentity,
     formation: Formation,
+    kafka_listeners: &BTreeMap<String, Bound>,
 ) -> BrokerSettings {
+    let kafka_listeners = kafka_listeners.iter().filter_map(|(name, bound)| {
+        let (set, listener) = (
+            settings.advertise_kafka_listeners.get(name),
+            settings.kafka_listeners.get(name)?,
+        );
+        Some((
+            name.clone(),
+            advertised(set, listener, bound.address).to_string(),
+        ))
+    });
     BrokerSettings {
         formation,
+        kafka_listeners: kafka_listeners.collect(),
+        replicas_max: settings.replicas_max,
         auto_create_topics: settings.auto_create_topics,
         default_partitions: settings.default_partitions,
         produce_bytes_in_flight_max: settings.produce_bytes_in_flight_max,

@@ -12,6 +12,8 @@ use replication::peer::{
 };
 use tokio::time::Instant;
 
+use super::policy::metadata_format;
+
 /// How old the answer may be to who is there.
 const REACHABLE_AGE_MAX: Duration = Duration::from_millis(100);
 
@@ -76,6 +78,18 @@ impl Neighbours for PeerNeighbours {
             .is_some_and(|(_, reachable)| reachable.contains(&broker))
     }
 
+    fn metadata_format(&self, broker: BrokerId) -> Option<u8> {
+        let mut peers = self.network.peers().into_iter();
+        let peer = peers.find(|peer| peer.connected && peer.hello.broker == broker)?;
+        Some(metadata_format(&peer.hello))
+    }
+
+    fn was_of_first_release(&self, broker: BrokerId) -> bool {
+        let is_old = |hello| metadata_format(hello) == metadata::format::FORMAT_VERSION_RELEASED;
+        let peers = self.network.peers();
+        (peers.iter()).any(|peer| peer.hello.broker == broker && is_old(&peer.hello))
+    }
+
     fn load(&self, broker: BrokerId) -> Option<BrokerLoad> {
         let (numbers, _) = self.network.leaders().numbers_of(broker)?;
         Some(BrokerLoad {
@@ -83,6 +97,8 @@ impl Neighbours for PeerNeighbours {
             replicas: numbers.replicas,
             leaders: numbers.leaders,
             is_leaving: numbers.draining,
+            replicas_max: numbers.replicas_max,
+            free_bytes: numbers.free_bytes,
         })
     }
 
@@ -92,6 +108,8 @@ impl Neighbours for PeerNeighbours {
             replicas: load.replicas,
             leaders: load.leaders,
             draining: load.is_leaving,
+            replicas_max: load.replicas_max,
+            free_bytes: load.free_bytes,
         });
     }
 

@@ -1,9 +1,10 @@
 //! Judges peers by what the metadata knows of them: no disk that was replaced or is another broker's, no older copy of a
-//! disk, no broker that has left and comes back on its old disk.
+//! disk, no broker that has left and comes back on its old disk, none that cannot read the metadata.
 
 use std::sync::{Arc, Weak};
 
 use broker::Broker;
+use metadata::format::FORMAT_VERSION_RELEASED;
 use replication::peer::{Hello, PeerPolicy};
 
 /// The brokers that the metadata knows, for as long as this one runs.
@@ -21,11 +22,28 @@ impl KnownBrokers {
 
 impl PeerPolicy for KnownBrokers {
     fn judge(&self, peer: &Hello) -> Result<(), String> {
-        let (Some(broker), Some(member)) = (self.broker.upgrade(), peer.standing.member()) else {
+        let Some(broker) = self.broker.upgrade() else {
+            return Ok(());
+        };
+        let (reads, needed) = (metadata_format(peer), broker.metadata_version());
+        if reads < needed {
+            return Err(format!(
+                "broker {} reads version {reads} of the metadata's format, and the cluster uses version {needed} since a \
+                 throttle or a further Kafka listener was set; upgrade it",
+                peer.broker
+            ));
+        }
+        let Some(member) = peer.standing.member() else {
             return Ok(());
         };
         let start = (peer.start_counter, peer.epoch);
         let judged = broker.judge_peer(peer.broker, peer.disk, start, member.replica);
         judged.map_err(|refusal| refusal.to_string())
     }
+}
+
+/// The newest version of the metadata's format that a peer reads.
+pub(super) fn metadata_format(peer: &Hello) -> u8 {
+    let said = u8::try_from(peer.metadata_format).unwrap_or(u8::MAX);
+    said.max(FORMAT_VERSION_RELEASED)
 }

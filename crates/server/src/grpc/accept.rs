@@ -2,38 +2,18 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
+use broker::Broker;
 use tokio::net::TcpListener;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 
 use super::windows::Windows;
-use super::{Accepted, CoreQueues, Place};
-use crate::accept::next;
+use super::{Accepted, CoreQueues};
+use crate::connections::{Activity, Connections};
 
-/// The places that connections may have.
-pub(super) struct Places {
-    connections: Arc<Semaphore>,
-    windows: Windows,
-}
-
-impl Places {
-    pub(super) fn new(connections_max: u64, windows: Windows) -> Self {
-        let most = usize::try_from(connections_max).unwrap_or(Semaphore::MAX_PERMITS);
-        Self {
-            connections: Arc::new(Semaphore::new(most)),
-            windows,
-        }
-    }
-
-    /// A place; `None` where every one is taken.
-    fn take(&self) -> Option<Place> {
-        let connection = self.connections.clone().try_acquire_owned().ok()?;
-        Some(Place {
-            _connection: connection,
-            window: self.windows.take(),
-        })
-    }
-}
+/// What a client must take of its responses between two sweeps, a second, while fetches wait for memory.
+const SENT_BYTES_MIN: usize = 64 << 10;
 
 /// The loop that accepts. It ends, and closes the listener, once it is told to stop.
 ///
@@ -42,24 +22,45 @@ impl Places {
 pub(super) fn accept(
     listener: std::net::TcpListener,
     queues: Vec<CoreQueues>,
-    places: Places,
+    connections: Connections,
+    windows: Windows,
+    broker: Arc<Broker>,
     mut stopped: watch::Receiver<bool>,
 ) -> io::Result<impl Future<Output = ()>> {
     let listener = TcpListener::from_std(listener)?;
-    let accept_all = async move {
-        for core in queues.iter().cycle() {
-            let (stream, place) = next(&listener, || places.take()).await;
-            if let Some(queue) = core.get(place.window.width) {
-                // The core is gone only when the process ends, and then the connection may go too.
-                let _ = queue.send(Accepted { stream, place }).await;
-            }
-        }
-    };
     Ok(async move {
+        let accept_all = async {
+            for core in queues.iter().cycle() {
+                let (stream, slot) = connections.accept(&listener).await;
+                let window = windows.take();
+                if let (Some(queue), Ok(stream)) = (core.get(window.width), stream.into_std()) {
+                    // The core is gone only when the process ends, and then the connection may go too.
+                    let _ = queue
+                        .send(Accepted {
+                            stream,
+                            slot,
+                            window,
+                        })
+                        .await;
+                }
+            }
+        };
+        let is_in_the_way =
+            |activity: &Activity| is_slow(activity) && broker.is_short_of_fetch_memory();
         tokio::select! {
             () = accept_all => {}
+            () = connections.sweep(is_in_the_way) => {}
             // An error means that the sender is gone: stop as well.
             _ = stopped.wait_for(|stop| *stop) => {}
         }
     })
+}
+
+/// Whether a response was blocked at the last sweep and now, and hardly anything was sent in between. Only closing the connection
+/// frees what HTTP/2 has buffered of it.
+fn is_slow(activity: &Activity) -> bool {
+    let is_blocked = activity.blocked_responses.load(Ordering::Relaxed) > 0;
+    // Where none is blocked the next interval counts as fast: a response may begin at its very end.
+    let begins_at = if is_blocked { 0 } else { SENT_BYTES_MIN };
+    activity.sent_bytes.swap(begins_at, Ordering::Relaxed) < SENT_BYTES_MIN && is_blocked
 }

@@ -2,17 +2,22 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
+use broker::ArrivalMemory;
 use http_body::Body as HttpBody;
 use rpc::{Reason, v1};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
+use tonic::transport::server::TcpConnectInfo;
 use tower::{Layer, Service};
 
-use super::arriving::{Arriving, Kept, Room};
+use super::arriving::{Arriving, Kept};
+use super::calls::{CallSlot, Calls};
+use crate::connections::Connections;
+use crate::settings::Settings;
 
 /// Calls to which a client sends one message after the other. Each message of all others is kept in mind until the
 /// call is answered.
@@ -24,19 +29,31 @@ const PROBES: &str = "/grpc.health.v1.Health/Check";
 /// What all connections share.
 #[derive(Clone)]
 pub(super) struct Admission {
-    calls: Arc<Semaphore>,
-    calls_max: u64,
-    room: Room,
+    calls: Arc<Calls>,
+    connections: Connections,
+    memory: ArrivalMemory,
+    message_bytes_max: usize,
 }
 
 impl Admission {
-    pub(super) fn new(calls_max: u64, room: Room) -> Self {
-        let permits = usize::try_from(calls_max).unwrap_or(Semaphore::MAX_PERMITS);
+    /// Messages that arrive may hold `memory_bytes` together.
+    pub(super) fn new(settings: &Settings, memory_bytes: u64, connections: Connections) -> Self {
+        let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
+        let message_bytes_max = size(settings.message_bytes_max);
         Self {
-            calls: Arc::new(Semaphore::new(permits)),
-            calls_max,
-            room,
+            calls: Calls::new(size(settings.calls_max)),
+            connections,
+            memory: ArrivalMemory::new(message_bytes_max, size(memory_bytes)),
+            message_bytes_max,
         }
+    }
+
+    fn open_call(&self, request: &Request<Body>) -> Option<CallSlot> {
+        let client = request
+            .extensions()
+            .get::<TcpConnectInfo>()?
+            .remote_addr()?;
+        self.calls.open(client.ip(), self.connections.of(client)?)
     }
 }
 
@@ -73,38 +90,76 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let call = self.admission.calls.clone().try_acquire_owned().ok();
+        let call = self.admission.open_call(&request);
         if call.is_none() && request.uri().path() != PROBES {
             metrics::counter!("strandline_calls_refused_total").increment(1);
-            let refused = refusal(self.admission.calls_max).into_http();
+            let refused = refusal(self.admission.calls.most).into_http();
             return Box::pin(std::future::ready(Ok(refused)));
         }
         let path = request.uri().path();
         let is_stream = STREAMS.iter().any(|stream| path.ends_with(stream));
         let kept = Kept::default();
-        let room = self.admission.room.clone();
+        let (memory, most) = (
+            self.admission.memory.clone(),
+            self.admission.message_bytes_max,
+        );
+        let until_answered = (!is_stream).then(|| kept.clone());
         let request =
-            request.map(|body| Body::new(Arriving::new(body, room, kept.clone(), !is_stream)));
+            request.map(|body| Body::new(Arriving::new(body, memory, most, until_answered)));
         let response = self.service.call(request);
         Box::pin(async move {
             let response = response.await?;
             drop(kept);
-            Ok(response.map(|body| Body::new(Answering { body, _call: call })))
+            Ok(response.map(|body| {
+                Body::new(Answering {
+                    body,
+                    call,
+                    is_blocked: false,
+                    tail: None,
+                })
+            }))
         })
     }
 }
 
-fn refusal(calls_max: u64) -> Status {
+fn refusal(calls_max: usize) -> Status {
     let message = format!(
-        "{calls_max} calls are open already, as many as the broker's calls_max allows; try again in a moment"
+        "too many calls are open: the broker's calls_max allows {calls_max}, and keeps the last quarter for clients with few; try again in a moment"
     );
     v1::Error::new(Reason::Overloaded, message).into()
 }
 
+/// A piece of a response is large from this size on; so much of it is held back.
+const LARGE_PIECE_BYTES: usize = 512 << 10;
+const TAIL_BYTES: usize = 1 << 10;
+
 /// The body of a response: the call counts until it is sent.
 struct Answering {
     body: Body,
-    _call: Option<OwnedSemaphorePermit>,
+    call: Option<CallSlot>,
+    /// Whether the connection has taken data and not asked for more: it does once the client has room.
+    is_blocked: bool,
+    /// The end of a large piece. HTTP/2 buffers a piece whole: with this held back, the response counts until most of it is sent.
+    tail: Option<bytes::Bytes>,
+}
+
+impl Answering {
+    fn set_blocked(&mut self, is_blocked: bool) {
+        let was_blocked = std::mem::replace(&mut self.is_blocked, is_blocked);
+        if let Some(call) = self.call.as_ref().filter(|_| was_blocked != is_blocked) {
+            let blocked = &call.connection.blocked_responses;
+            match is_blocked {
+                true => blocked.fetch_add(1, Ordering::Relaxed),
+                false => blocked.fetch_sub(1, Ordering::Relaxed),
+            };
+        }
+    }
+}
+
+impl Drop for Answering {
+    fn drop(&mut self) {
+        self.set_blocked(false);
+    }
 }
 
 impl HttpBody for Answering {
@@ -115,14 +170,21 @@ impl HttpBody for Answering {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<http_body::Frame<bytes::Bytes>, Status>>> {
-        Pin::new(&mut self.body).poll_frame(context)
+        if let Some(tail) = self.tail.take() {
+            return Poll::Ready(Some(Ok(http_body::Frame::data(tail))));
+        }
+        let mut frame = Pin::new(&mut self.body).poll_frame(context);
+        if let Poll::Ready(Some(Ok(frame))) = &mut frame
+            && let Some(piece) = frame.data_mut()
+            && piece.len() >= LARGE_PIECE_BYTES
+        {
+            self.tail = Some(piece.split_off(piece.len() - TAIL_BYTES));
+        }
+        self.set_blocked(matches!(frame, Poll::Ready(Some(_))));
+        frame
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> http_body::SizeHint {
-        self.body.size_hint()
+        self.tail.is_none() && self.body.is_end_stream()
     }
 }

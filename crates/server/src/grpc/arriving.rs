@@ -1,163 +1,218 @@
 //! The body of a request, handed on only as far as there is memory for its messages.
 //!
-//! A message's room is taken, whole, before its prefix goes on to the decoder, which allocates by it, and while
-//! nothing else is held: so those who hold room never wait for more. A stream gives it back when the decoder asks
-//! for what follows (by then the message counts in the broker's own budget); a call that has one message keeps it
-//! until it is answered.
+//! A large message is gathered here, in memory that is taken in steps as its bytes come, and goes on to the decoder whole: the
+//! decoder allocates by the prefix. A stream gives the memory back when the decoder asks for what follows (by then the message
+//! counts in the broker's own budget); a call that has one message keeps it until it is answered.
 
+use std::collections::VecDeque;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use broker::{Arrival, ArrivalMemory};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http_body::{Body as HttpBody, Frame};
+use parking_lot::Mutex;
 use rpc::framing::MessageBounds;
 use rpc::{Reason, v1};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::Sleep;
-use tokio_util::sync::PollSemaphore;
+use tokio::time::{Instant, Sleep, sleep_until};
 use tonic::Status;
 use tonic::body::Body;
 
 /// Messages up to this length are not counted: their number is bounded by that of the calls.
-const SMALL_BYTES: u32 = 16 << 10;
+const SMALL_BYTES: usize = 16 << 10;
 
-/// How long a message that holds room may make no progress.
-const STALL_MAX: Duration = Duration::from_secs(30);
+/// A message takes memory for up to so many times what has come of it.
+const GROWTH: usize = 4;
 
-/// The memory that messages may hold while they arrive.
-#[derive(Clone)]
-pub(super) struct Room {
-    /// A permit is 1 KiB.
-    left: Arc<Semaphore>,
-    message_bytes_max: u64,
-}
+/// A message must come at this rate, and has so much more time.
+const BYTES_PER_SECOND_MIN: usize = 64 << 10;
+const GRACE: Duration = Duration::from_secs(30);
 
-/// The room of one call, where that is kept until the call is answered.
-pub(super) type Kept = Arc<Mutex<Option<OwnedSemaphorePermit>>>;
+/// While others wait for memory it must keep that rate in each such interval.
+const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
-impl Room {
-    /// Room for so many bytes. A larger message than `message_bytes_max` will be refused by the decoder.
-    pub(super) fn new(bytes: u64, message_bytes_max: u64) -> Self {
-        let kibibytes = usize::try_from(bytes / 1024).unwrap_or(Semaphore::MAX_PERMITS);
-        Self {
-            left: Arc::new(Semaphore::new(kibibytes.min(Semaphore::MAX_PERMITS))),
-            message_bytes_max,
-        }
-    }
-
-    /// Permits for a message: never more than there are, for half of them hold the largest message.
-    fn permits(&self, length: u32) -> u32 {
-        let bytes = u64::from(length).min(self.message_bytes_max);
-        u32::try_from(bytes / 1024).unwrap_or(u32::MAX)
-    }
-}
+/// The memory of a call's message, where that is kept until the call is answered.
+pub(super) type Kept = Arc<Mutex<Option<Arrival>>>;
 
 /// A request's body.
 pub(super) struct Arriving {
     body: Body,
-    room: Room,
-    wait: PollSemaphore,
+    memory: ArrivalMemory,
+    message_bytes_max: usize,
     bounds: MessageBounds,
-    /// Whether a large message has begun and not ended.
-    is_in_large: bool,
-    /// Received, and not handed on.
+    /// Received, and not looked at.
     rest: Bytes,
     /// The length of the data that `rest` is the end of.
     received_bytes: usize,
-    /// `rest` up to here goes on once there is room for a message of this length.
-    waiting: Option<(usize, u32)>,
-    kept: Kept,
-    /// Whether what is kept is kept until the call is answered.
-    until_answered: bool,
-    stall: Option<Pin<Box<Sleep>>>,
+    large: Option<LargeMessage>,
+    /// Parts that go on before anything else is looked at.
+    ready: VecDeque<Bytes>,
+    /// The memory of the last large message.
+    handed_on: Option<Arrival>,
+    until_answered: Option<Kept>,
+}
+
+/// A large message that has begun.
+struct LargeMessage {
+    /// What came before it and its prefix; held back, too.
+    head: Bytes,
+    length: usize,
+    gathered: Vec<u8>,
+    /// `None` while `growing` has it.
+    arrival: Option<Arrival>,
+    growing: Option<BoxFuture<'static, Arrival>>,
+    /// When it began, or last had to wait for memory; and how much of it had come then.
+    since: (Instant, usize),
+    /// The same for the interval that is looked at.
+    looked: (Instant, usize),
+    deadline: Option<Pin<Box<Sleep>>>,
 }
 
 impl Arriving {
-    pub(super) fn new(body: Body, room: Room, kept: Kept, until_answered: bool) -> Self {
+    pub(super) fn new(
+        body: Body,
+        memory: ArrivalMemory,
+        message_bytes_max: usize,
+        until_answered: Option<Kept>,
+    ) -> Self {
         Self {
             body,
-            wait: PollSemaphore::new(room.left.clone()),
-            room,
+            memory,
+            message_bytes_max,
             bounds: MessageBounds::default(),
-            is_in_large: false,
             rest: Bytes::new(),
             received_bytes: 0,
-            waiting: None,
-            kept,
+            large: None,
+            ready: VecDeque::new(),
+            handed_on: None,
             until_answered,
-            stall: None,
         }
     }
 
-    fn keep(&self, permit: Option<OwnedSemaphorePermit>) {
-        *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = permit;
-    }
-
-    /// How much of `rest` goes on together: up to the end of a large message, or of the prefix of one, whose length is
-    /// returned too.
-    fn next_part(&mut self) -> (usize, Option<u32>) {
-        let mut bytes = 0;
-        while let Some(rest) = self.rest.get(bytes..).filter(|rest| !rest.is_empty()) {
+    /// Takes small messages off `rest`, up to the end of the prefix of a large one. One above the limit passes as if it were
+    /// small: the decoder refuses it by its prefix.
+    fn take_small(&mut self) {
+        let (mut bytes, mut large) = (0, None);
+        while let Some(rest) = self
+            .rest
+            .get(bytes..)
+            .filter(|rest| !rest.is_empty() && large.is_none())
+        {
             let (stepped, prefix) = self.bounds.step(rest);
             bytes += stepped;
-            if let Some(length) = prefix.map(|prefix| prefix.message_bytes)
-                && length > SMALL_BYTES
-            {
-                self.is_in_large = true;
-                return (bytes, Some(length));
-            }
-            if self.is_in_large && self.bounds.missing() == 0 {
-                self.is_in_large = false;
-                break;
-            }
+            let length = prefix.map(|prefix| prefix.message_bytes as usize);
+            large =
+                length.filter(|length| (SMALL_BYTES + 1..=self.message_bytes_max).contains(length));
         }
-        (bytes, None)
-    }
-
-    /// The next part of `rest`, which is not empty, once there is room for it.
-    fn poll_rest(&mut self, context: &mut Context<'_>) -> Poll<Frame<Bytes>> {
-        let (bytes, length) = match self.waiting {
-            Some(waiting) => waiting,
-            None => {
-                let (bytes, begins) = self.next_part();
-                let Some(length) = begins else {
-                    let mut part = self.rest.split_to(bytes);
-                    if part.len() < self.received_bytes / 2 {
-                        // It would keep all that it came with in memory for as long as it is kept itself.
-                        part = Bytes::copy_from_slice(&part);
-                    }
-                    return Poll::Ready(Frame::data(part));
-                };
-                self.keep(None);
-                *self.waiting.insert((bytes, length))
-            }
+        let head = self.take(bytes);
+        let Some(length) = large else {
+            return self.ready.push_back(head);
         };
-        // The semaphore is never closed.
-        let permit = ready!(
-            self.wait
-                .poll_acquire_many(context, self.room.permits(length))
-        );
-        self.keep(permit);
-        self.waiting = None;
-        Poll::Ready(Frame::data(self.rest.split_to(bytes)))
+        self.large = Some(LargeMessage {
+            head,
+            length,
+            gathered: Vec::new(),
+            arrival: Some(self.memory.arrive()),
+            growing: None,
+            since: (Instant::now(), 0),
+            looked: (Instant::now(), 0),
+            deadline: None,
+        });
     }
 
-    /// Whether a message holds room and has not come any further for too long.
-    fn poll_stall(&mut self, context: &mut Context<'_>) -> Poll<Status> {
-        if !self.is_in_large {
-            return Poll::Pending;
+    fn take(&mut self, bytes: usize) -> Bytes {
+        let part = self.rest.split_to(bytes);
+        // A small part would keep all that it came with in memory for as long as it is kept itself.
+        match part.len() < self.received_bytes / 2 {
+            true => Bytes::copy_from_slice(&part),
+            false => part,
         }
-        let stall = self
-            .stall
-            .get_or_insert_with(|| Box::pin(tokio::time::sleep(STALL_MAX)));
-        ready!(stall.as_mut().poll(context));
-        let seconds = STALL_MAX.as_secs();
+    }
+
+    /// Adds what `rest` has of the large message, once there is memory for it.
+    fn poll_gather(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        let Some(large) = &mut self.large else {
+            self.take_small();
+            return Poll::Ready(());
+        };
+        let bytes = self.rest.len().min(large.length - large.gathered.len());
+        let needed = large.gathered.len() + bytes;
+        if needed > large.gathered.capacity() {
+            let step = large.length.min(GROWTH * needed);
+            ready!(large.poll_grow(context, step));
+            if bytes < large.length {
+                large.gathered.reserve_exact(step - large.gathered.len());
+            }
+        }
+        self.bounds.step(self.rest.get(..bytes).unwrap_or_default());
+        let is_in_one_part = bytes == large.length;
+        if !is_in_one_part {
+            large.gathered.extend_from_slice(&self.rest.split_to(bytes));
+        }
+        if let Some(large) = self.large.take_if(|large| needed == large.length) {
+            let message = if is_in_one_part {
+                self.take(bytes)
+            } else {
+                large.gathered.into()
+            };
+            self.ready.extend([large.head, message]);
+            match &self.until_answered {
+                Some(kept) => *kept.lock() = large.arrival,
+                None => self.handed_on = large.arrival,
+            }
+        }
+        Poll::Ready(())
+    }
+}
+
+impl LargeMessage {
+    fn poll_grow(&mut self, context: &mut Context<'_>, bytes: usize) -> Poll<()> {
+        if let Some(mut arrival) = self.arrival.take_if(|arrival| !arrival.try_grow(bytes)) {
+            self.growing = Some(Box::pin(async move {
+                arrival.grow(bytes).await;
+                arrival
+            }));
+        }
+        if let Some(growing) = &mut self.growing {
+            self.arrival = Some(ready!(growing.as_mut().poll(context)));
+            self.growing = None;
+            self.since = (Instant::now(), self.gathered.len());
+            self.looked = self.since;
+        }
+        Poll::Ready(())
+    }
+
+    /// Ready once the message comes too slowly.
+    fn poll_deadline(&mut self, memory: &ArrivalMemory, context: &mut Context<'_>) -> Poll<Status> {
+        let ((since, had), come) = (self.since, self.gathered.len());
+        let earned = (come - had) / BYTES_PER_SECOND_MIN;
+        let end = since + GRACE + Duration::from_secs(earned as u64);
+        let reason = loop {
+            let at = end.min(self.looked.0 + LOOK_INTERVAL);
+            let deadline = self
+                .deadline
+                .get_or_insert_with(|| Box::pin(sleep_until(at)));
+            if deadline.deadline() != at {
+                deadline.as_mut().reset(at);
+            }
+            ready!(deadline.as_mut().poll(context));
+            let due = BYTES_PER_SECOND_MIN * LOOK_INTERVAL.as_secs() as usize;
+            if at == end {
+                break Reason::DeadlineExceeded;
+            } else if come - self.looked.1 < due && memory.is_short() {
+                break Reason::Overloaded;
+            }
+            self.looked = (Instant::now(), come);
+        };
         let message = format!(
-            "no byte of a message that had begun came for {seconds} s; it held memory that others wait for"
+            "only {come} of a message's {} bytes have come in {:.0?}; send at least 64 KiB/s, or smaller messages",
+            self.length,
+            since.elapsed()
         );
-        Poll::Ready(v1::Error::new(Reason::DeadlineExceeded, message).into())
+        Poll::Ready(v1::Error::new(reason, message).into())
     }
 }
 
@@ -170,32 +225,42 @@ impl HttpBody for Arriving {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let this = &mut *self;
-        if !this.until_answered && !this.is_in_large && this.waiting.is_none() {
-            this.keep(None);
-        }
-        if !this.rest.is_empty() {
-            return this.poll_rest(context).map(|frame| Some(Ok(frame)));
-        }
-        match Pin::new(&mut this.body).poll_frame(context) {
-            Poll::Pending => this.poll_stall(context).map(|status| Some(Err(status))),
-            Poll::Ready(Some(Ok(frame))) => {
-                this.stall = None;
-                match frame.into_data() {
-                    Ok(data) if data.is_empty() => Poll::Ready(Some(Ok(Frame::data(data)))),
-                    Ok(data) => {
-                        this.received_bytes = data.len();
-                        this.rest = data;
-                        this.poll_rest(context).map(|frame| Some(Ok(frame)))
-                    }
-                    Err(trailers) => Poll::Ready(Some(Ok(trailers))),
+        loop {
+            if let Some(part) = this.ready.pop_front() {
+                return Poll::Ready(Some(Ok(Frame::data(part))));
+            }
+            this.handed_on = None;
+            if !this.rest.is_empty() {
+                ready!(this.poll_gather(context));
+                continue;
+            }
+            match Pin::new(&mut this.body).poll_frame(context) {
+                Poll::Ready(Some(Ok(frame))) => match frame.into_data() {
+                    Ok(data) => (this.received_bytes, this.rest) = (data.len(), data),
+                    Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
+                },
+                // By the prefix the decoder sees that the stream ends inside a message.
+                Poll::Ready(None) => {
+                    return Poll::Ready(this.large.take().map(|large| Ok(Frame::data(large.head))));
+                }
+                Poll::Ready(failed) => return Poll::Ready(failed),
+                Poll::Pending => {
+                    let Some(large) = &mut this.large else {
+                        return Poll::Pending;
+                    };
+                    let status = ready!(large.poll_deadline(&this.memory, context));
+                    this.large = None;
+                    return Poll::Ready(Some(Err(status)));
                 }
             }
-            ended => ended,
         }
     }
 
     fn is_end_stream(&self) -> bool {
-        self.rest.is_empty() && self.body.is_end_stream()
+        self.rest.is_empty()
+            && self.ready.is_empty()
+            && self.large.is_none()
+            && self.body.is_end_stream()
     }
 }
 

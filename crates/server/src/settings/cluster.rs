@@ -1,10 +1,11 @@
 //! Settings of a cluster that depend on each other, or on the host.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::error::SettingsError;
 use super::host_name::host_name;
-use super::kind::{ChosenNumber, ListenAddress, Template, ordinal};
+use super::kind::{AddressTemplate, ChosenNumber, ListenAddress, Template, ordinal};
 use super::setting::Setting;
 use super::sources::Sources;
 use super::table;
@@ -42,17 +43,38 @@ impl Own {
         sources: &Sources<'_>,
         setting: &Setting<Template>,
     ) -> Result<Option<ListenAddress>, SettingsError> {
-        let Some(template) = sources.optional(setting)? else {
-            return Ok(None);
-        };
-        match template.filled_in(&self.host_name, self.id) {
-            Ok(address) => Ok(Some(address)),
-            Err(expected) => Err(SettingsError::BadTemplate {
-                setting: setting.name,
-                host_name: self.host_name.clone(),
-                expected,
-            }),
-        }
+        let template = sources.optional(setting)?;
+        template
+            .map(|template| self.fill_in(setting.name, &template))
+            .transpose()
+    }
+
+    /// The addresses that are advertised for some of these listeners.
+    pub(super) fn listener_addresses(
+        &self,
+        sources: &Sources<'_>,
+        listeners: &BTreeMap<String, ListenAddress>,
+    ) -> Result<BTreeMap<String, ListenAddress>, SettingsError> {
+        let setting = &table::ADVERTISE_KAFKA_LISTENERS;
+        let templates = sources.optional(setting)?.unwrap_or_default().into_iter();
+        let addresses = templates.map(|(name, template)| match listeners.contains_key(&name) {
+            true => Ok((name, self.fill_in(setting.name, &template)?)),
+            false => Err(SettingsError::UnknownListener { name }),
+        });
+        addresses.collect()
+    }
+
+    fn fill_in(
+        &self,
+        setting: &'static str,
+        template: &AddressTemplate,
+    ) -> Result<ListenAddress, SettingsError> {
+        let filled = template.filled_in(&self.host_name, self.id);
+        filled.map_err(|expected| SettingsError::BadTemplate {
+            setting,
+            host_name: self.host_name.clone(),
+            expected,
+        })
     }
 }
 

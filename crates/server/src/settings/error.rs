@@ -140,6 +140,24 @@ pub enum SettingsError {
         /// What the first must be at least, in milliseconds.
         least_ms: u128,
     },
+    /// The process may not have its threads.
+    #[error(
+        "the broker needs {needed} threads, and its control group allows {limit} (pids.max); raise that, or lower cores and sync_threads"
+    )]
+    TooManyThreads {
+        /// How many are needed.
+        needed: u64,
+        /// How many are allowed.
+        limit: u64,
+    },
+    /// An address is advertised for a listener that does not exist.
+    #[error(
+        "advertise_kafka_listeners names `{name}`, and kafka_listeners does not; add {name}=HOST:PORT there"
+    )]
+    UnknownListener {
+        /// The listener's name.
+        name: String,
+    },
     /// A limit leaves no room for another.
     #[error(
         "{setting} = {value} bytes is too small for {other} = {other_value} bytes; it must be at least {least}"

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use model::spelling::closest;
+
 use super::error::SettingsError;
 use super::sources::{Given, Source};
-use super::suggest::closest;
 use super::table::ALL;
 
 /// No config file is larger, in bytes.
@@ -32,18 +33,24 @@ impl ConfigFile {
         })?;
         let mut texts = BTreeMap::new();
         for (key, value) in table {
-            if !ALL.iter().any(|setting| setting.name() == key) {
+            let Some(setting) = ALL.iter().find(|setting| setting.name() == key) else {
                 let known = ALL.iter().map(|setting| setting.name());
                 return Err(SettingsError::UnknownKey {
                     closest: closest(&key, known),
                     path: path.to_owned(),
                     key,
                 });
-            }
+            };
             let text = match value {
                 toml::Value::String(text) => text,
                 toml::Value::Integer(number) => number.to_string(),
                 toml::Value::Boolean(switch) => switch.to_string(),
+                toml::Value::Array(items)
+                    if setting.is_list() && items.iter().all(toml::Value::is_str) =>
+                {
+                    let items: Vec<_> = items.iter().filter_map(toml::Value::as_str).collect();
+                    items.join(",")
+                }
                 other => {
                     return Err(SettingsError::NotAValue {
                         found: other.type_str(),
@@ -66,13 +73,24 @@ impl ConfigFile {
     }
 }
 
+/// Reads a text in UTF-8, or in UTF-16 with a byte order mark, as PowerShell and Notepad save it.
 fn read_bounded(path: &Path) -> io::Result<String> {
-    let mut content = String::new();
+    let mut content = Vec::new();
     let file = std::fs::File::open(path)?;
-    file.take(FILE_BYTES_MAX + 1).read_to_string(&mut content)?;
+    file.take(FILE_BYTES_MAX + 1).read_to_end(&mut content)?;
     if content.len() as u64 > FILE_BYTES_MAX {
         let text = format!("it has more than {FILE_BYTES_MAX} bytes");
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));
     }
-    Ok(content)
+    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
+        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
+        String::from_utf16(&units).map_err(io::Error::other)
+    };
+    match content.as_slice() {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => {
+            String::from_utf8(rest.to_vec()).map_err(io::Error::other)
+        }
+    }
 }

@@ -5,6 +5,7 @@
 mod address;
 mod amount;
 mod broker_number;
+mod named;
 mod template;
 mod words;
 
@@ -12,8 +13,9 @@ pub use address::ListenAddress;
 pub(crate) use address::{Address, Addresses};
 pub(crate) use amount::{Bytes, Count, Interval};
 pub(crate) use broker_number::{BrokerNumber, ChosenNumber, ordinal};
-pub(crate) use template::Template;
-pub(crate) use words::{Directives, Directory, Name, Switch, Words};
+pub(crate) use named::Named;
+pub(crate) use template::{AddressTemplate, Template};
+pub(crate) use words::{Directives, Directory, LOG_LEVEL_DEFAULT, Name, Switch, Words};
 
 /// A kind of value.
 pub(crate) trait Kind: Sync {

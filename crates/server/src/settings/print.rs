@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::error::SettingsError;
 use super::setting::{AnySetting, Default};
 use super::sources::Sources;
-use super::table::ALL;
+use super::table::{ALL, REQUEST_BYTES_MAX};
 
 /// The settings in force as TOML that [`Sources`] reads back to the same settings.
 ///
@@ -17,7 +17,10 @@ pub(crate) fn print_config(sources: &Sources<'_>) -> Result<String, SettingsErro
     );
     for setting in ALL {
         let line = match sources.given(*setting)? {
-            Some(given) => {
+            Some(mut given) => {
+                if setting.name() == REQUEST_BYTES_MAX.name {
+                    given.text = super::request_bytes_max(sources)?.to_string();
+                }
                 let value = setting
                     .to_toml(&given.text)
                     .map_err(|expected| SettingsError::invalid(setting.name(), &given, expected))?;

@@ -69,6 +69,11 @@ pub(crate) trait AnySetting: Sync {
     fn is_switch(&self) -> bool {
         self.placeholder() == SWITCH
     }
+
+    /// Whether the value is a list with commas, so that a TOML array will do, too.
+    fn is_list(&self) -> bool {
+        self.placeholder().ends_with(",..")
+    }
 }
 
 /// The placeholder of settings that are on or off.

@@ -84,7 +84,12 @@ impl<'a> Sources<'a> {
         if let Some(value) = self.flags.get(setting.name()) {
             return utf8(value, Source::Flag(setting.flag())).map(Some);
         }
-        let foreign = setting.variable_too().map(str::to_owned);
+        // A foreign variable that makes no sense here is meant for another program.
+        let foreign = setting.variable_too().filter(|name| {
+            let value = (self.environment)(name).and_then(|value| value.into_string().ok());
+            value.is_some_and(|value| setting.to_toml(&value).is_ok())
+        });
+        let foreign = foreign.map(str::to_owned);
         for variable in std::iter::once(setting.variable()).chain(foreign) {
             // An empty variable is how a shell or a manifest unsets one.
             let value = (self.environment)(&variable).filter(|value| !value.is_empty());

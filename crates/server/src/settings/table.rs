@@ -1,15 +1,18 @@
 //! Every setting: name, bounds, default, what it does. The help, the flags, the environment variables, the
 //! config file and `--print-config` are all made of this table.
 
+mod limits;
+
 use std::time::Duration;
 
 use broker::BrokerSettings;
-use model::limits::BATCH_BYTES_LIMIT;
+
+pub(crate) use limits::*;
 
 use super::LogFormat;
 use super::kind::{
-    Address, Addresses, BrokerNumber, Bytes, Count, Directives, Directory, Interval, Name, Switch,
-    Template, Words,
+    Address, Addresses, BrokerNumber, Bytes, Count, Directives, Directory, Interval,
+    LOG_LEVEL_DEFAULT, Name, Named, Switch, Template, Words,
 };
 use super::setting::{AnySetting, Default, SWITCH, Setting};
 
@@ -27,6 +30,8 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
     &ADVERTISE_GRPC,
     &ADVERTISE_PEER,
     &ADVERTISE_KAFKA,
+    &KAFKA_LISTENERS,
+    &ADVERTISE_KAFKA_LISTENERS,
     &CLUSTER_PEERS,
     &INITIAL_BROKERS,
     &CLUSTER_NAME,
@@ -50,6 +55,7 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
     &FETCH_BYTES_IN_FLIGHT_MAX,
     &FETCH_WAIT_MAX,
     &UNCOMMITTED_BYTES_MAX,
+    &REPLICAS_MAX,
     &CONNECTIONS_MAX,
     &CALLS_MAX,
     &STREAMS_PER_CONNECTION_MAX,
@@ -145,6 +151,25 @@ pub(crate) static ADVERTISE_KAFKA: Setting<Template> = Setting {
     variable_too: None,
     help: "The address that Kafka's clients are told, where it is not the one listened on: {hostname}.strand.svc:9092. \
            They connect to it whatever address they were given: it must reach this very broker from where they are.",
+};
+
+pub(crate) static KAFKA_LISTENERS: Setting<Named<Address>> = Setting {
+    name: "kafka_listeners",
+    placeholder: "NAME=HOST:PORT,..",
+    kind: Named(Address { least_port: 0 }),
+    default: Default::Unset("none"),
+    variable_too: None,
+    help: "Further listeners for Kafka's clients, such as one inside a container network and one outside. A client is told \
+           the addresses of the listener that it came through: give all brokers the same names.",
+};
+
+pub(crate) static ADVERTISE_KAFKA_LISTENERS: Setting<Named<Template>> = Setting {
+    name: "advertise_kafka_listeners",
+    placeholder: "NAME=HOST:PORT,..",
+    kind: Named(Template),
+    default: Default::Unset("each one's address; the host's name where that is 0.0.0.0 or [::]"),
+    variable_too: None,
+    help: "As advertise_kafka, for those of kafka_listeners: outside=node.example.com:3009{id}.",
 };
 
 pub(crate) static CLUSTER_PEERS: Setting<Addresses> = Setting {
@@ -308,171 +333,6 @@ pub(crate) static SCRUB_BYTES_PER_SECOND: Setting<Bytes> = Setting {
     help: "How fast segment files are checked.",
 };
 
-pub(crate) static MESSAGE_BYTES_MAX: Setting<Bytes> = Setting {
-    name: "message_bytes_max",
-    placeholder: "BYTES",
-    kind: Bytes {
-        least: 64 << 10,
-        most: 2 * BATCH_BYTES_LIMIT,
-    },
-    default: Default::Is("16MiB"),
-    variable_too: None,
-    help: "The largest gRPC message that a client may send. How large a batch may be is a topic's config, \
-           max.message.bytes.",
-};
-
-pub(crate) static KAFKA_REQUEST_BYTES_MAX: Setting<Bytes> = Setting {
-    name: "kafka_request_bytes_max",
-    placeholder: "BYTES",
-    kind: Bytes {
-        least: 64 << 10,
-        most: 1 << 30,
-    },
-    default: Default::Unset(
-        "100MiB, or a quarter of request_bytes_max where that is less; as message_bytes_max where that is \
-         set to something else than its default",
-    ),
-    variable_too: None,
-    help: "The largest request that a Kafka client may send, with all its batches: Kafka's socket.request.max.bytes.",
-};
-
-pub(crate) static REQUEST_BYTES_MAX: Setting<Bytes> = Setting {
-    name: "request_bytes_max",
-    placeholder: "BYTES",
-    kind: Bytes {
-        least: 1 << 20,
-        most: 1 << 40,
-    },
-    default: Default::Is("512MiB"),
-    variable_too: None,
-    help: "How much memory requests may hold that arrive, all connections of a port together; more wait. Half of it is for \
-           messages, and must hold two, half for what connections may send ahead.",
-};
-
-pub(crate) static PRODUCE_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
-    name: "produce_bytes_in_flight_max",
-    placeholder: "BYTES",
-    kind: Bytes::within(BrokerSettings::PRODUCE_BYTES),
-    default: Default::Is("256MiB"),
-    variable_too: None,
-    help: "How much memory the batches of all producers together may hold; more wait.",
-};
-
-pub(crate) static FETCH_BYTES_MAX: Setting<Bytes> = Setting {
-    name: "fetch_bytes_max",
-    placeholder: "BYTES",
-    kind: Bytes::within(BrokerSettings::FETCH_BYTES),
-    default: Default::Is("50MiB"),
-    variable_too: None,
-    help: "How much one fetch answers at most, its first batch apart.",
-};
-
-pub(crate) static FETCH_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
-    name: "fetch_bytes_in_flight_max",
-    placeholder: "BYTES",
-    kind: Bytes::within(BrokerSettings::PRODUCE_BYTES),
-    default: Default::Is("256MiB"),
-    variable_too: None,
-    help: "How much all fetches together may be sending; more wait.",
-};
-
-pub(crate) static FETCH_WAIT_MAX: Setting<Interval> = Setting {
-    name: "fetch_wait_max",
-    placeholder: "DURATION",
-    kind: Interval::within(BrokerSettings::FETCH_WAIT),
-    default: Default::Is("5m"),
-    variable_too: None,
-    help: "How long a fetch may wait for records.",
-};
-
-pub(crate) static UNCOMMITTED_BYTES_MAX: Setting<Bytes> = Setting {
-    name: "uncommitted_bytes_max",
-    placeholder: "BYTES",
-    kind: Bytes {
-        least: 1 << 20,
-        most: 1 << 40,
-    },
-    default: Default::Is("64MiB"),
-    variable_too: None,
-    help: "How much one partition may hold that is not committed yet: a produce beyond it waits.",
-};
-
-pub(crate) static CONNECTIONS_MAX: Setting<Count> = Setting {
-    name: "connections_max",
-    placeholder: "N",
-    kind: Count {
-        least: 1,
-        most: 1_000_000,
-    },
-    default: Default::Is("4096"),
-    variable_too: None,
-    help: "How many connections may be open at a time, as many on the gRPC port as on the Kafka port; more are closed at \
-           once.",
-};
-
-pub(crate) static CALLS_MAX: Setting<Count> = Setting {
-    name: "calls_max",
-    placeholder: "N",
-    kind: Count {
-        least: 16,
-        most: 10_000_000,
-    },
-    default: Default::Is("16384"),
-    variable_too: None,
-    help: "How many gRPC calls may be open at a time, all connections together; more are refused.",
-};
-
-pub(crate) static STREAMS_PER_CONNECTION_MAX: Setting<Count> = Setting {
-    name: "streams_per_connection_max",
-    placeholder: "N",
-    kind: Count {
-        least: 1,
-        most: 100_000,
-    },
-    default: Default::Is("1024"),
-    variable_too: None,
-    help: "How many gRPC calls one connection may have open at a time.",
-};
-
-pub(crate) static CORES: Setting<Count> = Setting {
-    name: "cores",
-    placeholder: "N",
-    kind: Count {
-        least: 1,
-        most: 1024,
-    },
-    default: Default::Computed {
-        shown: "what the process may use of the machine",
-        text: available_cores,
-    },
-    variable_too: None,
-    help: "How many threads run connections and partitions.",
-};
-
-pub(crate) static SYNC_THREADS: Setting<Count> = Setting {
-    name: "sync_threads",
-    placeholder: "N",
-    kind: Count {
-        least: 1,
-        most: 256,
-    },
-    default: Default::Is("8"),
-    variable_too: None,
-    help: "How many threads write and sync files: so many partitions are synced at the same time.",
-};
-
-pub(crate) static OPEN_SEGMENTS_MAX: Setting<Count> = Setting {
-    name: "open_segments_max",
-    placeholder: "N",
-    kind: Count {
-        least: 16,
-        most: 1_000_000,
-    },
-    default: Default::Is("1024"),
-    variable_too: None,
-    help: "How many finished segment files are kept open; each costs a file handle and a map. At most a quarter of the limit of open files.",
-};
-
 pub(crate) static SHUTDOWN_TIMEOUT: Setting<Interval> = Setting {
     name: "shutdown_timeout",
     placeholder: "DURATION",
@@ -489,8 +349,7 @@ pub(crate) static LOG_LEVEL: Setting<Directives> = Setting {
     name: "log_level",
     placeholder: "LEVEL",
     kind: Directives,
-    // openraft warns of every heartbeat that every partition misses, hundreds of times a second while a broker is down.
-    default: Default::Is("info,openraft=error"),
+    default: Default::Is(LOG_LEVEL_DEFAULT),
     variable_too: Some("RUST_LOG"),
     help: "What is logged to stderr: a level, or levels by module.",
 };
@@ -503,9 +362,3 @@ pub(crate) static LOG_FORMAT: Setting<Words<LogFormat>> = Setting {
     variable_too: None,
     help: "How log lines are written: for people, or one JSON object each.",
 };
-
-fn available_cores() -> String {
-    std::thread::available_parallelism()
-        .map_or(1, std::num::NonZero::get)
-        .to_string()
-}

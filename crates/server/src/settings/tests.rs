@@ -96,6 +96,62 @@ fn rust_log_counts_but_less_than_our_own_variable() {
 }
 
 #[test]
+fn no_value_switches_the_log_off_by_accident() {
+    let level = |given: Given| given.settings().unwrap().log_level;
+    assert_eq!(level(Given::default().flag("log_level", "WARNING")), "warn");
+    let of_one_module = Given::default().variable("RUST_LOG", "shop=debug");
+    assert_eq!(level(of_one_module), "info,openraft=error,shop=debug");
+    let of_another_program = Given::default().variable("RUST_LOG", "shop");
+    assert_eq!(level(of_another_program), "info,openraft=error");
+}
+
+#[test]
+fn values_are_taken_as_people_write_them() {
+    let given = Given::default()
+        .flag("message_bytes_max", "32 MB")
+        .flag("log_format", "JSON")
+        .variable("STRAND_OFFSETS_RETENTION", "2 weeks\r")
+        .variable("STRAND_AUTO_CREATE_TOPICS", "No")
+        .file("\u{feff}cluster_peers = ['a:1', 'b:1', 'c:1']\r\nproducer_expiry = '90min'\r\n");
+    let settings = given.settings().unwrap();
+    assert_eq!(settings.message_bytes_max, 32 << 20);
+    assert_eq!(settings.log_format, LogFormat::Json);
+    assert_eq!(settings.offsets_retention, Duration::from_hours(14 * 24));
+    assert_eq!(settings.producer_expiry, Duration::from_mins(90));
+    assert!(!settings.auto_create_topics);
+    assert_eq!(settings.initial_brokers, 3);
+    let refusal = Given::default().file("data = ['a', 'b']").refusal();
+    assert!(refusal.contains("data is a TOML array"), "{refusal}");
+}
+
+#[test]
+fn further_kafka_listeners_have_names_and_only_those_are_advertised() {
+    let given = Given::default()
+        .flag("id", "2")
+        .flag("kafka_listeners", "in=[::]:1, OUT://0.0.0.0:2");
+    let given = given.flag("advertise_kafka_listeners", "out=node:3009{id}");
+    let settings = given.settings().unwrap();
+    assert_eq!(settings.kafka_listeners["in"].to_string(), "[::]:1");
+    assert_eq!(
+        settings.advertise_kafka_listeners["out"].to_string(),
+        "node:30092"
+    );
+    let refusal = given
+        .flag("advertise_kafka_listeners", "other=node:1")
+        .refusal();
+    assert!(refusal.contains("names `other`"), "{refusal}");
+}
+
+#[test]
+fn a_file_in_utf_16_is_read() {
+    let given = Given::default().file("");
+    let units = "\u{feff}id = 3\r\n".encode_utf16();
+    let bytes: Vec<u8> = units.flat_map(u16::to_le_bytes).collect();
+    std::fs::write(&given.flags["config"], bytes).unwrap();
+    assert_eq!(given.settings().unwrap().id, 3);
+}
+
+#[test]
 fn an_empty_variable_is_as_good_as_none() {
     assert_eq!(
         Given::default()
@@ -113,10 +169,10 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         "", "x", "x:", ":1", "x:65536", "x:-1", "x:+1", "a b:1", "::1:7", "[x]:1", "[::1:7",
     ];
     let number = ["", "x", "-1", "1.5", "1x", "18446744073709551616"];
-    let bytes = ["", "0", "x", "-1", "16MB", "99999999999999GiB"];
+    let bytes = ["", "0", "x", "-1", "1,5GB", "99999999999999GiB"];
     let duration = ["", "x", "-1s", "5", "1y", "99999999999d"];
     let table: &[(&str, &[&[&str]])] = &[
-        ("data", &[&[""]]),
+        ("data", &[&["", "~/data", "\"/data\"", "/data\r"]]),
         ("id", &[&number, &["2147483648"]]),
         ("grpc", &[&address]),
         ("peer", &[&address]),
@@ -125,6 +181,11 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("advertise_grpc", &[&address, &["x:0", "{host}:1"]]),
         ("advertise_peer", &[&address, &["x:0", "{hostname:1"]]),
         ("advertise_kafka", &[&address, &["x:0", "{hostname:1"]]),
+        (
+            "kafka_listeners",
+            &[&address, &["x:1", "=x:1", "a=x:1,A=x:2", "a b=x:1"]],
+        ),
+        ("advertise_kafka_listeners", &[&address, &["a=x:0"]]),
         ("cluster_peers", &[&address, &["x:0", "x:1,", "x:1;y:1"]]),
         ("initial_brokers", &[&number, &["0", "1001"]]),
         ("cluster_name", &[&["", "a b", &"x".repeat(256)]]),
@@ -136,11 +197,11 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
             "catch_up_bytes_per_second",
             &[&bytes, &["1048575", "65GiB"]],
         ),
-        ("auto_create_topics", &[&["", "yes", "1", "TRUE"]]),
+        ("auto_create_topics", &[&["", "ture", "2"]]),
         ("default_partitions", &[&number, &["0", "10001"]]),
         ("retention_check_interval", &[&duration, &["9ms", "367d"]]),
-        ("producer_expiry", &[&duration, &["999ms", "367d"]]),
-        ("offsets_retention", &[&duration, &["999ms", "3661d"]]),
+        ("producer_expiry", &[&duration, &["999ms", "367d", "18M"]]),
+        ("offsets_retention", &[&duration, &["999ms", "3661d", "1M"]]),
         ("scrub_interval", &[&duration, &["9ms", "367d"]]),
         ("scrub_bytes_per_second", &[&bytes, &["65535", "65GiB"]]),
         ("message_bytes_max", &[&bytes, &["65535", "129MiB"]]),
@@ -154,6 +215,7 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("fetch_bytes_in_flight_max", &[&bytes, &["63MiB", "65GiB"]]),
         ("fetch_wait_max", &[&duration, &["0ms", "61m"]]),
         ("uncommitted_bytes_max", &[&bytes, &["1048575", "1025GiB"]]),
+        ("replicas_max", &[&number, &["0", "10000001"]]),
         ("connections_max", &[&number, &["0", "1000001"]]),
         ("calls_max", &[&number, &["15", "10000001"]]),
         ("streams_per_connection_max", &[&number, &["0", "100001"]]),
@@ -161,8 +223,11 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("sync_threads", &[&number, &["0", "257"]]),
         ("open_segments_max", &[&number, &["15", "1000001"]]),
         ("shutdown_timeout", &[&duration, &["9ms", "601s"]]),
-        ("log_level", &[&["", "broker=loud", "a=b=c"]]),
-        ("log_format", &[&["", "xml", "TEXT"]]),
+        (
+            "log_level",
+            &[&["", "broker=loud", "a=b=c", "verbose", "info,debgu"]],
+        ),
+        ("log_format", &[&["", "xml"]]),
     ];
     let tested: Vec<_> = table.iter().map(|(name, _)| *name).collect();
     let all: Vec<_> = table::ALL.iter().map(|setting| setting.name()).collect();
@@ -210,7 +275,7 @@ fn a_refusal_names_who_gave_the_value() {
     let refusal = Given::default().variable("STRAND_CORES", "many").refusal();
     assert_eq!(
         refusal,
-        "cores = \"many\" (environment variable STRAND_CORES): it must be a number from 1 to 1024"
+        "cores = \"many\" (environment variable STRAND_CORES): it is not a whole number; it must be a number from 1 to 1024"
     );
     let refusal = Given::default().file("cores = 0").refusal();
     assert!(refusal.starts_with("cores = \"0\" (file /"), "{refusal}");

@@ -1,7 +1,5 @@
 //! Bodies that share little room.
 
-use std::collections::VecDeque;
-
 use super::*;
 
 const LARGE: usize = 64 << 10;
@@ -40,13 +38,17 @@ fn message(length: usize) -> Vec<u8> {
     bytes
 }
 
-/// Room for two large messages.
-fn room() -> Room {
-    Room::new(2 * LARGE as u64, LARGE as u64)
+/// Memory for two large messages, and the reserve for a third.
+fn room() -> ArrivalMemory {
+    ArrivalMemory::new(LARGE, 3 * LARGE)
 }
 
-fn stream(room: &Room, frames: impl IntoIterator<Item = Vec<u8>>) -> Arriving {
-    Arriving::new(body(frames, false), room.clone(), Kept::default(), false)
+fn is_all_free(room: &ArrivalMemory) -> bool {
+    room.arrive().try_grow(2 * LARGE)
+}
+
+fn stream(room: &ArrivalMemory, frames: impl IntoIterator<Item = Vec<u8>>) -> Arriving {
+    Arriving::new(body(frames, false), room.clone(), 10 * LARGE, None)
 }
 
 /// The bytes that go on now.
@@ -67,7 +69,7 @@ async fn all_bytes_go_on_in_order_however_they_come() {
         .collect();
     for piece in [1000, 16_384, bytes.len()] {
         let frames = bytes.chunks(piece).map(<[u8]>::to_vec);
-        let mut arriving = Arriving::new(body(frames, true), room(), Kept::default(), false);
+        let mut arriving = Arriving::new(body(frames, true), room(), LARGE, None);
         let mut received = Vec::new();
         while let Some(frame) =
             std::future::poll_fn(|context| Pin::new(&mut arriving).poll_frame(context)).await
@@ -80,9 +82,9 @@ async fn all_bytes_go_on_in_order_however_they_come() {
 
 #[tokio::test]
 async fn small_messages_go_on_together_and_large_ones_alone() {
-    let small = SMALL_BYTES as usize;
+    let small = SMALL_BYTES;
     let frame = [0, small, LARGE, LARGE, 3].map(message).concat();
-    let mut arriving = Arriving::new(body([frame], true), room(), Kept::default(), false);
+    let mut arriving = Arriving::new(body([frame], true), room(), LARGE, None);
     let mut parts = Vec::new();
     while let Some(part) =
         std::future::poll_fn(|context| Pin::new(&mut arriving).poll_frame(context)).await
@@ -93,73 +95,69 @@ async fn small_messages_go_on_together_and_large_ones_alone() {
 }
 
 #[tokio::test]
-async fn a_message_waits_until_there_is_room_for_all_of_it() {
+async fn announcing_a_message_takes_no_memory() {
     let room = room();
-    let half = || message(LARGE)[..100].to_vec();
-    let mut first = stream(&room, [half()]);
-    let mut second = stream(&room, [half()]);
-    let mut third = stream(&room, [message(10), half()]);
-    assert_eq!(ready(&mut first), 100);
-    assert_eq!(ready(&mut second), 100);
-    assert_eq!(
-        ready(&mut third),
-        15,
-        "the small message goes on, the large one does not"
-    );
-    drop(first);
-    assert_eq!(ready(&mut third), 100);
+    let mut announcers: Vec<_> = (0..100)
+        .map(|_| stream(&room, [message(LARGE)[..100].to_vec()]))
+        .collect();
+    assert_eq!(announcers.iter_mut().map(ready).sum::<usize>(), 0);
+    assert!(is_all_free(&room));
 }
 
 #[tokio::test]
-async fn a_stream_gives_its_room_back_when_the_next_message_is_asked_for() {
+async fn a_message_waits_while_others_that_have_come_half_way_hold_the_memory() {
     let room = room();
-    let mut stream = stream(&room, [message(LARGE)]);
-    assert_eq!(ready(&mut stream), 5 + LARGE);
-    assert_eq!(room.left.available_permits(), 2 * LARGE / 1024);
+    let half = || stream(&room, [message(LARGE)[..LARGE / 2].to_vec()]);
+    let mut holders = [half(), half(), half()];
+    assert_eq!(holders.each_mut().map(ready), [0; 3]);
+    let mut last = stream(&room, [message(10), message(LARGE)]);
+    assert_eq!(ready(&mut last), 15, "only the small message goes on");
+    drop(holders);
+    assert_eq!(ready(&mut last), 5 + LARGE);
+    assert!(
+        is_all_free(&room),
+        "a stream gives its memory back when the next message is asked for"
+    );
 }
 
 #[tokio::test]
-async fn a_call_keeps_its_room_until_it_is_answered() {
-    let room = room();
-    let kept = Kept::default();
-    let mut arriving = Arriving::new(
-        body([message(LARGE)], true),
-        room.clone(),
-        kept.clone(),
-        true,
-    );
+async fn a_call_keeps_its_memory_until_it_is_answered() {
+    let (room, kept) = (room(), Kept::default());
+    let body = body([message(LARGE)], true);
+    let mut arriving = Arriving::new(body, room.clone(), LARGE, Some(kept.clone()));
     assert_eq!(ready(&mut arriving), 5 + LARGE);
     drop(arriving);
-    assert_eq!(room.left.available_permits(), LARGE / 1024);
+    assert!(!is_all_free(&room));
     drop(kept);
-    assert_eq!(room.left.available_permits(), 2 * LARGE / 1024);
+    assert!(is_all_free(&room));
 }
 
 #[tokio::test]
-async fn a_message_that_lies_about_its_length_takes_no_more_room_than_the_largest() {
-    let room = room();
+async fn the_prefix_of_a_message_above_the_limit_goes_on_at_once() {
     let mut lie = vec![0];
     lie.extend(u32::MAX.to_be_bytes());
-    assert_eq!(ready(&mut stream(&room, [lie])), 5);
+    assert_eq!(ready(&mut stream(&room(), [lie])), 5);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_message_that_comes_no_further_is_given_up() {
-    let room = room();
-    let mut stalled = stream(&room, [message(LARGE)[..100].to_vec()]);
-    let mut next =
-        async || std::future::poll_fn(|context| Pin::new(&mut stalled).poll_frame(context)).await;
-    assert!(matches!(next().await, Some(Ok(_))));
-    assert!(matches!(next().await, Some(Ok(_))));
-    let started = tokio::time::Instant::now();
-    let status = next().await.unwrap().unwrap_err();
+async fn a_message_of_which_a_byte_comes_now_and_then_is_given_up() {
+    let mut slow = stream(&room(), [message(LARGE)[..100].to_vec()]);
+    let mut context = Context::from_waker(std::task::Waker::noop());
+    let began = Instant::now();
+    let status = loop {
+        if let Poll::Ready(frame) = Pin::new(&mut slow).poll_frame(&mut context) {
+            break frame.unwrap().unwrap_err();
+        }
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        slow.body = body([vec![7]], false);
+    };
     assert_eq!(status.code(), tonic::Code::DeadlineExceeded);
-    assert_eq!(started.elapsed(), STALL_MAX);
+    assert_eq!(began.elapsed(), GRACE);
 }
 
 #[test]
 fn a_message_does_not_keep_the_others_that_came_with_it() {
-    let room = Room::new(100 * LARGE as u64, LARGE as u64);
+    let room = ArrivalMemory::new(LARGE, 100 * LARGE);
     let frame = [message(LARGE), message(9 * LARGE)].concat();
     let received = frame.as_ptr_range();
     let mut arriving = stream(&room, [frame]);

@@ -90,7 +90,7 @@ impl Kind for Address {
 
     fn parse(&self, text: &str) -> Result<ListenAddress, String> {
         let refused = || format!("it must be {}", self.bounds());
-        let (host, port) = text.rsplit_once(':').ok_or_else(refused)?;
+        let (host, port) = text.trim().rsplit_once(':').ok_or_else(refused)?;
         let bare = match host.strip_prefix('[') {
             Some(rest) => rest
                 .strip_suffix(']')

@@ -4,6 +4,8 @@ use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use model::vocabulary::{self, WordError};
+
 use super::{Kind, quoted};
 
 /// A plain number.
@@ -14,7 +16,7 @@ pub(crate) struct Count {
     pub(crate) most: u64,
 }
 
-/// A size in bytes: `1048576`, `512KiB`, `16MiB`.
+/// A size in bytes: `1048576`, `512KiB`, `16 MB`.
 pub(crate) struct Bytes {
     /// The least that is allowed.
     pub(crate) least: u64,
@@ -22,7 +24,7 @@ pub(crate) struct Bytes {
     pub(crate) most: u64,
 }
 
-/// A duration: `250ms`, `30s`, `5m`, `1h`, `7d`.
+/// A duration: `250ms`, `30s`, `90min`, `7 days`.
 pub(crate) struct Interval {
     /// The least that is allowed.
     pub(crate) least: Duration,
@@ -55,7 +57,6 @@ const BYTE_UNITS: &[(&str, u64)] = &[
     ("MiB", 1 << 20),
     ("KiB", 1 << 10),
     ("B", 1),
-    ("", 1),
 ];
 
 const MILLISECOND_UNITS: &[(&str, u64)] = &[
@@ -70,8 +71,7 @@ impl Kind for Count {
     type Value = u64;
 
     fn parse(&self, text: &str) -> Result<u64, String> {
-        bounded(number(text, &[("", 1)]), self.least, self.most)
-            .ok_or_else(|| format!("it must be {}", self.bounds()))
+        bounded(self, vocabulary::count(text), self.least..=self.most)
     }
 
     fn toml(&self, value: &u64) -> String {
@@ -87,8 +87,7 @@ impl Kind for Bytes {
     type Value = u64;
 
     fn parse(&self, text: &str) -> Result<u64, String> {
-        bounded(number(text, BYTE_UNITS), self.least, self.most)
-            .ok_or_else(|| format!("it must be {}", self.bounds()))
+        bounded(self, vocabulary::size(text), self.least..=self.most)
     }
 
     fn toml(&self, value: &u64) -> String {
@@ -104,13 +103,22 @@ impl Kind for Bytes {
     }
 }
 
+const MONTH: Duration = Duration::from_secs(28 * 86_400);
+
 impl Kind for Interval {
     type Value = Duration;
 
     fn parse(&self, text: &str) -> Result<Duration, String> {
-        let millis = number(text, MILLISECOND_UNITS);
-        bounded(millis.map(Duration::from_millis), self.least, self.most)
-            .ok_or_else(|| format!("it must be {}", self.bounds()))
+        // `5M` is minutes where a month is out of bounds.
+        let months = text
+            .trim()
+            .strip_suffix('M')
+            .and_then(|count| count.parse::<u32>().ok());
+        let parsed = match months.filter(|_| self.most < MONTH) {
+            Some(count) => Ok(Duration::from_secs(60) * count),
+            None => vocabulary::duration(text, None),
+        };
+        bounded(self, parsed, self.least..=self.most)
     }
 
     fn toml(&self, value: &Duration) -> String {
@@ -122,8 +130,16 @@ impl Kind for Interval {
     }
 }
 
-fn bounded<T: Ord>(value: Option<T>, least: T, most: T) -> Option<T> {
-    value.filter(|value| (least..=most).contains(value))
+fn bounded<T: Ord>(
+    kind: &impl Kind,
+    parsed: Result<T, WordError>,
+    bounds: RangeInclusive<T>,
+) -> Result<T, String> {
+    match parsed {
+        Ok(value) if bounds.contains(&value) => Ok(value),
+        Ok(_) | Err(WordError::TooLarge) => Err(format!("it must be {}", kind.bounds())),
+        Err(error) => Err(format!("{error}; it must be {}", kind.bounds())),
+    }
 }
 
 fn between(what: &str, least: impl Display, most: impl Display) -> String {
@@ -133,17 +149,6 @@ fn between(what: &str, least: impl Display, most: impl Display) -> String {
 fn shown(duration: Duration) -> String {
     let millis = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     in_units(millis, MILLISECOND_UNITS)
-}
-
-/// Digits and one of the units; `None` for anything else, and beyond 64 bits.
-fn number(text: &str, units: &[(&str, u64)]) -> Option<u64> {
-    let text = text.trim();
-    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-    let (number, unit) = text.split_at_checked(digits)?;
-    let (_, factor) = units
-        .iter()
-        .find(|(name, _)| name.eq_ignore_ascii_case(unit.trim()))?;
-    number.parse::<u64>().ok()?.checked_mul(*factor)
 }
 
 /// The number in the largest unit that divides it.

@@ -21,10 +21,10 @@ impl Kind for BrokerNumber {
     type Value = ChosenNumber;
 
     fn parse(&self, text: &str) -> Result<ChosenNumber, String> {
-        if text == OF_HOST_NAME {
+        if model::vocabulary::names_choice(text, OF_HOST_NAME) {
             return Ok(ChosenNumber::OfHostName);
         }
-        number(text)
+        number(text.trim())
             .map(ChosenNumber::Is)
             .ok_or_else(|| format!("it must be {}", self.bounds()))
     }

@@ -21,7 +21,12 @@ impl AddressTemplate {
     /// # Errors
     /// What is expected instead: the host's name makes no address of it.
     pub(crate) fn filled_in(&self, host_name: &str, id: u32) -> Result<ListenAddress, String> {
-        let text = self.0.replace(HOST_NAME, host_name);
+        // Many cloud images set the full name. It stays whole only where the template adds no domain.
+        let label = host_name.split('.').next().unwrap_or(host_name);
+        let text = self
+            .0
+            .replace(&format!("{HOST_NAME}."), &format!("{label}."));
+        let text = text.replace(HOST_NAME, host_name);
         ADDRESS.parse(&text.replace(ID, &id.to_string()))
     }
 }
@@ -30,7 +35,7 @@ impl Kind for Template {
     type Value = AddressTemplate;
 
     fn parse(&self, text: &str) -> Result<AddressTemplate, String> {
-        let template = AddressTemplate(text.to_owned());
+        let template = AddressTemplate(text.trim().to_owned());
         match template.filled_in("host", 0) {
             Ok(_) => Ok(template),
             Err(_) => Err(format!("it must be {}", self.bounds())),
@@ -58,6 +63,8 @@ mod tests {
         let template = Template.parse("{hostname}.peers-{id}.svc:7701").unwrap();
         let filled = template.filled_in("strand-2", 2).unwrap();
         assert_eq!(filled.to_string(), "strand-2.peers-2.svc:7701");
+        let of_full_name = template.filled_in("strand-2.example.com", 2).unwrap();
+        assert_eq!(of_full_name, filled);
         assert!(template.filled_in("no host", 2).is_err());
         assert_eq!(Template.parse("{host}:1").ok(), None);
     }

@@ -1,8 +1,11 @@
 //! Texts: a directory, yes or no, one of a few words, log directives.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use model::spelling::closest;
+use model::vocabulary;
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::LevelFilter;
 
 use super::{Kind, quoted};
 
@@ -24,12 +27,32 @@ pub(crate) struct Name {
 /// A level, or directives as `tracing` has them: `info,broker=debug`.
 pub(crate) struct Directives;
 
+/// openraft warns of every heartbeat that every partition misses, hundreds of times a second while a broker is down.
+pub(crate) const LOG_LEVEL_DEFAULT: &str = "info,openraft=error";
+
+/// The crates that log and whose names are a single word.
+const CRATES: [&str; 7] = [
+    "broker",
+    "h2",
+    "hyper",
+    "openraft",
+    "replication",
+    "server",
+    "tonic",
+];
+
 impl Kind for Directory {
     type Value = PathBuf;
 
     fn parse(&self, text: &str) -> Result<PathBuf, String> {
         if text.is_empty() || text.contains('\0') {
             return Err(format!("it must be {}", self.bounds()));
+        }
+        // A shell would have dealt with these; a config file or an env file does not.
+        let is_odd = text.starts_with(['~', '"', '\'', '$']) || text != text.trim();
+        if is_odd && !Path::new(text).exists() {
+            let reason = "`~`, `$`, quotes and blanks around it would become part of the name";
+            return Err(format!("{reason}; it must be {}", self.bounds()));
         }
         Ok(PathBuf::from(text))
     }
@@ -47,8 +70,7 @@ impl Kind for Switch {
     type Value = bool;
 
     fn parse(&self, text: &str) -> Result<bool, String> {
-        text.parse()
-            .map_err(|_| format!("it must be {}", self.bounds()))
+        vocabulary::yes_or_no(text).ok_or_else(|| format!("it must be {}", self.bounds()))
     }
 
     fn toml(&self, value: &bool) -> String {
@@ -64,7 +86,7 @@ impl<T: Copy + PartialEq + Sync> Kind for Words<T> {
     type Value = T;
 
     fn parse(&self, text: &str) -> Result<T, String> {
-        let meant = self.0.iter().find(|(word, _)| *word == text);
+        let meant = (self.0.iter()).find(|(word, _)| vocabulary::names_choice(text, word));
         meant
             .map(|(_, value)| *value)
             .ok_or_else(|| format!("it must be {}", self.bounds()))
@@ -85,6 +107,7 @@ impl Kind for Name {
     type Value = String;
 
     fn parse(&self, text: &str) -> Result<String, String> {
+        let text = text.trim();
         let is_printable = text.bytes().all(|byte| byte.is_ascii_graphic());
         if text.is_empty() || text.len() > self.bytes_max || !is_printable {
             return Err(format!("it must be {}", self.bounds()));
@@ -104,15 +127,42 @@ impl Kind for Name {
     }
 }
 
+const LEVELS: [&str; 5] = ["error", "warn", "info", "debug", "trace"];
+
 impl Kind for Directives {
     type Value = String;
 
     fn parse(&self, text: &str) -> Result<String, String> {
-        if text.trim().is_empty() {
+        let mut directives = Vec::new();
+        let has_level = text.split(',').map(str::trim).any(|word| {
+            !word.is_empty()
+                && (word.parse::<LevelFilter>().is_ok() || word.eq_ignore_ascii_case("warning"))
+        });
+        for directive in text.split(',').map(str::trim).filter(|d| !d.is_empty()) {
+            let is_warning = directive.eq_ignore_ascii_case("warning");
+            let directive = if is_warning { "warn" } else { directive };
+            let is_level = directive.parse::<LevelFilter>().is_ok();
+            // `tracing` would take it for a module, and log nothing but that.
+            if !is_level
+                && (!has_level || closest(directive, LEVELS).is_some())
+                && !directive.contains(['=', ':', '_', '['])
+                && !CRATES.contains(&directive)
+            {
+                let bounds = self.bounds();
+                return Err(format!("`{directive}` is no level; it must be {bounds}"));
+            }
+            directives.push(directive);
+        }
+        if directives.is_empty() {
             return Err(format!("it must be {}", self.bounds()));
         }
+        if !has_level {
+            // Naming a module does not silence the errors of the others. Of two directives for a module the later one counts.
+            directives.insert(0, LOG_LEVEL_DEFAULT);
+        }
+        let text = directives.join(",");
         match text.parse::<EnvFilter>() {
-            Ok(_) => Ok(text.to_owned()),
+            Ok(_) => Ok(text),
             Err(error) => Err(format!("{error}; it must be {}", self.bounds())),
         }
     }

@@ -1,0 +1,318 @@
+//! The open connections of one port, and which of them has to go when it is full.
+//!
+//! A full port closes a silent connection, not the new one: silent clients cannot lock others out.
+
+use std::collections::HashMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures_util::task::AtomicWaker;
+use parking_lot::Mutex;
+use tokio::net::TcpListener;
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
+
+/// How long to wait when the process or the machine has run out of files or memory: only others can help that.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// How often [`Connections::sweep`] looks.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How many connections a port takes, and how long they may be silent.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ConnectionLimits {
+    /// How many may be open.
+    pub(crate) most: usize,
+    /// How long a client has for its first request, or for the protocol's preface.
+    pub(crate) greeting_within: Duration,
+    /// How long a client that has greeted must be silent before a full port closes its connection.
+    pub(crate) silent_after: Duration,
+}
+
+/// The open connections of one port, by the client's address. Clones share them.
+#[derive(Clone)]
+pub(crate) struct Connections {
+    open: Arc<Mutex<HashMap<SocketAddr, Arc<Activity>>>>,
+    limits: ConnectionLimits,
+}
+
+/// What one connection does.
+#[derive(Debug)]
+pub(crate) struct Activity {
+    opened: Instant,
+    /// When it last received or sent something, in milliseconds after it was opened.
+    last_millis: AtomicU64,
+    has_greeted: AtomicBool,
+    is_closed: AtomicBool,
+    task: AtomicWaker,
+    /// Its open gRPC calls.
+    pub(crate) calls: AtomicUsize,
+    /// The responses of which the client has not taken what was handed to the connection.
+    pub(crate) blocked_responses: AtomicUsize,
+    /// Bytes sent since the counter was last reset.
+    pub(crate) sent_bytes: AtomicUsize,
+}
+
+/// A connection's place among those of its port, until this is dropped.
+pub(crate) struct ConnectionSlot {
+    pub(crate) activity: Arc<Activity>,
+    pub(crate) client: SocketAddr,
+    connections: Connections,
+}
+
+impl ConnectionLimits {
+    /// Those of a port for clients.
+    pub(crate) fn of_clients(connections_max: u64) -> Self {
+        Self {
+            most: usize::try_from(connections_max).unwrap_or(usize::MAX),
+            greeting_within: Duration::from_secs(10),
+            // Longer than the interval of a consumer's heartbeats.
+            silent_after: Duration::from_secs(6),
+        }
+    }
+}
+
+impl Connections {
+    pub(crate) fn new(limits: ConnectionLimits) -> Self {
+        Self {
+            open: Arc::default(),
+            limits,
+        }
+    }
+
+    /// The next connection that gets a slot; others are closed at once. Cancel safe.
+    pub(crate) async fn accept(
+        &self,
+        listener: &TcpListener,
+    ) -> (tokio::net::TcpStream, ConnectionSlot) {
+        loop {
+            let (stream, client) = match listener.accept().await {
+                Ok(accepted) => accepted,
+                Err(error) if is_of_one_connection(&error) => continue,
+                Err(error) => {
+                    tracing::error!(%error, "cannot accept connections");
+                    sleep(PAUSE).await;
+                    continue;
+                }
+            };
+            match self.admit(client) {
+                // A socket that refuses this is closed already.
+                Some(slot) if stream.set_nodelay(true).is_ok() => return (stream, slot),
+                Some(_) => {}
+                None => {
+                    metrics::counter!("strandline_connections_refused_total").increment(1);
+                    tracing::debug!(%client, "refused: there are as many connections as connections_max allows, and none is silent");
+                }
+            }
+        }
+    }
+
+    /// The connection of a client.
+    pub(crate) fn of(&self, client: SocketAddr) -> Option<Arc<Activity>> {
+        self.open.lock().get(&client).cloned()
+    }
+
+    /// Closes connections that have not greeted in time, and those that `is_in_the_way`, for ever.
+    pub(crate) async fn sweep(&self, is_in_the_way: impl Fn(&Activity) -> bool) {
+        let mut ticks = interval(SWEEP_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            ticks.tick().await;
+            self.open.lock().retain(|client, activity| {
+                let is_late = !activity.has_greeted.load(Relaxed)
+                    && activity.opened.elapsed() > self.limits.greeting_within;
+                let goes = is_late || is_in_the_way(activity);
+                if goes {
+                    activity.close(*client);
+                }
+                !goes
+            });
+        }
+    }
+
+    fn admit(&self, client: SocketAddr) -> Option<ConnectionSlot> {
+        let mut open = self.open.lock();
+        if open.len() >= self.limits.most {
+            let victim = self.victim(&open, client.ip())?;
+            open.remove(&victim)?.close(victim);
+        }
+        let activity = Arc::new(Activity::new());
+        open.insert(client, activity.clone());
+        Some(ConnectionSlot {
+            activity,
+            client,
+            connections: self.clone(),
+        })
+    }
+
+    /// The connection that makes room: an idle or mute one of a host with more than a quarter of all, then any idle one, then one
+    /// of such a host; among equals a mute one, then the longest silent. One that is in use goes only for a host with fewer.
+    fn victim(
+        &self,
+        open: &HashMap<SocketAddr, Arc<Activity>>,
+        newcomer: IpAddr,
+    ) -> Option<SocketAddr> {
+        let mut hosts: HashMap<IpAddr, usize> = HashMap::new();
+        for client in open.keys() {
+            *hosts.entry(client.ip()).or_default() += 1;
+        }
+        let is_large = |host| {
+            hosts
+                .get(&host)
+                .is_some_and(|count| *count > self.limits.most / 4)
+        };
+        let (now, is_newcomer_small) = (Instant::now(), !is_large(newcomer));
+        let candidates = open.iter().filter_map(|(client, activity)| {
+            let (is_large, silent) = (is_large(client.ip()), activity.silent_for(now));
+            let is_mute = !activity.has_greeted.load(Relaxed);
+            // One that has just come may be about to greet.
+            let is_idle =
+                silent >= self.limits.silent_after || (is_mute && silent >= SWEEP_INTERVAL);
+            let may_go = is_idle || is_mute || (is_large && is_newcomer_small);
+            let floods = is_large && (is_idle || is_mute);
+            may_go.then_some((floods, is_idle, is_large, is_mute, silent, *client))
+        });
+        candidates.max().map(|(.., client)| client)
+    }
+}
+
+impl Activity {
+    pub(crate) fn new() -> Self {
+        Self {
+            opened: Instant::now(),
+            last_millis: AtomicU64::new(0),
+            has_greeted: AtomicBool::new(false),
+            is_closed: AtomicBool::new(false),
+            task: AtomicWaker::new(),
+            calls: AtomicUsize::new(0),
+            blocked_responses: AtomicUsize::new(0),
+            // A new connection does not count as slow.
+            sent_bytes: AtomicUsize::new(usize::MAX / 2),
+        }
+    }
+
+    /// Notes that the connection is in use now.
+    pub(crate) fn touch(&self) {
+        let millis = u64::try_from(self.opened.elapsed().as_millis());
+        self.last_millis.store(millis.unwrap_or(u64::MAX), Relaxed);
+    }
+
+    /// Notes that the client speaks the port's protocol.
+    pub(crate) fn greet(&self) {
+        self.has_greeted.store(true, Relaxed);
+    }
+
+    /// Ready once the connection has lost its slot: the task that serves it has to close it.
+    pub(crate) fn poll_closed(&self, context: &Context<'_>) -> Poll<()> {
+        self.task.register(context.waker());
+        match self.is_closed.load(Relaxed) {
+            true => Poll::Ready(()),
+            false => Poll::Pending,
+        }
+    }
+
+    fn silent_for(&self, now: Instant) -> Duration {
+        let last = self.opened + Duration::from_millis(self.last_millis.load(Relaxed));
+        now.saturating_duration_since(last)
+    }
+
+    fn close(&self, client: SocketAddr) {
+        metrics::counter!("strandline_connections_evicted_total").increment(1);
+        tracing::debug!(%client, "closing a silent connection");
+        self.is_closed.store(true, Relaxed);
+        self.task.wake();
+    }
+}
+
+impl Drop for ConnectionSlot {
+    fn drop(&mut self) {
+        let mut open = self.connections.open.lock();
+        // Where it was closed, a new connection may have its address.
+        let is_own = |known: &Arc<Activity>| Arc::ptr_eq(known, &self.activity);
+        if open.get(&self.client).is_some_and(is_own) {
+            open.remove(&self.client);
+        }
+    }
+}
+
+/// The client has gone before it was accepted.
+fn is_of_one_connection(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::ConnectionAborted
+            | io::ErrorKind::ConnectionReset
+            | io::ErrorKind::ConnectionRefused
+            | io::ErrorKind::Interrupted
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::timeout;
+
+    use super::*;
+
+    fn client(host: u8, port: u16) -> SocketAddr {
+        ([10, 0, 0, host], port).into()
+    }
+
+    fn closed(slots: &[ConnectionSlot]) -> Vec<u16> {
+        let closed = slots
+            .iter()
+            .filter(|slot| slot.activity.is_closed.load(Relaxed));
+        closed.map(|slot| slot.client.port()).collect()
+    }
+
+    /// A full port with eight connections of one host, opened 0.1 s apart; all but the last have greeted.
+    async fn full() -> (Connections, Vec<ConnectionSlot>) {
+        let connections = Connections::new(ConnectionLimits::of_clients(8));
+        let mut slots = Vec::new();
+        for port in 0..8 {
+            slots.extend(connections.admit(client(1, port)));
+            sleep(Duration::from_millis(100)).await;
+        }
+        slots[..7].iter().for_each(|slot| slot.activity.greet());
+        (connections, slots)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_full_port_closes_the_mute_first_then_the_longest_silent_and_none_in_use() {
+        let (connections, slots) = full().await;
+        let newcomer = connections.admit(client(1, 8)).unwrap();
+        newcomer.activity.greet();
+        assert_eq!(closed(&slots), [7]);
+        assert!(connections.admit(client(1, 9)).is_none());
+        sleep(Duration::from_secs(10)).await;
+        slots[0].activity.touch();
+        assert!(connections.admit(client(1, 9)).is_some());
+        assert_eq!(closed(&slots), [1, 7]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn newcomers_do_not_close_each_other_while_there_are_idle_connections() {
+        let (connections, slots) = full().await;
+        sleep(Duration::from_secs(10)).await;
+        let _newcomers = [8, 9].map(|port| connections.admit(client(1, port)));
+        assert_eq!(closed(&slots), [0, 7]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_host_with_more_than_a_quarter_makes_room_for_another() {
+        let (connections, slots) = full().await;
+        slots[7].activity.greet();
+        assert!(connections.admit(client(2, 0)).is_some());
+        assert_eq!(closed(&slots), [0]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_connection_that_does_not_greet_is_closed_after_ten_seconds() {
+        let (connections, slots) = full().await;
+        let sweep = |seconds| timeout(Duration::from_secs(seconds), connections.sweep(|_| false));
+        assert!(sweep(9).await.is_err() && closed(&slots).is_empty());
+        assert!(sweep(3).await.is_err());
+        assert_eq!(closed(&slots), [7]);
+    }
+}

@@ -1,0 +1,83 @@
+//! What the machine, or the container, lets this process have. Unknown where Linux's files are not there.
+
+use std::fs::read_to_string;
+use std::path::Path;
+
+/// The memory: the machine's, or less by the limit of a control group.
+pub(crate) fn memory_bytes() -> Option<u64> {
+    let info = read_to_string("/proc/meminfo").ok()?;
+    let line = info
+        .lines()
+        .find_map(|line| line.strip_prefix("MemTotal:"))?;
+    let kibibytes: u64 = line.split_whitespace().next()?.parse().ok()?;
+    let limit = own_limit("memory", ["memory.max", "memory.limit_in_bytes"]);
+    Some(limit.unwrap_or(u64::MAX).min(kibibytes << 10))
+}
+
+/// How many threads the process and those in its control group may have.
+pub(crate) fn threads_max() -> Option<u64> {
+    own_limit("pids", ["pids.max"; 2])
+}
+
+/// How many ranges a process may map.
+pub(crate) fn maps_max() -> Option<u64> {
+    number_in(Path::new("/proc/sys/vm/max_map_count"))
+}
+
+fn own_limit(controller: &str, files: [&str; 2]) -> Option<u64> {
+    let groups = read_to_string("/proc/self/cgroup").ok()?;
+    lowest_limit(Path::new("/sys/fs/cgroup"), &groups, controller, files)
+}
+
+/// The lowest limit of the groups that `/proc/self/cgroup` lists and of those above them, under version 2 or 1 of control groups.
+/// A container sees its own group as the root.
+fn lowest_limit(
+    root: &Path,
+    groups: &str,
+    controller: &str,
+    [in_v2, in_v1]: [&str; 2],
+) -> Option<u64> {
+    let limits = groups.lines().filter_map(|line| {
+        let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
+        let (root, file) = match controllers {
+            "" => (root.to_owned(), in_v2),
+            _ if controllers.split(',').any(|one| one == controller) => {
+                (root.join(controllers), in_v1)
+            }
+            _ => return None,
+        };
+        let groups = Path::new(group).ancestors();
+        groups
+            .filter_map(|group| number_in(&root.join(group).join(file)))
+            .min()
+    });
+    limits.min()
+}
+
+fn number_in(file: &Path) -> Option<u64> {
+    read_to_string(file).ok()?.trim().parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lowest_limit_of_a_group_and_those_above_it_counts() {
+        let root = tempfile::tempdir().unwrap();
+        for (file, limit) in [
+            ("a/b/new", "max"),
+            ("a/new", "700"),
+            ("new", "900"),
+            ("memory/old", "500"),
+        ] {
+            let file = root.path().join(file);
+            std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+            std::fs::write(file, format!("{limit}\n")).unwrap();
+        }
+        let limit = |groups| lowest_limit(root.path(), groups, "memory", ["new", "old"]);
+        assert_eq!(limit("0::/a/b\n"), Some(700));
+        assert_eq!(limit("4:memory:/not/seen/in/a/container\n"), Some(500));
+        assert_eq!(limit("3:pids:/a\n"), None);
+    }
+}

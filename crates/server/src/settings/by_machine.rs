@@ -1,0 +1,72 @@
+//! Defaults that depend on the machine, and the check of what it cannot give.
+
+use super::error::SettingsError;
+use crate::machine;
+
+/// With less memory than this the budgets shrink in proportion.
+const MEMORY_FOR_FULL_BUDGETS: u64 = 2 << 30;
+
+/// No budget shrinks below the largest batch.
+const BUDGET_MIN: u64 = model::limits::BATCH_BYTES_LIMIT;
+
+/// What a replica takes while it is awake and written to a little.
+const REPLICA_BYTES: u64 = 256 << 10;
+
+/// Threads beside those of the settings: the main one, the one that deletes, and some that read from the disk.
+const OTHER_THREADS: u64 = 8;
+
+pub(super) fn cores() -> String {
+    let cores = std::thread::available_parallelism();
+    cores.map_or(1, std::num::NonZero::get).to_string()
+}
+
+/// A budget of `MEBIBYTES`, or less where memory is small.
+pub(super) fn budget<const MEBIBYTES: u64>() -> String {
+    fitted(MEBIBYTES, machine::memory_bytes()).to_string()
+}
+
+pub(super) fn replicas() -> String {
+    let memory = machine::memory_bytes().unwrap_or(u64::MAX);
+    (memory / REPLICA_BYTES).clamp(1, REPLICAS_MAX).to_string()
+}
+
+/// The highest value of `replicas_max`.
+pub(super) const REPLICAS_MAX: u64 = 10_000_000;
+
+fn fitted(mebibytes: u64, memory: Option<u64>) -> u64 {
+    let memory = memory.unwrap_or(u64::MAX).min(MEMORY_FOR_FULL_BUDGETS);
+    ((mebibytes * memory / MEMORY_FOR_FULL_BUDGETS) << 20).max(BUDGET_MIN)
+}
+
+/// Refuses threads that could not be started.
+pub(super) fn check_threads(threads: u64, limit: Option<u64>) -> Result<(), SettingsError> {
+    let needed = threads + OTHER_THREADS;
+    match limit.filter(|limit| needed > *limit) {
+        Some(limit) => Err(SettingsError::TooManyThreads { needed, limit }),
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn budgets_shrink_with_a_small_container() {
+        let memories = [None, Some(64 << 30), Some(1 << 30), Some(128 << 20)];
+        assert_eq!(
+            memories.map(|memory| fitted(512, memory) >> 20),
+            [512, 512, 256, 64]
+        );
+    }
+
+    #[test]
+    fn threads_beyond_the_limit_are_refused_with_both_numbers() {
+        assert!(check_threads(10, None).is_ok() && check_threads(10, Some(18)).is_ok());
+        let refusal = check_threads(72, Some(50)).unwrap_err().to_string();
+        assert!(
+            refusal.contains("80 threads") && refusal.contains("50"),
+            "{refusal}"
+        );
+    }
+}

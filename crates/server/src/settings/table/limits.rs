@@ -1,0 +1,199 @@
+//! The settings that bound memory, connections, threads and files.
+
+use broker::BrokerSettings;
+use model::limits::BATCH_BYTES_LIMIT;
+
+use crate::settings::by_machine;
+use crate::settings::kind::{Bytes, Count, Interval};
+use crate::settings::setting::{Default, Setting};
+
+pub(crate) static MESSAGE_BYTES_MAX: Setting<Bytes> = Setting {
+    name: "message_bytes_max",
+    placeholder: "BYTES",
+    kind: Bytes {
+        least: 64 << 10,
+        most: 2 * BATCH_BYTES_LIMIT,
+    },
+    default: Default::Is("16MiB"),
+    variable_too: None,
+    help: "The largest gRPC message that a client may send. How large a batch may be is a topic's config, \
+           max.message.bytes.",
+};
+
+pub(crate) static KAFKA_REQUEST_BYTES_MAX: Setting<Bytes> = Setting {
+    name: "kafka_request_bytes_max",
+    placeholder: "BYTES",
+    kind: Bytes {
+        least: 64 << 10,
+        most: 1 << 30,
+    },
+    default: Default::Unset(
+        "100MiB, or a quarter of request_bytes_max where that is less; as message_bytes_max where that is \
+         set to something else than its default",
+    ),
+    variable_too: None,
+    help: "The largest request that a Kafka client may send, with all its batches: Kafka's socket.request.max.bytes.",
+};
+
+pub(crate) static REQUEST_BYTES_MAX: Setting<Bytes> = Setting {
+    name: "request_bytes_max",
+    placeholder: "BYTES",
+    kind: Bytes {
+        least: 1 << 20,
+        most: 1 << 40,
+    },
+    default: Default::Computed {
+        shown: "512MiB; in proportion with less than 2 GiB of memory",
+        text: by_machine::budget::<512>,
+    },
+    variable_too: None,
+    help: "How much memory requests may hold that arrive, all connections of a port together; more wait. Half of it is for \
+           messages, and must hold two; half for what gRPC connections may send ahead, and for Kafka requests that are \
+           answered or wait and responses that are not taken yet.",
+};
+
+pub(crate) static PRODUCE_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
+    name: "produce_bytes_in_flight_max",
+    placeholder: "BYTES",
+    kind: Bytes::within(BrokerSettings::PRODUCE_BYTES),
+    default: Default::Computed {
+        shown: "256MiB; in proportion with less than 2 GiB of memory",
+        text: by_machine::budget::<256>,
+    },
+    variable_too: None,
+    help: "How much memory the batches of all producers together may hold; more wait.",
+};
+
+pub(crate) static FETCH_BYTES_MAX: Setting<Bytes> = Setting {
+    name: "fetch_bytes_max",
+    placeholder: "BYTES",
+    kind: Bytes::within(BrokerSettings::FETCH_BYTES),
+    default: Default::Is("50MiB"),
+    variable_too: None,
+    help: "How much one fetch answers at most, its first batch apart.",
+};
+
+pub(crate) static FETCH_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
+    name: "fetch_bytes_in_flight_max",
+    placeholder: "BYTES",
+    kind: Bytes::within(BrokerSettings::PRODUCE_BYTES),
+    default: Default::Computed {
+        shown: "256MiB; in proportion with less than 2 GiB of memory",
+        text: by_machine::budget::<256>,
+    },
+    variable_too: None,
+    help: "How much all fetches together may be sending; more wait.",
+};
+
+pub(crate) static FETCH_WAIT_MAX: Setting<Interval> = Setting {
+    name: "fetch_wait_max",
+    placeholder: "DURATION",
+    kind: Interval::within(BrokerSettings::FETCH_WAIT),
+    default: Default::Is("5m"),
+    variable_too: None,
+    help: "How long a fetch may wait for records.",
+};
+
+pub(crate) static UNCOMMITTED_BYTES_MAX: Setting<Bytes> = Setting {
+    name: "uncommitted_bytes_max",
+    placeholder: "BYTES",
+    kind: Bytes {
+        least: 1 << 20,
+        most: 1 << 40,
+    },
+    default: Default::Is("64MiB"),
+    variable_too: None,
+    help: "How much one partition may hold that is not committed yet: a produce beyond it waits.",
+};
+
+pub(crate) static REPLICAS_MAX: Setting<Count> = Setting {
+    name: "replicas_max",
+    placeholder: "N",
+    kind: Count {
+        least: 1,
+        most: by_machine::REPLICAS_MAX,
+    },
+    default: Default::Computed {
+        shown: "4,096 for each GiB of memory",
+        text: by_machine::replicas,
+    },
+    variable_too: None,
+    help: "A topic or partition that would give this broker more replicas is refused. Those that exist are opened all the same.",
+};
+
+pub(crate) static CONNECTIONS_MAX: Setting<Count> = Setting {
+    name: "connections_max",
+    placeholder: "N",
+    kind: Count {
+        least: 1,
+        most: 1_000_000,
+    },
+    default: Default::Is("4096"),
+    variable_too: None,
+    help: "How many connections may be open at a time, as many on the gRPC port as on the Kafka ports. For one more a \
+           silent one is closed, or one of a host with over a quarter of them; where there is none, the new one is.",
+};
+
+pub(crate) static CALLS_MAX: Setting<Count> = Setting {
+    name: "calls_max",
+    placeholder: "N",
+    kind: Count {
+        least: 16,
+        most: 10_000_000,
+    },
+    default: Default::Is("16384"),
+    variable_too: None,
+    help: "How many gRPC calls may be open at a time, all connections together; more are refused. The last \
+           quarter is kept for connections with few calls.",
+};
+
+pub(crate) static STREAMS_PER_CONNECTION_MAX: Setting<Count> = Setting {
+    name: "streams_per_connection_max",
+    placeholder: "N",
+    kind: Count {
+        least: 1,
+        most: 100_000,
+    },
+    default: Default::Is("1024"),
+    variable_too: None,
+    help: "How many gRPC calls one connection may have open at a time.",
+};
+
+pub(crate) static CORES: Setting<Count> = Setting {
+    name: "cores",
+    placeholder: "N",
+    kind: Count {
+        least: 1,
+        most: 1024,
+    },
+    default: Default::Computed {
+        shown: "what the process may use of the machine",
+        text: by_machine::cores,
+    },
+    variable_too: None,
+    help: "How many threads run connections and partitions.",
+};
+
+pub(crate) static SYNC_THREADS: Setting<Count> = Setting {
+    name: "sync_threads",
+    placeholder: "N",
+    kind: Count {
+        least: 1,
+        most: 256,
+    },
+    default: Default::Is("8"),
+    variable_too: None,
+    help: "How many threads write and sync files: so many partitions are synced at the same time.",
+};
+
+pub(crate) static OPEN_SEGMENTS_MAX: Setting<Count> = Setting {
+    name: "open_segments_max",
+    placeholder: "N",
+    kind: Count {
+        least: 16,
+        most: 1_000_000,
+    },
+    default: Default::Is("1024"),
+    variable_too: None,
+    help: "How many finished segment files are kept open; each costs a file handle and a map. At most a quarter of the limit of open files.",
+};
