@@ -9,8 +9,9 @@ use clap::error::ErrorKind;
 use clap::{Parser, Subcommand};
 
 pub(crate) use global::{GlobalArgs, OutputFormat};
+pub(crate) use model::vocabulary::size as byte_count;
 pub(crate) use parsers::{
-    Addresses, Assignment, Separator, assignment, broker, brokers, byte_count, duration, separator,
+    Addresses, Assignment, Separator, assignment, broker, brokers, duration, separator,
 };
 
 use crate::commands::{
@@ -85,11 +86,10 @@ fn wants_json() -> bool {
         .skip(1)
         .take_while(|word| word != "--")
         .collect();
-    let pair =
-        |pair: &[String]| matches!(pair, [name, value] if name == "--output" && value == "json");
+    let pair = |pair: &[String]| matches!(pair, [name, value] if name == "--output" && value.eq_ignore_ascii_case("json"));
     arguments
         .iter()
-        .any(|word| word == "--json" || word == "--output=json")
+        .any(|word| word == "--json" || word.eq_ignore_ascii_case("--output=json"))
         || arguments.windows(2).any(pair)
 }
 

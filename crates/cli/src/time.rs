@@ -1,125 +1,128 @@
-//! Times as people write them: RFC 3339, or milliseconds since 1970. The calendar is the proleptic Gregorian one.
-//!
-//! Source of the day count: Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms".
+//! Points in time as people write them: dates with and without a zone, numbers since 1970, `-1h`, `yesterday`.
 
-const MILLIS_PER_DAY: i64 = 86_400_000;
+use std::time::Duration;
 
-/// Reads milliseconds since 1970, or a time as in `2026-01-31T08:00:00Z` and `2026-01-31 08:00:00.5+01:00`.
+use chrono::{
+    DateTime, Days, Local, MappedLocalTime, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat,
+    TimeZone, Utc,
+};
+use model::vocabulary::{self, WordError};
+
+const EXAMPLES: &str =
+    "write 2026-01-31T08:00:00Z, 2026-01-31 08:00, -1h, or seconds or milliseconds since 1970";
+
+/// Parses a point in time to milliseconds since 1970. One without a zone is in this machine's.
 pub(crate) fn parse_millis(text: &str) -> Result<i64, String> {
-    let expected = || {
-        format!(
-            "`{text}` is no time: use RFC 3339, as in 2026-01-31T08:00:00Z, or milliseconds since 1970"
-        )
-    };
-    text.parse()
-        .ok()
-        .or_else(|| rfc_3339(text))
-        .ok_or_else(expected)
+    parse_at(text, &Local::now()).map_err(|reason| format!("`{text}` {reason}"))
 }
 
-/// A time as RFC 3339, in UTC.
+/// A time as RFC 3339, in UTC; as the number, where it is beyond the calendar.
 pub(crate) fn format_millis(millis: i64) -> String {
-    let (days, of_day) = (
-        millis.div_euclid(MILLIS_PER_DAY),
-        millis.rem_euclid(MILLIS_PER_DAY),
-    );
-    let (year, month, day) = date_of(days);
-    let (seconds, fraction) = (of_day / 1000, of_day % 1000);
-    let (hour, minute, second) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{fraction:03}Z")
-}
-
-fn rfc_3339(text: &str) -> Option<i64> {
-    let (date, rest) = (text.get(..10)?, text.get(10..)?);
-    let rest = rest.strip_prefix(['T', 't', ' '])?;
-    let [year, month, day] = numbers(date, '-', [4, 2, 2])?;
-    let [hour, minute, second] = numbers(rest.get(..8)?, ':', [2, 2, 2])?;
-    let (fraction, zone) = take_fraction(rest.get(8..)?)?;
-    let offset_minutes = zone_minutes(zone)?;
-    let in_calendar = (1..=12).contains(&month) && (1..=days_in(year, month)).contains(&day);
-    // A leap second counts as the second before it.
-    if !in_calendar || hour > 23 || minute > 59 || second > 60 {
-        return None;
+    match DateTime::<Utc>::from_timestamp_millis(millis) {
+        Some(time) => time.to_rfc3339_opts(SecondsFormat::Millis, true),
+        None => millis.to_string(),
     }
-    let seconds = hour * 3600 + (minute - offset_minutes) * 60 + second.min(59);
-    Some(days_to(year, month, day) * MILLIS_PER_DAY + seconds * 1000 + fraction)
 }
 
-/// Three numbers of fixed widths.
-fn numbers(text: &str, between: char, widths: [usize; 3]) -> Option<[i64; 3]> {
-    let mut parts = text.split(between);
-    let mut numbers = [0; 3];
-    for (number, width) in numbers.iter_mut().zip(widths) {
-        let part = parts
-            .next()
-            .filter(|part| part.len() == width && part.bytes().all(|b| b.is_ascii_digit()))?;
-        *number = part.parse().ok()?;
+fn parse_at<Z: TimeZone>(text: &str, now: &DateTime<Z>) -> Result<i64, String> {
+    let text = text.trim();
+    if let Some(millis) = since_1970(text) {
+        return millis;
     }
-    parts.next().is_none().then_some(numbers)
-}
-
-/// The milliseconds of a fraction, if there is one, and what stands behind it.
-fn take_fraction(text: &str) -> Option<(i64, &str)> {
-    let Some(digits) = text.strip_prefix('.') else {
-        return Some((0, text));
+    let ago = text.strip_prefix("now").unwrap_or(text).strip_prefix('-');
+    if let Some(ago) = ago.or(text.strip_suffix("ago")) {
+        let ago =
+            vocabulary::duration(ago, None).map_err(|error| format!("is no time: {error}"))?;
+        return Ok(now.timestamp_millis().saturating_sub(millis_of(ago)));
+    }
+    let midnight = |date: NaiveDate| Some(date.and_time(NaiveTime::MIN));
+    let upper = text.to_ascii_uppercase();
+    let local = match upper.as_str() {
+        "NOW" => return Ok(now.timestamp_millis()),
+        "TODAY" => midnight(now.date_naive()),
+        "YESTERDAY" => midnight(now.date_naive() - Days::new(1)),
+        _ => match with_zone(&upper) {
+            Some(millis) => return Ok(millis),
+            None => without_zone(&upper),
+        },
     };
-    let end = digits
-        .find(|c: char| !c.is_ascii_digit())
-        .unwrap_or(digits.len());
-    let (digits, rest) = digits.split_at(end);
-    let millis = digits.get(..3).unwrap_or(digits);
-    let scale = 10_i64.pow(3 - u32::try_from(millis.len()).ok()?);
-    Some((millis.parse::<i64>().ok()? * scale, rest))
-}
-
-fn zone_minutes(zone: &str) -> Option<i64> {
-    if matches!(zone, "Z" | "z") {
-        return Some(0);
-    }
-    let sign = match zone.get(..1)? {
-        "+" => 1,
-        "-" => -1,
-        _ => return None,
-    };
-    let (hours, minutes) = zone.get(1..)?.split_once(':')?;
-    let number = |text: &str| (text.len() == 2).then(|| text.parse::<u8>().ok())?;
-    let (hours, minutes) = (number(hours)?, number(minutes)?);
-    (hours < 24 && minutes < 60).then(|| sign * (i64::from(hours) * 60 + i64::from(minutes)))
-}
-
-fn days_in(year: i64, month: i64) -> i64 {
-    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    match month {
-        2 if is_leap => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
+    let local = local.ok_or_else(|| why_not(text))?;
+    match now.timezone().from_local_datetime(&local) {
+        MappedLocalTime::Single(time) => Ok(time.timestamp_millis()),
+        _ => Err(
+            "is skipped or repeated where the clocks change: add a zone, as in +01:00".to_owned(),
+        ),
     }
 }
 
-/// Days from 1970-01-01 to a date. Years begin in March here, so that the leap day is the last.
-fn days_to(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month <= 2 { year - 1 } else { year };
-    let (era, of_era) = (year.div_euclid(400), year.rem_euclid(400));
-    let of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468
+/// A number counts milliseconds, as Kafka's timestamps do, unless its digits are those of the years from 2001 on in another unit.
+fn since_1970(text: &str) -> Option<Result<i64, String>> {
+    let text = text.strip_prefix('@').unwrap_or(text);
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let number: i64 = whole.parse().ok()?;
+    let looks_like_date = matches!(whole.len(), 8 | 14)
+        && (whole.starts_with("19") || whole.starts_with("20"))
+        && NaiveDate::parse_from_str(whole.get(..8)?, "%Y%m%d").is_ok();
+    Some(Ok(match number {
+        1_000_000_000..10_000_000_000 => {
+            let is_number = fraction.bytes().all(|byte| byte.is_ascii_digit());
+            let millis = format!("{fraction:0<3}");
+            number * 1000 + millis.get(..3)?.parse::<i64>().ok().filter(|_| is_number)?
+        }
+        _ if text.contains('.') => return None,
+        _ if looks_like_date => {
+            return Some(Err(format!("can be a date or milliseconds: {EXAMPLES}")));
+        }
+        1_000_000_000_000_000..5_000_000_000_000_000 => number / 1000,
+        1_000_000_000_000_000_000..5_000_000_000_000_000_000 => number / 1_000_000,
+        _ => number,
+    }))
 }
 
-/// The date `days` after 1970-01-01.
-fn date_of(days: i64) -> (i64, i64, i64) {
-    let days = days + 719_468;
-    let (era, of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * shifted + 2) / 5 + 1;
-    let month = if shifted < 10 {
-        shifted + 3
-    } else {
-        shifted - 9
-    };
-    let year = year_of_era + era * 400 + i64::from(month <= 2);
-    (year, month, day)
+fn with_zone(text: &str) -> Option<i64> {
+    let in_utc = ["Z", "UTC", "GMT"].iter();
+    if let Some(rest) = in_utc.filter_map(|zone| text.strip_suffix(zone)).next() {
+        return Some(without_zone(rest.trim_end())?.and_utc().timestamp_millis());
+    }
+    let text = text.replacen('T', " ", 1);
+    let forms = ["%Y-%m-%d %H:%M:%S%.f %#z", "%Y-%m-%d %H:%M %#z"].iter();
+    let mut parsed = forms.filter_map(|form| DateTime::parse_from_str(&text, form).ok());
+    let time = parsed.next().filter(|_| begins_with_year(&text))?;
+    Some(time.timestamp_millis())
+}
+
+fn without_zone(text: &str) -> Option<NaiveDateTime> {
+    let text = text.replacen('T', " ", 1).replace('/', "-");
+    let (date, time) = text.split_once(' ').unwrap_or((&text, "00:00"));
+    let date = NaiveDate::parse_from_str(date, "%Y-%m-%d").ok();
+    let forms = ["%H:%M:%S%.f", "%H:%M"].iter();
+    let mut time = forms.filter_map(|form| NaiveTime::parse_from_str(time, form).ok());
+    Some(
+        date.filter(|_| begins_with_year(&text))?
+            .and_time(time.next()?),
+    )
+}
+
+/// `01-02-03` is not the year 1.
+fn begins_with_year(text: &str) -> bool {
+    text.bytes().take_while(u8::is_ascii_digit).count() == 4
+}
+
+fn why_not(text: &str) -> String {
+    let numbers = text.split([' ', 'T']).next().unwrap_or(text);
+    let is_date = numbers.split(['/', '.', '-']).count() == 3;
+    match vocabulary::duration(text, None) {
+        Ok(_) => format!("is a duration, not a time: write -{text} for so long ago"),
+        _ if is_date && !begins_with_year(text) => {
+            "can have its day or its month first: begin with the year, as in 2026-01-31".to_owned()
+        }
+        Err(WordError::Ambiguous(reason)) if !is_date => format!("is no time: {reason}"),
+        Err(_) => format!("is no time: {EXAMPLES}"),
+    }
+}
+
+fn millis_of(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]
@@ -128,38 +131,59 @@ mod tests {
 
     use super::*;
 
+    const NOW: i64 = 1_700_000_000_000;
+
+    /// At [`NOW`], an hour east of Greenwich.
+    fn parsed(text: &str) -> Result<i64, String> {
+        let now = DateTime::parse_from_rfc3339("2023-11-14T23:13:20+01:00");
+        parse_at(text, &now.unwrap())
+    }
+
     #[test]
-    fn known_times_are_read() {
+    fn times_are_parsed_in_every_usual_form() {
         for (text, millis) in [
-            ("1700000000000", 1_700_000_000_000),
+            ("1700000000000", NOW),
+            ("1700000000", NOW),
+            ("@1700000000.25", NOW + 250),
+            ("1700000000000000", NOW),
+            ("1700000000000000000", NOW),
+            ("5000", 5000),
             ("-5", -5),
-            ("1970-01-01T00:00:00Z", 0),
-            ("2023-11-14T22:13:20Z", 1_700_000_000_000),
-            ("2023-11-14 23:13:20.25+01:00", 1_700_000_000_250),
-            ("2000-02-29T23:59:59.999999z", 951_868_799_999),
-            ("1969-12-31T23:59:59Z", -1000),
+            ("2023-11-14T22:13:20Z", NOW),
+            ("2023-11-14 22:13:20 UTC", NOW),
+            ("2023-11-14 23:13:20.25+01:00", NOW + 250),
+            ("2023-11-14T17:13:20-0500", NOW),
+            ("2023-11-14T23:13:20", NOW),
+            ("2023/11/14 23:13", NOW - 20_000),
+            ("2023-11-14", NOW - 83_600_000),
+            ("today", NOW - 83_600_000),
+            ("Yesterday", NOW - 170_000_000),
+            ("2000-02-29t23:59:59.999999z", 951_868_799_999),
+            ("now", NOW),
+            ("-1h", NOW - 3_600_000),
+            ("now-90min", NOW - 5_400_000),
+            ("2 days ago", NOW - 172_800_000),
         ] {
-            assert_eq!(parse_millis(text), Ok(millis), "{text}");
+            assert_eq!(parsed(text), Ok(millis), "{text}");
         }
     }
 
     #[test]
-    fn what_is_no_time_is_refused() {
-        for text in [
-            "",
-            "now",
-            "2023-11-14",
-            "2023-11-14T22:13:20",
-            "2023-02-29T00:00:00Z",
-            "2023-13-01T00:00:00Z",
-            "2023-11-14T24:00:00Z",
-            "2023-11-14T22:13Z",
-            "2023-11-14T22:13:20+1",
-            "2023-11-14T22:13:20.Z",
-            "2023-11-14T22:13:20Zz",
-            "٢٠٢٣-11-14T22:13:20Z",
+    fn what_is_no_single_time_is_refused_with_the_reason() {
+        for (text, reason) in [
+            ("01/02/2026", "its day or its month first"),
+            ("01-02-03", "its day or its month first"),
+            ("31.01.2026 08:00", "begin with the year"),
+            ("20260131", "a date or milliseconds"),
+            ("1h", "write -1h"),
+            ("-1M", "minutes or months"),
+            ("", "is no time"),
+            ("2023-02-29", "is no time"),
+            ("2023-11-14T24:00:00Z", "is no time"),
+            ("2023-11-14T22:13:20Zz", "is no time"),
         ] {
-            assert!(parse_millis(text).is_err(), "{text}");
+            let refusal = parsed(text).unwrap_err();
+            assert!(refusal.contains(reason), "{text}: {refusal}");
         }
     }
 

@@ -33,6 +33,7 @@ pub(crate) struct GlobalArgs {
         long,
         global = true,
         value_enum,
+        ignore_case = true,
         default_value_t = OutputFormat::Table,
         value_name = "FORMAT",
         help_heading = "Global options"

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use model::vocabulary::{self, WordError};
+
 /// `K=V`, split at the first `=`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Assignment {
@@ -72,41 +74,9 @@ pub(crate) fn assignment(text: &str) -> Result<Assignment, String> {
     }
 }
 
-/// Reads a time such as `250ms`, `30s`, `5m`, `2h`; a bare number counts seconds.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let expected = || format!("`{text}` is not a time, as in 250ms, 30s, 5m or 2h");
-    let digits = text
-        .find(|c: char| !(c.is_ascii_digit() || c == '.'))
-        .unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let number: f64 = number.parse().map_err(|_| expected())?;
-    let seconds = match unit {
-        "us" => number / 1e6,
-        "ms" => number / 1e3,
-        "" | "s" => number,
-        "m" => number * 60.0,
-        "h" => number * 3600.0,
-        _ => return Err(expected()),
-    };
-    Duration::try_from_secs_f64(seconds).map_err(|_| expected())
-}
-
-/// Reads a size such as `1000`, `64KiB`, `1MiB`; the units are powers of 1024.
-pub(crate) fn byte_count(text: &str) -> Result<u64, String> {
-    let expected = || format!("`{text}` is not a size, as in 1000, 64KiB or 1MiB");
-    let digits = text
-        .find(|c: char| !c.is_ascii_digit())
-        .unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let number: u64 = number.parse().map_err(|_| expected())?;
-    let shift = match unit.to_ascii_lowercase().as_str() {
-        "" | "b" => 0,
-        "k" | "kb" | "kib" => 10,
-        "m" | "mb" | "mib" => 20,
-        "g" | "gb" | "gib" => 30,
-        _ => return Err(expected()),
-    };
-    number.checked_mul(1 << shift).ok_or_else(expected)
+/// Parses a duration; a bare number counts seconds.
+pub(crate) fn duration(text: &str) -> Result<Duration, WordError> {
+    vocabulary::duration(text, Some(Duration::from_secs(1)))
 }
 
 /// Reads a separator; `\t`, `\0` and `\xHH` stand for a tab, a NUL and any byte.
@@ -176,27 +146,6 @@ mod tests {
         assert_eq!(brokers("3,1, 2"), Ok(vec![3, 1, 2]));
         for text in ["", "1,", "x", "-1", "1,1"] {
             assert!(brokers(text).is_err(), "{text}");
-        }
-    }
-
-    #[test]
-    fn durations_have_units_and_no_surprises() {
-        assert_eq!(duration("250ms"), Ok(Duration::from_millis(250)));
-        assert_eq!(duration("30s"), Ok(Duration::from_secs(30)));
-        assert_eq!(duration("1.5m"), Ok(Duration::from_secs(90)));
-        assert_eq!(duration("7"), Ok(Duration::from_secs(7)));
-        for text in ["", "s", "-1s", "1d", "1e9", "99999999999999999999999h"] {
-            assert!(duration(text).is_err(), "{text}");
-        }
-    }
-
-    #[test]
-    fn sizes_count_in_powers_of_1024() {
-        assert_eq!(byte_count("1000"), Ok(1000));
-        assert_eq!(byte_count("64KiB"), Ok(64 << 10));
-        assert_eq!(byte_count("1m"), Ok(1 << 20));
-        for text in ["", "KiB", "1TB", "-1", "99999999999999GiB"] {
-            assert!(byte_count(text).is_err(), "{text}");
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod format;
 mod group;
+mod pipe;
 pub(crate) mod plan;
 mod run;
 mod sink;
@@ -13,6 +14,7 @@ use model::{Offset, Timestamp};
 
 use crate::arguments::{OutputFormat, Separator, duration, separator};
 use crate::failure::Failure;
+use crate::output::notice;
 use crate::session::Session;
 use crate::time::parse_millis;
 
@@ -22,7 +24,7 @@ use run::Copy;
 const AFTER_HELP: &str = "\
 Without a start, only records that come from now on are read. Bytes come out as they went in.
 With --group, all that run with the same name share the partitions, and go on where the group has come to, whatever
---from-beginning says; that is for the first time. What was printed is committed.
+--from-beginning says; that is for the first time. What was printed is committed; in a pipe, once its reader has taken it.
 
 Examples:
   strand consume greetings --from-beginning --until-end
@@ -51,8 +53,8 @@ pub(crate) struct ConsumeArgs {
     /// Read from the first record there is
     #[arg(long, group = "start")]
     from_beginning: bool,
-    /// Read from the first record of this time on: RFC 3339, or milliseconds since 1970
-    #[arg(long, value_name = "T", group = "start", value_parser = parse_millis, allow_negative_numbers = true)]
+    /// Read from the first record of this time on: 2026-01-31T08:00:00Z, a date in local time, -1h, seconds or milliseconds since 1970
+    #[arg(long, value_name = "T", group = "start", value_parser = parse_millis, allow_hyphen_values = true)]
     from_timestamp: Option<i64>,
     /// Stop after this many records
     #[arg(long, short = 'n', value_name = "N")]
@@ -65,7 +67,7 @@ pub(crate) struct ConsumeArgs {
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     timeout: Duration,
     /// How records are shown [default: value, or json with --json]
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, ignore_case = true)]
     format: Option<RecordFormat>,
     /// What to write between key and value (\t, \0 and \xHH are understood)
     #[arg(long, value_name = "S", default_value = r"\t", value_parser = separator)]
@@ -83,11 +85,21 @@ pub(crate) enum RecordFormat {
     Json,
 }
 
+impl ConsumeArgs {
+    /// Whether the command ends by itself.
+    const fn ends(&self) -> bool {
+        self.until_end || self.max.is_some()
+    }
+}
+
 pub(crate) async fn run(args: ConsumeArgs, session: &Session) -> Result<(), Failure> {
     let format = args.format.unwrap_or(match session.format {
         OutputFormat::Table => RecordFormat::Value,
         OutputFormat::Json => RecordFormat::Json,
     });
+    if format != RecordFormat::KeyValue && args.key_separator.0 != b"\t" {
+        notice("warning: --key-separator has no effect without --format key-value");
+    }
     if let Some(name) = args.group.clone() {
         return group::run(args, &name, format, session).await;
     }

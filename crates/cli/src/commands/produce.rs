@@ -6,6 +6,7 @@ mod lines;
 mod placement;
 mod record;
 mod tally;
+mod text;
 mod writer;
 
 use std::num::NonZeroU32;
@@ -25,6 +26,7 @@ use lines::LineSplitter;
 use placement::Placement;
 use record::RecordShape;
 use tally::Tally;
+use text::TextArgs;
 use writer::{BatchLimits, Writer};
 
 use crate::arguments::{Assignment, Separator, assignment, byte_count, duration, separator};
@@ -41,6 +43,8 @@ Examples:
   echo hello | strand produce greetings
   strand produce access-log --file access.log --compression zstd
   strand produce orders --key-separator : --header source=shop < orders.txt
+  strand produce orders --file export.csv --strip-bom --crlf       a file from Windows
+  echo k1:NULL | strand produce state --key-separator : --null-marker NULL      a tombstone
   tail -F app.log | strand produce app --json        one line for each acknowledged batch
   strand produce state -p 0 --expect-offset 41 < change      only if nobody wrote since
 
@@ -64,17 +68,22 @@ pub(crate) struct ProduceArgs {
     /// What stands between key and value in each line (\t, \0 and \xHH are understood)
     #[arg(long, value_name = "S", value_parser = separator)]
     key_separator: Option<Separator>,
+    /// A value that is exactly this text is written as null: with a key, a tombstone
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    null_marker: Option<String>,
+    #[command(flatten)]
+    text: TextArgs,
     /// A header for every record; may be repeated
     #[arg(long = "header", short = 'H', value_name = "K=V", value_parser = assignment)]
     headers: Vec<Assignment>,
     /// How batches are compressed
-    #[arg(long, value_enum, default_value_t = Compression::None)]
+    #[arg(long, value_enum, ignore_case = true, default_value_t = Compression::None)]
     compression: Compression,
     /// Write only if the first record gets exactly this offset, else nothing: needs --partition
     #[arg(long, value_name = "OFFSET", requires = "partition")]
     expect_offset: Option<u64>,
     /// What to wait for: a quorum has it, or nothing; then what is under way when a broker goes is lost
-    #[arg(long, value_enum, default_value_t = AcksChoice::Quorum)]
+    #[arg(long, value_enum, ignore_case = true, default_value_t = AcksChoice::Quorum)]
     acks: AcksChoice,
     /// How long brokers may be away at the start, and a batch take to be acknowledged
     #[arg(long, default_value = "30s", value_parser = duration)]
@@ -112,7 +121,9 @@ impl From<Compression> for Codec {
 /// What a producer waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum AcksChoice {
+    #[value(alias = "all")]
     Quorum,
+    #[value(alias = "0")]
     None,
 }
 
@@ -127,7 +138,7 @@ pub(crate) async fn run(args: ProduceArgs, session: &Session) -> Result<(), Fail
             "--expect-offset needs --acks quorum: nobody would say that nothing was written";
         return Err(Failure::new(Exit::Usage, "USAGE", message));
     }
-    let input = Input::open(args.file.as_deref())?;
+    let input = Input::open(args.file.as_deref(), args.text)?;
     let ask = async || look(session, &args.topic).await;
     let (topic, limits) = until_answered(args.timeout, CallError::is_passing, ask).await?;
     let codec = Codec::from(args.compression);
@@ -153,7 +164,7 @@ pub(crate) async fn run(args: ProduceArgs, session: &Session) -> Result<(), Fail
         topic: name,
         producer: &producer,
         placement: placement(args.partition, topic.as_ref()),
-        shape: RecordShape::new(args.key_separator, args.headers),
+        shape: RecordShape::new(args.key_separator, args.null_marker, args.headers),
         codec,
         limits,
         linger: args.linger,
@@ -166,6 +177,7 @@ pub(crate) async fn run(args: ProduceArgs, session: &Session) -> Result<(), Fail
         waiting: None,
         expected: args.expect_offset.map(Offset::new),
         is_interrupted: false,
+        is_warned_of_key: false,
     };
     writer.write(input, splitter, &progress).await?;
     let (tally, is_interrupted) = (writer.tally, writer.is_interrupted);

@@ -67,10 +67,10 @@ pub(crate) struct BenchProduceArgs {
     #[arg(long, value_name = "N", default_value_t = 1)]
     partitions: u32,
     /// Durability, where the topic is created
-    #[arg(long, value_enum, default_value_t = DurabilityChoice::Fsync)]
+    #[arg(long, value_enum, ignore_case = true, default_value_t = DurabilityChoice::Fsync)]
     durability: DurabilityChoice,
     /// How batches are compressed
-    #[arg(long, value_enum, default_value_t = Compression::None)]
+    #[arg(long, value_enum, ignore_case = true, default_value_t = Compression::None)]
     compression: Compression,
 }
 

@@ -1,8 +1,13 @@
 //! `strand cluster drain`.
 
+use std::time::Duration;
+
 use clap::Args;
-use client::{BrokerDescription, BrokerState, ClusterDescription};
+use client::{
+    BrokerDescription, BrokerState, CallError, Client, ClientSettings, ClusterDescription, Reason,
+};
 use serde::Serialize;
+use serde_json::json;
 use tokio::time::Instant;
 
 use super::stuck::Watch;
@@ -23,6 +28,9 @@ Partitions without another replica stay where they are, and are not waited for; 
 all brokers are drained.
 A drain ends at the broker's next start, or with `strand cluster undrain`.";
 
+/// How long a broker that has just started is given to join. One that has not joined leads nothing and is in no quorum.
+const JOIN_WAIT_MAX: Duration = Duration::from_secs(3);
+
 /// Move every leadership off a broker and keep new ones away
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
@@ -41,7 +49,13 @@ pub(crate) async fn run(args: DrainArgs, session: &Session) -> Result<(), Failur
     let began = Instant::now();
     let broker = match args.broker {
         Some(broker) => broker,
-        None => asked(&args.waiting, session).await?,
+        None => match asked(&args.waiting, session).await? {
+            Ok(broker) => broker,
+            Err(reason) if session.json() => {
+                return write_json(&json!({"broker": null, "leaders": 0, "note": reason}));
+            }
+            Err(reason) => return write_line(&format!("nothing to drain: {reason}")),
+        },
     };
     session.know_all().await;
     let rest = args.waiting.after(began.elapsed());
@@ -75,11 +89,25 @@ pub(crate) async fn run(args: DrainArgs, session: &Session) -> Result<(), Failur
     })
 }
 
-/// The number of the broker that answers.
-async fn asked(waiting: &WaitArgs, session: &Session) -> Result<i32, Failure> {
+/// The number of the broker that answers, or why it has nothing to drain.
+async fn asked(waiting: &WaitArgs, session: &Session) -> Result<Result<i32, String>, Failure> {
+    let settings = ClientSettings {
+        request_timeout: JOIN_WAIT_MAX,
+        ..ClientSettings::default()
+    };
+    if let Ok(client) = Client::connect_with(&session.client.address(), settings)
+        && let Err(CallError::Refused(refusal)) = client.admin().describe_cluster().await
+        && refusal.is(Reason::NotReady)
+    {
+        return Ok(Err(refusal.message));
+    }
     let cluster = waiting.answered(session.admin().describe_cluster()).await?;
     // The API's numbers are signed, so it came as one.
-    Ok(i32::try_from(cluster.broker.get()).unwrap_or(i32::MAX))
+    let broker = i32::try_from(cluster.broker.get()).unwrap_or(i32::MAX);
+    Ok(match drained(&cluster, broker)?.state {
+        BrokerState::Decommissioned => Err(format!("broker {broker} is decommissioned")),
+        _ => Ok(broker),
+    })
 }
 
 fn drained(cluster: &ClusterDescription, broker: i32) -> Result<&BrokerDescription, Failure> {

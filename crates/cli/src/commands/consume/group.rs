@@ -64,7 +64,7 @@ pub(super) async fn run(
     };
     let mut consumer = Consumer::join(&session.client, group, Subscription::to([topic]), settings);
     let trouble = tell(consumer.trouble(), args.timeout);
-    let sink = Sink::open();
+    let sink = Sink::open(args.ends());
     let copy = Copy {
         wanted: args.max.unwrap_or(u64::MAX),
         ends: ends.filter(|_| args.until_end),
@@ -146,7 +146,7 @@ impl Copy {
                 next = timeout(LOOK_INTERVAL, consumer.next()) => next,
             };
             let Ok(mut next) = next else { continue };
-            let mut piece = Vec::new();
+            let (mut piece, mut last) = (Vec::new(), 0);
             let mut printed = BTreeMap::new();
             let mut ended = BTreeMap::new();
             let failed = loop {
@@ -154,7 +154,10 @@ impl Copy {
                     Ok(Some(record)) if self.is_behind_the_end(&record) => {
                         ended.entry(record.partition).or_insert(record.offset);
                     }
-                    Ok(Some(record)) => self.put(record, &mut piece, &mut printed),
+                    Ok(Some(record)) => {
+                        last = piece.len();
+                        self.put(record, &mut piece, &mut printed);
+                    }
                     Ok(None) => break None,
                     Err(error) => break Some(error),
                 }
@@ -167,7 +170,7 @@ impl Copy {
                     None => break None,
                 }
             };
-            if !piece.is_empty() && !self.write(sink, piece).await {
+            if !piece.is_empty() && !self.write(sink, piece, last).await {
                 return Ok(());
             }
             for (partition, offset) in &printed {
@@ -211,13 +214,13 @@ impl Copy {
     }
 
     /// Writes what is then committed. Who is to end gives a slow reader some more time.
-    async fn write(&self, sink: &Sink, piece: Vec<u8>) -> bool {
+    async fn write(&self, sink: &Sink, piece: Vec<u8>, last: usize) -> bool {
         let is_late = async {
             self.stop.clone().await;
             sleep(LAST_PATIENCE).await;
         };
         tokio::select! {
-            written = sink.write_through(piece) => written,
+            written = sink.write_through(piece, last) => written,
             () = is_late => false,
         }
     }

@@ -70,7 +70,7 @@ impl Copy {
             },
         );
         let trouble = tell(consumer.trouble(), self.args.timeout);
-        let sink = Sink::open();
+        let sink = Sink::open(self.args.ends());
         let (outcome, interrupted) = tokio::select! {
             outcome = self.copy(&mut consumer, &sink) => (outcome, false),
             _ = tokio::signal::ctrl_c() => (Ok(()), true),

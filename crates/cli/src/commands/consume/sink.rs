@@ -5,11 +5,13 @@ use std::thread::JoinHandle;
 
 use tokio::sync::{mpsc, oneshot};
 
+use super::pipe::PipeReader;
+
 /// Pieces written ahead.
 const PIECES_AHEAD: usize = 4;
 
-/// Bytes to write, and who wants to know when that is done.
-type Piece = (Vec<u8>, Option<oneshot::Sender<()>>);
+/// Bytes to write and, where the caller waits until they are taken, where their last record begins.
+type Piece = (Vec<u8>, Option<(usize, oneshot::Sender<()>)>);
 
 /// Stdout, written to by a thread. Everything is flushed at once.
 #[derive(Debug)]
@@ -19,9 +21,10 @@ pub(super) struct Sink {
 }
 
 impl Sink {
-    pub(super) fn open() -> Self {
+    /// `ends`: whether the run ends by itself.
+    pub(super) fn open(ends: bool) -> Self {
         let (pieces, queue) = mpsc::channel(PIECES_AHEAD);
-        let writer = std::thread::spawn(move || write_all(queue));
+        let writer = std::thread::spawn(move || write_all(queue, ends));
         Self { pieces, writer }
     }
 
@@ -30,10 +33,11 @@ impl Sink {
         self.pieces.send((piece, None)).await.is_ok()
     }
 
-    /// Writes bytes, and waits until they are out; `false` where nobody reads any more, or they cannot be written.
-    pub(super) async fn write_through(&self, piece: Vec<u8>) -> bool {
-        let (tell, written) = oneshot::channel();
-        self.pieces.send((piece, Some(tell))).await.is_ok() && written.await.is_ok()
+    /// Writes records, the last of which begins at `last`, and waits until the reader has taken them all; `false` where it has
+    /// ended before, or they cannot be written.
+    pub(super) async fn write_through(&self, piece: Vec<u8>, last: usize) -> bool {
+        let (done, taken) = oneshot::channel();
+        self.pieces.send((piece, Some((last, done)))).await.is_ok() && taken.await.is_ok()
     }
 
     /// Waits until all is written. A reader that has gone away is no error.
@@ -48,19 +52,27 @@ impl Sink {
     }
 }
 
-fn write_all(mut queue: mpsc::Receiver<Piece>) -> io::Result<()> {
+fn write_all(mut queue: mpsc::Receiver<Piece>, ends: bool) -> io::Result<()> {
     let mut stdout = io::stdout().lock();
-    while let Some((piece, tell)) = queue.blocking_recv() {
-        stdout.write_all(&piece)?;
-        // What has come with it is on its way too: one flush for all.
-        if queue.is_empty() {
+    let mut reader = PipeReader::of(&stdout, ends);
+    while let Some((piece, waiting)) = queue.blocking_recv() {
+        let Some((last, done)) = waiting else {
+            stdout.write_all(&piece)?;
+            // What has come with it is on its way too: one flush for all.
+            if queue.is_empty() {
+                stdout.flush()?;
+            }
+            continue;
+        };
+        // `head` reads a whole buffer and drops most of it. A reader that comes back for the last record has used all before it.
+        let (most, last) = piece.split_at(last);
+        for part in [most, last] {
+            stdout.write_all(part)?;
             stdout.flush()?;
+            reader.wait_until_read(&stdout, part.len())?;
         }
-        if let Some(tell) = tell {
-            stdout.flush()?;
-            // Whoever has gone away needs no word.
-            let _ = tell.send(());
-        }
+        // The caller may have stopped waiting.
+        let _ = done.send(());
     }
     stdout.flush()
 }

@@ -6,9 +6,9 @@ use model::{Offset, Timestamp};
 use serde::Serialize;
 
 use crate::failure::Failure;
-use crate::output::{write_json, write_line, write_table};
+use crate::output::{notice, write_json, write_line, write_table};
 use crate::session::Session;
-use crate::time::parse_millis;
+use crate::time::{format_millis, parse_millis};
 
 const AFTER_HELP: &str = "\
 The group must have no members: stop its consumers first. It goes on from there once they are back.
@@ -37,8 +37,8 @@ pub(crate) struct ResetOffsetsArgs {
     /// To this offset, or the nearest there is
     #[arg(long, group = "to", value_name = "N")]
     to_offset: Option<u64>,
-    /// To the first record of this time or later: RFC 3339, or milliseconds since 1970
-    #[arg(long, group = "to", value_name = "T", value_parser = parse_millis, allow_negative_numbers = true)]
+    /// To the first record of this time or later: 2026-01-31T08:00:00Z, a date in local time, -1h, seconds or milliseconds since 1970
+    #[arg(long, group = "to", value_name = "T", value_parser = parse_millis, allow_hyphen_values = true)]
     to_time: Option<i64>,
     /// So many records further on, or back where it is negative
     #[arg(long, group = "to", value_name = "N", allow_negative_numbers = true)]
@@ -69,6 +69,8 @@ struct Reset<'a> {
     topic: &'a str,
     partition: u32,
     before: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    to_time: Option<String>,
     offset: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<&'a str>,
@@ -88,6 +90,9 @@ impl ResetOffsetsArgs {
 
 pub(crate) async fn run(args: ResetOffsetsArgs, session: &Session) -> Result<(), Failure> {
     let to = args.to();
+    if let Some(millis) = args.to_time.filter(|_| !session.json()) {
+        notice(&format!("--to-time is {}", format_millis(millis)));
+    }
     let topics = args.topics.clone();
     let results = session
         .admin()
@@ -108,6 +113,7 @@ fn show(
             topic: one.partition.topic.as_str(),
             partition: one.partition.partition.get(),
             before: one.before.map(Offset::get),
+            to_time: args.to_time.map(format_millis),
             offset: one.outcome.as_ref().ok().map(|offset| offset.get()),
             error: one
                 .outcome

@@ -7,7 +7,9 @@ use std::path::Path;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
+use super::text::{Recoder, TextArgs};
 use crate::failure::{Exit, Failure};
+use crate::output::notice;
 
 const CHUNK_BYTES: usize = 256 << 10;
 /// Chunks read ahead.
@@ -25,11 +27,11 @@ pub(super) struct Input {
 
 impl Input {
     /// Begins to read `file`, or stdin.
-    pub(super) fn open(file: Option<&Path>) -> Result<Self, Failure> {
+    pub(super) fn open(file: Option<&Path>, text: TextArgs) -> Result<Self, Failure> {
         let Some(path) = file else {
             let stdin = io::stdin();
             let is_typed = stdin.is_terminal();
-            return Ok(Self::read(stdin, None, is_typed));
+            return Ok(Self::read(stdin, text, None, is_typed));
         };
         let opened = File::open(path).and_then(|file| Ok((file.metadata()?, file)));
         let (metadata, file) = opened.map_err(|error| {
@@ -44,13 +46,18 @@ impl Input {
             )
         })?;
         let length = metadata.is_file().then_some(metadata.len());
-        Ok(Self::read(file, length, false))
+        Ok(Self::read(file, text, length, false))
     }
 
-    fn read(source: impl Read + Send + 'static, length: Option<u64>, is_typed: bool) -> Self {
+    fn read(
+        source: impl Read + Send + 'static,
+        text: TextArgs,
+        length: Option<u64>,
+        is_typed: bool,
+    ) -> Self {
         let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
         // Not one of the runtime's threads: it may wait for a person for ever.
-        std::thread::spawn(move || read_all(source, &sender));
+        std::thread::spawn(move || read_all(source, Recoder::new(text), &sender));
         Self {
             chunks,
             length,
@@ -64,19 +71,20 @@ impl Input {
     }
 }
 
-fn read_all(mut source: impl Read, chunks: &mpsc::Sender<io::Result<Bytes>>) {
+fn read_all(mut source: impl Read, mut recoder: Recoder, chunks: &mpsc::Sender<io::Result<Bytes>>) {
     let mut buffer = vec![0; CHUNK_BYTES];
     loop {
-        let chunk = match source.read(&mut buffer) {
-            Ok(0) => return,
-            Ok(length) => Ok(Bytes::copy_from_slice(
-                buffer.get(..length).unwrap_or_default(),
-            )),
+        let read = match source.read(&mut buffer) {
             Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-            Err(error) => Err(error),
+            read => read.map(|length| buffer.get(..length).unwrap_or_default()),
         };
-        let failed = chunk.is_err();
-        if chunks.blocking_send(chunk).is_err() || failed {
+        let is_end = read.as_ref().is_ok_and(|read| read.is_empty());
+        let chunk = read.and_then(|read| recoder.recode(read, is_end));
+        for warning in recoder.take_warnings() {
+            notice(&format!("warning: {warning}"));
+        }
+        let is_last = is_end || chunk.is_err();
+        if chunks.blocking_send(chunk.map(Bytes::from)).is_err() || is_last {
             return;
         }
     }

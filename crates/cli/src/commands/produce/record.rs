@@ -13,6 +13,8 @@ const OVERHEAD_BYTES: usize = 40;
 #[derive(Debug)]
 pub(super) struct RecordShape {
     separator: Option<Separator>,
+    /// The value that stands for null.
+    null_marker: Option<String>,
     headers: Vec<RecordHeader>,
     headers_bytes: usize,
 }
@@ -25,7 +27,11 @@ pub(super) struct LineRecord {
 }
 
 impl RecordShape {
-    pub(super) fn new(separator: Option<Separator>, headers: Vec<Assignment>) -> Self {
+    pub(super) fn new(
+        separator: Option<Separator>,
+        null_marker: Option<String>,
+        headers: Vec<Assignment>,
+    ) -> Self {
         let header = |header: Assignment| RecordHeader {
             key: header.key.into(),
             value: Some(header.value.into()),
@@ -37,6 +43,7 @@ impl RecordShape {
         let headers_bytes = headers.iter().map(bytes).sum();
         Self {
             separator,
+            null_marker,
             headers,
             headers_bytes,
         }
@@ -62,6 +69,15 @@ impl RecordShape {
         }
     }
 
+    /// Whether lines were to have a key, and this one has none.
+    pub(super) fn lacks_key(&self, record: &LineRecord) -> bool {
+        self.separator.is_some() && record.key.is_none()
+    }
+
+    fn is_null(&self, value: &[u8]) -> bool {
+        self.null_marker.as_deref().map(str::as_bytes) == Some(value)
+    }
+
     /// Bytes that the record takes in a batch, at most.
     pub(super) fn bytes_max(&self, record: &LineRecord) -> usize {
         OVERHEAD_BYTES
@@ -75,7 +91,7 @@ impl RecordShape {
         batch.push(
             now,
             record.key.as_deref(),
-            Some(&record.value),
+            Some(&record.value[..]).filter(|value| !self.is_null(value)),
             &self.headers,
         );
     }
@@ -86,7 +102,7 @@ impl RecordShape {
             offset: Offset::ZERO,
             timestamp: now,
             key: record.key,
-            value: Some(record.value),
+            value: Some(record.value).filter(|value| !self.is_null(value)),
             headers: self.headers.clone(),
         }
     }
@@ -97,7 +113,7 @@ mod tests {
     use super::*;
 
     fn apart(separator: &str, line: &'static [u8]) -> (Option<Vec<u8>>, Vec<u8>) {
-        let shape = RecordShape::new(Some(Separator(separator.into())), Vec::new());
+        let shape = RecordShape::new(Some(Separator(separator.into())), None, Vec::new());
         let record = shape.take_apart(Bytes::from_static(line));
         (record.key.map(|key| key.to_vec()), record.value.to_vec())
     }

@@ -20,6 +20,7 @@ use super::placement::Placement;
 use super::record::{LineRecord, RecordShape};
 use super::tally::Tally;
 use crate::failure::{Exit, Failure};
+use crate::output::notice;
 use crate::session::Session;
 
 /// What bounds a batch.
@@ -51,6 +52,7 @@ pub(super) struct Writer<'a> {
     /// The offset that the next batch must get.
     pub(super) expected: Option<Offset>,
     pub(super) is_interrupted: bool,
+    pub(super) is_warned_of_key: bool,
 }
 
 /// How long what is under way is waited for after an interrupt.
@@ -159,6 +161,12 @@ impl Writer<'_> {
 
     async fn take_line(&mut self, line: Bytes) -> Result<(), Failure> {
         let record = self.shape.take_apart(line);
+        if self.shape.lacks_key(&record) && !std::mem::replace(&mut self.is_warned_of_key, true) {
+            let line = self.line;
+            notice(&format!(
+                "warning: line {line} has no key separator; such lines are written without a key"
+            ));
+        }
         let key = record.key.as_deref();
         // Once a batch is sent, records without a key go on to another partition.
         while let Some(partition) = self.placement.of(key)

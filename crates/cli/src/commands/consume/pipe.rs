@@ -1,0 +1,90 @@
+//! Finds out whether the reader of a pipe has read what was written.
+
+use std::io::{self, ErrorKind};
+use std::os::fd::AsFd;
+use std::time::{Duration, Instant};
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::fs::{FileType, fstat};
+use rustix::io::{Errno, ioctl_fionread};
+
+use crate::output::notice;
+
+/// In a run that ends by itself, a reader that takes nothing for so long may be waiting for that end: one that has never read,
+/// and one that has.
+const FIRST_SILENCE_MAX: Duration = Duration::from_secs(5);
+const SILENCE_MAX: Duration = Duration::from_secs(60);
+
+/// No event says that a pipe is empty: it is looked at, ever less often.
+const PAUSE_NANOS_MIN: i64 = 20_000;
+const PAUSE_NANOS_MAX: i64 = 20_000_000;
+
+/// What is known of the reader of an output.
+#[derive(Debug)]
+pub(super) struct PipeReader {
+    is_pipe: bool,
+    /// Whether this program ends by itself.
+    ends: bool,
+    /// It seems to wait for the end: what is written counts as read, until it has emptied the pipe.
+    reads_later: bool,
+    silence_max: Duration,
+}
+
+impl PipeReader {
+    pub(super) fn of(output: impl AsFd, ends: bool) -> Self {
+        let kind = fstat(output).map(|stat| FileType::from_raw_mode(stat.st_mode));
+        Self {
+            is_pipe: kind == Ok(FileType::Fifo),
+            ends,
+            reads_later: false,
+            silence_max: FIRST_SILENCE_MAX,
+        }
+    }
+
+    /// Waits until the pipe is empty, into which so many bytes were written last.
+    ///
+    /// # Errors
+    /// [`ErrorKind::BrokenPipe`] where the reader has closed it and left bytes in it.
+    pub(super) fn wait_until_read(&mut self, pipe: impl AsFd, written: usize) -> io::Result<()> {
+        let (mut pause, mut is_closed) = (PAUSE_NANOS_MIN, false);
+        let mut last_read = (Instant::now(), u64::MAX);
+        if !self.is_pipe {
+            return Ok(());
+        }
+        loop {
+            let unread = ioctl_fionread(&pipe)?;
+            if unread < last_read.1 {
+                last_read = (Instant::now(), unread);
+            }
+            if unread < written as u64 {
+                self.silence_max = SILENCE_MAX;
+            }
+            self.reads_later &= unread > written as u64;
+            if unread == 0 || self.reads_later {
+                break;
+            } else if is_closed {
+                return Err(ErrorKind::BrokenPipe.into());
+            } else if self.ends && last_read.0.elapsed() > self.silence_max {
+                notice(
+                    "the reader of the output takes nothing: what is in the pipe is committed unread",
+                );
+                self.reads_later = true;
+                break;
+            }
+            let timeout = Timespec {
+                tv_sec: 0,
+                tv_nsec: pause,
+            };
+            // Without events to wait for, only the end of the reader is reported.
+            is_closed = match poll(
+                &mut [PollFd::new(&pipe, PollFlags::empty())],
+                Some(&timeout),
+            ) {
+                Err(Errno::INTR) => false,
+                events => events? > 0,
+            };
+            pause = (2 * pause).min(PAUSE_NANOS_MAX);
+        }
+        Ok(())
+    }
+}
