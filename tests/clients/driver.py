@@ -11,6 +11,7 @@ the client cannot do has code `NOT_IN_CLIENT`. A driver has at most one producer
     open_consumer  topic group reset protocol     without a group it reads all partitions from offset 0
     poll           max_wait_ms                    records, errors: as soon as there are any
     commit                                        what was polled; the answer comes once it is done
+    assignment                                    partitions; only drivers of clients with both group protocols
     close_consumer
     create_topic   topic partitions configs
     describe_topic topic                          partitions: how many

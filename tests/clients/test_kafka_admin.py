@@ -4,6 +4,9 @@ from driver import ClientError, NotInClient
 from records import LONG_AGO_MS, record
 from scenario import Scenarios, reference, scenario
 
+# Longer ago than the records' timestamps.
+CENTURY_MS = str(100 * 365 * 86_400_000)
+
 
 class Admin(Scenarios):
     @scenario("admin")
@@ -36,7 +39,7 @@ class Admin(Scenarios):
         return None
 
     def check_topic(self, client, topic):
-        new = {"topic": topic, "partitions": 2, "configs": {"retention.ms": "86400000"}}
+        new = {"topic": topic, "partitions": 2, "configs": {"retention.ms": CENTURY_MS}}
         self.ask(client, "create_topic", **new)
         if self.has["create topic"]:
             self.assertRegex(self.fails(client, "create_topic", **new), "(?i)exists")
@@ -49,7 +52,7 @@ class Admin(Scenarios):
         def is_now(name, value, is_set):
             return self.ask(client, "describe_configs", topic=topic)[name] == {"value": value, "is_set": is_set}
 
-        self.wait_until("what it was created with is told", lambda: is_now("retention.ms", "86400000", True))
+        self.wait_until("what it was created with is told", lambda: is_now("retention.ms", CENTURY_MS, True))
         default = self.ask(client, "describe_configs", topic=topic)["max.message.bytes"]["value"]
         self.assertTrue(is_now("max.message.bytes", default, False))
         self.ask(client, "set_config", topic=topic, name="max.message.bytes", value="2000000")

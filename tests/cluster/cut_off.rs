@@ -1,16 +1,11 @@
-//! A leader that is cut off from the other brokers, but not from its clients: Kafka's clients go on elsewhere.
+//! A leader that is cut off from the other brokers, but not from its clients: they go on elsewhere.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use kafka_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic};
-use kafka_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use kafka_wire::{ErrorCode, Reader, Request, Wire, request_frame};
-use model::batch::{BatchBuilder, Codec};
-use model::{Clock, SystemClock};
-use strandline_tests::harness::{Cluster, Network, Place, TIMEOUT, eventually, skip};
+use kafka_wire::ErrorCode;
+use strandline_tests::harness::kafka::{ask, metadata, produce};
+use strandline_tests::harness::{Cluster, Network, Place, TIMEOUT, eventually, skip, strand};
 
 const TOPIC: &str = "numbered";
 
@@ -38,15 +33,7 @@ impl Client {
     fn look(&mut self) {
         self.asked += 1;
         let (_, address) = &self.brokers[self.asked % self.brokers.len()];
-        let topic = MetadataRequestTopic {
-            name: Some(TOPIC.to_owned()),
-            ..MetadataRequestTopic::default()
-        };
-        let request = MetadataRequest {
-            topics: Some(vec![topic]),
-            ..MetadataRequest::default()
-        };
-        let answer = ask(address, &request, 9);
+        let answer = ask(address, &metadata([TOPIC]), 9);
         let brokers = answer.brokers.into_iter();
         self.brokers = brokers
             .map(|one| (one.node_id, format!("{}:{}", one.host, one.port)))
@@ -67,7 +54,7 @@ impl Client {
                 self.look();
                 continue;
             };
-            let answer = ask(address, &batch(), 9);
+            let answer = ask(address, &produce(TOPIC, b"v"), 9);
             let code = answer.responses[0].partition_responses[0].error_code;
             match code {
                 0 => return *leader,
@@ -80,57 +67,13 @@ impl Client {
     }
 }
 
-fn batch() -> ProduceRequest {
-    let mut batch = BatchBuilder::new(Codec::None);
-    batch.push(SystemClock.now(), None, Some(b"v"), &[]);
-    let records = batch.build().expect("one record").to_bytes();
-    ProduceRequest {
-        acks: -1,
-        timeout_ms: 30_000,
-        topic_data: vec![TopicProduceData {
-            name: TOPIC.to_owned(),
-            partition_data: vec![PartitionProduceData {
-                index: 0,
-                records: Some(records),
-            }],
-            ..TopicProduceData::default()
-        }],
-        ..ProduceRequest::default()
-    }
-}
-
-fn ask<R: Request>(address: &str, request: &R, version: i16) -> R::Response {
-    let mut stream = TcpStream::connect(address).expect("clients reach every broker");
-    let limited = stream.set_read_timeout(Some(TIMEOUT));
-    limited.expect("a timeout can be set");
-    let frame = request_frame(request, version, 7, "test").expect("it is small");
-    stream.write_all(&frame.concat()).expect("it is sent");
-    let mut length = [0; 4];
-    stream.read_exact(&mut length).expect("it is answered");
-    let mut answer = vec![0; u32::from_be_bytes(length) as usize];
-    stream.read_exact(&mut answer).expect("it is answered");
-    let mut reader = Reader::new(answer.into());
-    let said = R::API.read_response_header(version, &mut reader);
-    assert_eq!(said.expect("a header"), 7);
-    R::Response::read(&mut reader, R::API.form(version)).expect("an answer")
-}
-
 #[test]
 fn kafkas_clients_leave_a_leader_that_is_cut_off_from_the_other_brokers() {
     const NAME: &str =
         "cut_off::kafkas_clients_leave_a_leader_that_is_cut_off_from_the_other_brokers";
-    let network = match Network::inside(NAME, 3) {
-        Ok(Some(network)) => network,
-        Ok(None) => return,
-        Err(reason) => return skip("clients of a leader that is cut off", &reason),
+    let Some((network, cluster)) = cluster_in_network(NAME) else {
+        return;
     };
-    let place = |id| Place {
-        host: Some(network.address(id)),
-        under: network.run_on(id),
-        ..Place::default()
-    };
-    let cluster = Cluster::start_at((0..3).map(place).collect(), &[]);
-    cluster.create_topic(TOPIC, 1, 3, &[]).ok();
     let old = cluster.await_leader(TOPIC, 0);
     let mut client = Client::of(cluster.kafka(old));
     client.produce();
@@ -153,4 +96,45 @@ fn kafkas_clients_leave_a_leader_that_is_cut_off_from_the_other_brokers() {
     assert_ne!(newcomer.produce(), old.cast_signed());
     assert!(began.elapsed() < MOVED_WITHIN);
     network.rejoin(old, &others);
+}
+
+#[test]
+fn strand_gets_around_a_leader_that_is_cut_off_though_that_is_its_only_address() {
+    const NAME: &str =
+        "cut_off::strand_gets_around_a_leader_that_is_cut_off_though_that_is_its_only_address";
+    let Some((network, cluster)) = cluster_in_network(NAME) else {
+        return;
+    };
+    let old = cluster.await_leader(TOPIC, 0);
+    let others: Vec<u32> = (0..3).filter(|id| *id != old).collect();
+    let server = cluster.grpc(old);
+    let at_old = |arguments: &[&str], stdin: &[u8]| {
+        let ran = strand(&[arguments, &["--server", &server]].concat(), stdin).ok();
+        println!("{} took {:?}", ran.command, ran.took);
+        assert!(ran.took < MOVED_WITHIN, "{ran}");
+        ran.text()
+    };
+    network.isolate(old, &others);
+    for line in ["at once\n", "later\n"] {
+        at_old(&["produce", TOPIC], line.as_bytes());
+    }
+    let read = at_old(&["consume", TOPIC, "--from-beginning", "--until-end"], b"");
+    assert_eq!(read, "at once\nlater\n");
+    network.rejoin(old, &others);
+}
+
+/// Three brokers with the topic, each in a network of its own; `None` where the test runs in another process, or not at all.
+fn cluster_in_network(test: &str) -> Option<(Network, Cluster)> {
+    let network = Network::inside(test, 3).unwrap_or_else(|reason| {
+        skip("clients of a leader that is cut off", &reason);
+        None
+    })?;
+    let place = |id| Place {
+        host: Some(network.address(id)),
+        under: network.run_on(id),
+        ..Place::default()
+    };
+    let cluster = Cluster::start_at((0..3).map(place).collect(), &[]);
+    cluster.create_topic(TOPIC, 1, 3, &[]).ok();
+    Some((network, cluster))
 }

@@ -163,3 +163,21 @@ fn a_broker_of_another_cluster_name_is_refused_by_name() {
     assert_eq!(cluster.terminate(stranger).code, Some(0));
     assert_eq!(cluster.describe()["brokers"].as_array().unwrap().len(), 2);
 }
+
+#[test]
+fn a_broker_that_waits_for_its_cluster_keeps_no_client_waiting() {
+    use std::io::Read;
+    let mut cluster = Cluster::plan(3, &[]);
+    cluster.launch(0);
+    for address in [cluster.grpc(0), cluster.kafka(0)] {
+        let mut client = eventually("it listens", || std::net::TcpStream::connect(&address).ok());
+        client
+            .set_read_timeout(Some(strandline_tests::harness::TIMEOUT))
+            .unwrap();
+        assert_eq!(
+            client.read(&mut [0]).unwrap(),
+            0,
+            "the connection is closed"
+        );
+    }
+}

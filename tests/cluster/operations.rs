@@ -178,6 +178,10 @@ fn a_decommissioned_broker_holds_nothing_any_more() {
         assert_eq!(replicas.len(), 3, "{partition}");
         assert!(!replicas.contains(&1.into()), "{partition}");
     }
+    // What a container runs before it stops.
+    cluster
+        .strand_at(1, &["cluster", "drain", "--self", "--wait"])
+        .ok();
     cluster.terminate(1);
     produce(&cluster, TOPIC, 500, 600);
     all_there(&cluster, TOPIC, 600);
@@ -276,4 +280,16 @@ fn a_broker_that_returns_under_another_address_and_finds_one_other_only_is_found
     }
     produce(&cluster, TOPIC, 0, 100);
     all_there(&cluster, TOPIC, 100);
+}
+
+#[test]
+fn a_move_to_a_broker_that_has_its_most_replicas_is_refused() {
+    let cluster = Cluster::start_with(2, &["--replicas-max", "2"]);
+    cluster.create_topic(TOPIC, 4, 1, &[]).ok();
+    let reassign = ["topic", "reassign", TOPIC, "--replicas", "0", "--json"];
+    let refused = cluster.strand_at(0, &reassign).exits(6);
+    assert!(
+        refused.to_string().contains("its replicas_max is 2"),
+        "{refused}"
+    );
 }

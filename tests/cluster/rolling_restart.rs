@@ -1,11 +1,13 @@
-//! Every broker stops with SIGTERM and starts again, one after the other, while lines are produced: as it was, or as
-//! another release.
+//! Every broker stops with SIGTERM and starts again, one after the other, while lines are produced and a group reads them: as it
+//! was, or as another release.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::process::Stdio;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
+use strandline_tests::harness::kafka::{self, ask};
 use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually, skip};
 
 use crate::lines::all_there;
@@ -13,6 +15,7 @@ use crate::metrics::await_hibernating;
 use crate::released::released;
 
 const TOPIC: &str = "rolling";
+const KAFKA_TOPIC: &str = "over-kafka";
 
 /// Lines come this much apart, so that there is load all the time.
 const PAUSE: Duration = Duration::from_millis(2);
@@ -20,12 +23,13 @@ const PAUSE: Duration = Duration::from_millis(2);
 #[test]
 fn a_rolling_restart_loses_and_doubles_nothing_and_the_producer_does_not_notice() {
     let mut cluster = Cluster::start(3);
-    restart_each(&mut cluster, |cluster, id| cluster.restart(id));
+    restart_each(&mut cluster, 1, |cluster, id, _| cluster.restart(id));
 }
 
 /// In each mixture of old and new brokers both kinds lead, and replicate to the other kind.
 #[test]
-fn a_cluster_of_the_last_release_is_upgraded_one_broker_after_the_other() {
+fn a_cluster_of_the_last_release_is_upgraded_one_broker_after_the_other_and_back_and_forward_again()
+{
     let home = tempfile::tempdir().expect("a temporary directory");
     let released = match released(&home, "strand") {
         Ok(released) => released,
@@ -37,8 +41,8 @@ fn a_cluster_of_the_last_release_is_upgraded_one_broker_after_the_other() {
         cluster.launch(id);
     }
     cluster.await_all_ready();
-    restart_each(&mut cluster, |cluster, id| {
-        cluster.run_as(id, None);
+    restart_each(&mut cluster, 3, |cluster, id, round| {
+        cluster.run_as(id, (round == 1).then_some(&released));
         cluster.restart(id);
         let other = (id + 1) % 3;
         for next in [id, other] {
@@ -55,10 +59,12 @@ fn a_cluster_of_the_last_release_is_upgraded_one_broker_after_the_other() {
     lead(&cluster, follower);
 }
 
-/// Stops one broker after the other, and has `start` start it, while lines are produced: all of them are there then.
+/// Stops one broker after the other, and has `start` start it, in so many rounds, while lines are produced: all of them are there then.
 #[track_caller]
-fn restart_each(cluster: &mut Cluster, start: impl Fn(&mut Cluster, u32)) {
-    cluster.strand(&["topic", "create", TOPIC]).ok();
+fn restart_each(cluster: &mut Cluster, rounds: u32, start: impl Fn(&mut Cluster, u32, u32)) {
+    for topic in [TOPIC, KAFKA_TOPIC] {
+        cluster.strand(&["topic", "create", topic]).ok();
+    }
     cluster.await_leader(TOPIC, 0);
     let mut produce = cluster.command(&["produce", TOPIC, "--partition", "0", "--timeout", "60s"]);
     produce
@@ -67,32 +73,75 @@ fn restart_each(cluster: &mut Cluster, start: impl Fn(&mut Cluster, u32)) {
         .stderr(Stdio::inherit());
     let (mut producer, pipes) = Running::spawn(&mut produce);
     let mut input = pipes.stdin.expect("stdin is piped");
-    let enough = AtomicBool::new(false);
+    let read = tempfile::NamedTempFile::new().expect("a temporary file");
+    let in_group = [
+        "consume",
+        TOPIC,
+        "--group",
+        "g",
+        "--from-beginning",
+        "--timeout",
+        "60s",
+    ];
+    let mut consume = cluster.command(&in_group);
+    consume
+        .stdout(read.reopen().expect("it is there"))
+        .stderr(Stdio::inherit());
+    let _consumer = Running::spawn(&mut consume);
     let lines = std::thread::scope(|scope| {
-        let writer = scope.spawn(|| {
+        // Dropped also where an assertion fails.
+        let (goes_on, enough) = mpsc::channel::<()>();
+        let writer = scope.spawn(move || {
             let mut number = 0_u64;
-            while !enough.load(Ordering::Relaxed) {
+            while enough.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout) {
                 if writeln!(input, "line {number}").is_err() {
                     break;
                 }
                 number += 1;
-                std::thread::sleep(PAUSE);
             }
             drop(input);
             number
         });
-        for id in cluster.ids() {
-            let ended = cluster.terminate(id);
-            assert_eq!(ended.code, Some(0), "broker {id}");
-            start(cluster, id);
+        for round in 0..rounds {
+            for id in cluster.ids() {
+                let ended = cluster.terminate(id);
+                assert_eq!(ended.code, Some(0), "broker {id}");
+                start(cluster, id, round);
+                produce_over_kafka(cluster, i64::from(3 * round + id));
+            }
         }
-        enough.store(true, Ordering::Relaxed);
+        drop(goes_on);
         writer.join().expect("writing lines does not panic")
     });
     let status = producer.wait(TIMEOUT).expect("the producer ends");
     assert_eq!(status.code(), Some(0), "all {lines} lines are acknowledged");
     assert!(lines > 100, "there was load: {lines} lines");
     all_there(cluster, TOPIC, lines);
+    eventually("the group has read and committed every line", || {
+        let text = std::fs::read_to_string(read.path()).expect("it is there");
+        let distinct = text.lines().collect::<BTreeSet<_>>().len();
+        let group = cluster
+            .strand(&["group", "describe", "g", "--json"])
+            .ok()
+            .json();
+        (distinct as u64 == lines && group["partitions"][0]["lag"] == 0).then_some(())
+    });
+}
+
+/// Writes a record as a Kafka client does, behind at least `written` others.
+#[track_caller]
+fn produce_over_kafka(cluster: &Cluster, written: i64) {
+    let offset = eventually("a leader takes a Kafka client's record", || {
+        let leader = cluster.leader(KAFKA_TOPIC, 0)?;
+        let answer = ask(
+            &cluster.kafka(leader),
+            &kafka::produce(KAFKA_TOPIC, b"record"),
+            9,
+        );
+        let answer = &answer.responses[0].partition_responses[0];
+        (answer.error_code == 0).then_some(answer.base_offset)
+    });
+    assert!(offset >= written, "{offset} after {written} records");
 }
 
 /// Has a broker lead the partition.

@@ -2,8 +2,10 @@
 
 mod consume;
 mod others;
+mod pipes;
 mod produce;
 mod topics;
+mod words;
 
 use serde_json::Value;
 

@@ -87,6 +87,15 @@ fn a_full_disk_refuses_produce_serves_reads_and_recovers_without_restart() {
         "only {acknowledged} records of 50,000 bytes went into 30 MiB"
     );
     assert_read(&broker, acknowledged);
+    let create = ["topic", "create", "more", "--partitions", "100", "--json"];
+    let error = broker.strand(&create).exits(6).json_error();
+    assert_eq!(error["reason"], "NO_SPACE", "{error}");
+    assert!(
+        error["error"]
+            .to_string()
+            .contains("the new partitions need"),
+        "{error}"
+    );
     assert!(broker.is_running());
     assert_eq!(get(broker.http(), "/healthz").unwrap().status, 200);
 

@@ -18,6 +18,7 @@ mod memory;
 mod metrics;
 mod open_files;
 mod operations;
+mod overload;
 mod power_loss;
 mod producer;
 mod retention;

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 const MEBIBYTE: usize = 1 << 20;
 
 /// The most memory that the broker has held so far, in MiB. `None` where the system does not tell.
-fn peak_mebibytes(broker: &Broker) -> Option<usize> {
+pub(crate) fn peak_mebibytes(broker: &Broker) -> Option<usize> {
     let status = std::fs::read_to_string(format!("/proc/{}/status", broker.pid())).ok()?;
     let line = status
         .lines()
@@ -110,6 +110,7 @@ fn readers_that_do_not_read_do_not_pile_up_memory() {
                 ..SubscribeStart::default()
             };
             let requests = tokio_stream::iter([SubscribeRequest {
+                leave: Vec::new(),
                 request: Some(Request::Start(start)),
             }]);
             let mut answers = api.consumer.subscribe(requests).await.unwrap().into_inner();

@@ -8,6 +8,7 @@ mod fleet;
 mod harm;
 mod hearsay;
 mod members;
+mod pipelined;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,6 +31,7 @@ use fleet::{Fleet, World};
 use harm::{hand_over, harm, is_calm, operate, wanted};
 use hearsay::Hearsay;
 use members::Simulated;
+use pipelined::{Library, Link};
 
 /// How soon after the healing every partition takes records.
 const PROGRESS_WITHIN: Duration = Duration::from_secs(10);
@@ -42,6 +44,9 @@ const CONVERGE_WITHIN: Duration = Duration::from_secs(120);
 
 /// How many kinds of things befall the brokers, or are done there.
 pub(crate) const DEEDS: usize = 16;
+
+/// From this seed on the only harm is that leaders change all the time, under many producers with poor links.
+pub(crate) const HANDOVER_SEEDS: u64 = 1 << 32;
 
 /// The topic that clients use.
 fn topic() -> TopicName {
@@ -92,6 +97,25 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
         let (client, pause) = next();
         clients.push(tokio::spawn(client.consume(pause)));
     }
+    for like in [Library::Librdkafka, Library::Java] {
+        let (client, pause) = next();
+        clients.push(tokio::spawn(pipelined::produce(
+            client,
+            like,
+            Link::Good,
+            pause,
+        )));
+    }
+    let hands_over = seed >= HANDOVER_SEEDS;
+    for like in [Library::Librdkafka, Library::Java].repeat(if hands_over { 5 } else { 0 }) {
+        let (client, pause) = next();
+        clients.push(tokio::spawn(pipelined::produce(
+            client,
+            like,
+            Link::Poor,
+            pause,
+        )));
+    }
     let (plain, pause) = next();
     clients.push(tokio::spawn(plain.produce_plainly(pause)));
     let (asking, pause) = next();
@@ -114,7 +138,10 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     let operating = Chance::new(chance.next_u64());
     let operator = tokio::spawn(operate(fleet.clone(), operating, partitions));
     let lasts = Duration::from_secs(5 + chance.below(15));
-    harm(&fleet, Chance::new(chance.next_u64()), lasts).await;
+    match hands_over {
+        true => hand_around(&fleet, partitions, lasts).await,
+        false => harm(&fleet, Chance::new(chance.next_u64()), lasts).await,
+    }
     operator.abort();
 
     note!(trace, "heal");
@@ -146,6 +173,17 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     }
     supervisor.abort();
     judge(seed, &fleet, &recorder)
+}
+
+/// Has the leaders of all partitions hand over, again and again.
+async fn hand_around(fleet: &Fleet, partitions: u32, lasts: Duration) {
+    let end = Instant::now() + lasts;
+    while Instant::now() < end {
+        sleep(Duration::from_millis(400)).await;
+        for partition in 0..partitions {
+            hand_over(fleet, PartitionIndex::new(partition), None).await;
+        }
+    }
 }
 
 /// Reads a partition whole, from each of its replicas: they lead one after the other.

@@ -14,6 +14,7 @@ use std::process::Command;
 use segment_log::planted::{Bug, plant};
 use strandline_tests::harness::skip;
 
+use crate::brokers::HANDOVER_SEEDS;
 use crate::children::{self, Wanted};
 use crate::coverage::Fault;
 use crate::directed::Schedule;
@@ -158,6 +159,20 @@ fn bugs_show_in_whole_brokers_too() {
         };
         is_found_in(bug, seed, By::Checker, wanted);
     }
+}
+
+#[test]
+fn records_are_written_twice_unless_what_follows_a_refused_batch_is_refused_alike() {
+    let wanted = |bug: Option<Bug>| Wanted {
+        bug: bug.map(|bug| format!("{bug:?}")),
+        brokers: true,
+        ..Wanted::default()
+    };
+    let seeds = HANDOVER_SEEDS..HANDOVER_SEEDS + 30;
+    let found = find(seeds, By::Checker, &wanted(Some(Bug::ProposeBehindRefused)));
+    let (seed, what) = found.expect("a seed finds it");
+    println!("found by seed {seed}: {what}");
+    assert_eq!(children::run_one(seed, &wanted(None)).violations, [""; 0]);
 }
 
 /// `cargo tree` says the same of every `strand` (see the tests of layering); this looks at the file itself.

@@ -9,6 +9,7 @@ mod change;
 mod cluster;
 mod flood;
 mod http;
+pub mod kafka;
 mod log_files;
 mod loop_disk;
 mod machine;

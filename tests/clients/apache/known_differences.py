@@ -57,8 +57,6 @@ KNOWN: dict[str, dict[str, str]] = {
         "api versions/DescribeLogDirs": "1 to 4",
         "api versions/Fetch": "4 to 17",
         "api versions/ListOffsets": "1 to 10",
-        "api versions/OffsetCommit": "2 to 9",
-        "api versions/OffsetFetch": "1 to 9",
         "offset earliest pending upload*": UNSUPPORTED,
     },
     "`min.insync.replicas` is the quorum": {
@@ -75,6 +73,11 @@ KNOWN: dict[str, dict[str, str]] = {
         "topic configs/durability": "*'fsync'*",
         "topic configs/message.downconversion.enable": "*'true'*",
     },
+    "two configs of Kafka 4.4 are unknown": {
+        "topic configs/errors.deadletterqueue.group.enable": ABSENT,
+        "topic configs/max.decompressed.message.bytes": ABSENT,
+    },
+    "values may have units": {"set retention.ms=7d": "done"},
     "deleting an unknown config is refused": {"delete unknown topic config": INVALID_CONFIG},
     "only the broker configs that mean something here": {"types of broker configs/*": ABSENT},
     "only the replication throttles can be changed": {"set log.retention.ms of *": INVALID_REQUEST},

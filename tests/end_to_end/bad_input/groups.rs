@@ -30,12 +30,12 @@ pub(super) fn join(stage: &Stage, change: impl FnOnce(&mut JoinGroupRequest)) ->
 }
 
 /// A member of a group of Kafka's first protocol is there before.
-pub(super) fn join_among_classic_members(stage: &Stage) -> Seen {
+pub(super) fn join_among_connect_workers(stage: &Stage) -> Seen {
     const CLASSIC: &str = "classic";
     let request = JoinGroupRequestOfKafka {
         group_id: CLASSIC.to_owned(),
         session_timeout_ms: 30_000,
-        protocol_type: "consumer".to_owned(),
+        protocol_type: "connect".to_owned(),
         protocols: vec![JoinGroupRequestProtocol {
             name: "range".to_owned(),
             ..JoinGroupRequestProtocol::default()

@@ -126,8 +126,8 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
         },
     ),
     (
-        "a member joins a group whose members speak Kafka's first group protocol",
-        |stage| vec![groups::join_among_classic_members(stage)],
+        "a member joins a group of Kafka Connect or Kafka Streams",
+        |stage| vec![groups::join_among_connect_workers(stage)],
     ),
     (
         "a pattern for topics that is no regular expression",
@@ -259,6 +259,20 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
     }),
     ("a batch of a transaction", |stage| {
         vec![stage.encoded(Batch::of_a_transaction())]
+    }),
+    ("a record without a key on a compacted topic", |stage| {
+        let create = [
+            "topic",
+            "create",
+            "kept",
+            "--config",
+            "cleanup.policy=compact",
+        ];
+        stage.command(&create, b"");
+        vec![
+            stage.produce(batch_of("kept", 0, ["no key"])),
+            stage.command(&["produce", "kept"], b"no key\n"),
+        ]
     }),
     ("a batch with unknown attribute bits", |stage| {
         vec![stage.encoded(Batch::with_unknown_attributes())]

@@ -46,7 +46,7 @@ impl Client {
     }
 
     /// The broker that is said to lead a partition; now and then any other.
-    fn leader(&mut self, partition: u32) -> Option<Found> {
+    pub(super) fn leader(&mut self, partition: u32) -> Option<Found> {
         let asked = self.fleet.any(&mut self.chance)?;
         if self.chance.below(16) == 0 {
             return Some(asked);
@@ -57,7 +57,7 @@ impl Client {
         up.into_iter().find(|found| found.id == leader)
     }
 
-    fn partition(&mut self) -> u32 {
+    pub(super) fn partition(&mut self) -> u32 {
         self.chance.below(self.partitions.into()) as u32
     }
 
@@ -108,7 +108,7 @@ impl Client {
     }
 
     /// Asks until it is given one. Nobody else has it.
-    async fn producer_id(&mut self) -> Option<ProducerId> {
+    pub(super) async fn producer_id(&mut self) -> Option<ProducerId> {
         while !self.stops() {
             sleep(Duration::from_millis(100)).await;
             let Some(Found {

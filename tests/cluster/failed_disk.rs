@@ -1,0 +1,23 @@
+//! The disk of a leader fails: clients go on with the next leader.
+
+use strandline_tests::harness::{Cluster, TamperedSyncs, skip};
+
+#[test]
+fn strand_goes_on_where_the_disk_of_the_leader_has_failed() {
+    let mut cluster = Cluster::start(3);
+    cluster.create_topic("t", 1, 3, &[]).ok();
+    cluster.strand_in(&["produce", "t"], b"before\n").ok();
+    let leader = cluster.await_leader("t", 0);
+    let failing = match TamperedSyncs::attach(cluster.pid(leader), "error=EIO") {
+        Ok(failing) => failing,
+        Err(lacking) => return skip("a leader's failing disk", &lacking),
+    };
+    let server = cluster.grpc(leader);
+    for line in ["during\n", "after\n"] {
+        let produce = ["produce", "t", "--server", &server];
+        strandline_tests::harness::strand(&produce, line.as_bytes()).ok();
+    }
+    let read = cluster.strand_at(leader, &["consume", "t", "--from-beginning", "--until-end"]);
+    assert_eq!(read.ok().text(), "before\nduring\nafter\n");
+    failing.detach();
+}

@@ -1,0 +1,63 @@
+//! `strand consume` with readers that end early, and with many partitions.
+
+use std::io::Read;
+use std::process::Stdio;
+
+use strandline_tests::harness::{Broker, Running, TIMEOUT, get};
+
+const IN_GROUP: [&str; 6] = [
+    "consume",
+    "t",
+    "--group",
+    "g",
+    "--from-beginning",
+    "--until-end",
+];
+
+#[test]
+fn what_a_reader_that_ends_has_not_taken_is_not_committed() {
+    let broker = Broker::start();
+    let lines: String = (0..100).map(|number| format!("{number}\n")).collect();
+    broker.strand_in(&["produce", "t"], lines.as_bytes()).ok();
+    let (mut consumer, pipes) = Running::spawn(broker.command(&IN_GROUP).stdout(Stdio::piped()));
+    // As `head -3` does: it reads what there is, shows three lines, and ends.
+    let mut stdout = pipes.stdout.unwrap();
+    assert!(stdout.read(&mut [0; 8192]).unwrap() > 0);
+    drop(stdout);
+    assert_eq!(consumer.wait(TIMEOUT).unwrap().code(), Some(0));
+    assert_eq!(broker.strand(&IN_GROUP).ok().text(), lines);
+    assert_eq!(broker.strand(&IN_GROUP).ok().text(), "");
+}
+
+#[test]
+fn a_reader_may_wait_for_the_end_before_it_reads() {
+    let broker = Broker::start();
+    broker.strand_in(&["produce", "t"], b"a\nb\n").ok();
+    let (mut consumer, pipes) = Running::spawn(broker.command(&IN_GROUP).stdout(Stdio::piped()));
+    assert_eq!(consumer.wait(TIMEOUT).unwrap().code(), Some(0));
+    assert_eq!(
+        std::io::read_to_string(pipes.stdout.unwrap()).unwrap(),
+        "a\nb\n"
+    );
+    assert_eq!(broker.strand(&IN_GROUP).ok().text(), "");
+}
+
+#[test]
+fn until_the_end_each_record_of_many_partitions_is_fetched_once() {
+    let broker = Broker::start();
+    broker
+        .strand(&["topic", "create", "t", "--partitions", "50"])
+        .ok();
+    let value = "x".repeat(20_000);
+    let lines: String = (0..300).map(|key| format!("{key}:{value}\n")).collect();
+    broker
+        .strand_in(&["produce", "t", "--key-separator", ":"], lines.as_bytes())
+        .ok();
+    let read = broker.strand(&["consume", "t", "--from-beginning", "--until-end"]);
+    assert_eq!(read.ok().text().lines().count(), 300);
+    let metrics = get(broker.http(), "/metrics").unwrap().body;
+    assert!(
+        metrics.contains("\nstrandline_fetched_records_total 300\n"),
+        "{metrics}"
+    );
+}
