@@ -151,7 +151,7 @@ fn bugs_show_in_whole_brokers_too() {
     for (bug, seed) in [
         (Bug::AppendDuplicates, 1),
         (Bug::RestoreLeader, 5),
-        (Bug::StaleLatest, 43),
+        (Bug::StaleLatest, 15),
     ] {
         let wanted = Wanted {
             brokers: true,

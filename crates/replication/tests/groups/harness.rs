@@ -107,11 +107,17 @@ impl Process {
 
     /// As SIGTERM does it.
     pub(crate) async fn stop(self) {
+        self.try_stop().await.expect("everything is synced");
+    }
+
+    /// Like `stop`, for a failing disk. The directory reports a failed log only while a thread still holds that log.
+    pub(crate) async fn try_stop(self) -> Result<(), segment_log::SyncFailed> {
         self.replication.shutdown().await;
         let directory = self.directory.clone();
         let closed = tokio::task::spawn_blocking(move || directory.close());
-        closed.await.unwrap().expect("everything is synced");
+        let closed = closed.await.unwrap();
         self.vanish().await;
+        closed
     }
 
     /// Drops everything; what the disk makes of it is up to the caller.

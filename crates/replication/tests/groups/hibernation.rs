@@ -222,7 +222,7 @@ async fn waking_does_not_make_a_silent_follower_heard() {
 
 #[tokio::test]
 async fn a_hibernating_leader_whose_disk_fails_hands_over() {
-    let (cluster, old) = hibernating(3).await;
+    let (mut cluster, old) = hibernating(3).await;
     let seen = record_requests(&cluster);
     cluster.members[&old].disk.fail_next_sync(".log");
     let log = cluster.group(old).log().clone();
@@ -230,6 +230,7 @@ async fn a_hibernating_leader_whose_disk_fails_hands_over() {
     assert!(rolled.unwrap().is_err());
     cluster.successor_of(old).await;
     assert!(seen.lock().contains(&(RequestKind::TransferLeader, 0)));
+    cluster.crash(old).await;
     cluster.stop_all().await;
 }
 

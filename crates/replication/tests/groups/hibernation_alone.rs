@@ -343,7 +343,8 @@ async fn a_group_whose_last_sync_has_failed_goes_on_in_another_term() {
             disk.fail_next_sync(".log");
         }
         drop(group);
-        process.stop().await;
+        let stopped = process.try_stop().await;
+        assert!(fails || stopped.is_ok(), "{stopped:?}");
         disk.kill();
         let process = start(&disk);
         let group = process.serve(&settings).await;
