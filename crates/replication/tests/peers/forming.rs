@@ -1,10 +1,13 @@
 //! A cluster forms once, whatever the order of starts.
 
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
 use futures_util::future::join_all;
 use model::{BrokerId, ClusterId, DiskId, ReplicaId};
-use replication::peer::{Promise, Seeds, Standing};
+use replication::peer::{Hello, PeerPolicy, Promise, Seeds, Standing, announce};
 
-use crate::cluster::{broker, brokers, free_address, until};
+use crate::cluster::{JoinsAs, PATIENCE, broker, brokers, free_address, until};
 
 #[tokio::test]
 async fn a_broker_alone_founds_a_cluster_at_once() {
@@ -72,4 +75,44 @@ async fn another_cluster_s_broker_of_the_same_number_and_name_that_has_come_and_
         assert_eq!(member.unwrap().cluster, brokers[0].fresh);
     }
     join_all([founder, second, third].map(|running| running.stop())).await;
+}
+
+const DECOMMISSIONED: &str = "broker 1 is decommissioned";
+
+struct RefusesAll;
+
+impl PeerPolicy for RefusesAll {
+    fn judge(&self, _peer: &Hello) -> Result<(), String> {
+        Err(DECOMMISSIONED.to_owned())
+    }
+}
+
+/// The server repeats the error of `announce` in its log until the broker is registered.
+#[tokio::test]
+async fn a_refused_broker_reports_the_refusal_as_the_reason_why_it_is_not_registered() {
+    let mut brokers = brokers(2);
+    let cluster = brokers[0].fresh;
+    brokers.iter_mut().for_each(|b| b.is_member(cluster));
+    let joins = JoinsAs("let me in");
+    let refused = brokers[1].start();
+    let alone = announce(&refused.network, &joins).await;
+    assert_eq!(alone.unwrap_err(), "no member is connected");
+
+    let member = brokers[0].start();
+    let is_connected = || refused.network.peers().iter().any(|peer| peer.connected);
+    until("the member is connected", is_connected).await;
+    member.network.set_policy(Arc::new(RefusesAll));
+    until("the member is disconnected", || !is_connected()).await;
+
+    // If the stream closes before the refusal is read, the next dial gets it.
+    let began = Instant::now();
+    loop {
+        let reason = announce(&refused.network, &joins).await.unwrap_err();
+        if reason == DECOMMISSIONED {
+            break;
+        }
+        assert!(began.elapsed() < PATIENCE, "still reports: {reason}");
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
+    join_all([member.stop(), refused.stop()]).await;
 }
