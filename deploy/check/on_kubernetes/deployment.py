@@ -42,20 +42,28 @@ class Pod:
     container_id: str | None
 
     def broker_process(self) -> int:
-        """The process id of the broker, found by its container's control group."""
+        """The process id of the broker."""
+        if (process := self.process_of("broker")) is None:
+            raise Failure(f"no broker runs in container {self.container_id} of {self.name}")
+        return process
+
+    def process_of(self, *arguments: str) -> int | None:
+        """The process id of the `strand` whose arguments start with these, found by its container's control group."""
+        command = "".join(f"{word}\0" for word in ("/strand", *arguments)).encode()
         for process in Path("/proc").glob("[0-9]*"):
             try:
-                is_broker = (process / "cmdline").read_bytes().startswith(b"/strand\0broker\0")
-                if is_broker and self.container_id and self.container_id in (process / "cgroup").read_text():
+                matches = (process / "cmdline").read_bytes().startswith(command)
+                if matches and self.container_id and self.container_id in (process / "cgroup").read_text():
                     return int(process.name)
             except OSError:
                 continue
-        raise Failure(f"no broker runs in container {self.container_id} of {self.name}")
+        return None
 
 
 class Deployment:
     def __init__(self, namespace: str, program: str, directory: Path) -> None:
         self.namespace = namespace
+        self.program = program
         self.kubectl_command = ["kubectl", f"--namespace={namespace}"]
         self.strand_command = [program, f"--server=strandline.{namespace}.svc:7700"]
         self.directory = directory / namespace
@@ -67,15 +75,27 @@ class Deployment:
     def strand(self, *arguments: str) -> str:
         return output_of([*self.strand_command, *arguments])
 
+    def brokers_seen_by(self, pod: Pod) -> dict[int, dict[str, Any]]:
+        """The brokers by id, asked once of this pod: the service may lead to a broker that is away."""
+        server = f"--server={pod.name}.strandline-brokers.{self.namespace}.svc:7700"
+        ran = run([self.program, server, "cluster", "describe", "--json"])
+        if ran.returncode != 0:
+            raise NotYet(f"{pod.name} does not describe the cluster: {ran.stderr.strip()[-500:]}")
+        return {broker["id"]: broker for broker in json.loads(ran.stdout)["brokers"]}
+
     def create_topic(self, name: str, *options: str) -> None:
         # An attempt that timed out may have created it.
         output_of([*self.strand_command, "topic", "create", name, *options], good_statuses=(0, INPUT_REFUSED))
 
     def apply(self, overlay: Overlay) -> list[Pod]:
         """Applies the manifests, and waits as `settled` does."""
+        self.submit(overlay)
+        return self.settled()
+
+    def submit(self, overlay: Overlay) -> None:
+        """Applies the manifests without waiting for the pods."""
         self.write(overlay)
         self.kubectl("apply", "--kustomize", str(self.directory))
-        return self.settled()
 
     def settled(self, replacing: frozenset[str | None] = frozenset()) -> list[Pod]:
         """Waits until exactly the wanted pods exist, up to date and ready, and none has a container id of `replacing`."""

@@ -47,9 +47,9 @@ class Producer:
         for work in (self.feed, self.count_acknowledged):
             threading.Thread(target=work, daemon=True).start()
 
-    def catch_up(self) -> None:
-        """Waits until more records are acknowledged than have been written by now."""
-        written = self.written
+    def catch_up(self, further: int = 0) -> None:
+        """Waits until more records are acknowledged than have been written by now, plus `further`."""
+        written = self.written + further
 
         def attempt() -> None:
             expect("the producer's exit status", self.process.poll(), None)

@@ -3,20 +3,24 @@
 Nothing here asserts how long something takes: the machine may be busy.
 """
 
+import contextlib
 import json
 import os
 import signal
 import sys
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
 from . import records
-from .deployment import CURRENT, RELEASED, Deployment, Overlay
+from .deployment import CURRENT, RELEASED, Deployment, Overlay, Pod
 from .kafka_metadata import Address, advertised_brokers
 from .steps import Failure, NotYet, eventually, expect, say, step
 
 MANY_PARTITIONS = int(os.environ.get("STRAND_TEST_PARTITIONS", "200"))
 FIRST_NODE_PORT = 30090
+# A drained broker must serve this many more records: they span about 25 polls of its hook, which would end at the first.
+RECORDS_WHILE_DRAINED = 5 * records.RECORDS_PER_SECOND
 
 
 def main(program: str, directory: Path) -> int:
@@ -56,7 +60,7 @@ def upgraded_cluster(deployment: Deployment) -> None:
         ("delete a pod", lambda: delete_pod(deployment)),
         ("drain a node", lambda: drain_node(deployment)),
         ("scale to 4 and back", lambda: scale(deployment, overlay)),
-        ("update a setting, and add a listener", lambda: update(deployment, updated)),
+        ("update a setting and add a listener, while a broker is away", lambda: update(deployment, updated, producer)),
         ("connect from outside", lambda: connect_from_outside(deployment)),
         ("ask for larger volumes", lambda: enlarge_volumes(deployment, updated)),
     ):
@@ -133,11 +137,48 @@ def scale(deployment: Deployment, overlay: Overlay) -> None:
     deployment.kubectl("delete", "pvc", "data-strandline-3", "--ignore-not-found")
 
 
-def update(deployment: Deployment, updated: Overlay) -> None:
-    deployment.apply(updated)
+def update(deployment: Deployment, updated: Overlay, producer: records.Producer) -> None:
+    """The update starts at broker 2, whose preStop hook holds it up until broker 0 is back."""
+    away, staying, stopping = deployment.settled()
+    with frozen(away):
+        # A hook that starts before the silence is noticed rightly lets its broker stop.
+        eventually(lambda: check_unreachable(deployment, 0, seen_by=[staying, stopping]))
+        deployment.submit(updated)
+        eventually(lambda: check_drained(deployment, 2, stopping))
+        producer.catch_up(further=RECORDS_WHILE_DRAINED)
+        if stopping.process_of("cluster", "drain") is None:
+            raise Failure(f"the preStop hook of {stopping.name} has ended while {away.name} is away")
+    deployment.settled()
     deployment.create_topic("by-default")
     partitions = json.loads(deployment.strand("topic", "describe", "by-default", "--json"))["partitions"]
     expect("partitions of a topic created after the update", len(partitions), 2)
+
+
+@contextlib.contextmanager
+def frozen(pod: Pod) -> Iterator[None]:
+    """Suspends the broker: it is silent as on a node that is cut off, whichever pods share its node."""
+    process = pod.broker_process()
+    os.kill(process, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(process, signal.SIGCONT)
+
+
+def check_unreachable(deployment: Deployment, broker: int, seen_by: list[Pod]) -> None:
+    for pod in seen_by:
+        if (state := deployment.brokers_seen_by(pod)[broker]["state"]) != "unreachable":
+            raise NotYet(f"{pod.name} describes broker {broker} as {state}")
+
+
+def check_drained(deployment: Deployment, broker: int, pod: Pod) -> None:
+    """Passes once only the quorum is left for the hook to wait for. Fails for good if the broker has stopped."""
+    if pod.process_of("broker") is None:
+        raise Failure(f"{pod.name} has stopped while the quorum needs it")
+    found = deployment.brokers_seen_by(pod)[broker]
+    if found["state"] != "drained" or found["leaders"] > 0:
+        raise NotYet(f"broker {broker} is {found['state']} and leads {found['leaders']} partitions")
 
 
 def connect_from_outside(deployment: Deployment) -> None:
