@@ -2,6 +2,7 @@
 
 mod classic;
 mod commits;
+mod limits;
 mod members;
 mod mixed;
 mod stage;

@@ -11,6 +11,7 @@ mod faults;
 mod fetch;
 mod groups;
 mod harness;
+mod mixed_groups;
 #[allow(dead_code, reason = "it serves the groups' own tests, too")]
 #[path = "../../../replication/tests/groups/network.rs"]
 mod network;

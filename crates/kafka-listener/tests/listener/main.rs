@@ -10,3 +10,4 @@ mod offsets;
 mod producing;
 mod stage;
 mod topics;
+mod waiting_joins;

@@ -27,7 +27,7 @@ use tokio::time::timeout;
 const CRC_AT: usize = 17;
 
 /// No answer takes so long.
-const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A broker whose Kafka port is served until this is dropped.
 pub(crate) struct Stage {
