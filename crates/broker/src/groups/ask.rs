@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use metadata::BrokerState;
 use model::{BrokerId, GroupName};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
@@ -15,7 +14,7 @@ use super::request::Request;
 use super::work::Asked;
 use super::{
     Assigned, ClassicHeartbeat, CommitOffsets, CommittedOffset, Coordinator, DeleteOffsets,
-    FetchOffsets, GroupDescription, GroupHeartbeat, GroupListing, GroupProtocol, JoinClassicGroup,
+    FetchOffsets, GroupDescription, GroupHeartbeat, GroupListing, JoinClassicGroup,
     JoinGroup, Joined, LeaveGroup, SyncClassicGroup,
 };
 use crate::{Broker, ChangeError, CommitError, DeleteOffsetError, GroupError};
@@ -75,8 +74,6 @@ impl Broker {
     pub async fn join_group(&self, request: JoinGroup) -> Result<Assigned, GroupError> {
         check_session_timeout(request.settings.session_timeout_ms)?;
         request.settings.subscription.check()?;
-        self.check_may_mix(&request.group, GroupProtocol::Consumer)
-            .await?;
         self.ask(request).await
     }
 
@@ -174,11 +171,6 @@ impl Broker {
         request: JoinClassicGroup,
     ) -> Result<Joined, GroupError> {
         check_session_timeout(request.session_timeout_ms)?;
-        // Who has an id is in already, or has passed this.
-        if request.member.is_none() {
-            self.check_may_mix(&request.group, GroupProtocol::Classic)
-                .await?;
-        }
         self.ask(request).await
     }
 
@@ -199,36 +191,6 @@ impl Broker {
         request: ClassicHeartbeat,
     ) -> Result<(), GroupError> {
         self.ask(request).await
-    }
-
-    /// Refuses a member of another protocol than the group's beside a broker of the first release: that could not coordinate both.
-    async fn check_may_mix(
-        &self,
-        name: &GroupName,
-        wanted: GroupProtocol,
-    ) -> Result<(), GroupError> {
-        let is_old = |broker| self.neighbours.was_of_first_release(broker);
-        let brokers: Vec<_> = self.state(|state| {
-            let present = state
-                .brokers()
-                .filter(|known| known.state != BrokerState::Decommissioned);
-            present.map(|known| known.id).collect()
-        });
-        if !brokers.into_iter().any(is_old) {
-            return Ok(());
-        }
-        let spoken = match self.describe_group(name.clone()).await {
-            Ok(group) => group.listing.protocol,
-            Err(GroupError::UnknownGroup { .. }) => None,
-            Err(error) => return Err(error),
-        };
-        match spoken.filter(|spoken| *spoken != wanted) {
-            Some(spoken) => Err(GroupError::OtherProtocol {
-                group: name.clone(),
-                spoken,
-            }),
-            None => Ok(()),
-        }
     }
 
     /// Waits a while for somebody to coordinate: between two there is none for a moment.

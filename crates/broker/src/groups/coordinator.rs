@@ -221,11 +221,13 @@ impl<'a> Tenure<'a> {
     fn decide(&mut self) -> Decided {
         let (broker, group) = (self.broker, self.group);
         let time = broker.clock.now();
+        let is_first_release = |id| broker.neighbours.was_of_first_release(id);
         group.read(|machine| {
             broker.state(|cluster| {
                 let now = Instant::now();
                 let state = machine.groups();
                 let mut round = Round::new(state, cluster, (now, time));
+                round.is_first_release = &is_first_release;
                 if self.known_version != Some(state.version) {
                     // Somebody may have joined in an entry whose outcome was unknown.
                     self.sessions.adopt(state, now);

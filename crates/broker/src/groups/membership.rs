@@ -134,6 +134,7 @@ impl JoinGroup {
     fn enter_any_group(&self, desk: &mut Desk<'_, '_>) -> Result<bool, GroupError> {
         let (round, name) = (&mut *desk.round, &self.group);
         round.check_room(name, self.settings.subscription.bytes())?;
+        super::mixed::check_may_mix(round, name, GroupProtocol::Consumer)?;
         take_over(round, name)?;
         let entered = self.enter(round);
         let group = round.group_mut(name);

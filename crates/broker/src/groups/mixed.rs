@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use metadata::ClusterState;
+use metadata::{BrokerState, ClusterState};
 use model::{GroupName, MemberId};
 
 use super::PartitionId;
@@ -42,6 +42,26 @@ pub(super) fn take_over(round: &mut Round<'_>, name: &GroupName) -> Result<(), G
     (group.classic.phase, group.classic.leader) = (Phase::Stable, None);
     round.aim_later(name);
     Ok(())
+}
+
+/// Refuses a new member whose protocol differs from the group's while any broker runs the first release.
+pub(super) fn check_may_mix(
+    round: &Round<'_>,
+    name: &GroupName,
+    wanted: GroupProtocol,
+) -> Result<(), GroupError> {
+    let is_old = |broker: &metadata::Broker| {
+        broker.state != BrokerState::Decommissioned && (round.is_first_release)(broker.id)
+    };
+    match round.group(name).and_then(Group::protocol) {
+        Some(spoken) if spoken != wanted && round.cluster.brokers().any(is_old) => {
+            Err(GroupError::OtherProtocol {
+                group: name.clone(),
+                spoken,
+            })
+        }
+        _ => Ok(()),
+    }
 }
 
 fn as_consumers(group: &Group, round: &Round<'_>) -> Option<BTreeMap<MemberId, Arc<Member>>> {

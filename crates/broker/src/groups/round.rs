@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use metadata::ClusterState;
-use model::{GroupName, MemberId, PartitionIndex, Timestamp, TopicName};
+use model::{BrokerId, GroupName, MemberId, PartitionIndex, Timestamp, TopicName};
 use tokio::time::Instant;
 
 use super::PartitionId;
@@ -27,6 +27,8 @@ pub(crate) struct Round<'a> {
     pub(crate) now: Instant,
     /// The same moment by the wall's clock.
     pub(crate) time: Timestamp,
+    /// Whether a broker runs the first release, which cannot coordinate a group with members of both protocols.
+    pub(crate) is_first_release: &'a dyn Fn(BrokerId) -> bool,
     touched: BTreeMap<GroupName, Touched>,
     /// What has changed beside them, in order.
     changes: Vec<Change>,
@@ -66,6 +68,7 @@ impl<'a> Round<'a> {
             cluster,
             now,
             time,
+            is_first_release: &|_| false,
             touched: BTreeMap::new(),
             changes: Vec::new(),
             bytes: 0,

@@ -112,6 +112,19 @@ async fn protocols_mix_in_a_group_only_once_no_broker_is_of_the_first_release() 
     let refused = broker.join_classic_group(classic(&new, "c")).await;
     assert_eq!(refused, Err(refusal(&new, GroupProtocol::Consumer)));
 
+    // A member id that an empty group has issued does not get past the check either.
+    let raced = GroupName::new("raced").unwrap();
+    let mut late = JoinClassicGroup {
+        must_know_id: true,
+        ..classic(&raced, "a")
+    };
+    let issued = broker.join_classic_group(late.clone()).await;
+    assert!(matches!(issued, Err(GroupError::MemberIdRequired { .. })));
+    broker.join_group(consumer(&raced, "b")).await.unwrap();
+    late.member = Some(late.new_member.clone());
+    let refused = broker.join_classic_group(late).await;
+    assert_eq!(refused, Err(refusal(&raced, GroupProtocol::Consumer)));
+
     upgrade.is_done.store(true, Ordering::SeqCst);
     broker.join_group(consumer(&old, "c")).await.unwrap();
     broker.join_classic_group(classic(&new, "c")).await.unwrap();

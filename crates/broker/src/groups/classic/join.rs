@@ -140,10 +140,16 @@ impl JoinClassicGroup {
     fn enter(&self, desk: &mut Desk<'_, '_>) -> Result<MemberId, GroupError> {
         let round = &mut *desk.round;
         let group = round.group(&self.group);
-        round.check_room(&self.group, bytes_told(&self.protocols))?;
+        let own_bytes = bytes_told(&self.protocols);
+        round.check_room(&self.group, own_bytes)?;
+        let rejoins = (group.zip(self.member.as_ref()))
+            .is_some_and(|(group, member)| group.classic.members.contains_key(member));
+        if !rejoins {
+            mixed::check_may_mix(round, &self.group, GroupProtocol::Classic)?;
+        }
         let is_mixed = group.is_some_and(|group| !group.consumer.members.is_empty());
         // What is too large is refused below, and not decoded.
-        let fits = bytes_told(&self.protocols) <= GROUP_BYTES_MAX;
+        let fits = own_bytes <= GROUP_BYTES_MAX;
         let subscription = (is_mixed && fits)
             .then(|| self.as_member(None).subscription())
             .flatten();
@@ -186,7 +192,7 @@ impl JoinClassicGroup {
                 limit: MEMBERS_MAX,
             });
         }
-        let bytes = bytes_told(&self.protocols) + classic.bytes_told_by_others(&id);
+        let bytes = own_bytes + classic.bytes_told_by_others(&id);
         if bytes > GROUP_BYTES_MAX {
             return Err(GroupError::TooLarge {
                 group: self.group.clone(),
@@ -203,7 +209,7 @@ impl JoinClassicGroup {
                 member: id,
             });
         }
-        round.weigh(bytes_told(&self.protocols));
+        round.weigh(own_bytes);
         let Some(subscription) = subscription else {
             self.take_in(desk, &id, replaced);
             return Ok(id);
