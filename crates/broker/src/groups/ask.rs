@@ -14,8 +14,8 @@ use super::request::Request;
 use super::work::Asked;
 use super::{
     Assigned, ClassicHeartbeat, CommitOffsets, CommittedOffset, Coordinator, DeleteOffsets,
-    FetchOffsets, GroupDescription, GroupHeartbeat, GroupListing, JoinClassicGroup,
-    JoinGroup, Joined, LeaveGroup, SyncClassicGroup,
+    FetchOffsets, GroupDescription, GroupHeartbeat, GroupListing, JoinClassicGroup, JoinGroup,
+    Joined, LeaveGroup, SyncClassicGroup,
 };
 use crate::{Broker, ChangeError, CommitError, DeleteOffsetError, GroupError};
 

@@ -180,6 +180,7 @@ impl Link {
             channel,
         } = dialled;
         self.counters.connections.fetch_add(1, Ordering::Relaxed);
+        *shared.last_refused.lock() = None;
         shared.leaders.begin(self.broker);
         shared.leaders.is_here(self.broker, true);
         shared.roster.connected(self.broker, true);

@@ -114,5 +114,14 @@ async fn a_refused_broker_reports_the_refusal_as_the_reason_why_it_is_not_regist
         assert!(began.elapsed() < PATIENCE, "still reports: {reason}");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
-    join_all([member.stop(), refused.stop()]).await;
+
+    // A refusal is not reported once a later connection has worked.
+    member.stop().await;
+    let member = brokers[0].start();
+    until("the member is connected again", is_connected).await;
+    member.stop().await;
+    until("the member has stopped", || !is_connected()).await;
+    let alone = announce(&refused.network, &joins).await;
+    assert_eq!(alone.unwrap_err(), "no member is connected");
+    refused.stop().await;
 }
