@@ -14,10 +14,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use replication::peer::{
-    Answered, CallError, Called, GroupId, GroupInbox, PeerReply, PeerRequest, Peers, Registration,
-    Replied, ReplySlot, RequestKind,
+    Answered, CallError, Called, GroupInbox, PeerReply, PeerRequest, Peers, Registration, Replied,
+    ReplySlot, RequestKind,
 };
 use replication::process::SimulatedProcess;
 use strandline_tests::chance::Chance;

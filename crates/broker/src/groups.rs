@@ -38,11 +38,10 @@ mod work;
 use std::num::NonZeroU32;
 use std::sync::{Arc, OnceLock};
 
-use model::GroupName;
 use model::partitioner::partition_for_key;
+use model::{GroupId, GroupName};
 use parking_lot::Mutex;
 use replication::StateGroup;
-use replication::peer::GroupId;
 use tokio::sync::mpsc;
 
 use crate::Broker;

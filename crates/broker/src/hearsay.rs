@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::PartitionIndex;
-use replication::peer::GroupId;
+use model::{GroupId, PartitionIndex};
 
 use crate::Broker;
 use crate::cluster::leaders;

@@ -1,9 +1,8 @@
 //! Who leads since which epoch, and where an epoch's records end: what a consumer asks for after a change of leaders, to see
 //! that what it has read is still there (KIP-320). A leader epoch is a Raft term.
 
-use model::{BrokerId, PartitionIndex, Term, TopicName};
+use model::{BrokerId, GroupId, PartitionIndex, Term, TopicName};
 use replication::TermEnd;
-use replication::peer::GroupId;
 
 use crate::list_offsets::latest;
 use crate::partitions::LocalPartition;

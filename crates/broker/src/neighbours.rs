@@ -3,8 +3,7 @@
 use std::collections::HashSet;
 
 use metadata::format::FORMAT_VERSION;
-use model::{BrokerId, ReplicaId, Term, TopicId};
-use replication::peer::GroupId;
+use model::{BrokerId, GroupId, ReplicaId, Term, TopicId};
 
 /// What is known of other brokers by hearsay. It may be old; only a group's own leader is certain.
 pub trait Neighbours: Send + Sync + 'static {

@@ -6,8 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use metadata::{Partition, Topic};
-use model::{Offset, PartitionIndex, ReplicaId, TopicId, TopicName};
-use replication::peer::GroupId;
+use model::{GroupId, Offset, PartitionIndex, ReplicaId, TopicId, TopicName};
 use replication::{StateGroup, StateMachine};
 
 use crate::groups::Coordinator;

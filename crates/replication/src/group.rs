@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use model::{Clock, Durability, ReplicaId, Term};
+use model::{Clock, Durability, GroupId, ReplicaId, Term};
 use parking_lot::Mutex;
 use segment_log::planted::{self, Bug};
 use segment_log::{LogDirectory, LogSettings};
@@ -34,7 +34,7 @@ use crate::error::{OpenGroupError, ProposeError};
 use crate::inbox::Inbox;
 use crate::keeper::{Keeper, Leadership};
 use crate::members::{GroupStart, Members};
-use crate::peer::{GroupId, Peers, Registration};
+use crate::peer::{Peers, Registration};
 use crate::process;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;

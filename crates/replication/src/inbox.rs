@@ -197,8 +197,9 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
-    use crate::peer::{Answered, GroupId};
+    use crate::peer::Answered;
     use crate::raft::machine::Partition;
+    use model::GroupId;
 
     #[test]
     fn no_more_than_so_many_heartbeats_wait_and_nothing_else_is_refused() {

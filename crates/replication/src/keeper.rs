@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
 use tokio::sync::watch;
@@ -16,7 +16,6 @@ use tokio::time::Instant;
 
 use crate::group::{Current, Instance, Instances};
 use crate::members::Members;
-use crate::peer::GroupId;
 use crate::process;
 use crate::raft::handover::Handover;
 use crate::raft::machine::Machine;

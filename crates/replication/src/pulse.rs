@@ -18,11 +18,11 @@ pub(crate) mod wire;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use crate::peer::{GroupId, GroupInbox, PeerReply, PeerRequest, Peers, Registration, ReplySlot};
+use crate::peer::{GroupInbox, PeerReply, PeerRequest, Peers, Registration, ReplySlot};
 use crate::process;
 use crate::settings::ReplicationSettings;
 

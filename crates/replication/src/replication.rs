@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
-use model::{Clock, PartitionIndex, TopicId};
+use model::{Clock, GroupId, PartitionIndex, TopicId};
 use parking_lot::{Mutex, RwLock};
 use segment_log::{LogDirectory, LogSettings, OpenLogError};
 use tokio::runtime::Handle;
@@ -21,7 +21,7 @@ use crate::group::{Group, InDoubt, Opening, Stop, Surroundings, forget_newcomer,
 use crate::keeper::CAMPAIGNS_MAX;
 use crate::log_group::LogGroup;
 use crate::members::GroupStart;
-use crate::peer::{GroupId, Peers};
+use crate::peer::Peers;
 use crate::process;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use broker::{BrokerAddress, BrokerLoad, LeaderView, Neighbours};
-use model::{BrokerId, ReplicaId};
-use replication::peer::GroupId;
+use model::{BrokerId, GroupId, ReplicaId};
 
 use crate::network::Network;
 

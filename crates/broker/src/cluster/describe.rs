@@ -4,8 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::Ordering;
 
 use metadata::{BrokerState, Doubt, DoubtState, Partition, Refusal};
-use model::{BrokerId, ClusterId, DiskEpoch, DiskId, PartitionIndex, ReplicaId};
-use replication::peer::GroupId;
+use model::{BrokerId, ClusterId, DiskEpoch, DiskId, GroupId, PartitionIndex, ReplicaId};
 
 use super::needed::needed;
 use crate::Broker;

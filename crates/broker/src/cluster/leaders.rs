@@ -1,8 +1,7 @@
 //! Who leads: a replica here knows best, else what leaders tell.
 
-use model::{BrokerId, PartitionIndex, ReplicaId, TopicName};
+use model::{BrokerId, GroupId, PartitionIndex, ReplicaId, TopicName};
 use replication::GroupStatus;
-use replication::peer::GroupId;
 
 use crate::Broker;
 use crate::neighbours::LeaderView;

@@ -2,7 +2,7 @@
 //! order of replicas changes; leadership then drifts there.
 
 use metadata::command::Reassignment;
-use replication::peer::GroupId;
+use model::GroupId;
 use replication::process::blocking;
 
 use crate::Broker;

@@ -14,8 +14,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use metadata::BrokerState;
-use model::{PartitionIndex, TopicId};
-use replication::peer::GroupId;
+use model::{GroupId, PartitionIndex, TopicId};
 
 use super::plan::{local_partitions, plan};
 use super::{OpenTopic, doubts};

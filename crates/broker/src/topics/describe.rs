@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use metadata::{Partition, Topic};
-use model::{BrokerId, Offset, PartitionIndex, ReplicaId, Term, TopicName};
-use replication::peer::GroupId;
+use model::{BrokerId, GroupId, Offset, PartitionIndex, ReplicaId, Term, TopicName};
 
 use super::{PartitionDescription, ReplicaDoubt, TopicDescription, TopicListing, TopicsAndGaps};
 use crate::leader_epochs::hears_leader;

@@ -8,9 +8,9 @@ use broker::{
     JoinProtocol, LeaderView, MemberSettings, Neighbours, Progress, Subscription,
 };
 use bytes::Bytes;
-use model::{BrokerId, GroupName, MemberId, ReplicaId};
+use model::{BrokerId, GroupId, GroupName, MemberId, ReplicaId};
 use replication::ReplicationSettings;
-use replication::peer::{GroupId, NoPeers};
+use replication::peer::NoPeers;
 use segment_log::disk::SimulatedDisk;
 
 use crate::harness::{Around, name, settings, start_among};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use model::{Durability, Term};
+use model::{Durability, GroupId, Term};
 use segment_log::{Log, LogSettings};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -14,7 +14,6 @@ use super::door::Door;
 use super::follow::{Followed, Following};
 use crate::error::is_damage;
 use crate::group::{InDoubt, Stop, Surroundings};
-use crate::peer::GroupId;
 use crate::process;
 use crate::raft::shared::blocking;
 use crate::raft::types::{Vote, to_term};

@@ -10,13 +10,12 @@
 
 use std::sync::Arc;
 
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::Instant;
 
 use super::dormant::{Dormant, DormantRole, Partner};
 use super::instance::{Current, Instance, Instances};
-use crate::peer::GroupId;
 use crate::raft::machine::Machine;
 use crate::raft::types::{RaftLogId, Vote, to_raft};
 use crate::raft::wire::Hibernate;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use openraft::raft::Raft;
 use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
@@ -19,7 +19,7 @@ use super::uses::Uses;
 use super::{Opening, Surroundings};
 use crate::error::OpenGroupError;
 use crate::members::GroupStart;
-use crate::peer::{GroupId, Peers};
+use crate::peer::Peers;
 use crate::process;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;

@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 
 use model::batch::control::{self, ControlKind};
-use model::{LogIndex, Offset, ReplicaId, Term, Timestamp};
+use model::{GroupId, LogIndex, Offset, ReplicaId, Term, Timestamp};
 use openraft::EmptyNode;
 use segment_log::{Log, NoSpace, OpenLogError, ReadLogError};
 
@@ -14,7 +14,6 @@ use super::{Newcomer, Opening, Surroundings};
 use crate::doubt::is_sole_voter;
 use crate::error::OpenGroupError;
 use crate::members::GroupStart;
-use crate::peer::GroupId;
 use crate::raft::apply::Applied;
 use crate::raft::machine::Machine;
 use crate::raft::membership;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use model::batch::{Batch, BatchBuilder, Codec};
 use model::clock::SimulatedClock;
-use model::{ReplicaId, Timestamp};
+use model::{GroupId, ReplicaId, Timestamp};
 use parking_lot::Mutex;
 use segment_log::disk::{Disk, SimulatedDisk};
 use segment_log::{LogDirectory, LogDirectorySettings, LogSettings};
@@ -18,7 +18,7 @@ use crate::answer::{AnswerSink, ProduceOutcome};
 use crate::cores::Cores;
 use crate::log_group::LogGroup;
 use crate::members::GroupStart;
-use crate::peer::{GroupId, NoPeers};
+use crate::peer::NoPeers;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;
 use crate::raft::machine::Partition;

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use openraft::errors::{Infallible, RaftError};
 
 use crate::error::ProposeError;
 use crate::group::Group;
-use crate::peer::{GroupId, PeerReply, PeerRequest, ReplySlot, RequestKind};
+use crate::peer::{PeerReply, PeerRequest, ReplySlot, RequestKind};
 use crate::process;
 use crate::raft::checkpoint::Position;
 use crate::raft::machine::Machine;

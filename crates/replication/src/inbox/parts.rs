@@ -75,8 +75,9 @@ impl Parts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peer::{GroupId, RequestKind};
+    use crate::peer::RequestKind;
     use crate::raft::types::Vote;
+    use model::GroupId;
 
     const WHOLE: &[u8] = b"a large state";
 

@@ -9,13 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::Leadership;
 use crate::group::Instances;
-use crate::peer::GroupId;
 use crate::pulse::Contact;
 use crate::raft::machine::Machine;
 

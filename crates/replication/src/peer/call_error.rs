@@ -3,10 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use thiserror::Error;
-
-use super::GroupId;
 
 /// Why a request has no reply.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]

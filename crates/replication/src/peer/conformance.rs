@@ -8,13 +8,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::{
-    CallError, GroupId, GroupInbox, PeerReply, PeerRequest, Peers, Registration, ReplySlot,
-    RequestKind,
+    CallError, GroupInbox, PeerReply, PeerRequest, Peers, Registration, ReplySlot, RequestKind,
 };
 
 /// For what comes at once.

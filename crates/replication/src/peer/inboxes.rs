@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use parking_lot::RwLock;
 
-use super::{GroupId, GroupInbox, PeerRequest, Registration, ReplySlot, RequestKind};
+use super::{GroupInbox, PeerRequest, Registration, ReplySlot, RequestKind};
 
 /// Which groups take requests. Also what an implementation of [`Peers`](super::Peers) in one process needs.
 #[derive(Default)]

@@ -7,12 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use model::{BrokerId, ReplicaId};
+use model::{BrokerId, GroupId, ReplicaId};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
-
-use super::GroupId;
 
 /// Who leads a group.
 #[derive(Clone, Debug, PartialEq, Eq)]

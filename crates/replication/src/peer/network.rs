@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use model::{BrokerId, ReplicaId};
+use model::{BrokerId, GroupId, ReplicaId};
 use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -32,8 +32,8 @@ use super::scout;
 use super::strangers::{self, Doubles};
 use super::wire::{Message, OVERHEAD_BYTES_MAX};
 use super::{
-    AddressBook, CallError, Called, GroupId, GroupInbox, Hello, LeaderTable, PeerPolicy,
-    PeerRequest, PeerSettings, PeerStats, Peers, Promise, Registration, Standing,
+    AddressBook, CallError, Called, GroupInbox, Hello, LeaderTable, PeerPolicy, PeerRequest,
+    PeerSettings, PeerStats, Peers, Promise, Registration, Standing,
 };
 use crate::Cores;
 

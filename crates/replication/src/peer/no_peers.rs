@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 
-use super::{CallError, Called, GroupId, GroupInbox, PeerRequest, Peers, Registration};
+use super::{CallError, Called, GroupInbox, PeerRequest, Peers, Registration};
 
 /// Reaches nobody, and is reached by nobody: a broker alone.
 #[derive(Clone, Copy, Debug, Default)]

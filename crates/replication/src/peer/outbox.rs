@@ -313,7 +313,8 @@ impl Drop for Waiting {
 mod tests {
     use super::*;
     use crate::peer::forming::Round;
-    use crate::peer::{GroupId, RequestKind, Standing};
+    use crate::peer::{RequestKind, Standing};
+    use model::GroupId;
 
     #[tokio::test]
     async fn a_peer_is_sent_no_request_that_its_version_does_not_read() {

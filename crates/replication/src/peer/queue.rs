@@ -9,11 +9,11 @@ use std::collections::{HashMap, VecDeque};
 use std::mem;
 use std::sync::Arc;
 
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use tokio::sync::oneshot;
 
 use super::wire::Answer;
-use super::{CallError, GroupId, PeerReply, PeerRequest, RequestKind};
+use super::{CallError, PeerReply, PeerRequest, RequestKind};
 
 /// How the reply to a request comes.
 pub(super) type ReplySender = oneshot::Sender<Result<PeerReply, CallError>>;

@@ -1,8 +1,7 @@
 //! What replicas send each other. Opaque but for what the transport needs to know.
 
 use bytes::Bytes;
-
-use super::GroupId;
+use model::GroupId;
 
 /// A request from one replica to a group on another broker.
 #[derive(Clone, Debug, PartialEq, Eq)]

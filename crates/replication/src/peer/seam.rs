@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 
-use super::{CallError, GroupId, PeerReply, PeerRequest, ReplySlot};
+use super::{CallError, PeerReply, PeerRequest, ReplySlot};
 
 /// A request on its way into the peer's queue.
 pub type Called = BoxFuture<'static, Result<Replied, CallError>>;

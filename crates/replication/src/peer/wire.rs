@@ -7,8 +7,10 @@ mod encode;
 
 use std::sync::Arc;
 
+use model::GroupId;
+
 use super::forming::Round;
-use super::{BrokerNumbers, GroupId, Hello, Leadership, PeerReply, PeerRequest, Promise, Standing};
+use super::{BrokerNumbers, Hello, Leadership, PeerReply, PeerRequest, Promise, Standing};
 
 pub(super) use decode::{Malformed, decode};
 pub(super) use encode::write;

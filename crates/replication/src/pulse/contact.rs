@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::session::{PulseSession, Ticket, TicketId};
 use super::wire::Pulse;
-use crate::peer::{CallError, GroupId, PeerRequest, Peers, RequestKind};
+use crate::peer::{CallError, PeerRequest, Peers, RequestKind};
 use crate::process;
 use crate::settings::ReplicationSettings;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{FutureExt, Stream, StreamExt};
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
@@ -22,7 +22,7 @@ use super::replay::Replay;
 use super::types::{RaftLogId, Snapshot, Types, Vote};
 use super::wire::{self, SnapshotPart};
 use crate::group::Settled;
-use crate::peer::{CallError, GroupId, PeerReply, PeerRequest, Peers, RequestKind};
+use crate::peer::{CallError, PeerReply, PeerRequest, Peers, RequestKind};
 
 /// How long a follower may take to answer an append: its disk may be slow, and a retry makes it no faster.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::{LogIndex, ReplicaId};
+use model::{GroupId, LogIndex, ReplicaId};
 
 use super::wire::{Ask, Entries, Snapshot, Standing};
-use crate::peer::{CallError, GroupId, PeerReply, PeerRequest, Peers, RequestKind};
+use crate::peer::{CallError, PeerReply, PeerRequest, Peers, RequestKind};
 
 /// How long an answer is waited for.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(10);

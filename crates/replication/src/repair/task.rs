@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use model::GroupId;
 use parking_lot::Mutex;
 use segment_log::{LogRepair, LogSettings, RepairError};
 use tokio::runtime::Handle;
@@ -14,7 +15,6 @@ use super::ask::{OtherReplicas, Others};
 use super::door::Door;
 use super::pass::{Pass, Passed};
 use crate::group::{Stop, Surroundings};
-use crate::peer::GroupId;
 use crate::process;
 use crate::raft::shared::GroupVotes;
 use crate::stand_in::StandIn;

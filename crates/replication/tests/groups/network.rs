@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use parking_lot::Mutex;
 use replication::peer::{
-    Answered, CallError, Called, GroupId, GroupInbox, PeerReply, PeerRequest, Peers, Registration,
+    Answered, CallError, Called, GroupInbox, PeerReply, PeerRequest, Peers, Registration,
     ReplySlot, RequestKind,
 };
 use tokio::sync::oneshot;

@@ -109,7 +109,7 @@ async fn nothing_gets_from_one_incarnation_of_a_topic_to_another() {
     let cluster = Cluster::of_three().await;
     cluster.produce(batch("value", 1)).await;
     let request = PeerRequest {
-        group: replication::peer::GroupId::Log {
+        group: model::GroupId::Log {
             topic: model::TopicId::from_bytes([8; 16]),
             partition: model::PartitionIndex::new(0),
         },

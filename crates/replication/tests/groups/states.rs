@@ -1,8 +1,8 @@
 //! State groups.
 
 use bytes::Bytes;
-use model::ReplicaId;
-use replication::peer::{GroupId, PeerRequest, RequestKind};
+use model::{GroupId, ReplicaId};
+use replication::peer::{PeerRequest, RequestKind};
 use replication::{GroupStart, StateMachine};
 use segment_log::disk::SimulatedDisk;
 

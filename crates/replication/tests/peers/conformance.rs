@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use model::{ClusterId, ReplicaId};
+use model::{ClusterId, GroupId, ReplicaId};
 use replication::peer::conformance::{ThreeBrokers, test_all};
 use replication::peer::{
-    Answered, CallError, Called, GroupId, GroupInbox, Inboxes, PeerRequest, Peers, Registration,
-    ReplySlot,
+    Answered, CallError, Called, GroupInbox, Inboxes, PeerRequest, Peers, Registration, ReplySlot,
 };
 use tokio::sync::{Semaphore, oneshot, watch};
 

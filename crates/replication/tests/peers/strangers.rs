@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use model::{BrokerId, ClusterId, DiskId, ReplicaId};
+use model::{BrokerId, ClusterId, DiskId, GroupId, ReplicaId};
 use replication::peer::{
-    CallError, GroupId, GroupInbox, Hello, Leadership, PeerPolicy, PeerReply, PeerRequest, Peers,
-    ReplySlot, RequestKind, Seeds, Standing,
+    CallError, GroupInbox, Hello, Leadership, PeerPolicy, PeerReply, PeerRequest, Peers, ReplySlot,
+    RequestKind, Seeds, Standing,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

@@ -5,11 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{BrokerAddress, BrokerLoad, LeaderView, Neighbours};
-use model::{BrokerId, ReplicaId, Term, TopicId};
+use model::{BrokerId, GroupId, ReplicaId, Term, TopicId};
 use parking_lot::Mutex;
-use replication::peer::{
-    BrokerNumbers, GroupId, Leadership, PeerNetwork, RegisteredBroker, ToldLeadership,
-};
+use replication::peer::{BrokerNumbers, Leadership, PeerNetwork, RegisteredBroker, ToldLeadership};
 use tokio::time::Instant;
 
 use super::policy::metadata_format;

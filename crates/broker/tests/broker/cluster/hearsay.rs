@@ -4,9 +4,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use broker::{BrokerAddress, BrokerLoad, LeaderView, Neighbours};
-use model::{BrokerId, ReplicaId};
+use model::{BrokerId, GroupId, ReplicaId};
 use parking_lot::Mutex;
-use replication::peer::GroupId;
 
 /// Everybody hears everything at once.
 #[derive(Default)]

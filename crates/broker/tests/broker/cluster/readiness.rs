@@ -1,9 +1,9 @@
 //! When a broker says that it is ready: not too early, and not less often than it is.
 
 use broker::{NotReadyReason, PartitionWish};
-use model::{BrokerId, ReplicaId, Term};
+use model::{BrokerId, GroupId, ReplicaId, Term};
 use replication::ReplicationSettings;
-use replication::peer::{GroupId, RequestKind};
+use replication::peer::RequestKind;
 
 use super::stage::{Stage, partition};
 use crate::harness::{eventually, name, numbered};

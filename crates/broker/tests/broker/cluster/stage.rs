@@ -10,9 +10,9 @@ use broker::{
 };
 use bytes::Bytes;
 use model::batch::Batch;
-use model::{BrokerId, ClusterId, DiskEpoch, DiskId, PartitionIndex, ReplicaId};
+use model::{BrokerId, ClusterId, DiskEpoch, DiskId, GroupId, PartitionIndex, ReplicaId};
 use replication::ReplicationSettings;
-use replication::peer::{CallError, GroupId, PeerReply, PeerRequest, RequestKind};
+use replication::peer::{CallError, PeerReply, PeerRequest, RequestKind};
 use segment_log::disk::{Disk, SimulatedDisk};
 
 use super::hearsay::Hearsay;

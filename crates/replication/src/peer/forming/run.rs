@@ -4,13 +4,13 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::{BrokerId, ClusterId, ReplicaId};
+use model::{BrokerId, ClusterId, GroupId, ReplicaId};
 use thiserror::Error;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::{Action, Event, Forming, Myself};
 use crate::peer::network::PeerNetwork;
-use crate::peer::{GroupId, Membership, PeerRequest, Peers, PromiseStore, RequestKind, Standing};
+use crate::peer::{Membership, PeerRequest, Peers, PromiseStore, RequestKind, Standing};
 
 /// How often what was lost is sent again.
 const TICK: Duration = Duration::from_millis(200);

@@ -1,7 +1,7 @@
 //! Reads frames. Everything is checked: whoever reaches the port can send anything.
 
 use bytes::{Buf, Bytes};
-use model::{BrokerId, ClusterId, DiskEpoch, DiskId, ReplicaId};
+use model::{BrokerId, ClusterId, DiskEpoch, DiskId, GroupId, ReplicaId};
 use prost::Message as _;
 use prost::encoding::decode_varint;
 use rpc::internal as wire;
@@ -11,8 +11,8 @@ use thiserror::Error;
 use super::{Answer, Message};
 use crate::peer::forming::Round;
 use crate::peer::{
-    BrokerNumbers, GroupId, Hello, Leadership, Membership, PeerReply, PeerRequest, Promise,
-    RequestKind, Standing,
+    BrokerNumbers, Hello, Leadership, Membership, PeerReply, PeerRequest, Promise, RequestKind,
+    Standing,
 };
 
 /// Most entries, heartbeats or leaders of one frame: each takes more memory than it has bytes.

@@ -3,13 +3,14 @@
 use std::mem;
 
 use bytes::Bytes;
+use model::GroupId;
 use rpc::framing::{MessageWriter, field_bytes};
 use rpc::internal as wire;
 use rpc::internal::frame::Body;
 
 use super::{Answer, Message};
 use crate::peer::forming::Round;
-use crate::peer::{GroupId, Hello, Leadership, PeerReply, PeerRequest, Standing};
+use crate::peer::{Hello, Leadership, PeerReply, PeerRequest, Standing};
 
 /// `entries` of Request and of Reply.
 const ENTRIES_FIELD: u32 = 5;

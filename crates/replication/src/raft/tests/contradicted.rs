@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use model::{Durability, LogIndex, ReplicaId, Term};
+use model::{Durability, GroupId, LogIndex, ReplicaId, Term};
 use openraft::storage::RaftLogStorage;
 use segment_log::LogSettings;
 use segment_log::disk::SimulatedDisk;
@@ -14,7 +14,6 @@ use super::harness::{Store, simulated};
 use crate::group::tests::surroundings;
 use crate::group::{Group, Opening, Stop};
 use crate::members::GroupStart;
-use crate::peer::GroupId;
 
 /// A log of entries of these terms, behind one that names the members.
 async fn written(disk: &SimulatedDisk, terms: &[(u64, Range<u64>)]) -> Store {

@@ -8,7 +8,7 @@
 
 use std::fmt;
 
-use model::{PartitionIndex, TopicId};
+use crate::{PartitionIndex, TopicId};
 
 /// The wire form's length.
 const BYTES: usize = 21;
