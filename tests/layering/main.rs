@@ -10,13 +10,14 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The arrows of the picture in the README's code map: each crate and what it may name, besides `model`.
-const ARROWS: [(&str, &[&str]); 12] = [
+const ARROWS: [(&str, &[&str]); 13] = [
     ("model", &[]),
     ("segment-log", &[]),
     ("metadata", &[]),
     ("rpc", &[]),
     ("kafka-wire", &[]),
-    ("replication", &["segment-log", "rpc"]),
+    ("peers", &["rpc"]),
+    ("replication", &["segment-log", "peers"]),
     ("broker", &["replication", "metadata"]),
     ("grpc-api", &["broker", "rpc"]),
     ("kafka-listener", &["broker", "kafka-wire"]),
@@ -27,6 +28,7 @@ const ARROWS: [(&str, &[&str]); 12] = [
             "metadata",
             "rpc",
             "kafka-wire",
+            "peers",
             "replication",
             "broker",
             "grpc-api",

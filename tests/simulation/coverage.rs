@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use replication::peer::RequestKind;
+use peers::RequestKind;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::State;

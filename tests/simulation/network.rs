@@ -15,7 +15,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use model::{GroupId, ReplicaId};
-use replication::peer::{
+use peers::{
     Answered, CallError, Called, GroupInbox, PeerReply, PeerRequest, Peers, Registration, Replied,
     ReplySlot, RequestKind,
 };

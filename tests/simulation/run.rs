@@ -8,7 +8,7 @@ use std::time::Duration;
 use checker::history::{Action, Kind};
 use checker::{Expectations, check};
 use model::{Durability, ReplicaId};
-use replication::peer::RequestKind;
+use peers::RequestKind;
 use serde::{Deserialize, Serialize};
 use strandline_tests::chance::Chance;
 use tokio::runtime::Builder;

@@ -65,6 +65,11 @@ impl Cores {
         self.handles.is_empty()
     }
 
+    /// The runtimes of all cores.
+    pub fn handles(&self) -> &[Handle] {
+        &self.handles
+    }
+
     /// The runtime of a core; `core` counts round and round.
     pub fn handle(&self, core: usize) -> &Handle {
         let count = self.handles.len().max(1);

@@ -13,10 +13,10 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use model::ReplicaId;
 use parking_lot::Mutex;
+use peers::{GroupInbox, PeerReply, PeerRequest, ReplySlot, RequestKind};
 use tokio::sync::mpsc;
 
 use crate::group::{Group, Instances};
-use crate::peer::{GroupInbox, PeerReply, PeerRequest, ReplySlot, RequestKind};
 use crate::process;
 use crate::raft::machine::Machine;
 use crate::repair::serve;
@@ -197,9 +197,9 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
-    use crate::peer::Answered;
     use crate::raft::machine::Partition;
     use model::GroupId;
+    use peers::Answered;
 
     #[test]
     fn no_more_than_so_many_heartbeats_wait_and_nothing_else_is_refused() {

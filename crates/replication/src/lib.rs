@@ -22,7 +22,6 @@ mod inbox;
 mod keeper;
 mod log_group;
 mod members;
-pub mod peer;
 pub mod process;
 mod producers;
 mod pulse;

@@ -20,9 +20,9 @@ use std::sync::{Arc, Weak};
 
 use model::{GroupId, ReplicaId};
 use parking_lot::Mutex;
+use peers::{GroupInbox, PeerReply, PeerRequest, Peers, Registration, ReplySlot};
 use tokio_util::sync::CancellationToken;
 
-use crate::peer::{GroupInbox, PeerReply, PeerRequest, Peers, Registration, ReplySlot};
 use crate::process;
 use crate::settings::ReplicationSettings;
 

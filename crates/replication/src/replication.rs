@@ -10,6 +10,7 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use model::{Clock, GroupId, PartitionIndex, TopicId};
 use parking_lot::{Mutex, RwLock};
+use peers::Peers;
 use segment_log::{LogDirectory, LogSettings, OpenLogError};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
@@ -21,7 +22,6 @@ use crate::group::{Group, InDoubt, Opening, Stop, Surroundings, forget_newcomer,
 use crate::keeper::CAMPAIGNS_MAX;
 use crate::log_group::LogGroup;
 use crate::members::GroupStart;
-use crate::peer::Peers;
 use crate::process;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;

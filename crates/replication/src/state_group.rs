@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::{LogIndex, ReplicaId};
 use parking_lot::RwLock;
+use peers::{PeerRequest, RequestKind};
 use segment_log::LogSettings;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -15,7 +16,6 @@ use tokio::time::{sleep, timeout};
 use crate::error::{ProposeError, ReadIndexError, ReconfigureError, TransferError};
 use crate::group::Group;
 use crate::members::{Follower, Members, Reconfigured};
-use crate::peer::{PeerRequest, RequestKind};
 use crate::raft::machine::Commands;
 use crate::status::GroupStatus;
 

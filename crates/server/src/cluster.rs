@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use broker::{Broker, BrokerIdentity, Formation};
 use model::{BrokerId, ClusterId, ReplicaId};
+use peers::{Membership, PeerLimits, PeerNetwork, PeerSettings, Seeds, form};
 use replication::Cores;
-use replication::peer::{Membership, PeerLimits, PeerNetwork, PeerSettings, Seeds, form};
 
 use crate::RunError;
 use crate::data_directory::DataDirectory;
@@ -80,7 +80,7 @@ pub(crate) fn start(
     Ok(PeerNetwork::start(
         peer_settings,
         Some(peer.listener),
-        cores,
+        cores.handles(),
     )?)
 }
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use broker::Broker;
 use grpc_api::{GroupLag, GroupLags};
 use parking_lot::Mutex;
-use replication::peer::PeerNetwork;
+use peers::PeerNetwork;
 use serde::Serialize;
 use tonic_health::server::HealthReporter;
 

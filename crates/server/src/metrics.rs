@@ -16,7 +16,7 @@ use std::sync::OnceLock;
 use ::broker::Broker;
 use grpc_api::GroupLag;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
-use replication::peer::PeerStats;
+use peers::PeerStats;
 
 use histograms::{Histograms, Recording};
 use text::Series;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use broker::{ChangeError, StartError};
+use peers::FormError;
 use replication::OpenReplicationError;
-use replication::peer::FormError;
 use segment_log::{OpenError, SyncFailed};
 use thiserror::Error;
 

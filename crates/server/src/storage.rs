@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use model::{Clock, ReplicaId};
-use replication::peer::{NoPeers, PeerNetwork, Peers};
+use peers::{NoPeers, PeerNetwork, Peers};
 use replication::{Cores, Replication, ReplicationSettings};
 use segment_log::disk::Disk;
 use segment_log::{LogDirectory, LogDirectorySettings};

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
 use model::ReplicaId;
-use replication::peer::{CallError, PeerReply};
+use peers::{CallError, PeerReply};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
-use replication::peer::RequestKind;
+use peers::RequestKind;
 use strandline_tests::chance::Chance;
 
 use crate::coverage::Fault;

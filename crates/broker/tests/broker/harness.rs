@@ -12,7 +12,7 @@ use broker::{
 use model::batch::{Batch, BatchBuilder, Codec, Records};
 use model::clock::SimulatedClock;
 use model::{Acks, BrokerId, DiskId, Offset, PartitionIndex, ReplicaId, Timestamp, TopicName};
-use replication::peer::{NoPeers, Peers};
+use peers::{NoPeers, Peers};
 use replication::{Cores, Replication, ReplicationSettings};
 use segment_log::disk::Disk;
 use segment_log::{LogDirectory, LogDirectorySettings};

@@ -9,8 +9,8 @@ use broker::{
 };
 use bytes::Bytes;
 use model::{BrokerId, GroupId, GroupName, MemberId, ReplicaId};
+use peers::NoPeers;
 use replication::ReplicationSettings;
-use replication::peer::NoPeers;
 use segment_log::disk::SimulatedDisk;
 
 use crate::harness::{Around, name, settings, start_among};

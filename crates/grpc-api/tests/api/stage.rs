@@ -7,7 +7,7 @@ use bytes::Bytes;
 use grpc_api::{Settings, Stop};
 use model::batch::{Batch, Codec};
 use model::{BrokerId, Clock, DiskId, ReplicaId, SystemClock, Timestamp};
-use replication::peer::NoPeers;
+use peers::NoPeers;
 use replication::{Cores, Replication, ReplicationSettings};
 use rpc::v1;
 use rpc::v1::cluster_client::ClusterClient;

@@ -13,7 +13,7 @@ use kafka_wire::messages::produce::{
 use kafka_wire::{Reader, Request, Wire, request_frame};
 use model::batch::{Batch, BatchBuilder, CRC_COVERS_FROM, Codec, ProducerStamp};
 use model::{BrokerId, Clock, DiskId, ReplicaId, SystemClock};
-use replication::peer::NoPeers;
+use peers::NoPeers;
 use replication::{Cores, Replication, ReplicationSettings};
 use segment_log::disk::RealDisk;
 use segment_log::{LogDirectory, LogDirectorySettings};

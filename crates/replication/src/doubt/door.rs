@@ -1,9 +1,9 @@
 //! The door of a replica in doubt: it answers reads of what it holds, and nothing else.
 
 use model::ReplicaId;
+use peers::{GroupInbox, PeerRequest, ReplySlot, RequestKind};
 use segment_log::Log;
 
-use crate::peer::{GroupInbox, PeerRequest, ReplySlot, RequestKind};
 use crate::process;
 use crate::repair::serve;
 use crate::repair::wire::Ask;

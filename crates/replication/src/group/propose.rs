@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::ReplicaId;
+use peers::{CallError, PeerRequest, RequestKind};
 use tokio::sync::oneshot;
 
 use super::{Group, unanswered};
 use crate::error::ProposeError;
-use crate::peer::{CallError, PeerRequest, RequestKind};
 use crate::raft::machine::Machine;
 use crate::raft::proposal::{Answer, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};

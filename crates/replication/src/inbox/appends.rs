@@ -8,13 +8,13 @@ use futures_util::stream::BoxStream;
 use model::{LogIndex, Offset, ReplicaId, Term};
 use openraft::errors::Fatal;
 use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use peers::{PeerReply, PeerRequest, ReplySlot, RequestKind};
 use segment_log::{Log, SpaceReservation};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::{Counted, heartbeats};
 use crate::group::{Instance, Instances};
-use crate::peer::{PeerReply, PeerRequest, ReplySlot, RequestKind};
 use crate::process;
 use crate::raft::check::{self, Junction, LocalLog};
 use crate::raft::machine::Machine;

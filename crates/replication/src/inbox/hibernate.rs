@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use model::ReplicaId;
+use peers::{Answered, PeerRequest, ReplySlot, RequestKind};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::appends::Appends;
 use crate::group::Instances;
-use crate::peer::{Answered, PeerRequest, ReplySlot, RequestKind};
 use crate::raft::machine::Machine;
 use crate::raft::types::{Vote, to_raft};
 use crate::raft::wire::{self, Append, Hibernate, Hibernated};

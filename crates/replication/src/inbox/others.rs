@@ -5,10 +5,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use model::{GroupId, ReplicaId};
 use openraft::errors::{Infallible, RaftError};
+use peers::{PeerReply, PeerRequest, ReplySlot, RequestKind};
 
 use crate::error::ProposeError;
 use crate::group::Group;
-use crate::peer::{PeerReply, PeerRequest, ReplySlot, RequestKind};
 use crate::process;
 use crate::raft::checkpoint::Position;
 use crate::raft::machine::Machine;

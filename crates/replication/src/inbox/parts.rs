@@ -2,8 +2,8 @@
 
 use bytes::{Bytes, BytesMut};
 use model::ReplicaId;
+use peers::PeerRequest;
 
-use crate::peer::PeerRequest;
 use crate::raft::wire::SnapshotPart;
 
 /// The parts that have come of one snapshot: of the one that was begun last.
@@ -75,9 +75,9 @@ impl Parts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peer::RequestKind;
     use crate::raft::types::Vote;
     use model::GroupId;
+    use peers::RequestKind;
 
     const WHOLE: &[u8] = b"a large state";
 

@@ -4,10 +4,10 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, select_all};
+use peers::{PeerRequest, RequestKind};
 use tokio::time::{Instant, sleep};
 
 use crate::group::{Dormant, Instances, Partner};
-use crate::peer::{PeerRequest, RequestKind};
 use crate::pulse::TicketId;
 use crate::raft::machine::Machine;
 use crate::raft::wire::{Hibernate, Hibernated};

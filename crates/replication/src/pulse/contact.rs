@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use model::{GroupId, ReplicaId};
 use parking_lot::Mutex;
+use peers::{CallError, PeerRequest, Peers, RequestKind};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::session::{PulseSession, Ticket, TicketId};
 use super::wire::Pulse;
-use crate::peer::{CallError, PeerRequest, Peers, RequestKind};
 use crate::process;
 use crate::settings::ReplicationSettings;
 

@@ -9,12 +9,12 @@ use model::ReplicaId;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::network::{RPCOption, RaftNetworkV2};
 use openraft::raft::TransferLeaderRequest;
+use peers::RequestKind;
 
 use super::machine::Machine;
 use super::network::Network;
 use super::types::{RaftLogId, Vote};
 use crate::group::{Dormant, Instance};
-use crate::peer::RequestKind;
 
 /// Who is to lead next.
 pub(crate) struct Handover {

@@ -16,13 +16,13 @@ use openraft::raft::{
     StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{AnyError, EmptyNode};
+use peers::{CallError, PeerReply, PeerRequest, Peers, RequestKind};
 
 use super::pipeline::Pipeline;
 use super::replay::Replay;
 use super::types::{RaftLogId, Snapshot, Types, Vote};
 use super::wire::{self, SnapshotPart};
 use crate::group::Settled;
-use crate::peer::{CallError, PeerReply, PeerRequest, Peers, RequestKind};
 
 /// How long a follower may take to answer an append: its disk may be slow, and a retry makes it no faster.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
@@ -122,7 +122,7 @@ impl Link {
         kind: RequestKind,
         (head, entries): (Bytes, Vec<Bytes>),
         timeout: Duration,
-    ) -> crate::peer::Called {
+    ) -> peers::Called {
         let request = PeerRequest {
             group: self.group,
             kind,

@@ -15,11 +15,11 @@ use openraft::AnyError;
 use openraft::entry::RaftEntry;
 use openraft::errors::{RPCError, Unreachable};
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use peers::{CallError, Called, PeerReply, Replied, RequestKind};
 
 use super::network::{Link, unreachable};
 use super::types::{Payload, RaftLogId, Types};
 use super::wire::{self, Append, Appended};
-use crate::peer::{CallError, Called, PeerReply, Replied, RequestKind};
 
 /// Most requests, and bytes, that are on their way to one replica of one group. A single larger request is let through.
 const REQUESTS_MAX: usize = 128;

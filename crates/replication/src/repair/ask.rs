@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::{GroupId, LogIndex, ReplicaId};
+use peers::{CallError, PeerReply, PeerRequest, Peers, RequestKind};
 
 use super::wire::{Ask, Entries, Snapshot, Standing};
-use crate::peer::{CallError, PeerReply, PeerRequest, Peers, RequestKind};
 
 /// How long an answer is waited for.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(10);

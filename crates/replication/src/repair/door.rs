@@ -1,11 +1,11 @@
 //! The door of a replica that repairs itself: it answers reads of what is sound, and nothing else.
 
 use model::{LogIndex, ReplicaId};
+use peers::{GroupInbox, PeerReply, PeerRequest, ReplySlot, RequestKind};
 
 use super::serve::ENTRIES_BYTES_MAX;
 use super::task::UnderRepair;
 use super::wire::{Ask, Entries, Snapshot};
-use crate::peer::{GroupInbox, PeerReply, PeerRequest, ReplySlot, RequestKind};
 use crate::process;
 
 /// Lets reads in.

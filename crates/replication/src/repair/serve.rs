@@ -6,11 +6,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use model::LogIndex;
 use openraft::raft::ReadPolicy;
+use peers::{PeerReply, PeerRequest, ReplySlot};
 use segment_log::Log;
 
 use super::wire::{Ask, Entries, Snapshot, Standing};
 use crate::group::Group;
-use crate::peer::{PeerReply, PeerRequest, ReplySlot};
 use crate::raft::machine::Machine;
 use crate::raft::shared::blocking;
 

@@ -13,9 +13,8 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::batch::Batch;
 use model::{LogIndex, Offset, Term};
+use peers::PeerReply;
 use segment_log::{CheckpointError, Log};
-
-use crate::peer::PeerReply;
 
 const VERSION: u8 = 1;
 const TERM_BYTES: usize = 24;

@@ -10,9 +10,9 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::ReplicaId;
+use peers::PeerReply;
 
 use crate::error::ProposeError;
-use crate::peer::PeerReply;
 
 /// The reply that says how a command has ended.
 pub(crate) fn encode(outcome: Result<Bytes, ProposeError>) -> PeerReply {

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use model::{Offset, Timestamp};
+use peers::RequestKind;
 use replication::ReplicationSettings;
-use replication::peer::RequestKind;
 use segment_log::LogSettings;
 
 use crate::harness::{batch, produce, read_all, small_segments, stamped, until};

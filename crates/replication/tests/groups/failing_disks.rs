@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use model::{Durability, Offset};
-use replication::peer::RequestKind;
+use peers::RequestKind;
 use segment_log::LogSettings;
 
 use crate::harness::{batch, read_all, small_segments, stamped, until};

@@ -1,8 +1,8 @@
 //! A handover that comes to nothing while the leader's disk is full.
 
 use model::{Offset, ReplicaId};
+use peers::RequestKind;
 use replication::TransferError;
-use replication::peer::RequestKind;
 
 use crate::harness::{PATIENCE, batch, until};
 use crate::trio::Cluster;

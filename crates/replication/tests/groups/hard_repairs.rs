@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use model::{Offset, ReplicaId, Timestamp};
-use replication::peer::RequestKind;
+use peers::RequestKind;
 use replication::{OpenGroupError, ProduceOutcome};
 use segment_log::disk::SimulatedDisk;
 use segment_log::{ReadFromError, ReadLogError};

@@ -9,7 +9,7 @@ use model::batch::{Batch, BatchBuilder, Codec, ProducerStamp};
 use model::clock::SimulatedClock;
 use model::{Offset, PartitionIndex, ProducerId, ReplicaId, Timestamp, TopicId};
 use parking_lot::Mutex;
-use replication::peer::{NoPeers, Peers};
+use peers::{NoPeers, Peers};
 use replication::{
     AnswerSink, Cores, GroupStart, GroupStatus, LogGroup, OpenGroupError, ProduceOutcome,
     ProposeError, Replication, ReplicationSettings,

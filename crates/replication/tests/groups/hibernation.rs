@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use model::{Offset, PartitionIndex, ReplicaId};
 use parking_lot::Mutex;
-use replication::peer::RequestKind;
+use peers::RequestKind;
 use replication::{GroupStart, ProduceOutcome, ReplicationSettings};
 
 use crate::harness::{TOPIC, read_all, small_segments, stamped, until};

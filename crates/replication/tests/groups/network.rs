@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use model::{GroupId, ReplicaId};
 use parking_lot::Mutex;
-use replication::peer::{
+use peers::{
     Answered, CallError, Called, GroupInbox, PeerReply, PeerRequest, Peers, Registration,
     ReplySlot, RequestKind,
 };

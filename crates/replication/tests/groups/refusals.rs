@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use model::Offset;
-use replication::peer::{CallError, PeerRequest, RequestKind};
+use peers::{CallError, PeerRequest, RequestKind};
 
 use crate::harness::{TOPIC, batch, read_all};
 use crate::trio::Cluster;

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use model::Offset;
 
+use peers::RequestKind;
 use replication::ProduceOutcome;
-use replication::peer::RequestKind;
 
 use crate::harness::{batch, read_all, small_segments, stamped, until};
 use crate::trio::Cluster;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use model::{GroupId, ReplicaId};
-use replication::peer::{PeerRequest, RequestKind};
+use peers::{PeerRequest, RequestKind};
 use replication::{GroupStart, StateMachine};
 use segment_log::disk::SimulatedDisk;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use broker::{Broker, BrokerIdentity, registered_replica, registration};
 use bytes::Bytes;
 use model::ReplicaId;
-use replication::peer::{Joining, PeerNetwork, announce};
+use peers::{Joining, PeerNetwork, announce};
 
 /// How long the metadata's leader has to find a broker that comes back, before others are asked.
 const FOUND_WITHIN: Duration = Duration::from_secs(2);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use broker::{BrokerAddress, BrokerLoad, LeaderView, Neighbours};
 use model::{BrokerId, GroupId, ReplicaId, Term, TopicId};
 use parking_lot::Mutex;
-use replication::peer::{BrokerNumbers, Leadership, PeerNetwork, RegisteredBroker, ToldLeadership};
+use peers::{BrokerNumbers, Leadership, PeerNetwork, RegisteredBroker, ToldLeadership};
 use tokio::time::Instant;
 
 use super::policy::metadata_format;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 
 use broker::Broker;
 use metadata::format::FORMAT_VERSION_RELEASED;
-use replication::peer::{Hello, PeerPolicy};
+use peers::{Hello, PeerPolicy};
 
 /// The brokers that the metadata knows, for as long as this one runs.
 pub(super) struct KnownBrokers {

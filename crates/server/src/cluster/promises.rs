@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use replication::peer::{Membership, Promise, PromiseStore, Standing};
+use peers::{Membership, Promise, PromiseStore, Standing};
 
 use crate::data_directory::{Bond, Stored};
 

@@ -1,6 +1,6 @@
 //! What goes from broker to broker.
 
-use replication::peer::PeerStats;
+use peers::PeerStats;
 
 use super::text::{Series, label};
 

@@ -2,8 +2,8 @@
 
 use broker::{NotReadyReason, PartitionWish};
 use model::{BrokerId, GroupId, ReplicaId, Term};
+use peers::RequestKind;
 use replication::ReplicationSettings;
-use replication::peer::RequestKind;
 
 use super::stage::{Stage, partition};
 use crate::harness::{eventually, name, numbered};

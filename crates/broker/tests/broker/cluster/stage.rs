@@ -11,8 +11,8 @@ use broker::{
 use bytes::Bytes;
 use model::batch::Batch;
 use model::{BrokerId, ClusterId, DiskEpoch, DiskId, GroupId, PartitionIndex, ReplicaId};
+use peers::{CallError, PeerReply, PeerRequest, RequestKind};
 use replication::ReplicationSettings;
-use replication::peer::{CallError, PeerReply, PeerRequest, RequestKind};
 use segment_log::disk::{Disk, SimulatedDisk};
 
 use super::hearsay::Hearsay;

@@ -1,0 +1,261 @@
+//! Replies on their way back to one peer: gathered where they are heartbeats', bounded together with the requests that
+//! have not been answered.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Waker};
+
+use parking_lot::Mutex;
+use rpc::framing::MessageWriter;
+use tokio::sync::Notify;
+
+use crate::stats::Counters;
+use crate::wire::{Answer, Message, OVERHEAD_BYTES_MAX, write};
+use crate::{Answered, ReplySlot};
+
+/// How many bytes of small replies leave together.
+const TOGETHER_BYTES: usize = 64 << 10;
+
+/// What a request and its answer take beside what is in them: a peer that asks for nothing much, and does not read what
+/// it is answered, must not fill the memory either. A peer in good order never has so many open that these count.
+const EACH_BYTES: usize = 256;
+
+/// The replies to one peer on one stream.
+pub(crate) struct Replies {
+    state: Mutex<State>,
+    /// Something was answered or sent: there may be room.
+    room: Notify,
+    held_bytes_max: usize,
+    frame_bytes_max: usize,
+    /// Of the peer, once it has said who it is.
+    counters: OnceLock<Arc<Counters>>,
+}
+
+#[derive(Default)]
+struct State {
+    ready: VecDeque<(u64, Answer)>,
+    notes: VecDeque<Message>,
+    heartbeats: Vec<(u64, Answer)>,
+    /// Heartbeats that are not answered yet.
+    heartbeats_open: usize,
+    /// Bytes of requests not answered, and of replies not sent; for each [`EACH_BYTES`] more.
+    held: usize,
+    is_closing: bool,
+    waker: Option<Waker>,
+}
+
+/// What the stream has to send next.
+pub(crate) enum NextReplies {
+    /// This.
+    Send(MessageWriter),
+    /// Nothing yet; answers to heartbeats are being gathered.
+    Gather,
+    /// Nothing yet.
+    Nothing,
+    /// Nothing any more.
+    Ended,
+}
+
+impl Replies {
+    pub(crate) fn new(held_bytes_max: usize, frame_bytes_max: usize) -> Arc<Self> {
+        Arc::new(Self {
+            state: Mutex::default(),
+            room: Notify::new(),
+            held_bytes_max,
+            frame_bytes_max,
+            counters: OnceLock::new(),
+        })
+    }
+
+    /// What is sent is counted here from now on.
+    pub(crate) fn count(&self, counters: Arc<Counters>) {
+        // A stream has one Hello.
+        let _ = self.counters.set(counters);
+    }
+
+    /// Frames have been sent.
+    pub(crate) fn counted(&self, frames: u64, bytes: u64) {
+        if let Some(counters) = self.counters.get() {
+            counters.sent(frames, bytes);
+        }
+    }
+
+    /// The slot for the reply to a request of so many bytes.
+    pub(crate) fn slot(self: &Arc<Self>, number: u64, request_bytes: usize) -> ReplySlot {
+        self.state.lock().held += request_bytes + EACH_BYTES;
+        self.answering(request_bytes, move |state, answer| {
+            state.ready.push_back((number, answer));
+        })
+    }
+
+    /// The slot for the reply to a heartbeat of so many bytes.
+    pub(crate) fn heartbeat_slot(self: &Arc<Self>, number: u64, request_bytes: usize) -> ReplySlot {
+        let mut state = self.state.lock();
+        state.held += request_bytes + EACH_BYTES;
+        state.heartbeats_open += 1;
+        drop(state);
+        self.answering(request_bytes, move |state, answer| {
+            state.heartbeats_open = state.heartbeats_open.saturating_sub(1);
+            state.heartbeats.push((number, answer));
+        })
+    }
+
+    /// The slot for the reply to a request that is held; `queue` puts the answer where it leaves from.
+    fn answering(
+        self: &Arc<Self>,
+        request_bytes: usize,
+        queue: impl FnOnce(&mut State, Answer) + Send + 'static,
+    ) -> ReplySlot {
+        let replies = self.clone();
+        ReplySlot::new(move |answered| {
+            let answer = replies.bounded(answered);
+            let mut state = replies.state.lock();
+            state.held = state.held.saturating_sub(request_bytes) + answer.payload_bytes();
+            queue(&mut state, answer);
+            state.wake();
+            drop(state);
+            replies.room.notify_one();
+        })
+    }
+
+    /// Answers that there is no such group.
+    pub(crate) fn no_such_group(&self, number: u64) {
+        let mut state = self.state.lock();
+        state.held += EACH_BYTES;
+        state.ready.push_back((number, Answer::NoSuchGroup));
+        state.wake();
+    }
+
+    /// Sends a note before everything else.
+    pub(crate) fn note(&self, message: Message) {
+        let mut state = self.state.lock();
+        state.notes.push_back(message);
+        state.wake();
+    }
+
+    /// Sends what is ready, then ends the stream.
+    pub(crate) fn close(&self) {
+        let mut state = self.state.lock();
+        state.is_closing = true;
+        state.wake();
+    }
+
+    /// Waits until there is room for another request.
+    pub(crate) async fn room(&self) {
+        loop {
+            let room = self.room.notified();
+            if self.state.lock().held <= self.held_bytes_max {
+                return;
+            }
+            room.await;
+        }
+    }
+
+    /// What the stream is to send next.
+    pub(crate) fn next(&self, heartbeats_due: bool, context: &mut Context<'_>) -> NextReplies {
+        let mut state = self.state.lock();
+        let mut writer = MessageWriter::default();
+        while let Some(note) = state.notes.pop_front() {
+            write(&mut writer, note);
+        }
+        let leaves = heartbeats_due || state.heartbeats_open == 0 || !state.ready.is_empty();
+        if leaves && !state.heartbeats.is_empty() {
+            let heartbeats = std::mem::take(&mut state.heartbeats);
+            heartbeats.iter().for_each(|(_, answer)| state.sent(answer));
+            write(&mut writer, Message::HeartbeatReplies(heartbeats));
+        }
+        while writer.bytes() < TOGETHER_BYTES
+            && let Some((number, answer)) = state.ready.pop_front()
+        {
+            state.sent(&answer);
+            write(&mut writer, Message::Reply(number, answer));
+        }
+        if writer.messages() > 0 {
+            drop(state);
+            self.room.notify_one();
+            return NextReplies::Send(writer);
+        }
+        if state.is_closing {
+            return NextReplies::Ended;
+        }
+        state.waker = Some(context.waker().clone());
+        if state.heartbeats.is_empty() {
+            NextReplies::Nothing
+        } else {
+            NextReplies::Gather
+        }
+    }
+
+    fn bounded(&self, answered: Answered) -> Answer {
+        match answered {
+            Answered::Reply(reply) => {
+                let bytes = reply.payload_bytes();
+                if bytes + OVERHEAD_BYTES_MAX > self.frame_bytes_max {
+                    Answer::TooLarge(bytes)
+                } else {
+                    Answer::Reply(reply)
+                }
+            }
+            Answered::Refused(reason) => Answer::Refused(reason),
+            Answered::Dropped => Answer::Dropped,
+        }
+    }
+}
+
+impl State {
+    fn sent(&mut self, answer: &Answer) {
+        let held = answer.payload_bytes() + EACH_BYTES;
+        self.held = self.held.saturating_sub(held);
+    }
+
+    fn wake(&mut self) {
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+    use crate::PeerReply;
+
+    const HELD_BYTES_MAX: usize = 1 << 20;
+
+    /// How many requests are taken before there is no more room, where the peer reads no answer.
+    fn taken(take: impl Fn(&Arc<Replies>, u64)) -> (Arc<Replies>, u64) {
+        let replies = Replies::new(HELD_BYTES_MAX, HELD_BYTES_MAX);
+        let full = (0..1 << 20).find(|number| {
+            let has_room = replies.room().now_or_never().is_some();
+            if has_room {
+                take(&replies, *number);
+            }
+            !has_room
+        });
+        (replies, full.expect("it is full at some time"))
+    }
+
+    #[test]
+    fn however_little_a_peer_asks_for_it_is_listened_to_no_more_until_it_reads_the_answers() {
+        let ways: [fn(&Arc<Replies>, u64); 4] = [
+            |replies, number| replies.no_such_group(number),
+            |replies, number| replies.slot(number, 0).answer(PeerReply::of_head("")),
+            |replies, number| drop(replies.heartbeat_slot(number, 0)),
+            // Nobody answers.
+            |replies, number| std::mem::forget(replies.slot(number, 0)),
+        ];
+        for (way, take) in ways.into_iter().enumerate() {
+            let (replies, count) = taken(take);
+            assert!(count > 1_000, "{way}: {count}");
+            let is_answered = way < 3;
+            let mut context = Context::from_waker(Waker::noop());
+            while let NextReplies::Send(_) = replies.next(true, &mut context) {}
+            let has_room = replies.room().now_or_never().is_some();
+            assert_eq!(has_room, is_answered, "{way}");
+            let held = replies.state.lock().held;
+            assert_eq!(held == 0, is_answered, "{way}: {held}");
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! Brokers that the cluster does not know, or not any more: only a few are listened to at a time, and those that are
+//! gone are forgotten.
+//!
+//! Whoever reaches the port can invent a broker's number. A broker that joins has one that nobody knows yet, too. One
+//! that is no member may have the number of one that is: its disk was replaced, if that one is gone. Where both were there
+//! at the same time it is a double, whose number was set wrongly: it must not take the place of the other one when that
+//! starts anew.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::{BrokerId, DiskId};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+
+use crate::Hello;
+use crate::network::Shared;
+
+/// Most brokers that are listened to though the cluster does not know them.
+pub(crate) const STRANGERS_MAX: usize = 16;
+
+/// Most doubles that are remembered; the oldest are forgotten first.
+const DOUBLES_MAX: usize = 64;
+
+/// Data directories that came under the number of a broker that ran on another one.
+#[derive(Default)]
+pub(crate) struct Doubles(Mutex<VecDeque<Double>>);
+
+struct Double {
+    broker: BrokerId,
+    disk: DiskId,
+    refused: Instant,
+    is_certain: bool,
+}
+
+impl Doubles {
+    fn is_known(&self, broker: BrokerId, disk: DiskId) -> bool {
+        let doubles = self.0.lock();
+        let mut known = doubles.iter();
+        known.any(|one| (one.broker, one.disk) == (broker, disk) && one.is_certain)
+    }
+
+    /// One is refused. It is a double for certain if the other broker is still there after a time that no connection
+    /// outlives its broker for: else the disk of that one may have been replaced a moment ago.
+    fn note(&self, broker: BrokerId, disk: DiskId, certain_after: Duration) {
+        let mut doubles = self.0.lock();
+        let mut known = doubles.iter_mut();
+        if let Some(known) = known.find(|one| (one.broker, one.disk) == (broker, disk)) {
+            known.is_certain |= known.refused.elapsed() > certain_after;
+            return;
+        }
+        if doubles.len() >= DOUBLES_MAX {
+            doubles.pop_front();
+        }
+        doubles.push_back(Double {
+            broker,
+            disk,
+            refused: Instant::now(),
+            is_certain: false,
+        });
+    }
+}
+
+impl Shared {
+    /// Whether the cluster knows the broker and it has not left, or the cluster is to be formed with it.
+    pub(crate) fn is_expected(&self, broker: BrokerId) -> bool {
+        self.book.is_registered(broker)
+            || (broker.get() < self.settings.initial_brokers && !self.book.has_left(broker))
+    }
+
+    /// Whether a broker that is no member has a number that is free: else it would be taken for that broker with another
+    /// disk, and the one that runs be cast out.
+    ///
+    /// # Errors
+    /// Why not, and what can be done about it.
+    pub(crate) fn is_free(&self, peer: &Hello) -> Result<(), String> {
+        let broker = peer.broker;
+        if peer.standing.member().is_some() {
+            return Ok(());
+        }
+        if self.doubles.is_known(broker, peer.disk) {
+            return Err(format!(
+                "broker {broker}, at {} on disk {}, was started while another one with that number ran; give each broker its \
+                 own number, or, if it is to take the place of the other one, stop that one and start this one with an \
+                 empty data directory",
+                peer.advertised_peer, peer.disk
+            ));
+        }
+        match self.roster.hello_of(broker) {
+            Some(known)
+                if self.is_connected(broker)
+                    && known.standing.member().is_some()
+                    && known.disk != peer.disk =>
+            {
+                let limits = &self.settings.limits;
+                let certain_after = limits.keepalive_interval + limits.keepalive_timeout;
+                self.doubles.note(broker, peer.disk, certain_after);
+                Err(format!(
+                    "broker {broker} runs already, at {} on disk {}, and another one with that number, at {} on disk {}, \
+                     wants to join; give each broker its own number, or stop the one that is to be replaced",
+                    known.advertised_peer, known.disk, peer.advertised_peer, peer.disk
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether there is room for a broker among those that the cluster does not know, where it is one of them.
+    ///
+    /// # Errors
+    /// Why not, and what can be done about it.
+    pub(crate) fn admit(&self, peer: &Hello) -> Result<(), String> {
+        let broker = peer.broker;
+        if self.is_expected(broker) {
+            return Ok(());
+        }
+        let known = self.known_brokers();
+        let strangers = known.iter().filter(|known| !self.is_expected(**known));
+        if known.contains(&broker) || strangers.count() < STRANGERS_MAX {
+            return Ok(());
+        }
+        Err(format!(
+            "the cluster does not know broker {broker} ({}), and {STRANGERS_MAX} others that it does not know are \
+             heard by broker {} already; let a few brokers join at a time, and see who else reaches the peer port",
+            peer.advertised_peer, self.settings.broker
+        ))
+    }
+}
+
+/// Forgets those who are gone, until the network stops.
+pub(crate) async fn forget_the_gone(shared: Arc<Shared>) {
+    let patience = shared.settings.limits.forget_after;
+    let mut stopped = shared.stop.subscribe();
+    let mut gone: BTreeMap<BrokerId, Instant> = BTreeMap::new();
+    loop {
+        tokio::select! {
+            () = sleep(patience / 4) => {}
+            _ = stopped.wait_for(|stop| *stop) => return,
+        }
+        let now = Instant::now();
+        let known = shared.known_brokers();
+        let is_gone = |broker: &BrokerId| !shared.is_expected(*broker) && !shared.is_here(*broker);
+        gone.retain(|broker, _| known.contains(broker) && is_gone(broker));
+        for broker in known.into_iter().filter(is_gone) {
+            let since = *gone.entry(broker).or_insert(now);
+            if now.duration_since(since) >= patience {
+                tracing::info!(%broker, "forgotten: it is gone, and no broker of the cluster");
+                shared.forget(broker);
+                gone.remove(&broker);
+            }
+        }
+    }
+}

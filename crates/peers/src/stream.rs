@@ -1,0 +1,180 @@
+//! What a stream of requests or replies sends, and the frames that arrive on one.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures_util::{Stream, StreamExt};
+use model::BrokerId;
+use rpc::framing::{IncomingMessages, MessageParser, MessageWriter, Pieces, ReceiveError};
+use thiserror::Error;
+use tokio::time::{Sleep, sleep};
+use tonic::body::Body;
+
+use crate::leader_table::LeaderTable;
+use crate::outbox::{Next, Outbox};
+use crate::replies::{NextReplies, Replies};
+use crate::stats::Counters;
+use crate::wire::{Malformed, Message, decode};
+
+/// How many groups one frame tells of.
+const LEADERS_PER_FRAME: usize = 1_000;
+
+/// What a stream of requests sends after its Hello.
+pub(crate) struct RequestStream {
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) stream: u64,
+    pub(crate) gather: Gather,
+    pub(crate) leaders: Arc<LeaderTable>,
+    pub(crate) peer: BrokerId,
+    pub(crate) counters: Arc<Counters>,
+}
+
+/// What a stream of replies sends.
+pub(crate) struct ReplyStream {
+    pub(crate) replies: Arc<Replies>,
+    pub(crate) gather: Gather,
+}
+
+/// The time that heartbeats are gathered for.
+pub(crate) struct Gather {
+    duration: Duration,
+    until: Option<Pin<Box<Sleep>>>,
+}
+
+impl Gather {
+    pub(crate) fn new(duration: Duration) -> Self {
+        Self {
+            duration,
+            until: None,
+        }
+    }
+
+    /// Whether the time that began with the first one is over.
+    fn is_due(&mut self, context: &mut Context<'_>) -> bool {
+        let Some(until) = &mut self.until else {
+            return false;
+        };
+        let is_over = until.as_mut().poll(context).is_ready();
+        if is_over {
+            self.until = None;
+        }
+        is_over
+    }
+
+    /// Lets it begin. Whether it is over at once.
+    fn begin(&mut self, context: &mut Context<'_>) -> bool {
+        let duration = self.duration;
+        self.until.get_or_insert_with(|| Box::pin(sleep(duration)));
+        self.is_due(context)
+    }
+}
+
+impl RequestStream {
+    fn poll_writer(&mut self, context: &mut Context<'_>) -> Poll<Option<MessageWriter>> {
+        let mut due = self.gather.is_due(context);
+        loop {
+            let (leaders, peer) = (&self.leaders, self.peer);
+            let gossip = || match leaders.next_for(peer, LEADERS_PER_FRAME) {
+                None => Vec::new(),
+                Some(telling) => {
+                    let mut told = Vec::new();
+                    if telling.begins || !telling.leaders.is_empty() {
+                        told.push(Message::Leaders {
+                            begins: telling.begins,
+                            leaders: telling.leaders,
+                        });
+                    }
+                    told.extend(telling.numbers.map(Message::Numbers));
+                    told
+                }
+            };
+            match self.outbox.next(self.stream, due, gossip, context) {
+                Next::Send(writer) => return Poll::Ready(Some(writer)),
+                Next::Ended => return Poll::Ready(None),
+                Next::Nothing => return Poll::Pending,
+                Next::Gather if self.gather.begin(context) => due = true,
+                Next::Gather => return Poll::Pending,
+            }
+        }
+    }
+}
+
+impl Stream for RequestStream {
+    type Item = Pieces;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Pieces>> {
+        let writer = self.poll_writer(context);
+        writer.map(|writer| {
+            let writer = writer?;
+            let (frames, bytes) = (writer.messages() as u64, writer.bytes() as u64);
+            self.counters.sent(frames, bytes);
+            Some(writer.finish())
+        })
+    }
+}
+
+impl ReplyStream {
+    fn poll_writer(&mut self, context: &mut Context<'_>) -> Poll<Option<MessageWriter>> {
+        let mut due = self.gather.is_due(context);
+        loop {
+            match self.replies.next(due, context) {
+                NextReplies::Send(writer) => return Poll::Ready(Some(writer)),
+                NextReplies::Ended => return Poll::Ready(None),
+                NextReplies::Nothing => return Poll::Pending,
+                NextReplies::Gather if self.gather.begin(context) => due = true,
+                NextReplies::Gather => return Poll::Pending,
+            }
+        }
+    }
+}
+
+impl Stream for ReplyStream {
+    type Item = Pieces;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Pieces>> {
+        let writer = self.poll_writer(context);
+        writer.map(|writer| {
+            let writer = writer?;
+            let (frames, bytes) = (writer.messages() as u64, writer.bytes() as u64);
+            self.replies.counted(frames, bytes);
+            Some(writer.finish())
+        })
+    }
+}
+
+/// The frames that come.
+pub(crate) struct Incoming {
+    messages: IncomingMessages,
+    /// The bytes of the frame that was taken last.
+    pub(crate) frame_bytes: usize,
+}
+
+/// Why no further frame comes.
+#[derive(Debug, Error)]
+pub(crate) enum Broken {
+    #[error(transparent)]
+    Stream(#[from] ReceiveError),
+    #[error(transparent)]
+    Malformed(#[from] Malformed),
+    #[error("the other side has closed the stream")]
+    Closed,
+}
+
+impl Incoming {
+    /// A stranger may have sent it: memory is taken as its bytes arrive.
+    pub(crate) fn new(body: Body, frame_bytes_max: usize) -> Self {
+        Self {
+            messages: IncomingMessages::new(body, MessageParser::new(frame_bytes_max)),
+            frame_bytes: 0,
+        }
+    }
+
+    /// The next frame.
+    pub(crate) async fn next(&mut self) -> Result<Message, Broken> {
+        let frame = self.messages.next().await.ok_or(Broken::Closed)??;
+        self.frame_bytes = frame.len();
+        Ok(decode(frame)?)
+    }
+}
