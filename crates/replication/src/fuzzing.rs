@@ -24,7 +24,7 @@ use crate::state_group::StateMachine;
 /// If a round trip is not one.
 pub fn decoders(bytes: &[u8]) -> usize {
     let mut sound = usize::from(votes::is_sound(bytes)) + wire::sound(bytes);
-    sound += crate::repair::sound(bytes);
+    sound += crate::recovery::repair::sound(bytes);
     if let Some(pulse) = Pulse::decode(bytes) {
         assert_eq!(pulse.encode(), bytes);
         sound += 1;

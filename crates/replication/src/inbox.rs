@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 use crate::group::{Group, Instances};
 use crate::process;
 use crate::raft::machine::Machine;
-use crate::repair::serve;
+use crate::recovery::repair::serve;
 use appends::Appends;
 use parts::Parts;
 

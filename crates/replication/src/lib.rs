@@ -13,7 +13,6 @@
 mod answer;
 mod byte_budget;
 mod cores;
-mod doubt;
 mod error;
 #[doc(hidden)]
 pub mod fuzzing;
@@ -26,10 +25,9 @@ pub mod process;
 mod producers;
 mod pulse;
 mod raft;
-mod repair;
+mod recovery;
 mod replication;
 mod settings;
-mod stand_in;
 mod state_group;
 mod status;
 mod stored_groups;
@@ -43,7 +41,7 @@ pub use error::{
 };
 pub use log_group::{Admission, LogGroup};
 pub use members::{Follower, GroupStart, Members, Reconfigured};
-pub use repair::OtherReplicas;
+pub use recovery::repair::OtherReplicas;
 pub use replication::Replication;
 pub use settings::ReplicationSettings;
 pub use state_group::{StateGroup, StateMachine};

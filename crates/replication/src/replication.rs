@@ -16,7 +16,6 @@ use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 
 use crate::cores::Cores;
-use crate::doubt::{DoubtEnded, DoubtTask, Doubtful};
 use crate::error::{OpenGroupError, OpenReplicationError, RemoveGroupError};
 use crate::group::{Group, InDoubt, Opening, Stop, Surroundings, forget_newcomer, mark_newcomer};
 use crate::keeper::CAMPAIGNS_MAX;
@@ -28,7 +27,8 @@ use crate::raft::config::Configs;
 use crate::raft::machine::{Commands, Machine, Partition};
 use crate::raft::pace::Pace;
 use crate::raft::votes::Votes;
-use crate::repair::{OtherReplicas, RepairTask, Repairing};
+use crate::recovery::doubt::{DoubtEnded, DoubtTask, Doubtful};
+use crate::recovery::repair::{OtherReplicas, RepairTask, Repairing};
 use crate::settings::{self, ReplicationSettings};
 use crate::state_group::{self, StateGroup, StateMachine};
 

@@ -11,7 +11,6 @@ use segment_log::{Log, NoSpace, OpenLogError, ReadLogError};
 
 use super::resume::resume;
 use super::{Newcomer, Opening, Surroundings};
-use crate::doubt::is_sole_voter;
 use crate::error::OpenGroupError;
 use crate::members::GroupStart;
 use crate::raft::apply::Applied;
@@ -20,6 +19,7 @@ use crate::raft::membership;
 use crate::raft::recover::{recover, stopped_by};
 use crate::raft::shared::{GroupVotes, Shared};
 use crate::raft::types::{Membership, Vote};
+use crate::recovery::doubt::is_sole_voter;
 
 /// Opens the group's log, and recovers the state that it was left with. Says whether the group may hibernate from the start: this
 /// replica leads it as its only member.

@@ -7,13 +7,13 @@ use bytes::Bytes;
 use model::{LogIndex, ReplicaId};
 use segment_log::Log;
 
-use crate::doubt::is_sole_voter;
 use crate::raft::apply::Applied;
 use crate::raft::entry::from_header;
 use crate::raft::machine::Machine;
 use crate::raft::persist::Failure;
 use crate::raft::shared::HEADERS_AT_ONCE;
 use crate::raft::types::Vote;
+use crate::recovery::doubt::is_sole_voter;
 
 /// Whether the replica may go on leading in the term of its vote. Then everything in the log is committed, and is applied
 /// when this returns; states as of segment bases that are not stored yet go to `checkpoints`. Blocks.

@@ -5,8 +5,8 @@ use peers::{GroupInbox, PeerRequest, ReplySlot, RequestKind};
 use segment_log::Log;
 
 use crate::process;
-use crate::repair::serve;
-use crate::repair::wire::Ask;
+use crate::recovery::repair::serve;
+use crate::recovery::repair::wire::Ask;
 
 /// Lets reads in.
 pub(super) struct Door {

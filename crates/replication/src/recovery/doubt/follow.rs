@@ -10,8 +10,8 @@ use segment_log::Log;
 use crate::raft::pace::Pace;
 use crate::raft::shared::{StoredSnapshot, blocking};
 use crate::raft::types::from_raft;
-use crate::repair::ask::Others;
-use crate::repair::wire::Standing;
+use crate::recovery::repair::ask::Others;
+use crate::recovery::repair::wire::Standing;
 
 /// The log, and who helps.
 pub(super) struct Following {

@@ -17,7 +17,7 @@ use super::pass::{Pass, Passed};
 use crate::group::{Stop, Surroundings};
 use crate::process;
 use crate::raft::shared::GroupVotes;
-use crate::stand_in::StandIn;
+use crate::recovery::stand_in::StandIn;
 
 /// How soon others are asked again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);

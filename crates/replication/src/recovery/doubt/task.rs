@@ -17,8 +17,8 @@ use crate::group::{InDoubt, Stop, Surroundings};
 use crate::process;
 use crate::raft::shared::blocking;
 use crate::raft::types::{Vote, to_term};
-use crate::repair::ask::{OtherReplicas, Others};
-use crate::stand_in::StandIn;
+use crate::recovery::repair::ask::{OtherReplicas, Others};
+use crate::recovery::stand_in::StandIn;
 
 /// How soon others are asked again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
