@@ -54,7 +54,7 @@ pub(crate) fn program(named: Option<&Path>) -> Result<PathBuf> {
     }
     let cargo = env::var_os("CARGO").unwrap_or("cargo".into());
     let built = Command::new(cargo)
-        .args(["build", "--quiet", "--release", "--package", "cli"])
+        .args(["build", "--quiet", "--release", "--package", "strandline"])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .status()
         .context("running cargo; name the broker's program with --broker instead")?;

@@ -1,11 +1,10 @@
 //! Compiles `proto/` without protoc: the descriptors by protox, the types by prost, the services by tonic.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use protox::prost::Message as _;
 
-const ROOT: &str = "../../proto";
 const FILES: [&str; 6] = [
     "strandline/v1/common.proto",
     "strandline/v1/producer.proto",
@@ -19,8 +18,11 @@ const FILES: [&str; 6] = [
 const INTERNAL: [&str; 1] = ["strandline/internal/v1/peer.proto"];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    println!("cargo::rerun-if-changed={ROOT}");
-    let descriptors = protox::compile(FILES, [ROOT])?;
+    // `cargo package` and `cargo vendor` copy the link's files. In a checkout without symbolic links it is a text file.
+    let is_linked = Path::new("proto").is_dir();
+    let root = if is_linked { "proto" } else { "../../proto" };
+    println!("cargo::rerun-if-changed={root}");
+    let descriptors = protox::compile(FILES, [root])?;
     let out = PathBuf::from(env::var("OUT_DIR")?);
     fs::write(out.join("descriptors.bin"), descriptors.encode_to_vec())?;
     let mut config = tonic_prost_build::Config::new();
@@ -37,6 +39,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .build_client(false)
         .build_server(false)
         .emit_rerun_if_changed(false)
-        .compile_fds(protox::compile(INTERNAL, [ROOT])?)?;
+        .compile_fds(protox::compile(INTERNAL, [root])?)?;
     Ok(())
 }

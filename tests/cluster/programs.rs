@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use client::{
+use strandline_client::{
     Client, ClientSettings, Consumer, ConsumerSettings, OutgoingRecord, Producer, ProducerSettings,
     Subscription, TopicName,
 };

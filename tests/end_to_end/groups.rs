@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use client::{
-    Admin, Client, Consumer, ConsumerSettings, NewTopic, Offset, OutgoingRecord, PartitionIndex,
-    Producer, ProducerSettings, StartAt, Subscription, TopicName, TopicPartition,
-};
 use futures_util::StreamExt;
 use rustix::process::Signal;
 use serde_json::Value;
+use strandline_client::{
+    Admin, Client, Consumer, ConsumerSettings, NewTopic, Offset, OutgoingRecord, PartitionIndex,
+    Producer, ProducerSettings, StartAt, Subscription, TopicName, TopicPartition,
+};
 use strandline_tests::harness::{Broker, Running, TIMEOUT, eventually};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;

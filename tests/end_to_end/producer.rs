@@ -5,14 +5,14 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{
-    BatchConsumer, BatchConsumerSettings, Client, Delivery, OutgoingRecord, ProduceError, Producer,
-    ProducerClosed, ProducerSettings, Reason, RecordMetadata, TopicPartition,
-};
 use futures_util::FutureExt;
 use model::batch::{Codec, Record};
 use model::partitioner::partition_for_key;
 use model::{Acks, Offset, PartitionIndex, TopicName};
+use strandline_client::{
+    BatchConsumer, BatchConsumerSettings, Client, Delivery, OutgoingRecord, ProduceError, Producer,
+    ProducerClosed, ProducerSettings, Reason, RecordMetadata, TopicPartition,
+};
 use strandline_tests::harness::Broker;
 use tokio::task::unconstrained;
 use tokio::time::timeout;

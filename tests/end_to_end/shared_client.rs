@@ -1,12 +1,12 @@
 //! One client for all that a program does: what one part of it does not read holds up no other.
 
 use bytes::Bytes;
-use client::{
+use model::batch::{BatchBuilder, Codec};
+use model::{Offset, PartitionIndex, Timestamp, TopicName};
+use strandline_client::{
     BatchConsumer, BatchConsumerSettings, BatchProducer, BatchProducerSettings, Client, Delivered,
     OutgoingBatch, TopicPartition,
 };
-use model::batch::{BatchBuilder, Codec};
-use model::{Offset, PartitionIndex, Timestamp, TopicName};
 use strandline_tests::harness::Broker;
 
 const PARTITION: PartitionIndex = PartitionIndex::new(0);

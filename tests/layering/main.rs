@@ -10,7 +10,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The arrows of the picture in the README's code map: each crate and what it may name, besides `model`.
-const ARROWS: [(&str, &[&str]); 13] = [
+const ARROWS: [(&str, &[&str]); 14] = [
     ("model", &[]),
     ("segment-log", &[]),
     ("metadata", &[]),
@@ -35,8 +35,9 @@ const ARROWS: [(&str, &[&str]); 13] = [
             "kafka-listener",
         ],
     ),
-    ("client", &["rpc"]),
-    ("cli", &["client", "server", "segment-log"]),
+    ("strandline-client", &["rpc"]),
+    ("client", &["strandline-client"]),
+    ("cli", &["strandline-client", "server", "segment-log"]),
 ];
 const ONLY_UNSAFE_FILE: &str = "crates/segment-log/src/disk/mapping.rs";
 /// The one of the tests: it takes the place of a function of the C library, so that simulations repeat themselves.
@@ -120,7 +121,7 @@ fn only_tests_can_switch_the_planted_bugs_on() {
 #[test]
 fn strand_is_built_without_planted_bugs() {
     let output = Command::new(env!("CARGO"))
-        .args(["tree", "--offline", "--package", "cli"])
+        .args(["tree", "--offline", "--package", "strandline"])
         .args(["--edges", "no-dev", "--format", "{p} [{f}]"])
         .current_dir(root())
         .output()
@@ -181,7 +182,7 @@ fn crates() -> Vec<(String, Vec<String>)> {
     found
 }
 
-/// The crate's directory is its name in the picture; `cli` builds the package and binary `strand`.
+/// The crate's directory is its name in the picture; `cli` holds the package `strandline`.
 fn directory_of(package: &Value) -> String {
     let manifest = Path::new(package["manifest_path"].as_str().unwrap());
     let directory = manifest.parent().and_then(Path::file_name).unwrap();

@@ -26,7 +26,7 @@ pub(crate) const HOPS: [(&str, &[&str]); 17] = [
         "gRPC",
         &["h2::", "hyper", "tonic", "prost", "grpc", "rpc::"],
     ),
-    ("peer connections", &["replication::peer"]),
+    ("peer connections", &["peers::", "replication::peer"]),
     ("produce session, fetch", &["broker::"]),
     ("openraft", &["openraft"]),
     (

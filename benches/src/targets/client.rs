@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
-use client::{
+use strandline_client::{
     Client, Consumer, ConsumerSettings, Offset, OutgoingRecord, PartitionIndex, Producer,
     ProducerSettings, TopicName, TopicPartition,
 };

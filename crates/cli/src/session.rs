@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use client::{Admin, Client, ClientSettings};
 use model::spelling::closest;
+use strandline_client::{Admin, Client, ClientSettings};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::pin::pin;
 use std::time::Duration;
 
-use client::Trouble;
+use strandline_client::Trouble;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 

@@ -6,9 +6,9 @@ use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
-use client::CallError;
 use indicatif::ProgressBar;
 use serde::Serialize;
+use strandline_client::CallError;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::arguments::duration;

@@ -14,11 +14,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use client::{BatchProducer, BatchProducerSettings, CallError, Reason, TopicDescription};
 use indicatif::ProgressBar;
 use model::batch::Codec;
 use model::limits::{BATCH_BYTES_DEFAULT, DECOMPRESSED_BYTES_MAX};
 use model::{Acks, Offset, PartitionIndex, TopicName};
+use strandline_client::{
+    BatchProducer, BatchProducerSettings, CallError, Reason, TopicDescription,
+};
 
 use batches::OpenBatches;
 use input::Input;

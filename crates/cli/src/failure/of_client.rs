@@ -1,6 +1,6 @@
 //! What the client's errors mean for a command.
 
-use client::{
+use strandline_client::{
     CallError, ConsumeError, DamagedError, ExitClass, OffsetsError, ProduceError, Refusal,
 };
 

@@ -5,10 +5,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clap::Args;
-use client::{BatchConsumer, BatchConsumerSettings, TopicPartition};
 use futures_util::future::join_all;
 use indicatif::ProgressBar;
 use model::Offset;
+use strandline_client::{BatchConsumer, BatchConsumerSettings, TopicPartition};
 use tokio::time::{Instant, sleep_until};
 
 use super::latency::Measured;

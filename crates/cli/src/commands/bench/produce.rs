@@ -6,14 +6,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use client::{
-    BatchDelivery, BatchProducer, BatchProducerSettings, CallError, Client, Delivered, NewTopic,
-    OutgoingBatch, ProduceError, Reason,
-};
 use futures_util::future::join_all;
 use indicatif::ProgressBar;
 use model::batch::{Batch, Codec};
 use model::{Durability, PartitionIndex, Timestamp, TopicName};
+use strandline_client::{
+    BatchDelivery, BatchProducer, BatchProducerSettings, CallError, Client, Delivered, NewTopic,
+    OutgoingBatch, ProduceError, Reason,
+};
 use tokio::time::{Instant, sleep_until};
 
 use super::latency::Measured;

@@ -1,8 +1,8 @@
 //! `strand cluster brokers`.
 
 use clap::Args;
-use client::BrokerDescription;
 use serde::Serialize;
+use strandline_client::BrokerDescription;
 
 use crate::failure::Failure;
 use crate::output::{write_json, write_table};

@@ -3,9 +3,9 @@
 use std::io::{self, IsTerminal};
 
 use clap::Args;
-use client::{BrokerDescription, BrokerState, Move, MoveState};
 use model::BrokerId;
 use serde::Serialize;
+use strandline_client::{BrokerDescription, BrokerState, Move, MoveState};
 use tokio::time::Instant;
 
 use super::moves::show_decided;

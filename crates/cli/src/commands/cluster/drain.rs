@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use clap::Args;
-use client::{
-    BrokerDescription, BrokerState, CallError, Client, ClientSettings, ClusterDescription, Reason,
-};
 use serde::Serialize;
 use serde_json::json;
+use strandline_client::{
+    BrokerDescription, BrokerState, CallError, Client, ClientSettings, ClusterDescription, Reason,
+};
 use tokio::time::Instant;
 
 use super::stuck::Watch;

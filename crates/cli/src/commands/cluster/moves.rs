@@ -1,9 +1,9 @@
 //! `strand cluster moves`.
 
 use clap::Args;
-use client::Move;
 use model::BrokerId;
 use serde::Serialize;
+use strandline_client::Move;
 use tokio::time::Instant;
 
 use super::settled::wait_for_moves;

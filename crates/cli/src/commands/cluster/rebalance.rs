@@ -1,9 +1,9 @@
 //! `strand cluster rebalance`.
 
 use clap::Args;
-use client::{Admin, CallError, LeaderMove, Rebalance};
 use model::BrokerId;
 use serde::Serialize;
+use strandline_client::{Admin, CallError, LeaderMove, Rebalance};
 use tokio::time::Instant;
 
 use super::moves::{MoveJson, write_moves};

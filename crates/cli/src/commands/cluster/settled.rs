@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client::{LeaderMove, Move, MoveState, PartitionDescription, TopicDescription};
 use model::PartitionIndex;
+use strandline_client::{LeaderMove, Move, MoveState, PartitionDescription, TopicDescription};
 use tokio::time::Instant;
 
 use super::stuck::{Watch, unreachable, why};

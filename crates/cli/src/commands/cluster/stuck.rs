@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{BrokerDescription, BrokerState, Move, MoveState};
 use model::BrokerId;
+use strandline_client::{BrokerDescription, BrokerState, Move, MoveState};
 use tokio::time::Instant;
 
 /// What has come no further for so long is stuck.

@@ -1,8 +1,8 @@
 //! `strand cluster transfer-leader`.
 
 use clap::Args;
-use client::CallError;
 use serde::Serialize;
+use strandline_client::CallError;
 
 use crate::arguments::broker;
 use crate::failure::{Exit, Failure};

@@ -1,9 +1,9 @@
 //! `strand cluster undrain`.
 
 use clap::Args;
-use client::{LeaderMove, TopicDescription};
 use model::BrokerId;
 use serde::Serialize;
+use strandline_client::{LeaderMove, TopicDescription};
 use tokio::time::Instant;
 
 use super::settled::wait_for_leaders;

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{
-    ConsumeError, ConsumedRecord, Consumer, ConsumerSettings, OffsetPosition, OffsetsError,
-    StartAt, Subscription, TopicPartition,
-};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared};
 use model::batch::Record;
 use model::{Offset, TopicName};
+use strandline_client::{
+    ConsumeError, ConsumedRecord, Consumer, ConsumerSettings, OffsetPosition, OffsetsError,
+    StartAt, Subscription, TopicPartition,
+};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 

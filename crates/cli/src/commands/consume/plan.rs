@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{CallError, OffsetPosition, OffsetsError, TopicPartition};
 use model::{Offset, PartitionIndex, Timestamp, TopicName};
+use strandline_client::{CallError, OffsetPosition, OffsetsError, TopicPartition};
 
 use crate::failure::{Exit, Failure};
 use crate::session::Session;

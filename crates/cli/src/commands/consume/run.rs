@@ -3,9 +3,9 @@
 use std::io::IsTerminal;
 use std::time::Duration;
 
-use client::{BatchConsumer, BatchConsumerSettings, Chunk};
 use indicatif::ProgressBar;
 use model::Offset;
+use strandline_client::{BatchConsumer, BatchConsumerSettings, Chunk};
 
 use super::format::put_record;
 use super::plan::Plan;

@@ -1,8 +1,8 @@
 //! `strand group describe`.
 
 use clap::Args;
-use client::{GroupDescription, GroupPartition};
 use serde::Serialize;
+use strandline_client::{GroupDescription, GroupPartition};
 
 use crate::failure::Failure;
 use crate::output::{write_json, write_line, write_table};

@@ -1,9 +1,9 @@
 //! `strand group reset-offsets`.
 
 use clap::{ArgGroup, Args};
-use client::{ResetOffset, ResetTo};
 use model::{Offset, Timestamp};
 use serde::Serialize;
+use strandline_client::{ResetOffset, ResetTo};
 
 use crate::failure::Failure;
 use crate::output::{notice, write_json, write_line, write_table};

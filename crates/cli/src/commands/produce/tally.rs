@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use client::{Acknowledgement, BatchDelivery, Delivered, ProduceError};
 use model::Durability;
 use serde::Serialize;
+use strandline_client::{Acknowledgement, BatchDelivery, Delivered, ProduceError};
 
 use crate::failure::Failure;
 use crate::output;

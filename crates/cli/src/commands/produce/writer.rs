@@ -6,10 +6,10 @@ use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{BatchProducer, OutgoingBatch};
 use indicatif::ProgressBar;
 use model::batch::Codec;
 use model::{Offset, PartitionIndex, Timestamp, TopicName};
+use strandline_client::{BatchProducer, OutgoingBatch};
 use tokio::select;
 use tokio::time::{Instant, sleep_until};
 

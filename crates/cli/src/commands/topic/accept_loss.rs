@@ -3,8 +3,8 @@
 use std::io::{self, IsTerminal};
 
 use clap::Args;
-use client::AcceptedLoss;
 use serde::Serialize;
+use strandline_client::AcceptedLoss;
 
 use crate::confirm::is_confirmed;
 use crate::failure::{Exit, Failure};

@@ -1,7 +1,7 @@
 //! `strand topic alter`.
 
 use clap::{ArgGroup, Args};
-use client::TopicChange;
+use strandline_client::TopicChange;
 
 use super::show;
 use crate::arguments::{Assignment, assignment};

@@ -1,7 +1,7 @@
 //! `strand topic create`.
 
 use clap::Args;
-use client::NewTopic;
+use strandline_client::NewTopic;
 
 use super::show;
 use crate::arguments::{Assignment, assignment};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use client::Reassignment;
+use strandline_client::Reassignment;
 use tokio::time::Instant;
 
 use crate::arguments::brokers;

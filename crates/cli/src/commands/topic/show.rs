@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use client::{DoubtState, LogStart, PartitionDescription, ReplicaDoubt, TopicDescription};
 use model::{BrokerId, Offset};
 use serde::Serialize;
+use strandline_client::{
+    DoubtState, LogStart, PartitionDescription, ReplicaDoubt, TopicDescription,
+};
 
 use crate::failure::Failure;
 use crate::output::{write_json, write_line, write_table};

@@ -1,0 +1,62 @@
+//! The Rust client: topics, the cluster, producing, consuming.
+//!
+//! [`Client`] is the way to a cluster, [`Admin`] asks about topics and the cluster and changes them, [`Producer`] writes
+//! records, [`Consumer`] reads them, in a group or for itself. Below them [`BatchProducer`] writes batches over a stream, and
+//! [`BatchConsumer`] reads them by offset. Batches are encoded
+//! and decoded here, so that the broker passes their bytes through. This crate knows the API and the batch format, and
+//! nothing of how brokers work.
+//!
+//! ```no_run
+//! use strandline_client::{Client, OutgoingRecord, Producer, ProducerSettings, TopicName};
+//!
+//! # async fn produce() -> Result<(), Box<dyn std::error::Error>> {
+//! let client = Client::connect("127.0.0.1:7700")?;
+//! let producer = Producer::open(&client, ProducerSettings::default());
+//! let greetings = TopicName::new("greetings")?;
+//! producer.send(OutgoingRecord::new(greetings).value("hello")).await?.await?;
+//! # Ok(())
+//! # }
+//! ```
+
+mod admin;
+mod batch_consumer;
+mod batch_producer;
+mod brokers;
+mod call_error;
+mod calling;
+mod client;
+mod connector;
+mod consumer;
+mod detours;
+mod producer;
+mod refusal;
+mod settings;
+mod severing;
+mod topic_partition;
+mod wire;
+
+pub use admin::{
+    AcceptedLoss, Admin, BrokerDescription, BrokerState, ClusterDescription, ConfigDescription,
+    CreatedTopic, DoubtState, GroupDescription, GroupListing, GroupListings, GroupMember,
+    GroupPartition, LeaderMove, LogStart, Move, MoveState, NewTopic, OffsetPosition, OffsetsError,
+    PartitionDescription, Reassigned, Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo,
+    TopicChange, TopicDescription,
+};
+pub use batch_consumer::{
+    BatchConsumer, BatchConsumerSettings, Chunk, ConsumeError, Damage, DamagedError, Trouble,
+};
+pub use batch_producer::{
+    Acknowledgement, BatchDelivery, BatchProducer, BatchProducerSettings, Delivered, OutgoingBatch,
+    ProduceError, ProducerClosed,
+};
+pub use call_error::CallError;
+pub use client::{AddressError, Client};
+pub use consumer::{Assignor, ConsumedRecord, Consumer, ConsumerSettings, StartAt, Subscription};
+pub use model::batch::{Codec, RecordHeader};
+pub use model::{Acks, Durability, Offset, PartitionIndex, Timestamp, TopicName};
+pub use producer::{Delivery, OutgoingRecord, Producer, ProducerSettings, RecordMetadata};
+pub use refusal::Refusal;
+pub use rpc::{ExitClass, Reason, Retry};
+pub use settings::ClientSettings;
+pub use tonic::Code;
+pub use topic_partition::TopicPartition;
