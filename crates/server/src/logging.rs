@@ -7,6 +7,14 @@ use tracing_subscriber::EnvFilter;
 
 use crate::settings::LogFormat;
 
+/// Log targets of earlier releases and their current paths.
+const MOVED_TARGETS: [(&str, &str); 4] = [
+    ("replication::peer", "peers"),
+    ("replication::repair", "replication::recovery::repair"),
+    ("replication::doubt", "replication::recovery::doubt"),
+    ("replication::stand_in", "replication::recovery::stand_in"),
+];
+
 /// Starts logging. A second start in one process (a test) keeps the first one's.
 pub(crate) fn start(directives: &str, format: LogFormat) {
     let logging = tracing_subscriber::fmt()
@@ -25,10 +33,34 @@ pub(crate) fn start(directives: &str, format: LogFormat) {
 /// openraft logs an error when a heartbeat is answered after its instance was shut down, which any partition does that hibernates.
 /// A directive that names the module turns it on again.
 fn filter(directives: &str) -> EnvFilter {
+    // Of two directives for one target the later wins, so `peers` overrides what it inherits.
+    let mut all = vec!["openraft::core::heartbeat::worker=off".to_owned()];
+    all.extend(directives.split(',').filter_map(inherited_by_peers));
+    all.extend(directives.split(',').map(with_current_target));
     // The settings have checked the directives.
-    EnvFilter::builder().parse_lossy(format!(
-        "openraft::core::heartbeat::worker=off,{directives}"
-    ))
+    EnvFilter::builder().parse_lossy(all.join(","))
+}
+
+/// Copies a directive for all of `replication` to `peers`, which used to be one of its modules.
+fn inherited_by_peers(directive: &str) -> Option<String> {
+    let rest = strip_target(directive, "replication")?;
+    (!rest.starts_with(':')).then(|| format!("peers{rest}"))
+}
+
+/// Rewrites a directive whose target is in [`MOVED_TARGETS`].
+fn with_current_target(directive: &str) -> String {
+    for (old, new) in MOVED_TARGETS {
+        if let Some(rest) = strip_target(directive, old) {
+            return format!("{new}{rest}");
+        }
+    }
+    directive.to_owned()
+}
+
+/// The text after `module`, if the directive targets that module or one inside it.
+fn strip_target<'a>(directive: &'a str, module: &str) -> Option<&'a str> {
+    let rest = directive.strip_prefix(module)?;
+    (rest.is_empty() || rest.starts_with([':', '=', '['])).then_some(rest)
 }
 
 /// A panic in a task is caught by its runtime and would else be a bare line between structured ones.
@@ -74,5 +106,43 @@ mod tests {
         assert_eq!(logs_errors("info,openraft=warn"), (false, true));
         let asked = "info,openraft::core::heartbeat::worker=error";
         assert_eq!(logs_errors(asked), (true, true));
+    }
+
+    #[test]
+    fn directives_of_earlier_releases_apply_to_moved_modules() {
+        // Whether `peers::link`, `peers::dial`, repair and doubt log at debug level.
+        let cases = [
+            ("info", [false; 4]),
+            ("info,replication", [true; 4]),
+            ("info,replication=debug", [true; 4]),
+            ("peers=info,replication=debug", [false, false, true, true]),
+            ("replication=debug,peers=info", [false, false, true, true]),
+            (
+                "replication::peer=debug,replication=info",
+                [true, true, false, false],
+            ),
+            ("replication::peer::link=debug", [true, false, false, false]),
+            ("replication::repair=debug", [false, false, true, false]),
+            (
+                "replication::doubt::task=debug",
+                [false, false, false, true],
+            ),
+            (
+                "replication::link=debug,replication::peers=debug",
+                [false; 4],
+            ),
+        ];
+        for (directives, expected) in cases {
+            let subscriber = tracing_subscriber::registry().with(filter(directives));
+            let enabled = tracing::subscriber::with_default(subscriber, || {
+                [
+                    tracing::enabled!(target: "peers::link", Level::DEBUG),
+                    tracing::enabled!(target: "peers::dial", Level::DEBUG),
+                    tracing::enabled!(target: "replication::recovery::repair", Level::DEBUG),
+                    tracing::enabled!(target: "replication::recovery::doubt::task", Level::DEBUG),
+                ]
+            });
+            assert_eq!(enabled, expected, "{directives}");
+        }
     }
 }

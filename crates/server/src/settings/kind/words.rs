@@ -31,11 +31,12 @@ pub(crate) struct Directives;
 pub(crate) const LOG_LEVEL_DEFAULT: &str = "info,openraft=error";
 
 /// The crates that log and whose names are a single word.
-const CRATES: [&str; 7] = [
+const CRATES: [&str; 8] = [
     "broker",
     "h2",
     "hyper",
     "openraft",
+    "peers",
     "replication",
     "server",
     "tonic",
