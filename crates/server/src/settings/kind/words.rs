@@ -134,17 +134,22 @@ impl Kind for Directives {
     type Value = String;
 
     fn parse(&self, text: &str) -> Result<String, String> {
-        let mut directives = Vec::new();
-        let has_level = text.split(',').map(str::trim).any(|word| {
-            !word.is_empty()
-                && (word.parse::<LevelFilter>().is_ok() || word.eq_ignore_ascii_case("warning"))
-        });
-        for directive in text.split(',').map(str::trim).filter(|d| !d.is_empty()) {
-            let is_warning = directive.eq_ignore_ascii_case("warning");
-            let directive = if is_warning { "warn" } else { directive };
-            let is_level = directive.parse::<LevelFilter>().is_ok();
+        let mut directives: Vec<&str> = text
+            .split(',')
+            .map(str::trim)
+            .filter(|directive| !directive.is_empty())
+            .map(
+                |directive| match directive.eq_ignore_ascii_case("warning") {
+                    true => "warn",
+                    false => directive,
+                },
+            )
+            .collect();
+        let is_level = |directive: &str| directive.parse::<LevelFilter>().is_ok();
+        let has_level = directives.iter().copied().any(is_level);
+        for &directive in &directives {
             // `tracing` would take it for a module, and log nothing but that.
-            if !is_level
+            if !is_level(directive)
                 && (!has_level || closest(directive, LEVELS).is_some())
                 && !directive.contains(['=', ':', '_', '['])
                 && !CRATES.contains(&directive)
@@ -152,7 +157,6 @@ impl Kind for Directives {
                 let bounds = self.bounds();
                 return Err(format!("`{directive}` is no level; it must be {bounds}"));
             }
-            directives.push(directive);
         }
         if directives.is_empty() {
             return Err(format!("it must be {}", self.bounds()));
