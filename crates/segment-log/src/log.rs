@@ -293,19 +293,6 @@ impl Log {
         starts.map(|s| (s.term, s.index, s.offset)).collect()
     }
 
-    /// The last term not above `term` that wrote entries, and the offset where it ended: OffsetForLeaderEpoch
-    /// (KIP-320). `None` where there is no such term.
-    pub fn end_offset_of_term(&self, term: Term) -> Option<(Term, Offset)> {
-        let state = self.inner.state.lock();
-        let starts = state.terms.starts();
-        let behind = starts.partition_point(|start| start.term <= term);
-        let found = starts.get(behind.checked_sub(1)?)?;
-        let end = starts
-            .get(behind)
-            .map_or(state.end.offset, |next| next.offset);
-        Some((found.term, end))
-    }
-
     /// All segments, ascending. The last one is appended to, unless it is sealed.
     pub fn segments(&self) -> Vec<SegmentInfo> {
         self.inner.state.lock().segment_infos()

@@ -10,7 +10,7 @@ use model::Durability;
 use super::append::BACKGROUND_SYNC_BYTES;
 use super::state::Waiting;
 use super::write::Writer;
-use super::{Log, LogInner, OnDurable};
+use super::{Log, LogInner};
 use crate::error::SyncFailed;
 use crate::noted_ends::End;
 use crate::planted::{self, Bug};
@@ -29,26 +29,6 @@ impl Log {
     /// [`SyncFailed`]; a final one then and for ever after, see [`SyncFailed::is_final`].
     pub fn sync(&self) -> Result<(), SyncFailed> {
         self.inner.sync()
-    }
-
-    /// As [`Log::sync`], but returns at once and calls back; from a sync thread, or here where all is durable.
-    pub fn sync_then(&self, done: OnDurable) {
-        let mut state = self.inner.state.lock();
-        if let Err(failed) = state.check() {
-            drop(state);
-            return done(Err(failed));
-        }
-        if state.durable == state.end && state.waiting.is_empty() {
-            drop(state);
-            return done(Ok(()));
-        }
-        let end_index = state.end.index;
-        state.waiting.push_back(Waiting {
-            end_index,
-            is_append: false,
-            call: done,
-        });
-        self.inner.kick(&mut state);
     }
 }
 
