@@ -54,6 +54,18 @@ pub struct Ready {
     pub data: PathBuf,
 }
 
+impl Ready {
+    fn new(settings: &Settings, grpc: &Bound, kafka: &Bound, http: &Bound) -> Self {
+        Self {
+            id: settings.id,
+            grpc: grpc.address,
+            kafka: kafka.address,
+            http: http.address,
+            data: settings.data.clone(),
+        }
+    }
+}
+
 /// Serves until `stop` ends; calls `ready` once everything serves. Needs a current-thread runtime; starts threads
 /// of its own for connections and partitions.
 ///
@@ -67,40 +79,23 @@ pub async fn serve(
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let metrics = Metrics::start().map_err(RunError::Metrics)?;
     let directory = DataDirectory::open(&settings.data, settings.id, &*clock)?;
-    let grpc = bind(table::GRPC.name, &settings.grpc)?;
-    let http = bind(table::HTTP.name, &settings.http)?;
-    let kafka = bind(table::KAFKA.name, &settings.kafka)?;
-    let mut further = BTreeMap::new();
-    for (name, address) in &settings.kafka_listeners {
-        further.insert(name.clone(), bind(table::KAFKA_LISTENERS.name, address)?);
-    }
-    let peer = match settings.is_alone() {
-        true => None,
-        false => Some(bind(table::PEER.name, &settings.peer)?),
-    };
+    let Sockets {
+        grpc,
+        http,
+        kafka,
+        further,
+        peer,
+    } = Sockets::bind(&settings)?;
     log_start(&settings, &directory);
     let turning_away = turn_away_clients([&grpc, &kafka].into_iter().chain(further.values()))?;
-    let addresses = Ready {
-        id: settings.id,
-        grpc: grpc.address,
-        kafka: kafka.address,
-        http: http.address,
-        data: settings.data.clone(),
-    };
+    let addresses = Ready::new(&settings, &grpc, &kafka, &http);
     let health = Arc::new(Health::default());
     let _aside = serve_aside(http, health.clone(), metrics, &settings.data);
     let mut stop = std::pin::pin!(stop);
     let cores = Arc::new(Cores::start(count(settings.cores))?);
-    let network = match peer {
-        Some(peer) => Some(cluster::start(
-            &settings,
-            &directory,
-            grpc.address,
-            peer,
-            &cores,
-        )?),
-        None => None,
-    };
+    let network = peer
+        .map(|peer| cluster::start(&settings, &directory, grpc.address, peer, &cores))
+        .transpose()?;
     if let Some(network) = &network {
         health.listens(network.clone());
     }
@@ -116,15 +111,8 @@ pub async fn serve(
             return Ok(directory.close()?);
         }
     };
-    let disk = directory.disk();
-    let storage = Storage::open(
-        &settings,
-        place.replica,
-        cores,
-        network,
-        disk,
-        clock.clone(),
-    )?;
+    let (disk, replica) = (directory.disk(), place.replica);
+    let storage = Storage::open(&settings, replica, cores, network, disk, clock.clone())?;
 
     let listeners = (grpc, kafka, further);
     let start = start(
@@ -138,20 +126,45 @@ pub async fn serve(
         }
     };
     drop(turning_away);
-    let reporter = running.reporter.clone();
-    let announced = async {
-        announce(&health, &reporter, &addresses, ready).await;
-        std::future::pending().await
-    };
-    let served = tokio::select! {
-        () = announced => Ok(()),
-        error = running.failed() => Err(error),
-        () = &mut stop => Ok(()),
-    };
+    let served = running.serve_until(stop, &addresses, ready).await;
     running.stop(&settings).await;
     storage.close().await?;
     directory.close()?;
     served
+}
+
+/// The broker's listening sockets.
+struct Sockets {
+    grpc: Bound,
+    http: Bound,
+    kafka: Bound,
+    /// Additional Kafka listeners, by name.
+    further: BTreeMap<String, Bound>,
+    /// `None` for a standalone broker.
+    peer: Option<Bound>,
+}
+
+impl Sockets {
+    fn bind(settings: &Settings) -> Result<Self, RunError> {
+        let grpc = bind(table::GRPC.name, &settings.grpc)?;
+        let http = bind(table::HTTP.name, &settings.http)?;
+        let kafka = bind(table::KAFKA.name, &settings.kafka)?;
+        let mut further = BTreeMap::new();
+        for (name, address) in &settings.kafka_listeners {
+            further.insert(name.clone(), bind(table::KAFKA_LISTENERS.name, address)?);
+        }
+        let peer = match settings.is_alone() {
+            true => None,
+            false => Some(bind(table::PEER.name, &settings.peer)?),
+        };
+        Ok(Self {
+            grpc,
+            http,
+            kafka,
+            further,
+            peer,
+        })
+    }
 }
 
 /// What serves clients.
@@ -234,6 +247,25 @@ async fn start(
 }
 
 impl Running {
+    /// Announces readiness, then waits until `stop` completes or a component fails.
+    async fn serve_until(
+        &mut self,
+        stop: impl Future<Output = ()>,
+        addresses: &Ready,
+        ready: impl FnOnce(&Ready),
+    ) -> Result<(), RunError> {
+        let (health, reporter) = (self.health.clone(), self.reporter.clone());
+        let announced = async {
+            announce(&health, &reporter, addresses, ready).await;
+            std::future::pending().await
+        };
+        tokio::select! {
+            () = announced => Ok(()),
+            error = self.failed() => Err(error),
+            () = stop => Ok(()),
+        }
+    }
+
     /// Waits until something that serves has ended, which nothing may.
     async fn failed(&mut self) -> RunError {
         tokio::select! {
