@@ -12,7 +12,7 @@ use crate::producers::{Producers, Verdict};
 use crate::pulse::wire::Pulse;
 use crate::raft::apply::Applied;
 use crate::raft::checkpoint::Position;
-use crate::raft::machine::{Commands, Machine, Partition};
+use crate::raft::machine::Machine;
 use crate::raft::proposal::LogStart;
 use crate::raft::{check, entry, membership, votes, wire};
 use crate::state_group::StateMachine;
@@ -86,7 +86,7 @@ pub fn append(bytes: &[u8], head_bytes: usize) -> usize {
 /// # Panics
 /// If the state that was restored does not restore the same.
 pub fn partition_snapshot(bytes: &[u8]) -> bool {
-    snapshot(bytes, Partition::default)
+    snapshot(bytes, Machine::partition)
 }
 
 /// As [`partition_snapshot`], of a state group.
@@ -97,11 +97,11 @@ pub fn state_snapshot<M: StateMachine>(bytes: &[u8], machine: impl Fn() -> M) ->
     snapshot(bytes, || commands(machine()))
 }
 
-fn commands(machine: impl StateMachine) -> Commands {
-    Commands::to(Arc::new(RwLock::new(machine)))
+fn commands(machine: impl StateMachine) -> Machine {
+    Machine::commands(Arc::new(RwLock::new(machine)))
 }
 
-fn snapshot<M: Machine>(bytes: &[u8], machine: impl Fn() -> M) -> bool {
+fn snapshot(bytes: &[u8], machine: impl Fn() -> Machine) -> bool {
     let mut restored = Applied::new(machine());
     if restored.restore(bytes).is_err() {
         assert_eq!(restored.position, Position::default(), "as it was");
@@ -119,7 +119,7 @@ fn snapshot<M: Machine>(bytes: &[u8], machine: impl Fn() -> M) -> bool {
 /// many made sense to both.
 pub fn entries<M: StateMachine>(bytes: &[u8], machine: M) -> usize {
     let mut rest = Bytes::copy_from_slice(bytes);
-    let mut partition = Applied::new(Partition::default());
+    let mut partition = Applied::new(Machine::partition());
     let mut state = Applied::new(commands(machine));
     let mut index = LogIndex::ZERO;
     let mut sound = 0;

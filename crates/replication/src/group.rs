@@ -83,9 +83,9 @@ pub(crate) struct Opening {
 }
 
 /// A running group.
-pub(crate) struct Group<M: Machine> {
-    pub(crate) shared: Arc<Shared<M>>,
-    pub(crate) instances: Arc<Instances<M>>,
+pub(crate) struct Group {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) instances: Arc<Instances>,
     pub(crate) home: Handle,
     pub(crate) replica: ReplicaId,
     settings: ReplicationSettings,
@@ -127,13 +127,13 @@ pub(crate) struct InDoubt {
     pub(crate) state: String,
 }
 
-impl<M: Machine> Group<M> {
+impl Group {
     /// Opens the group's log, recovers it, and starts Raft on `home`.
     pub(crate) async fn open(
         around: Surroundings,
         home: Handle,
         opening: Opening,
-        machine: M,
+        machine: Machine,
     ) -> Result<Arc<Self>, OpenGroupError> {
         let peers = around.peers.clone();
         let id = opening.id;
@@ -323,7 +323,7 @@ impl<M: Machine> Group<M> {
     }
 }
 
-impl<M: Machine> Stop for Group<M> {
+impl Stop for Group {
     fn stop(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             drop(self.registration.lock().take());
@@ -345,7 +345,7 @@ impl<M: Machine> Stop for Group<M> {
     }
 }
 
-impl<M: Machine> Group<M> {
+impl Group {
     /// Makes a run that ends well leave nothing behind that a power cut could take.
     async fn sync_what_is_acknowledged(&self) {
         let log = self.shared.log.clone();

@@ -18,7 +18,6 @@ use tokio::sync::mpsc;
 
 use crate::group::{Group, Instances};
 use crate::process;
-use crate::raft::machine::Machine;
 use crate::recovery::repair::serve;
 use appends::Appends;
 use parts::Parts;
@@ -43,15 +42,15 @@ type WorkerQueue = Mutex<Option<mpsc::UnboundedSender<Delivered>>>;
 
 /// Queues a group's requests for its worker, a task that exists only while the group is awake and has been sent something.
 /// Dropped, it ends the worker.
-pub(crate) struct Inbox<M: Machine> {
-    group: Weak<Group<M>>,
+pub(crate) struct Inbox {
+    group: Weak<Group>,
     queue: Arc<WorkerQueue>,
     heartbeats: Counted,
 }
 
-impl<M: Machine> Inbox<M> {
+impl Inbox {
     /// What waits in it is bounded by what the senders may have unanswered, and by the heartbeats that are taken.
-    pub(crate) fn new(group: Weak<Group<M>>) -> Self {
+    pub(crate) fn new(group: Weak<Group>) -> Self {
         Self {
             group,
             queue: Arc::default(),
@@ -75,7 +74,7 @@ impl<M: Machine> Inbox<M> {
     }
 }
 
-impl<M: Machine> GroupInbox for Inbox<M> {
+impl GroupInbox for Inbox {
     fn deliver(&self, from: Option<ReplicaId>, request: PeerRequest, reply: ReplySlot) {
         let is_heartbeat = matches!(
             request.kind,
@@ -98,17 +97,17 @@ impl<M: Machine> GroupInbox for Inbox<M> {
 }
 
 /// Takes a group's requests, in order.
-struct Worker<M: Machine> {
-    group: Weak<Group<M>>,
+struct Worker {
+    group: Weak<Group>,
     queue: Weak<WorkerQueue>,
-    appends: Appends<M>,
+    appends: Appends,
     parts: Parts,
 }
 
-impl<M: Machine> Worker<M> {
+impl Worker {
     async fn run(
         mut self,
-        instances: Arc<Instances<M>>,
+        instances: Arc<Instances>,
         mut delivered: mpsc::UnboundedReceiver<Delivered>,
     ) {
         let mut changed = pin!(instances.changed.notified());
@@ -197,14 +196,13 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
-    use crate::raft::machine::Partition;
     use model::GroupId;
     use peers::Answered;
 
     #[test]
     fn no_more_than_so_many_heartbeats_wait_and_nothing_else_is_refused() {
         let (queue, mut delivered) = mpsc::unbounded_channel();
-        let inbox = Inbox::<Partition>::new(Weak::new());
+        let inbox = Inbox::new(Weak::new());
         *inbox.queue.lock() = Some(queue);
         let refused = Arc::new(AtomicUsize::new(0));
         let deliver = |kind| {

@@ -18,7 +18,6 @@ use crate::group::{Current, Instance, Instances};
 use crate::members::Members;
 use crate::process;
 use crate::raft::handover::Handover;
-use crate::raft::machine::Machine;
 use crate::raft::shared::Shared;
 use crate::settings::ReplicationSettings;
 
@@ -58,17 +57,17 @@ impl Leadership {
 }
 
 /// The task's state.
-pub(crate) struct Keeper<M: Machine> {
-    shared: Arc<Shared<M>>,
-    instances: Arc<Instances<M>>,
+pub(crate) struct Keeper {
+    shared: Arc<Shared>,
+    instances: Arc<Instances>,
     replica: ReplicaId,
     follower_patience: Duration,
     hibernate_after: Duration,
     leadership: watch::Sender<Leadership>,
 }
 
-impl<M: Machine> Keeper<M> {
-    pub(crate) fn new(instances: Arc<Instances<M>>, settings: &ReplicationSettings) -> Self {
+impl Keeper {
+    pub(crate) fn new(instances: Arc<Instances>, settings: &ReplicationSettings) -> Self {
         // Only a group without other members is opened hibernating.
         let leadership = instances.dormant().map(|dormant| Leadership {
             leader: Some(dormant.leader),
@@ -158,7 +157,7 @@ impl<M: Machine> Keeper<M> {
     }
 
     /// Tells who leads until the instance has stopped.
-    async fn follow_instance(&self, raft: &Instance<M>) {
+    async fn follow_instance(&self, raft: &Instance) {
         let mut metrics = raft.server_metrics();
         loop {
             let now = {
@@ -192,12 +191,7 @@ impl<M: Machine> Keeper<M> {
 
     /// Has the leader beat, and others look for one that is gone. (Who led before a restart does not take itself for the
     /// leader still, unless it is alone and has lost nothing: else openraft would restore it, and no clock would tick.)
-    async fn tick(
-        &self,
-        raft: &Instance<M>,
-        leader: Option<ReplicaId>,
-        is_alone: bool,
-    ) -> Infallible {
+    async fn tick(&self, raft: &Instance, leader: Option<ReplicaId>, is_alone: bool) -> Infallible {
         let tick = |ticks| raft.runtime_config().tick(ticks);
         let leads = leader == Some(self.replica);
         if leader.is_some() && !leads {
@@ -302,7 +296,7 @@ impl<M: Machine> Keeper<M> {
     }
 
     /// Why the group has stopped, with its last instance.
-    fn reason(&self, raft: Option<&Instance<M>>) -> Arc<str> {
+    fn reason(&self, raft: Option<&Instance>) -> Arc<str> {
         if let Some(failed) = self.shared.log.failed() {
             return failed.to_string().into();
         }

@@ -14,7 +14,6 @@ use crate::byte_budget::ByteShare;
 use crate::error::{ProposeError, ReadIndexError, ReconfigureError, TransferError};
 use crate::group::{Group, unanswered};
 use crate::members::{Follower, Members, Reconfigured};
-use crate::raft::machine::Partition;
 use crate::raft::proposal::{Answer, LogStart, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::status::{GroupEnds, GroupStatus};
@@ -25,12 +24,12 @@ const SEARCH_BYTES: usize = 1 << 20;
 /// A handle to a log group. Clones share it.
 #[derive(Clone)]
 pub struct LogGroup {
-    group: Arc<Group<Partition>>,
+    group: Arc<Group>,
 }
 
 /// A batch's share of a group's uncommitted bytes, and the term to propose it in.
 pub struct Admission<'a> {
-    group: &'a Group<Partition>,
+    group: &'a Group,
     term: u64,
     share: ByteShare,
 }
@@ -66,7 +65,7 @@ impl Admission<'_> {
 }
 
 impl LogGroup {
-    pub(crate) fn new(group: Arc<Group<Partition>>) -> Self {
+    pub(crate) fn new(group: Arc<Group>) -> Self {
         Self { group }
     }
 

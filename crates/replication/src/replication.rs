@@ -24,7 +24,7 @@ use crate::members::GroupStart;
 use crate::process;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;
-use crate::raft::machine::{Commands, Machine, Partition};
+use crate::raft::machine::Machine;
 use crate::raft::pace::Pace;
 use crate::raft::votes::Votes;
 use crate::recovery::doubt::{DoubtEnded, DoubtTask, Doubtful};
@@ -136,7 +136,8 @@ impl Replication {
             start,
         };
         let around = self.around_many(neighbours)?;
-        Ok(LogGroup::new(self.open_partition(around, opening).await?))
+        let group = self.open_group(around, opening, Machine::partition());
+        Ok(LogGroup::new(group.await?))
     }
 
     /// Stops a group, open or not, and deletes its files and vote. Slices handed out live on.
@@ -370,7 +371,7 @@ impl Replication {
             start,
         };
         let machine = Arc::new(RwLock::new(machine));
-        let commands = Commands::to(machine.clone());
+        let commands = Machine::commands(machine.clone());
         let group = self.open_group(self.around.clone(), opening, commands);
         Ok(StateGroup::new(group.await?, machine))
     }
@@ -408,21 +409,21 @@ impl Replication {
 
     /// Boxed and not `async`: so the code of openraft is compiled with this crate, and not anew with every crate that
     /// awaits an opening.
-    fn open_partition(
+    fn open_group(
         &self,
         around: Surroundings,
         opening: Opening,
-    ) -> BoxFuture<'_, Result<Arc<Group<Partition>>, OpenGroupError>> {
-        self.open_group(around, opening, Partition::default())
-            .boxed()
+        machine: Machine,
+    ) -> BoxFuture<'_, Result<Arc<Group>, OpenGroupError>> {
+        self.open_and_register(around, opening, machine).boxed()
     }
 
-    async fn open_group<M: Machine>(
+    async fn open_and_register(
         &self,
         around: Surroundings,
         opening: Opening,
-        machine: M,
-    ) -> Result<Arc<Group<M>>, OpenGroupError> {
+        machine: Machine,
+    ) -> Result<Arc<Group>, OpenGroupError> {
         let path = opening.path.clone();
         {
             let mut groups = self.groups.lock();

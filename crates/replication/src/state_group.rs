@@ -16,7 +16,6 @@ use tokio::time::{sleep, timeout};
 use crate::error::{ProposeError, ReadIndexError, ReconfigureError, TransferError};
 use crate::group::Group;
 use crate::members::{Follower, Members, Reconfigured};
-use crate::raft::machine::Commands;
 use crate::status::GroupStatus;
 
 /// The state is stored, and the log before it deleted, each time this many bytes of commands were written.
@@ -47,13 +46,13 @@ pub trait StateMachine: Default + Send + Sync + 'static {
 
 /// A handle to a state group. Clones share it.
 pub struct StateGroup<M: StateMachine> {
-    group: Arc<Group<Commands>>,
+    group: Arc<Group>,
     machine: Arc<RwLock<M>>,
 }
 
 impl<M: StateMachine> StateGroup<M> {
     /// Of a group whose commands go to this machine.
-    pub(crate) fn new(group: Arc<Group<Commands>>, machine: Arc<RwLock<M>>) -> Self {
+    pub(crate) fn new(group: Arc<Group>, machine: Arc<RwLock<M>>) -> Self {
         Self { group, machine }
     }
 

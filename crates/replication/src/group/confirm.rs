@@ -8,10 +8,9 @@ use tokio::time::timeout;
 
 use super::Group;
 use crate::error::{ProposeError, ReadIndexError};
-use crate::raft::machine::Machine;
 use crate::raft::types::Types;
 
-impl<M: Machine> Group<M> {
+impl Group {
     /// Has a quorum confirm that this replica leads: what it had applied before is no older than what any leader has told
     /// before. No lease: a restarted voter has forgotten the promise behind it.
     pub(crate) async fn confirm(&self) -> Result<(), ReadIndexError> {

@@ -7,10 +7,9 @@ use openraft::async_runtime::watch::WatchReceiver;
 
 use super::{Current, Group};
 use crate::members::Follower;
-use crate::raft::machine::Machine;
 use crate::raft::types::RaftLogId;
 
-impl<M: Machine> Group<M> {
+impl Group {
     /// The other members; empty where this replica does not lead.
     pub(crate) fn followers(&self) -> Vec<Follower> {
         let raft = match self.instances.state() {

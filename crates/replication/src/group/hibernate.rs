@@ -16,11 +16,10 @@ use tokio::time::Instant;
 
 use super::dormant::{Dormant, DormantRole, Partner};
 use super::instance::{Current, Instance, Instances};
-use crate::raft::machine::Machine;
 use crate::raft::types::{RaftLogId, Vote, to_raft};
 use crate::raft::wire::Hibernate;
 
-impl<M: Machine> Instances<M> {
+impl Instances {
     /// Hibernates, if this replica leads and the instance has no work left.
     pub(crate) async fn hibernate_as_leader(self: &Arc<Self>) {
         let this = self.clone();
@@ -68,7 +67,7 @@ impl<M: Machine> Instances<M> {
     }
 
     /// The leader's state, if no follower on a reachable broker needs anything.
-    fn dormant_leader(&self, raft: &Instance<M>) -> Option<Dormant> {
+    fn dormant_leader(&self, raft: &Instance) -> Option<Dormant> {
         let metrics = raft.data_metrics().borrow_watched().clone();
         let last = metrics.last_log?;
         let mut others = metrics.replication.clone()?;
@@ -126,7 +125,7 @@ impl<M: Machine> Instances<M> {
     }
 
     /// Whether the instance has this vote and log, all of it applied and answered, and no change of members is under way.
-    fn is_idle(&self, raft: &Instance<M>, vote: Vote, last: RaftLogId) -> bool {
+    fn is_idle(&self, raft: &Instance, vote: Vote, last: RaftLogId) -> bool {
         let metrics = raft.metrics().borrow_watched().clone();
         let members = metrics.membership_config.membership();
         let shared = &self.shared;

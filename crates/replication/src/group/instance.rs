@@ -35,17 +35,17 @@ use crate::raft::ticks::Ticks;
 use crate::raft::types::Types;
 
 /// openraft's handle of a group.
-pub(crate) type Instance<M> = Raft<Types, StateMachine<M>>;
+pub(crate) type Instance = Raft<Types, StateMachine>;
 
 /// A group's instance, or what stands in its place.
-pub(crate) enum Current<M: Machine> {
-    Runs(Arc<Instance<M>>),
+pub(crate) enum Current {
+    Runs(Arc<Instance>),
     Hibernates(Arc<Dormant>),
 }
 
 /// A group's instances, of which one runs at a time, or none while the group hibernates.
-pub(crate) struct Instances<M: Machine> {
-    pub(crate) shared: Arc<Shared<M>>,
+pub(crate) struct Instances {
+    pub(crate) shared: Arc<Shared>,
     /// Whether this replica is the one to lead first.
     pub(crate) stands_first: bool,
     pub(crate) election_timeout: Duration,
@@ -55,7 +55,7 @@ pub(crate) struct Instances<M: Machine> {
     pub(crate) pulses: Arc<Pulses>,
     /// See [`Surroundings::campaigns`].
     pub(crate) campaigns: Arc<Semaphore>,
-    current: RwLock<Current<M>>,
+    current: RwLock<Current>,
     pub(super) replayed: Mutex<Option<Replayed>>,
     /// Notifies its waiters when the group wakes, hibernates, takes a ticket or stops.
     pub(crate) changed: Notify,
@@ -87,13 +87,13 @@ pub(super) struct Starter {
     machines: TaskTracker,
 }
 
-impl<M: Machine> Instances<M> {
+impl Instances {
     /// Opens what the group has on disk, and starts the first instance.
     pub(super) async fn open(
         around: Surroundings,
         home: &Handle,
         opening: Opening,
-        machine: M,
+        machine: Machine,
     ) -> Result<Self, OpenGroupError> {
         let starter = Starter {
             group: opening.id,
@@ -143,7 +143,7 @@ impl<M: Machine> Instances<M> {
         })
     }
 
-    pub(crate) fn state(&self) -> Current<M> {
+    pub(crate) fn state(&self) -> Current {
         match &*self.current.read() {
             Current::Runs(raft) => Current::Runs(raft.clone()),
             Current::Hibernates(dormant) => Current::Hibernates(dormant.clone()),
@@ -151,7 +151,7 @@ impl<M: Machine> Instances<M> {
     }
 
     /// The running instance; `None` while the group hibernates. To start one then, see [`Instances::awake`].
-    pub(crate) fn current(&self) -> Option<Arc<Instance<M>>> {
+    pub(crate) fn current(&self) -> Option<Arc<Instance>> {
         match self.state() {
             Current::Runs(raft) => Some(raft),
             Current::Hibernates(_) => None,
@@ -166,7 +166,7 @@ impl<M: Machine> Instances<M> {
         }
     }
 
-    pub(super) fn set_current(&self, current: Current<M>) {
+    pub(super) fn set_current(&self, current: Current) {
         *self.current.write() = current;
         self.changed.notify_waiters();
     }
@@ -260,7 +260,7 @@ impl<M: Machine> Instances<M> {
     }
 
     /// On the group's home core.
-    pub(super) async fn start(&self, begins: Begins) -> Result<Arc<Instance<M>>, OpenGroupError> {
+    pub(super) async fn start(&self, begins: Begins) -> Result<Arc<Instance>, OpenGroupError> {
         let started = self.starter.clone().start(self.shared.clone(), begins);
         started.await.map(Arc::new)
     }
@@ -281,7 +281,7 @@ impl<M: Machine> Instances<M> {
 
 impl Starter {
     /// The way to the group's other replicas.
-    fn network<M: Machine>(&self, shared: &Shared<M>) -> Network {
+    fn network(&self, shared: &Shared) -> Network {
         let below = shared.not_sent_below.clone();
         Network::new(
             self.group,
@@ -293,11 +293,7 @@ impl Starter {
     }
 
     /// On the group's home core, for openraft spawns its tasks where it is called.
-    async fn start<M: Machine>(
-        self,
-        shared: Arc<Shared<M>>,
-        begins: Begins,
-    ) -> Result<Instance<M>, OpenGroupError> {
+    async fn start(self, shared: Arc<Shared>, begins: Begins) -> Result<Instance, OpenGroupError> {
         let log = shared.log.clone();
         let failed = |error: &dyn std::fmt::Display| {
             let reason = error.to_string();

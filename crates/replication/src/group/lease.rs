@@ -18,7 +18,6 @@ use super::dormant::Dormant;
 use super::instance::{Current, Instance, Instances};
 use crate::keeper::Leadership;
 use crate::pulse::Contact;
-use crate::raft::machine::Machine;
 use crate::raft::runtime::Runtime;
 use crate::raft::types::Types;
 
@@ -38,7 +37,7 @@ fn lease_of(election_timeout: Duration) -> Duration {
     election_timeout / 3 * 2
 }
 
-impl<M: Machine> Instances<M> {
+impl Instances {
     pub(super) fn lease(&self) -> Duration {
         lease_of(self.election_timeout)
     }
@@ -80,7 +79,7 @@ impl<M: Machine> Instances<M> {
     }
 
     /// Ends the stretched lease of a leader whose broker is lost.
-    pub(crate) async fn release_lost_leader(&self, raft: &Instance<M>) {
+    pub(crate) async fn release_lost_leader(&self, raft: &Instance) {
         let vote = raft.server_metrics().borrow_watched().vote;
         let leader = vote.leader_id.voted_for;
         let follows = vote.committed && leader != *raft.node_id();

@@ -13,7 +13,6 @@ use super::resume::resume;
 use super::{Newcomer, Opening, Surroundings};
 use crate::error::OpenGroupError;
 use crate::members::GroupStart;
-use crate::raft::apply::Applied;
 use crate::raft::machine::Machine;
 use crate::raft::membership;
 use crate::raft::recover::{recover, stopped_by};
@@ -23,11 +22,11 @@ use crate::recovery::doubt::is_sole_voter;
 
 /// Opens the group's log, and recovers the state that it was left with. Says whether the group may hibernate from the start: this
 /// replica leads it as its only member.
-pub(super) fn open_shared<M: Machine>(
+pub(super) fn open_shared(
     around: &Surroundings,
     opening: Opening,
-    machine: M,
-) -> Result<(Arc<Shared<M>>, bool), OpenGroupError> {
+    machine: Machine,
+) -> Result<(Arc<Shared>, bool), OpenGroupError> {
     let log = around
         .directory
         .open_log(&opening.path, opening.settings.clone());
@@ -41,12 +40,12 @@ pub(super) fn open_shared<M: Machine>(
     shared
 }
 
-fn open_contents<M: Machine>(
+fn open_contents(
     around: &Surroundings,
     opening: Opening,
-    machine: M,
+    machine: Machine,
     log: Log,
-) -> Result<(Arc<Shared<M>>, bool), OpenGroupError> {
+) -> Result<(Arc<Shared>, bool), OpenGroupError> {
     if let GroupId::State(_) = opening.id {
         verify(&log)?;
     }
@@ -72,7 +71,7 @@ fn open_contents<M: Machine>(
     if !has_voted && !newcomer.is_new() {
         refuse_forgotten_vote(&log)?;
     }
-    let (mut applied, snapshot): (Applied<M>, _) = recover(&log, machine)?;
+    let (mut applied, snapshot) = recover(&log, machine)?;
     let replica = around.settings.replica;
     let doubt = log.doubt();
     let may_lack_records = doubt.is_some() || log.was_left_unsynced();

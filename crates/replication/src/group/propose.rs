@@ -9,7 +9,6 @@ use tokio::sync::oneshot;
 
 use super::{Group, unanswered};
 use crate::error::ProposeError;
-use crate::raft::machine::Machine;
 use crate::raft::proposal::{Answer, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::state_group::forward;
@@ -20,7 +19,7 @@ const ENTRY_BYTES: u64 = 64;
 /// How long the leader may take to answer a command that was sent to it.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(10);
 
-impl<M: Machine> Group<M> {
+impl Group {
     /// Proposes a command here, or sends it to the leader, once.
     pub(crate) async fn propose_anywhere(&self, command: Bytes) -> Result<Bytes, ProposeError> {
         match self.propose_command(command.clone()).await {

@@ -17,7 +17,6 @@ use super::{Group, Instance};
 use crate::error::{ProposeError, ReadIndexError, ReconfigureError, TransferError};
 use crate::members::{Follower, Members, Reconfigured};
 use crate::process;
-use crate::raft::machine::Machine;
 use crate::raft::types::Types;
 
 type Change = ChangeMembers<u64, EmptyNode>;
@@ -35,7 +34,7 @@ enum Step {
     },
 }
 
-impl<M: Machine> Group<M> {
+impl Group {
     /// Does one step towards the wanted members.
     pub(crate) async fn reconfigure(
         self: &Arc<Self>,
@@ -97,7 +96,7 @@ impl<M: Machine> Group<M> {
 
     fn next_step(
         &self,
-        raft: &Instance<M>,
+        raft: &Instance,
         wanted: &Members,
         term: u64,
     ) -> Result<Step, ReconfigureError> {
@@ -228,7 +227,7 @@ impl<M: Machine> Group<M> {
 
     async fn change(
         &self,
-        raft: &Instance<M>,
+        raft: &Instance,
         change: Change,
     ) -> Result<Reconfigured, ReconfigureError> {
         tracing::info!(log = %self.shared.log.path().display(), %change, "changing the members");

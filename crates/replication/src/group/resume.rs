@@ -9,7 +9,6 @@ use segment_log::Log;
 
 use crate::raft::apply::Applied;
 use crate::raft::entry::from_header;
-use crate::raft::machine::Machine;
 use crate::raft::persist::Failure;
 use crate::raft::shared::HEADERS_AT_ONCE;
 use crate::raft::types::Vote;
@@ -20,11 +19,11 @@ use crate::recovery::doubt::is_sole_voter;
 ///
 /// # Errors
 /// The log cannot be read, or an entry makes no sense to this version.
-pub(super) fn resume<M: Machine>(
+pub(super) fn resume(
     log: &Log,
     vote: Option<Vote>,
     replica: ReplicaId,
-    applied: &mut Applied<M>,
+    applied: &mut Applied,
     checkpoints: &mut Vec<(LogIndex, Bytes)>,
 ) -> Result<bool, Failure> {
     let ends = log.ends();

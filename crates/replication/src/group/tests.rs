@@ -21,7 +21,7 @@ use crate::log_group::LogGroup;
 use crate::members::GroupStart;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;
-use crate::raft::machine::Partition;
+use crate::raft::machine::Machine;
 use crate::raft::pace::Pace;
 use crate::raft::proposal::Proposal;
 use crate::raft::responder::{Proposer, WriteOutcome};
@@ -44,7 +44,7 @@ fn records() -> Batch {
     builder.build().unwrap()
 }
 
-async fn open(cores: &Cores) -> (Arc<LogDirectory>, Arc<Group<Partition>>) {
+async fn open(cores: &Cores) -> (Arc<LogDirectory>, Arc<Group>) {
     let disk = SimulatedDisk::new(1).mount();
     open_on(cores.handle(0), disk, LogSettings::default()).await
 }
@@ -54,7 +54,7 @@ pub(super) async fn open_on(
     home: &Handle,
     disk: Arc<dyn Disk>,
     settings: LogSettings,
-) -> (Arc<LogDirectory>, Arc<Group<Partition>>) {
+) -> (Arc<LogDirectory>, Arc<Group>) {
     let around = surroundings(disk);
     let directory = around.directory.clone();
     let opening = Opening {
@@ -64,7 +64,7 @@ pub(super) async fn open_on(
         settings,
         start: GroupStart::alone(ReplicaId::new(0)),
     };
-    let group = Group::open(around, home.clone(), opening, Partition::default());
+    let group = Group::open(around, home.clone(), opening, Machine::partition());
     (directory, group.await.unwrap())
 }
 

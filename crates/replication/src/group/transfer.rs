@@ -7,9 +7,8 @@ use model::ReplicaId;
 use super::Group;
 use crate::error::{ProposeError, TransferError};
 use crate::process;
-use crate::raft::machine::Machine;
 
-impl<M: Machine> Group<M> {
+impl Group {
     /// Lets another voter lead: when this returns `Ok`, somebody else does. After an election timeout the attempt is
     /// given up, and the instance replaced: openraft never clears a handover, and beats no more while there is one.
     pub(crate) async fn transfer_leadership(

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::instance::Instance;
-use crate::raft::machine::Machine;
 
 /// Counts the callers that use the running instance, so that it is not shut down meanwhile. The lowest bit is set while the
 /// instance is being shut down or there is none.
@@ -21,10 +20,7 @@ impl Uses {
     }
 
     /// A use of the instance that `current` returns; `None` where it is closed to new users.
-    pub(super) fn of<M: Machine>(
-        &self,
-        current: impl FnOnce() -> Option<Arc<Instance<M>>>,
-    ) -> Option<InUse<'_, M>> {
+    pub(super) fn of(&self, current: impl FnOnce() -> Option<Arc<Instance>>) -> Option<InUse<'_>> {
         let is_open = self.0.fetch_add(ONE, Ordering::AcqRel) & CLOSED == 0;
         let raft = is_open.then(current).flatten();
         if raft.is_none() {
@@ -49,20 +45,20 @@ impl Uses {
 }
 
 /// The instance that runs. It does not hibernate meanwhile; it may be replaced, or stop for good.
-pub(crate) struct InUse<'a, M: Machine> {
-    raft: Arc<Instance<M>>,
+pub(crate) struct InUse<'a> {
+    raft: Arc<Instance>,
     uses: &'a Uses,
 }
 
-impl<M: Machine> Deref for InUse<'_, M> {
-    type Target = Arc<Instance<M>>;
+impl Deref for InUse<'_> {
+    type Target = Arc<Instance>;
 
-    fn deref(&self) -> &Arc<Instance<M>> {
+    fn deref(&self) -> &Arc<Instance> {
         &self.raft
     }
 }
 
-impl<M: Machine> Drop for InUse<'_, M> {
+impl Drop for InUse<'_> {
     fn drop(&mut self) {
         self.uses.end();
     }

@@ -12,16 +12,15 @@ use super::dormant::{Dormant, Partner};
 use super::instance::{Begins, Current, Instance, Instances};
 use super::uses::InUse;
 use crate::error::OpenGroupError;
-use crate::raft::machine::Machine;
 
-type Started<M> = Result<Arc<Instance<M>>, OpenGroupError>;
+type Started = Result<Arc<Instance>, OpenGroupError>;
 
-impl<M: Machine> Instances<M> {
+impl Instances {
     /// The instance that runs, started first where the group hibernates.
     ///
     /// # Errors
     /// The group has stopped, or the instance does not start.
-    pub(crate) async fn awake(self: &Arc<Self>) -> Result<InUse<'_, M>, OpenGroupError> {
+    pub(crate) async fn awake(self: &Arc<Self>) -> Result<InUse<'_>, OpenGroupError> {
         loop {
             if let Some(in_use) = self.uses.of(|| self.current()) {
                 return Ok(in_use);
@@ -60,7 +59,7 @@ impl<M: Machine> Instances<M> {
         Ok(())
     }
 
-    async fn start_follower(&self, dormant: &Dormant, leader: &Partner) -> Started<M> {
+    async fn start_follower(&self, dormant: &Dormant, leader: &Partner) -> Started {
         // Before the instance can vote: the ticket confirms the leader.
         dormant.end_tickets();
         if let Some(at) = leader.heard() {
@@ -81,7 +80,7 @@ impl<M: Machine> Instances<M> {
         Ok(raft)
     }
 
-    async fn start_leader(&self, dormant: &Arc<Dormant>) -> Started<M> {
+    async fn start_leader(&self, dormant: &Arc<Dormant>) -> Started {
         let last = Some(dormant.last);
         let known = dormant.followers().iter();
         let known = known.filter(|one| one.matched() == last && one.was_heard_within(self.lease()));

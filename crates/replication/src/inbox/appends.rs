@@ -17,7 +17,6 @@ use super::{Counted, heartbeats};
 use crate::group::{Instance, Instances};
 use crate::process;
 use crate::raft::check::{self, Junction, LocalLog};
-use crate::raft::machine::Machine;
 use crate::raft::shared::{Shared, blocking};
 use crate::raft::types::{Entry, RaftLogId, Types, Vote};
 use crate::raft::wire::{self, Append, Appended};
@@ -25,10 +24,10 @@ use crate::raft::wire::{self, Append, Appended};
 type Answer = Result<StreamAppendResult<Types>, Fatal<Types>>;
 
 /// The appends of one group.
-pub(super) struct Appends<M: Machine> {
-    instances: Arc<Instances<M>>,
-    shared: Arc<Shared<M>>,
-    feed: Option<Feed<M>>,
+pub(super) struct Appends {
+    instances: Arc<Instances>,
+    shared: Arc<Shared>,
+    feed: Option<Feed>,
     /// What Raft has taken and not answered, in order.
     unanswered: VecDeque<Unanswered>,
     newest: Option<Newest>,
@@ -37,8 +36,8 @@ pub(super) struct Appends<M: Machine> {
 }
 
 /// A stream of appends into an instance. It ends with the first one that the instance refuses.
-struct Feed<M: Machine> {
-    instance: Weak<Instance<M>>,
+struct Feed {
+    instance: Weak<Instance>,
     requests: mpsc::UnboundedSender<AppendEntriesRequest<Types>>,
     answers: BoxStream<'static, Answer>,
 }
@@ -61,8 +60,8 @@ struct Newest {
     end: Offset,
 }
 
-impl<M: Machine> Appends<M> {
-    pub(super) fn new(instances: Arc<Instances<M>>) -> Self {
+impl Appends {
+    pub(super) fn new(instances: Arc<Instances>) -> Self {
         Self {
             shared: instances.shared.clone(),
             instances,
@@ -295,8 +294,8 @@ impl<M: Machine> Appends<M> {
     }
 }
 
-impl<M: Machine> Feed<M> {
-    fn into(raft: &Arc<Instance<M>>) -> Self {
+impl Feed {
+    fn into(raft: &Arc<Instance>) -> Self {
         let (requests, received) = mpsc::unbounded_channel();
         let input = futures_util::stream::unfold(received, async |mut received| {
             Some((received.recv().await?, received))
@@ -310,7 +309,7 @@ impl<M: Machine> Feed<M> {
 }
 
 /// The reply to an append.
-fn appended<M: Machine>(shared: &Shared<M>, result: StreamAppendResult<Types>) -> PeerReply {
+fn appended(shared: &Shared, result: StreamAppendResult<Types>) -> PeerReply {
     let appended = Appended {
         is_settled: shared.newcomer.is_settled(),
         result,
@@ -345,9 +344,9 @@ async fn offset_at(log: &Log, index: LogIndex) -> std::io::Result<Offset> {
 }
 
 /// The local log as the checks see it.
-struct Local<'a, M>(&'a Shared<M>);
+struct Local<'a>(&'a Shared);
 
-impl<M> LocalLog for Local<'_, M> {
+impl LocalLog for Local<'_> {
     fn term_at(&self, index: LogIndex) -> Option<Term> {
         self.0.log.term_at(index)
     }

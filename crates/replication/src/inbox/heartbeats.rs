@@ -15,7 +15,6 @@ use openraft::raft::{
 use openraft::{AsyncRuntime, Instant};
 
 use crate::group::Instance;
-use crate::raft::machine::Machine;
 use crate::raft::runtime::Runtime;
 use crate::raft::types::Types;
 
@@ -23,8 +22,8 @@ use crate::raft::types::Types;
 ///
 /// # Errors
 /// The instance has stopped: why.
-pub(super) async fn answer<M: Machine>(
-    raft: &Instance<M>,
+pub(super) async fn answer(
+    raft: &Instance,
     heartbeat: AppendEntriesRequest<Types>,
 ) -> Result<StreamAppendResult<Types>, String> {
     let (vote, named) = (heartbeat.vote, heartbeat.prev_log_id);

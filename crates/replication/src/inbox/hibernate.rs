@@ -9,7 +9,6 @@ use tokio::time::timeout;
 
 use super::appends::Appends;
 use crate::group::Instances;
-use crate::raft::machine::Machine;
 use crate::raft::types::{Vote, to_raft};
 use crate::raft::wire::{self, Append, Hibernate, Hibernated};
 
@@ -17,9 +16,9 @@ use crate::raft::wire::{self, Append, Hibernate, Hibernated};
 ///
 /// # Errors
 /// Why it does not count as a heartbeat.
-pub(super) async fn answer<M: Machine>(
-    instances: &Arc<Instances<M>>,
-    appends: &mut Appends<M>,
+pub(super) async fn answer(
+    instances: &Arc<Instances>,
+    appends: &mut Appends,
     from: ReplicaId,
     head: &[u8],
 ) -> Result<Hibernated, String> {
@@ -43,9 +42,9 @@ pub(super) async fn answer<M: Machine>(
 }
 
 /// Hands Raft a heartbeat that commits the whole log, and waits a moment for it to be applied. Whether Raft accepts it.
-async fn takes_heartbeat<M: Machine>(
-    instances: &Instances<M>,
-    appends: &mut Appends<M>,
+async fn takes_heartbeat(
+    instances: &Instances,
+    appends: &mut Appends,
     asked: &Hibernate,
 ) -> Result<bool, String> {
     let last = Some(asked.last);

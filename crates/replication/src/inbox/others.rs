@@ -11,14 +11,13 @@ use crate::error::ProposeError;
 use crate::group::Group;
 use crate::process;
 use crate::raft::checkpoint::Position;
-use crate::raft::machine::Machine;
 use crate::raft::types::{Snapshot, Types, Vote};
 use crate::raft::wire::{self, SnapshotPart};
 use crate::state_group::forward;
 
 /// A candidate asks for a vote, or whether it would get one.
-pub(super) async fn vote<M: Machine>(
-    group: Arc<Group<M>>,
+pub(super) async fn vote(
+    group: Arc<Group>,
     from: ReplicaId,
     request: PeerRequest,
     reply: ReplySlot,
@@ -55,8 +54,8 @@ pub(super) async fn vote<M: Machine>(
 }
 
 /// A leader has sent the snapshot, where the entries behind what this replica holds are gone.
-pub(super) async fn snapshot<M: Machine>(
-    group: Arc<Group<M>>,
+pub(super) async fn snapshot(
+    group: Arc<Group>,
     from: ReplicaId,
     (head, bytes): (SnapshotPart, Bytes),
     reply: ReplySlot,
@@ -112,8 +111,8 @@ pub(super) async fn snapshot<M: Machine>(
 }
 
 /// A leader asks to be succeeded, by this replica or by another.
-pub(super) async fn transfer<M: Machine>(
-    group: Arc<Group<M>>,
+pub(super) async fn transfer(
+    group: Arc<Group>,
     from: ReplicaId,
     request: PeerRequest,
     reply: ReplySlot,
@@ -137,11 +136,7 @@ pub(super) async fn transfer<M: Machine>(
 
 /// A command for a state group: beside the head from a member where the leader is not, and then only a leader takes it;
 /// in the head from a broker that is no member yet, and then any member sees to it.
-pub(super) async fn propose<M: Machine>(
-    group: Arc<Group<M>>,
-    request: PeerRequest,
-    reply: ReplySlot,
-) {
+pub(super) async fn propose(group: Arc<Group>, request: PeerRequest, reply: ReplySlot) {
     if !matches!(request.group, GroupId::State(_)) {
         return reply.refuse("only a state group takes commands");
     }

@@ -16,14 +16,13 @@ use tokio::time::sleep;
 use super::Leadership;
 use crate::group::Instances;
 use crate::pulse::Contact;
-use crate::raft::machine::Machine;
 
 /// How many groups of a broker begin such an election at a time.
 pub(crate) const CAMPAIGNS_MAX: usize = 64;
 
 /// Watches each leader of a partition that `replica` follows.
-pub(super) async fn watch_leaders<M: Machine>(
-    instances: &Arc<Instances<M>>,
+pub(super) async fn watch_leaders(
+    instances: &Arc<Instances>,
     replica: ReplicaId,
     mut leadership: watch::Receiver<Leadership>,
 ) -> Infallible {
@@ -39,8 +38,8 @@ pub(super) async fn watch_leaders<M: Machine>(
     }
 }
 
-struct Successor<'a, M: Machine> {
-    instances: &'a Arc<Instances<M>>,
+struct Successor<'a> {
+    instances: &'a Arc<Instances>,
     leader: Arc<Contact>,
     /// The other followers.
     others: Box<[Arc<Contact>]>,
@@ -48,8 +47,8 @@ struct Successor<'a, M: Machine> {
     rank: u32,
 }
 
-impl<'a, M: Machine> Successor<'a, M> {
-    fn of(instances: &'a Arc<Instances<M>>, replica: ReplicaId, now: &Leadership) -> Option<Self> {
+impl<'a> Successor<'a> {
+    fn of(instances: &'a Arc<Instances>, replica: ReplicaId, now: &Leadership) -> Option<Self> {
         let leader = now.leader?;
         let group @ GroupId::Log { .. } = instances.group() else {
             return None;

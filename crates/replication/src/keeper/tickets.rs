@@ -9,14 +9,10 @@ use tokio::time::{Instant, sleep};
 
 use crate::group::{Dormant, Instances, Partner};
 use crate::pulse::TicketId;
-use crate::raft::machine::Machine;
 use crate::raft::wire::{Hibernate, Hibernated};
 
 /// Issues tickets again whenever they end, and wakes the group for a follower that needs Raft.
-pub(super) async fn keep<M: Machine>(
-    instances: &Arc<Instances<M>>,
-    dormant: &Dormant,
-) -> Infallible {
+pub(super) async fn keep(instances: &Arc<Instances>, dormant: &Dormant) -> Infallible {
     if dormant.followers().is_empty() {
         return std::future::pending().await;
     }
@@ -40,7 +36,7 @@ impl Drop for EndTickets<'_> {
 }
 
 /// Returns once the group needs a running leader.
-async fn keep_one<M: Machine>(instances: &Instances<M>, dormant: &Dormant, follower: &Partner) {
+async fn keep_one(instances: &Instances, dormant: &Dormant, follower: &Partner) {
     loop {
         let is_held = tokio::select! {
             is_held = Box::pin(issue(instances, dormant, follower)) => is_held,
@@ -54,18 +50,14 @@ async fn keep_one<M: Machine>(instances: &Instances<M>, dormant: &Dormant, follo
     }
 }
 
-async fn loses_quorum<M: Machine>(instances: &Instances<M>, dormant: &Dormant) {
+async fn loses_quorum(instances: &Instances, dormant: &Dormant) {
     while instances.holds_lease(dormant) {
         sleep(instances.election_timeout / 2).await;
     }
 }
 
 /// Tries until the follower holds a ticket. False where it has another log or vote, or its version cannot hibernate.
-async fn issue<M: Machine>(
-    instances: &Instances<M>,
-    dormant: &Dormant,
-    follower: &Partner,
-) -> bool {
+async fn issue(instances: &Instances, dormant: &Dormant, follower: &Partner) -> bool {
     while let Some(ticket) = follower.contact.issue().await {
         let sent = Instant::now();
         match ask(instances, dormant, follower, ticket.id()).await {
@@ -83,8 +75,8 @@ async fn issue<M: Machine>(
     false
 }
 
-async fn ask<M: Machine>(
-    instances: &Instances<M>,
+async fn ask(
+    instances: &Instances,
     dormant: &Dormant,
     follower: &Partner,
     ticket: TicketId,

@@ -15,19 +15,16 @@ use super::types::{Entry, Payload, StoredMembership};
 use crate::answer::{self, ProduceOutcome};
 
 /// What a replica knows by having applied its log.
-pub(crate) struct Applied<M> {
+pub(crate) struct Applied {
     pub(crate) position: Position,
-    pub(crate) machine: M,
-    /// Producers that were forgotten to make room, since somebody took note of that.
-    pub(crate) forgotten: usize,
+    pub(crate) machine: Machine,
 }
 
-impl<M: Machine> Applied<M> {
-    pub(crate) fn new(machine: M) -> Self {
+impl Applied {
+    pub(crate) fn new(machine: Machine) -> Self {
         Self {
             position: Position::default(),
             machine,
-            forgotten: 0,
         }
     }
 
@@ -81,7 +78,7 @@ impl<M: Machine> Applied<M> {
         let unstamped = || io::Error::other("a stored batch has no term");
         let term = header.term().ok_or_else(unstamped)?;
         self.position.high_watermark = header.end_offset();
-        self.forgotten += self.machine.batch(header);
+        self.machine.batch(header);
         Ok(Answer::Produced(ProduceOutcome::Appended {
             base_offset: header.base_offset(),
             records: u32::try_from(header.end_offset().since(header.base_offset()))

@@ -11,7 +11,6 @@ use openraft::network::{RPCOption, RaftNetworkV2};
 use openraft::raft::TransferLeaderRequest;
 use peers::RequestKind;
 
-use super::machine::Machine;
 use super::network::Network;
 use super::types::{RaftLogId, Vote};
 use crate::group::{Dormant, Instance};
@@ -27,7 +26,7 @@ pub(crate) struct Handover {
 
 impl Handover {
     /// To the voter with the longest log, as far as the instance knew; `None` where it led nobody.
-    pub(crate) fn of<M: Machine>(raft: &Instance<M>, replica: ReplicaId) -> Option<Self> {
+    pub(crate) fn of(raft: &Instance, replica: ReplicaId) -> Option<Self> {
         let metrics = raft.data_metrics();
         let metrics = metrics.borrow_watched();
         let known = raft.server_metrics().borrow_watched().vote;

@@ -57,7 +57,7 @@ struct Near {
 }
 
 impl LogReader {
-    pub(crate) fn new<M>(shared: &Shared<M>) -> Self {
+    pub(crate) fn new(shared: &Shared) -> Self {
         Self {
             log: shared.log.clone(),
             votes: shared.votes.clone(),

@@ -11,23 +11,22 @@ use segment_log::planted::{self, Bug};
 
 use super::decide::{Decided, Place, decide};
 use super::log_reader::LogReader;
-use super::machine::Machine;
 use super::persist::persist;
 use super::shared::Shared;
 use super::types::{Entry, RaftLogId, Types, Vote, from_raft, to_raft, to_term};
 
 /// The log of one group.
-pub(crate) struct LogStore<M> {
-    shared: Arc<Shared<M>>,
+pub(crate) struct LogStore {
+    shared: Arc<Shared>,
 }
 
-impl<M: Machine> LogStore<M> {
-    pub(crate) fn new(shared: Arc<Shared<M>>) -> Self {
+impl LogStore {
+    pub(crate) fn new(shared: Arc<Shared>) -> Self {
         Self { shared }
     }
 }
 
-impl<M: Machine> RaftLogStorage<Types> for LogStore<M> {
+impl RaftLogStorage<Types> for LogStore {
     type LogReader = LogReader;
 
     async fn get_log_state(&mut self) -> Result<LogState<Types>, io::Error> {
@@ -167,13 +166,13 @@ impl<M: Machine> RaftLogStorage<Types> for LogStore<M> {
 }
 
 /// As of what is applied: members are changed only once the change before is.
-fn has_one_member<M: Machine>(shared: &Shared<M>) -> bool {
+fn has_one_member(shared: &Shared) -> bool {
     let applied = shared.applied.read();
     applied.position.membership.membership().nodes().count() == 1
 }
 
 /// The offset behind an entry that is about to be purged. Blocks.
-fn offset_behind<M: Machine>(shared: &Shared<M>, index: LogIndex) -> Result<Offset, ReadLogError> {
+fn offset_behind(shared: &Shared, index: LogIndex) -> Result<Offset, ReadLogError> {
     {
         // The log goes up to where the snapshot stands, unless that has moved on since. Then nothing need be read: there may
         // be no file handle left to read it with.

@@ -12,40 +12,121 @@ use crate::producers::Producers;
 use crate::state_group::StateMachine;
 
 /// The part of a group's state that differs between the kinds.
-pub(crate) trait Machine: Send + Sync + 'static {
-    /// A batch of records was committed. Returns how many producers were forgotten to make room.
-    fn batch(&mut self, header: &BatchHeader) -> usize;
+pub(crate) enum Machine {
+    Partition {
+        state: Partition,
+        /// Producers evicted since the last [`Machine::take_forgotten`]. A `u32` here shares a word with the enum's tag, so
+        /// the tag costs a partition no memory.
+        forgotten: u32,
+    },
+    Commands(Arc<dyn SharedMachine>),
+}
+
+impl Machine {
+    /// An empty partition.
+    pub(crate) fn partition() -> Self {
+        Self::Partition {
+            state: Partition::default(),
+            forgotten: 0,
+        }
+    }
+
+    /// A state group's machine. The caller may keep a typed handle for reads.
+    pub(crate) fn commands(machine: Arc<RwLock<impl StateMachine>>) -> Self {
+        Self::Commands(machine)
+    }
+
+    /// A batch of records was committed.
+    pub(crate) fn batch(&mut self, header: &BatchHeader) {
+        if let Self::Partition { state, forgotten } = self {
+            let evicted = u32::try_from(state.producers.record(header)).unwrap_or(u32::MAX);
+            *forgotten = forgotten.saturating_add(evicted);
+        }
+    }
+
+    /// Returns how many producers were evicted since the last call.
+    pub(crate) fn take_forgotten(&mut self) -> usize {
+        match self {
+            Self::Partition { forgotten, .. } => std::mem::take(forgotten) as usize,
+            Self::Commands(_) => 0,
+        }
+    }
 
     /// A log start was committed, with the high watermark there; returns the log start now in force.
-    fn log_start(&mut self, start: LogStart, high_watermark: Offset) -> Offset;
+    pub(crate) fn log_start(&mut self, start: LogStart, high_watermark: Offset) -> Offset {
+        if let Self::Partition { state, .. } = self {
+            state.producers.expire(start.producers_below);
+            state.log_start = state.log_start.max(start.to.min(high_watermark));
+        }
+        self.first_offset()
+    }
 
     /// A command was committed; returns its answer.
     ///
     /// # Errors
     /// A text, where it cannot be read.
-    fn command(&mut self, command: &[u8]) -> Result<Bytes, String>;
+    pub(crate) fn command(&mut self, command: &[u8]) -> Result<Bytes, String> {
+        match self {
+            Self::Partition { .. } => Ok(Bytes::new()),
+            Self::Commands(machine) => machine.apply(command),
+        }
+    }
 
     /// The producers as of the last committed entry.
-    fn producers(&self) -> Producers;
+    pub(crate) fn producers(&self) -> Producers {
+        match self {
+            Self::Partition { state, .. } => state.producers.clone(),
+            Self::Commands(_) => Producers::default(),
+        }
+    }
+
+    /// Whether there is a producer whose last batch stands below this offset.
+    pub(crate) fn producers_below(&self, offset: Offset) -> bool {
+        matches!(self, Self::Partition { state, .. } if state.producers.any_below(offset))
+    }
 
     /// The first offset that clients may read.
-    fn first_offset(&self) -> Offset;
+    pub(crate) fn first_offset(&self) -> Offset {
+        self.keeps_log_from().unwrap_or(Offset::ZERO)
+    }
 
     /// Everything below is gone from the log.
-    fn purged_below(&mut self, offset: Offset);
+    pub(crate) fn purged_below(&mut self, offset: Offset) {
+        if let Self::Partition { state, .. } = self {
+            state.log_start = state.log_start.max(offset);
+        }
+    }
 
     /// Whether the log is needed from this offset on, or only behind the newest checkpoint.
-    fn keeps_log_from(&self) -> Option<Offset>;
+    pub(crate) fn keeps_log_from(&self) -> Option<Offset> {
+        match self {
+            Self::Partition { state, .. } => Some(state.log_start),
+            Self::Commands(_) => None,
+        }
+    }
 
-    fn encode(&self, bytes: &mut BytesMut);
+    pub(crate) fn encode(&self, bytes: &mut BytesMut) {
+        match self {
+            Self::Partition { state, .. } => state.encode(bytes),
+            Self::Commands(machine) => bytes.put(machine.snapshot()),
+        }
+    }
 
     /// Replaces the state by an encoded one.
-    fn restore(&mut self, bytes: &[u8]) -> Result<(), String>;
+    pub(crate) fn restore(&mut self, bytes: &[u8]) -> Result<(), String> {
+        match self {
+            Self::Partition { state, .. } => state.restore(bytes),
+            Self::Commands(machine) => machine.restore(bytes),
+        }
+    }
 
     /// Another one as it is before the first entry: to try out on it what came from elsewhere.
-    fn blank(&self) -> Self
-    where
-        Self: Sized;
+    pub(crate) fn blank(&self) -> Self {
+        match self {
+            Self::Partition { .. } => Self::partition(),
+            Self::Commands(machine) => machine.blank(),
+        }
+    }
 }
 
 /// A partition: `u64 log start`, then the producers, then the manifest of settled segments: `u32 count`, 0 until there are
@@ -57,43 +138,6 @@ pub(crate) struct Partition {
 }
 
 impl Partition {
-    /// Whether there is a producer whose last batch stands below this offset.
-    pub(crate) fn producers_below(&self, offset: Offset) -> bool {
-        self.producers.any_below(offset)
-    }
-}
-
-impl Machine for Partition {
-    fn batch(&mut self, header: &BatchHeader) -> usize {
-        self.producers.record(header)
-    }
-
-    fn log_start(&mut self, start: LogStart, high_watermark: Offset) -> Offset {
-        self.producers.expire(start.producers_below);
-        self.log_start = self.log_start.max(start.to.min(high_watermark));
-        self.log_start
-    }
-
-    fn command(&mut self, _command: &[u8]) -> Result<Bytes, String> {
-        Ok(Bytes::new())
-    }
-
-    fn producers(&self) -> Producers {
-        self.producers.clone()
-    }
-
-    fn first_offset(&self) -> Offset {
-        self.log_start
-    }
-
-    fn purged_below(&mut self, offset: Offset) {
-        self.log_start = self.log_start.max(offset);
-    }
-
-    fn keeps_log_from(&self) -> Option<Offset> {
-        Some(self.log_start)
-    }
-
     fn encode(&self, bytes: &mut BytesMut) {
         bytes.put_u64(self.log_start.get());
         self.producers.encode(bytes);
@@ -114,27 +158,14 @@ impl Machine for Partition {
         }
         Ok(())
     }
-
-    fn blank(&self) -> Self {
-        Self::default()
-    }
 }
 
 /// A state group's machine, whichever that is: the code of a group is large, and there once for all of them.
-pub(crate) struct Commands(Arc<dyn SharedMachine>);
-
-impl Commands {
-    /// A machine that its owner looks at, too.
-    pub(crate) fn to(machine: Arc<RwLock<impl StateMachine>>) -> Self {
-        Self(machine)
-    }
-}
-
-trait SharedMachine: Send + Sync {
+pub(crate) trait SharedMachine: Send + Sync {
     fn apply(&self, command: &[u8]) -> Result<Bytes, String>;
     fn snapshot(&self) -> Bytes;
     fn restore(&self, bytes: &[u8]) -> Result<(), String>;
-    fn blank(&self) -> Commands;
+    fn blank(&self) -> Machine;
 }
 
 impl<M: StateMachine> SharedMachine for RwLock<M> {
@@ -150,54 +181,19 @@ impl<M: StateMachine> SharedMachine for RwLock<M> {
         self.write().restore(bytes)
     }
 
-    fn blank(&self) -> Commands {
-        Commands(Arc::new(Self::new(M::default())))
-    }
-}
-
-impl Machine for Commands {
-    fn batch(&mut self, _header: &BatchHeader) -> usize {
-        0
-    }
-
-    fn log_start(&mut self, _start: LogStart, _high_watermark: Offset) -> Offset {
-        Offset::ZERO
-    }
-
-    fn command(&mut self, command: &[u8]) -> Result<Bytes, String> {
-        self.0.apply(command)
-    }
-
-    fn producers(&self) -> Producers {
-        Producers::default()
-    }
-
-    fn first_offset(&self) -> Offset {
-        Offset::ZERO
-    }
-
-    fn purged_below(&mut self, _offset: Offset) {}
-
-    fn keeps_log_from(&self) -> Option<Offset> {
-        None
-    }
-
-    fn encode(&self, bytes: &mut BytesMut) {
-        bytes.put(self.0.snapshot());
-    }
-
-    fn restore(&mut self, bytes: &[u8]) -> Result<(), String> {
-        self.0.restore(bytes)
-    }
-
-    fn blank(&self) -> Self {
-        self.0.blank()
+    fn blank(&self) -> Machine {
+        Machine::commands(Arc::new(Self::new(M::default())))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_tag_shares_a_word_with_the_count_of_forgotten_producers() {
+        assert!(size_of::<Machine>() <= size_of::<Partition>() + size_of::<u64>());
+    }
 
     #[test]
     fn a_partition_reads_back_with_and_without_a_manifest_and_no_cut_of_it_panics() {

@@ -9,7 +9,6 @@ use segment_log::{
 };
 use thiserror::Error;
 
-use super::machine::Machine;
 use super::shared::{Shared, blocking};
 
 /// How long space is waited for between two tries; nobody tells when there is some.
@@ -26,9 +25,9 @@ pub(crate) enum Failure {
 }
 
 /// Does a disk action on a thread that may block, until it is done, has failed for good, or the group is stopped.
-pub(crate) async fn persist<M: Machine>(
-    shared: &Arc<Shared<M>>,
-    act: impl Fn(&Shared<M>) -> Result<(), Failure> + Clone + Send + 'static,
+pub(crate) async fn persist(
+    shared: &Arc<Shared>,
+    act: impl Fn(&Shared) -> Result<(), Failure> + Clone + Send + 'static,
 ) -> io::Result<()> {
     loop {
         let (shared_there, act) = (shared.clone(), act.clone());

@@ -16,10 +16,10 @@ use crate::error::OpenGroupError;
 ///
 /// # Errors
 /// Nothing that is stored leads up to the first entry of the log.
-pub(crate) fn recover<M: Machine>(
+pub(crate) fn recover(
     log: &Log,
-    machine: M,
-) -> Result<(Applied<M>, Option<StoredSnapshot>), OpenGroupError> {
+    machine: Machine,
+) -> Result<(Applied, Option<StoredSnapshot>), OpenGroupError> {
     let mut applied = Applied::new(machine);
     let newest = newest_checkpoint(log)?;
     if let Some(newest) = &newest {

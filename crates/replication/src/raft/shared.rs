@@ -15,7 +15,6 @@ use super::apply::Applied;
 use super::checkpoint::Position;
 use super::decide;
 use super::entry;
-use super::machine::Machine;
 use super::pace::Pace;
 use super::persist::Failure;
 use super::replay::Replay;
@@ -68,13 +67,13 @@ impl StoredSnapshot {
 }
 
 /// A group's state.
-pub(crate) struct Shared<M> {
+pub(crate) struct Shared {
     pub(crate) log: Log,
     pub(crate) votes: GroupVotes,
     pub(crate) clock: Arc<dyn Clock>,
     /// The first entry behind the state that the group was opened or has hibernated with.
     pub(crate) opened_at: Mutex<LogIndex>,
-    pub(crate) applied: RwLock<Applied<M>>,
+    pub(crate) applied: RwLock<Applied>,
     /// The producers as of the log's very end.
     pub(crate) tail: Mutex<Producers>,
     pub(crate) committed: Arc<Mutex<Option<RaftLogId>>>,
@@ -112,12 +111,12 @@ pub(crate) struct Shared<M> {
     commands: OnceLock<watch::Sender<u64>>,
 }
 
-impl<M: Machine> Shared<M> {
+impl Shared {
     pub(crate) fn new(
         log: Log,
         votes: GroupVotes,
         clock: Arc<dyn Clock>,
-        applied: Applied<M>,
+        applied: Applied,
         snapshot: Option<StoredSnapshot>,
         pace: Arc<Pace>,
         newcomer: Newcomer,

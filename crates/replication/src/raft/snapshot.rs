@@ -10,12 +10,11 @@ use segment_log::CheckpointError;
 use segment_log::planted::{self, Bug};
 
 use super::checkpoint::Position;
-use super::machine::Machine;
 use super::persist::Failure;
 use super::shared::{Shared, StoredSnapshot};
 use super::types::{RaftLogId, from_raft};
 
-impl<M: Machine> Shared<M> {
+impl Shared {
     /// Stores the state as of a segment's base. A failure costs time at the next start, and keeps segments from going;
     /// false: it is worth another try.
     pub(crate) fn store_checkpoint(&self, base: LogIndex, state: &[u8]) -> bool {

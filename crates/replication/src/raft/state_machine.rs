@@ -11,15 +11,14 @@ use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::forgotten::Forgotten;
-use super::machine::Machine;
 use super::persist::persist;
 use super::proposal::Answer;
 use super::shared::{Shared, blocking};
 use super::types::{RaftLogId, Snapshot, SnapshotMeta, StoredMembership, Types};
 
 /// The state machine of one group.
-pub(crate) struct StateMachine<M> {
-    shared: Arc<Shared<M>>,
+pub(crate) struct StateMachine {
+    shared: Arc<Shared>,
     bases: Bases,
     forgotten: Forgotten,
     /// Tells, once it is dropped, that nothing more is applied.
@@ -33,8 +32,8 @@ struct Bases {
     last: Option<LogIndex>,
 }
 
-impl<M: Machine> StateMachine<M> {
-    pub(crate) fn new(shared: Arc<Shared<M>>, alive: TaskTrackerToken) -> Self {
+impl StateMachine {
+    pub(crate) fn new(shared: Arc<Shared>, alive: TaskTrackerToken) -> Self {
         Self {
             shared,
             bases: Bases::default(),
@@ -72,9 +71,9 @@ impl<M: Machine> StateMachine<M> {
     }
 }
 
-impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
+impl RaftStateMachine<Types> for StateMachine {
     type SnapshotData = Bytes;
-    type SnapshotBuilder = SnapshotBuilder<M>;
+    type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> Result<(Option<RaftLogId>, StoredMembership), io::Error> {
         let applied = self.shared.applied.read();
@@ -93,7 +92,7 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
             let answer = {
                 let mut applied = self.shared.applied.write();
                 let answer = applied.apply(&entry)?;
-                forgotten += std::mem::take(&mut applied.forgotten);
+                forgotten += applied.machine.take_forgotten();
                 answer
             };
             commands += u64::from(matches!(answer, Answer::Command(_)));
@@ -116,7 +115,7 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
     }
 
     /// The snapshot that the keeper has stored; `force` asks for one of what is applied now.
-    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder<M>> {
+    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
         if !force && self.shared.snapshot.lock().is_none() {
             return None;
         }
@@ -126,7 +125,7 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
         })
     }
 
-    async fn get_snapshot_builder(&mut self) -> SnapshotBuilder<M> {
+    async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
         SnapshotBuilder {
             shared: self.shared.clone(),
             of_applied: false,
@@ -149,7 +148,7 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
     }
 }
 
-fn current<M>(shared: &Shared<M>) -> Option<Snapshot> {
+fn current(shared: &Shared) -> Option<Snapshot> {
     let stored = shared.snapshot.lock().clone()?;
     Some(Snapshot {
         meta: stored.position.meta(),
@@ -158,12 +157,12 @@ fn current<M>(shared: &Shared<M>) -> Option<Snapshot> {
 }
 
 /// Hands out the stored snapshot, so that a disk which refuses a new one stops nothing.
-pub(crate) struct SnapshotBuilder<M> {
-    shared: Arc<Shared<M>>,
+pub(crate) struct SnapshotBuilder {
+    shared: Arc<Shared>,
     of_applied: bool,
 }
 
-impl<M: Machine> RaftSnapshotBuilder<Types> for SnapshotBuilder<M> {
+impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     type SnapshotData = Bytes;
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {

@@ -13,12 +13,11 @@ use tokio::time::sleep;
 use super::super::tests::open_on;
 use super::super::{Group, Stop};
 use crate::process::SimulatedProcess;
-use crate::raft::machine::Partition;
 use crate::raft::proposal::{LogStart, Proposal};
 use crate::raft::responder::Proposer;
 
 /// Proposes, and waits for no answer.
-async fn propose(group: &Group<Partition>, proposal: Proposal) {
+async fn propose(group: &Group, proposal: Proposal) {
     let term = group.serving_term().unwrap();
     let (answer, _) = oneshot::channel();
     let bytes = None;

@@ -8,7 +8,7 @@ use segment_log::LogSettings;
 use segment_log::disk::SimulatedDisk;
 use tokio::runtime::Handle;
 
-use super::super::machine::Partition;
+use super::super::machine::Machine;
 use super::super::types::Vote;
 use super::harness::{Store, simulated};
 use crate::group::tests::surroundings;
@@ -56,7 +56,7 @@ async fn a_group_opens_without_the_entries_that_contradict_its_snapshot() {
             settings: LogSettings::default(),
             start: GroupStart::alone(ReplicaId::new(0)),
         };
-        let group = Group::open(around, Handle::current(), opening, Partition::default());
+        let group = Group::open(around, Handle::current(), opening, Machine::partition());
         let group = group
             .await
             .unwrap_or_else(|error| panic!("{terms:?}: {error}"));

@@ -17,7 +17,7 @@ use tokio_util::task::TaskTracker;
 use super::super::apply::Applied;
 use super::super::entry;
 use super::super::log_store::LogStore;
-use super::super::machine::Partition;
+use super::super::machine::Machine;
 use super::super::pace::Pace;
 use super::super::proposal::Proposal;
 use super::super::recover::recover;
@@ -30,9 +30,9 @@ use crate::group::Newcomer;
 /// A group's parts. `directory` keeps the sync threads alive.
 pub(crate) struct Store {
     pub(crate) directory: Arc<LogDirectory>,
-    pub(crate) shared: Arc<Shared<Partition>>,
-    pub(crate) log: LogStore<Partition>,
-    pub(crate) machine: StateMachine<Partition>,
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) log: LogStore,
+    pub(crate) machine: StateMachine,
 }
 
 /// With no sync thread nothing is synced but by who demands it.
@@ -60,7 +60,7 @@ pub(crate) fn open_at_pace(
     let log = directory
         .open_log(Path::new("partitions/t/0"), settings)
         .unwrap();
-    let (applied, snapshot): (Applied<Partition>, _) = recover(&log, Partition::default()).unwrap();
+    let (applied, snapshot): (Applied, _) = recover(&log, Machine::partition()).unwrap();
     let pace = Arc::new(Pace::new(bytes_per_second));
     let newcomer = Newcomer::open(disk, log.path(), false).unwrap();
     let shared = Shared::new(log, votes, clock, applied, snapshot, pace, newcomer);

@@ -11,7 +11,7 @@ use segment_log::disk::SimulatedDisk;
 use segment_log::{Log, LogDirectory, LogDirectorySettings, LogSettings};
 
 use super::super::apply::Applied;
-use super::super::machine::Partition;
+use super::super::machine::Machine;
 use super::super::recover::recover;
 use super::super::types::{Payload, Vote, from_raft};
 use super::harness::{id, simulated};
@@ -260,7 +260,7 @@ async fn a_snapshot_from_before_the_log_begins_is_refused_at_a_start_also_where_
         purged.unwrap();
         let log = reopened(&disk);
         assert!(!log.checkpoints().unwrap().is_empty());
-        let refused = recover(&log, Partition::default()).err();
+        let refused = recover(&log, Machine::partition()).err();
         // Another replica has one that can be used.
         let suspect = refused.map(|error| error.suspect().map(Path::to_owned));
         let expected = (!opens).then(|| Some(log.snapshot_file()));
@@ -282,7 +282,7 @@ fn reopened(disk: &SimulatedDisk) -> Log {
 
 #[test]
 fn an_entry_is_applied_once() {
-    let mut applied = Applied::new(Partition::default());
+    let mut applied = Applied::new(Machine::partition());
     let blank = |index| openraft::Entry {
         log_id: id(1, index),
         payload: Payload::Blank,

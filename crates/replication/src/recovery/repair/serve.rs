@@ -11,18 +11,13 @@ use segment_log::Log;
 
 use super::wire::{Ask, Entries, Snapshot, Standing};
 use crate::group::Group;
-use crate::raft::machine::Machine;
 use crate::raft::shared::blocking;
 
 /// The most entries that are sent at once, in bytes, unless a single one is larger.
 pub(super) const ENTRIES_BYTES_MAX: usize = 1 << 20;
 
 /// Answers one question.
-pub(crate) async fn answer<M: Machine>(
-    group: Arc<Group<M>>,
-    request: PeerRequest,
-    reply: ReplySlot,
-) {
+pub(crate) async fn answer(group: Arc<Group>, request: PeerRequest, reply: ReplySlot) {
     let log = group.shared.log.clone();
     reply.settle(match Ask::decode(&request.head) {
         Some(Ask::Entries { first, end }) => entries(log, first, end).await,
@@ -44,7 +39,7 @@ pub(crate) async fn snapshot(log: Log) -> Result<PeerReply, String> {
     Ok(Snapshot(bytes).encode())
 }
 
-fn stored<M: Machine>(group: &Group<M>) -> Option<Bytes> {
+fn stored(group: &Group) -> Option<Bytes> {
     let snapshot = group.shared.snapshot.lock();
     snapshot.as_ref().map(|stored| stored.bytes.clone())
 }
@@ -78,7 +73,7 @@ pub(crate) async fn holdings(log: Log) -> Result<PeerReply, String> {
     Ok(holdings.map_err(|error| error.to_string())?.encode())
 }
 
-async fn standing<M: Machine>(group: &Group<M>) -> Result<PeerReply, String> {
+async fn standing(group: &Group) -> Result<PeerReply, String> {
     let term = group.serving_term().map_err(|error| error.to_string())?;
     let raft = group.instances.awake().await;
     let raft = raft.map_err(|error| error.to_string())?;
