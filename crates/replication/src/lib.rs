@@ -17,6 +17,7 @@ mod error;
 #[doc(hidden)]
 pub mod fuzzing;
 mod group;
+mod group_handle;
 mod inbox;
 mod keeper;
 mod log_group;
@@ -39,6 +40,7 @@ pub use error::{
     OpenGroupError, OpenReplicationError, ProposeError, ReadIndexError, ReconfigureError,
     RemoveGroupError, TransferError,
 };
+pub use group_handle::GroupHandle;
 pub use log_group::{Admission, LogGroup};
 pub use members::{Follower, GroupStart, Members, Reconfigured};
 pub use recovery::repair::OtherReplicas;

@@ -1,5 +1,6 @@
 //! A partition's group: its segment files are its Raft log.
 
+use std::ops::Deref;
 use std::sync::Arc;
 
 use model::batch::Batch;
@@ -11,12 +12,12 @@ use tokio::sync::{oneshot, watch};
 
 use crate::answer::AnswerSink;
 use crate::byte_budget::ByteShare;
-use crate::error::{ProposeError, ReadIndexError, ReconfigureError, TransferError};
+use crate::error::{ProposeError, ReadIndexError};
 use crate::group::{Group, unanswered};
-use crate::members::{Follower, Members, Reconfigured};
+use crate::group_handle::GroupHandle;
 use crate::raft::proposal::{Answer, LogStart, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};
-use crate::status::{GroupEnds, GroupStatus};
+use crate::status::GroupEnds;
 
 /// How far a search by timestamp reads on at a time, in bytes.
 const SEARCH_BYTES: usize = 1 << 20;
@@ -24,7 +25,15 @@ const SEARCH_BYTES: usize = 1 << 20;
 /// A handle to a log group. Clones share it.
 #[derive(Clone)]
 pub struct LogGroup {
-    group: Arc<Group>,
+    handle: GroupHandle,
+}
+
+impl Deref for LogGroup {
+    type Target = GroupHandle;
+
+    fn deref(&self) -> &GroupHandle {
+        &self.handle
+    }
 }
 
 /// A batch's share of a group's uncommitted bytes, and the term to propose it in.
@@ -66,7 +75,8 @@ impl Admission<'_> {
 
 impl LogGroup {
     pub(crate) fn new(group: Arc<Group>) -> Self {
-        Self { group }
+        let handle = GroupHandle { group };
+        Self { handle }
     }
 
     /// Waits until the group takes a batch of so many bytes: while this replica, just elected, learns what was committed
@@ -154,48 +164,6 @@ impl LogGroup {
         oldest.last().map_or(Offset::ZERO, |last| last.end_offset)
     }
 
-    /// Waits until this replica serves the group, or the group has stopped; returns the status then.
-    pub async fn serving(&self) -> GroupStatus {
-        self.group.serving().await
-    }
-
-    /// The group's members, as far as this replica knows; in the midst of a change, those before and after it.
-    pub fn members(&self) -> Members {
-        self.group.members()
-    }
-
-    /// What the leader knows of the other members; empty where this replica does not lead.
-    pub fn followers(&self) -> Vec<Follower> {
-        self.group.followers()
-    }
-
-    /// Does one step towards the wanted members; to be called again until it says [`Reconfigured::Done`]. One step of a
-    /// group is done at a time, and each is committed: whoever leads next can go on.
-    ///
-    /// # Errors
-    /// [`ReconfigureError`].
-    pub async fn reconfigure(&self, wanted: &Members) -> Result<Reconfigured, ReconfigureError> {
-        self.group.reconfigure(wanted).await
-    }
-
-    /// Lets another voter lead; when this returns `Ok`, this replica does not. Meanwhile proposals are refused.
-    ///
-    /// # Errors
-    /// [`TransferError`]; given up after an election timeout.
-    pub async fn transfer_leadership(&self, to: ReplicaId) -> Result<(), TransferError> {
-        self.group.transfer_leadership(to).await
-    }
-
-    /// The group now.
-    pub fn status(&self) -> GroupStatus {
-        self.group.status()
-    }
-
-    /// Whether this replica may answer clients: [`GroupStatus::serves`], without the rest of the status.
-    pub fn serves(&self) -> bool {
-        self.group.serves()
-    }
-
     /// Who leads, as far as this replica knows, and the newest term that it knows.
     pub fn leader(&self) -> (Option<ReplicaId>, Term) {
         self.group.leader()
@@ -225,18 +193,6 @@ impl LogGroup {
                 std::future::pending::<()>().await;
             }
         }
-    }
-
-    /// Whether this replica leads, as a quorum has said a moment ago. A leader that was cut off or paused does not know
-    /// that another leads, and its high watermark is an old one: ask [`LogGroup::latest`] then.
-    pub fn is_confirmed(&self) -> bool {
-        self.group.is_confirmed()
-    }
-
-    /// Whether the leader that this replica knows was heard lately: by a quorum within an election timeout where it is this one,
-    /// else by this one within three.
-    pub fn hears_leader(&self) -> bool {
-        self.group.hears_leader()
     }
 
     /// The high watermark, confirmed by a quorum to be the newest: for ListOffsets(latest).

@@ -112,7 +112,7 @@ impl Replication {
     }
 
     /// Opens, or creates as `start` says, the group at `partitions/<topic id>/<partition>`.
-    /// It may not serve yet when this returns: see [`LogGroup::serving`].
+    /// It may not serve yet when this returns: see [`GroupHandle::serving`](crate::GroupHandle::serving).
     ///
     /// The more `neighbours` there are, groups on the same brokers, the slower the group's heart beats, and the longer an
     /// election takes. All its replicas must be told the same number, always: a voter less patient than the leader

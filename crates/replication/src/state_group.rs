@@ -2,6 +2,7 @@
 
 pub(crate) mod forward;
 
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,10 +14,9 @@ use segment_log::LogSettings;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::error::{ProposeError, ReadIndexError, ReconfigureError, TransferError};
+use crate::error::{ProposeError, ReadIndexError};
 use crate::group::Group;
-use crate::members::{Follower, Members, Reconfigured};
-use crate::status::GroupStatus;
+use crate::group_handle::GroupHandle;
 
 /// The state is stored, and the log before it deleted, each time this many bytes of commands were written.
 const SEGMENT_BYTES: u64 = 1 << 20;
@@ -46,14 +46,15 @@ pub trait StateMachine: Default + Send + Sync + 'static {
 
 /// A handle to a state group. Clones share it.
 pub struct StateGroup<M: StateMachine> {
-    group: Arc<Group>,
+    handle: GroupHandle,
     machine: Arc<RwLock<M>>,
 }
 
 impl<M: StateMachine> StateGroup<M> {
     /// Of a group whose commands go to this machine.
     pub(crate) fn new(group: Arc<Group>, machine: Arc<RwLock<M>>) -> Self {
-        Self { group, machine }
+        let handle = GroupHandle { group };
+        Self { handle, machine }
     }
 
     /// Proposes a command and waits for its answer. Where another replica leads, the command is sent there, once.
@@ -129,22 +130,6 @@ impl<M: StateMachine> StateGroup<M> {
         self.group.confirm().await
     }
 
-    /// Whether this replica leads, as a quorum has said a moment ago.
-    pub fn is_confirmed(&self) -> bool {
-        self.group.is_confirmed()
-    }
-
-    /// Whether the leader that this replica knows was heard lately: by a quorum within an election timeout where it is this one,
-    /// else by this one within three.
-    pub fn hears_leader(&self) -> bool {
-        self.group.hears_leader()
-    }
-
-    /// Whether this replica leads and knows all that is committed: [`GroupStatus::serves`], without the rest of the status.
-    pub fn serves(&self) -> bool {
-        self.group.serves()
-    }
-
     /// Who leads, as far as this replica knows.
     pub fn leader(&self) -> Option<ReplicaId> {
         self.group.leader().0
@@ -154,49 +139,20 @@ impl<M: StateMachine> StateGroup<M> {
     pub async fn stops_serving(&self) {
         self.group.stops_serving().await;
     }
+}
 
-    /// Waits until this replica serves the group, or the group has stopped; returns the status then.
-    pub async fn serving(&self) -> GroupStatus {
-        self.group.serving().await
-    }
+impl<M: StateMachine> Deref for StateGroup<M> {
+    type Target = GroupHandle;
 
-    /// The group's members, as far as this replica knows; in the midst of a change, those before and after it.
-    pub fn members(&self) -> Members {
-        self.group.members()
-    }
-
-    /// What the leader knows of the other members; empty where this replica does not lead.
-    pub fn followers(&self) -> Vec<Follower> {
-        self.group.followers()
-    }
-
-    /// Does one step towards the wanted members; to be called again until it says [`Reconfigured::Done`]. One step of a
-    /// group is done at a time, and each is committed: whoever leads next can go on.
-    ///
-    /// # Errors
-    /// [`ReconfigureError`].
-    pub async fn reconfigure(&self, wanted: &Members) -> Result<Reconfigured, ReconfigureError> {
-        self.group.reconfigure(wanted).await
-    }
-
-    /// Lets another voter lead; when this returns `Ok`, this replica does not. Meanwhile proposals are refused.
-    ///
-    /// # Errors
-    /// [`TransferError`]; given up after an election timeout.
-    pub async fn transfer_leadership(&self, to: ReplicaId) -> Result<(), TransferError> {
-        self.group.transfer_leadership(to).await
-    }
-
-    /// The group now; its offsets are all zero.
-    pub fn status(&self) -> GroupStatus {
-        self.group.status()
+    fn deref(&self) -> &GroupHandle {
+        &self.handle
     }
 }
 
 impl<M: StateMachine> Clone for StateGroup<M> {
     fn clone(&self) -> Self {
         Self {
-            group: self.group.clone(),
+            handle: self.handle.clone(),
             machine: self.machine.clone(),
         }
     }
