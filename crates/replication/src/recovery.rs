@@ -6,3 +6,38 @@
 pub(crate) mod doubt;
 pub(crate) mod repair;
 mod stand_in;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use model::GroupId;
+use segment_log::LogSettings;
+use tokio::runtime::Handle;
+
+use self::repair::ask::{OtherReplicas, Others};
+use crate::group::Surroundings;
+
+/// How soon others are asked again.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The replica that a repair or readmission task recovers, and the replicas it may copy from.
+pub(crate) struct RecoveringReplica {
+    pub(crate) around: Surroundings,
+    pub(crate) home: Handle,
+    pub(crate) group: GroupId,
+    pub(crate) path: PathBuf,
+    /// Of its vote.
+    pub(crate) key: Vec<u8>,
+    pub(crate) settings: LogSettings,
+    pub(crate) others: OtherReplicas,
+}
+
+impl RecoveringReplica {
+    fn others(&self) -> Others {
+        Others {
+            peers: self.around.peers.clone(),
+            group: self.group,
+            replicas: self.others.clone(),
+        }
+    }
+}

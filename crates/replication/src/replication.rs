@@ -27,8 +27,9 @@ use crate::raft::config::Configs;
 use crate::raft::machine::Machine;
 use crate::raft::pace::Pace;
 use crate::raft::votes::Votes;
-use crate::recovery::doubt::{DoubtEnded, DoubtTask, Doubtful};
-use crate::recovery::repair::{OtherReplicas, RepairTask, Repairing};
+use crate::recovery::RecoveringReplica;
+use crate::recovery::doubt::{DoubtEnded, DoubtTask};
+use crate::recovery::repair::{OtherReplicas, RepairTask};
 use crate::settings::{self, ReplicationSettings};
 use crate::state_group::{self, StateGroup, StateMachine};
 
@@ -213,17 +214,16 @@ impl Replication {
         others: OtherReplicas,
         suspects: Vec<PathBuf>,
     ) {
-        let what = Repairing {
+        let what = RecoveringReplica {
             around: self.around.clone(),
             home: self.next_home(),
             group: GroupId::Log { topic, partition },
             path: log_path(topic, partition),
             key: log_key(topic, partition),
             settings,
-            suspects,
             others,
         };
-        self.repair_group(what).await;
+        self.repair_group(what, suspects).await;
     }
 
     /// The same for the state group number `id` at `state/<name>`.
@@ -234,20 +234,19 @@ impl Replication {
         others: OtherReplicas,
         suspects: Vec<PathBuf>,
     ) {
-        let what = Repairing {
+        let what = RecoveringReplica {
             around: self.around.clone(),
             home: self.next_home(),
             group: GroupId::State(id),
             path: state_path(name),
             key: state_key(name),
             settings: state_group::log_settings(),
-            suspects,
             others,
         };
-        self.repair_group(what).await;
+        self.repair_group(what, suspects).await;
     }
 
-    async fn repair_group(&self, what: Repairing) {
+    async fn repair_group(&self, what: RecoveringReplica, suspects: Vec<PathBuf>) {
         let path = what.path.clone();
         // Nobody opens it before the repair does: what it noted of its durable end may not be on the disk yet.
         let Some(open) = self.take_place(&path) else {
@@ -270,7 +269,7 @@ impl Replication {
         }
         groups.open.insert(path, Some(task.clone()));
         // Under the lock: whoever stops it finds it begun.
-        task.begin(what, free);
+        task.begin(what, suspects, free);
     }
 
     /// Waits, in the background, until a replica that is in doubt since the run `since` may start: the group stays stopped,
@@ -286,7 +285,7 @@ impl Replication {
     ) {
         let path = log_path(topic, partition);
         let task = DoubtTask::new(since, accepted);
-        let what = Doubtful {
+        let what = RecoveringReplica {
             around: self.around.clone(),
             home: self.next_home(),
             group: GroupId::Log { topic, partition },

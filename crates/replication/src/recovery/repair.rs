@@ -21,7 +21,7 @@ mod task;
 pub(crate) mod wire;
 
 pub use ask::OtherReplicas;
-pub(crate) use task::{RepairTask, Repairing};
+pub(crate) use task::RepairTask;
 
 /// For the fuzz targets: how many kinds of message the bytes are.
 pub(crate) fn sound(bytes: &[u8]) -> usize {

@@ -1,27 +1,21 @@
 //! The task that waits until a replica in doubt may start.
 
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use model::{Durability, GroupId, Term};
+use model::{Durability, Term};
 use segment_log::{Log, LogSettings};
-use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use super::door::Door;
 use super::follow::{Followed, Following};
 use crate::error::is_damage;
-use crate::group::{InDoubt, Stop, Surroundings};
+use crate::group::{InDoubt, Stop};
 use crate::process;
 use crate::raft::shared::blocking;
 use crate::raft::types::{Vote, to_term};
-use crate::recovery::repair::ask::{OtherReplicas, Others};
 use crate::recovery::stand_in::StandIn;
-
-/// How soon others are asked again.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+use crate::recovery::{RETRY_INTERVAL, RecoveringReplica};
 
 /// Stands in the place of a group while its replica is in doubt.
 pub(crate) struct DoubtTask {
@@ -40,18 +34,6 @@ pub(crate) enum DoubtEnded {
     Otherwise,
 }
 
-/// Which replica is in doubt, and who can help.
-pub(crate) struct Doubtful {
-    pub(crate) around: Surroundings,
-    pub(crate) home: Handle,
-    pub(crate) group: GroupId,
-    pub(crate) path: PathBuf,
-    /// Of its vote.
-    pub(crate) key: Vec<u8>,
-    pub(crate) settings: LogSettings,
-    pub(crate) others: OtherReplicas,
-}
-
 impl DoubtTask {
     pub(crate) fn new(since: u64, accepted: u64) -> Arc<Self> {
         let state = InDoubt {
@@ -68,7 +50,7 @@ impl DoubtTask {
     /// Begins; `done` is called once the replica may start, unless the task was stopped before.
     pub(crate) fn begin(
         self: &Arc<Self>,
-        what: Doubtful,
+        what: RecoveringReplica,
         done: impl FnOnce(DoubtEnded) + Send + 'static,
     ) {
         let this = self.clone();
@@ -77,7 +59,7 @@ impl DoubtTask {
         self.task.begin(&home, waiting, || (), done);
     }
 
-    async fn run(&self, what: Doubtful) -> DoubtEnded {
+    async fn run(&self, what: RecoveringReplica) -> DoubtEnded {
         let mut accepted = self.accepted.subscribe();
         let (log, since) = loop {
             let (directory, path) = (what.around.directory.clone(), what.path.clone());
@@ -106,11 +88,7 @@ impl DoubtTask {
         let _registration = what.around.peers.register(what.group, Arc::new(door));
         let following = Following {
             log: log.clone(),
-            others: Others {
-                peers: what.around.peers.clone(),
-                group: what.group,
-                replicas: what.others.clone(),
-            },
+            others: what.others(),
             pace: what.around.pace.clone(),
         };
         loop {
@@ -136,7 +114,12 @@ impl DoubtTask {
     }
 
     /// The log is that of a confirmed leader: the replica goes on as its follower.
-    async fn readmit(&self, what: &Doubtful, log: &Log, by: Followed) -> Result<(), String> {
+    async fn readmit(
+        &self,
+        what: &RecoveringReplica,
+        log: &Log,
+        by: Followed,
+    ) -> Result<(), String> {
         let term = by.term.get();
         let vote = Vote::new_committed(term, by.leader.get());
         let raised = move |kept: Vote| match kept.leader_id.term < term {
@@ -151,7 +134,7 @@ impl DoubtTask {
     /// The replica goes on with what is left, in a term that nobody counts on it in.
     async fn accept(
         &self,
-        what: &Doubtful,
+        what: &RecoveringReplica,
         following: &Following,
         since: u64,
     ) -> Result<(), String> {
@@ -165,7 +148,7 @@ impl DoubtTask {
         Ok(())
     }
 
-    fn tell(&self, what: &Doubtful, since: Option<u64>, state: String) {
+    fn tell(&self, what: &RecoveringReplica, since: Option<u64>, state: String) {
         let is_news = self.state.send_if_modified(|known| {
             let now = InDoubt {
                 since: since.unwrap_or(known.since),
@@ -184,7 +167,7 @@ impl DoubtTask {
 /// Saves what `next` makes of the kept vote, and ends the doubt, in this order. What was known to be committed is
 /// forgotten: it may be lost, and what was taken over in its place never have been.
 async fn end_doubt(
-    what: &Doubtful,
+    what: &RecoveringReplica,
     log: &Log,
     next: impl FnOnce(Vote) -> Vote + Send + 'static,
 ) -> Result<(), String> {

@@ -2,25 +2,19 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use model::GroupId;
 use parking_lot::Mutex;
-use segment_log::{LogRepair, LogSettings, RepairError};
-use tokio::runtime::Handle;
+use segment_log::{LogRepair, RepairError};
 use tokio::sync::watch;
 
-use super::ask::{OtherReplicas, Others};
 use super::door::Door;
 use super::pass::{Pass, Passed};
-use crate::group::{Stop, Surroundings};
+use crate::group::Stop;
 use crate::process;
 use crate::raft::shared::GroupVotes;
 use crate::recovery::stand_in::StandIn;
-
-/// How soon others are asked again.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+use crate::recovery::{RETRY_INTERVAL, RecoveringReplica};
 
 /// Stands in the place of a group while its log is repaired.
 pub(crate) struct RepairTask {
@@ -32,19 +26,6 @@ pub(crate) struct RepairTask {
 /// The log, once it has been looked through, until the repair has ended.
 pub(super) type UnderRepair = Arc<Mutex<Option<LogRepair>>>;
 
-/// Which log is repaired, and with whose help.
-pub(crate) struct Repairing {
-    pub(crate) around: Surroundings,
-    pub(crate) home: Handle,
-    pub(crate) group: GroupId,
-    pub(crate) path: PathBuf,
-    /// Of its vote.
-    pub(crate) key: Vec<u8>,
-    pub(crate) settings: LogSettings,
-    pub(crate) suspects: Vec<PathBuf>,
-    pub(crate) others: OtherReplicas,
-}
-
 impl RepairTask {
     pub(crate) fn new() -> Arc<Self> {
         Arc::new(Self {
@@ -54,21 +35,27 @@ impl RepairTask {
         })
     }
 
-    /// Begins; `done` is called once nothing is missing, unless the task was stopped before.
-    pub(crate) fn begin(self: &Arc<Self>, what: Repairing, done: impl FnOnce() + Send + 'static) {
+    /// Begins; `done` is called once nothing is missing, unless the task was stopped before. `suspects` are files in which
+    /// damage was found.
+    pub(crate) fn begin(
+        self: &Arc<Self>,
+        what: RecoveringReplica,
+        suspects: Vec<PathBuf>,
+        done: impl FnOnce() + Send + 'static,
+    ) {
         let this = self.clone();
         let home = what.home.clone();
-        let repairing = async move { this.run(what).await };
+        let repairing = async move { this.run(what, suspects).await };
         let repair = self.repair.clone();
         let close = move || drop(repair.lock().take());
         self.task.begin(&home, repairing, close, |()| done());
     }
 
-    async fn run(&self, what: Repairing) {
+    async fn run(&self, what: RecoveringReplica, suspects: Vec<PathBuf>) {
         let log = what.path.clone();
         loop {
             let (directory, path) = (what.around.directory.clone(), what.path.clone());
-            let (settings, suspects) = (what.settings.clone(), what.suspects.clone());
+            let (settings, suspects) = (what.settings.clone(), suspects.clone());
             let repair = self.repair.clone();
             let open = move || {
                 let opened = directory.open_for_repair(&path, settings, &suspects)?;
@@ -94,11 +81,7 @@ impl RepairTask {
         let _registration = what.around.peers.register(what.group, Arc::new(door));
         let pass = Pass {
             repair: self.repair.clone(),
-            others: Others {
-                peers: what.around.peers.clone(),
-                group: what.group,
-                replicas: what.others,
-            },
+            others: what.others(),
             votes: GroupVotes {
                 votes: what.around.votes.clone(),
                 key: what.key.into(),

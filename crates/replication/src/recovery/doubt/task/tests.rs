@@ -1,7 +1,8 @@
 //! What a replica in doubt keeps of what it knew.
 
-use model::ReplicaId;
+use model::{GroupId, ReplicaId};
 use segment_log::disk::SimulatedDisk;
+use tokio::runtime::Handle;
 
 use super::*;
 use crate::group::tests::surroundings;
@@ -28,7 +29,7 @@ async fn end_doubt_of(leader: Option<u64>, expected: Vote) {
     };
     let vote = Vote::new_committed(3, 1);
     votes.save(&key, vote, Some(committed)).unwrap();
-    let what = Doubtful {
+    let what = RecoveringReplica {
         home: Handle::current(),
         group: GroupId::METADATA,
         path: "partitions/t/0".into(),
@@ -41,11 +42,7 @@ async fn end_doubt_of(leader: Option<u64>, expected: Vote) {
         log: directory
             .open_log(&what.path, what.settings.clone())
             .unwrap(),
-        others: Others {
-            peers: what.around.peers.clone(),
-            group: what.group,
-            replicas: what.others.clone(),
-        },
+        others: what.others(),
         pace: what.around.pace.clone(),
     };
     let task = DoubtTask::new(1, 1);
