@@ -80,11 +80,7 @@ fn open_contents(
             && is_sole_voter(&log, &applied.position, replica)
                 .map_err(|failure| stopped_by(&log, failure))?;
         if let Some(led) = vote.filter(|vote| is_alone && vote.committed) {
-            // Consumers may have read the lost records. The records that replace them need another term, also after a crash here.
-            let next = Vote::new(led.leader_id.term + 1, replica.get());
-            let committed = votes.votes.committed(&votes.key).map_err(contents)?;
-            let saved = votes.votes.save(&votes.key, next, committed);
-            saved.map_err(|error| stopped_by(&log, error.into()))?;
+            leave_term(&log, &votes, led, replica)?;
         }
         if let Some(since) = doubt {
             start_in_doubt(&log, since, has_voted, is_alone)?;
@@ -107,10 +103,24 @@ fn open_contents(
         around.pace.clone(),
         newcomer,
     );
-    let shared = shared.map_err(|failure| stopped_by(&opened, failure));
-    let shared = shared?;
+    let shared = shared.map_err(|failure| stopped_by(&opened, failure))?;
     *shared.checkpoints.lock() = checkpoints;
     Ok((Arc::new(shared), hibernates))
+}
+
+/// Saves a vote in the term after `led`, for a sole voter that may have lost records of that term.
+fn leave_term(
+    log: &Log,
+    votes: &GroupVotes,
+    led: Vote,
+    replica: ReplicaId,
+) -> Result<(), OpenGroupError> {
+    // Consumers may have read the lost records. The records that replace them need another term, also after a crash here.
+    let next = Vote::new(led.leader_id.term + 1, replica.get());
+    let committed = votes.votes.committed(&votes.key);
+    let committed = committed.map_err(|source| OpenGroupError::Contents { source })?;
+    let saved = votes.votes.save(&votes.key, next, committed);
+    saved.map_err(|error| stopped_by(log, error.into()))
 }
 
 /// No leader's entry is appended before the vote for its term is saved: a log with one, and without a vote, is that of a

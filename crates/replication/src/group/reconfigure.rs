@@ -5,7 +5,7 @@
 //!   ─▶ hand over, where the leader is not to stay ─▶ drop who is not wanted
 //! ```
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::ReplicaId;
@@ -121,18 +121,8 @@ impl Group {
             && self.in_the_way(&now.voters, &self.followers()).is_none();
         let moves_in_term = if moves { term } else { u64::MAX };
         (self.shared.moves_in_term).store(moves_in_term, std::sync::atomic::Ordering::Relaxed);
-        let is_there = |id: &&ReplicaId| now.voters.contains(id) || now.learners.contains(id);
-        let missing: Vec<_> = wanted.voters.union(&wanted.learners).collect();
-        let missing = missing.into_iter().filter(|id| !is_there(id));
-        let missing: std::collections::BTreeMap<_, _> =
-            missing.map(|id| (id.get(), EmptyNode {})).collect();
-        if !missing.is_empty() {
-            // What one said before it was removed says nothing of it now.
-            let settled = &self.shared.settled;
-            missing
-                .keys()
-                .for_each(|id| settled.say(ReplicaId::new(*id), term, false));
-            return Ok(Step::Change(ChangeMembers::AddNodes(missing)));
+        if let Some(step) = self.add_missing(wanted, &now, term) {
+            return Ok(step);
         }
         let followers = self.followers();
         let rising = wanted.voters.difference(&now.voters);
@@ -155,21 +145,7 @@ impl Group {
             return Ok(Step::Change(ChangeMembers::ReplaceAllVoters(voters)));
         }
         if !wanted.voters.contains(&self.replica) {
-            let mut able = followers
-                .iter()
-                .filter(|one| wanted.voters.contains(&one.replica));
-            let best = able
-                .clone()
-                .filter(|one| one.is_in_sync)
-                .min_by_key(|one| one.lag);
-            return match (best, able.next()) {
-                (Some(one), _) => Ok(Step::HandOver(one.replica)),
-                (None, Some(one)) => Ok(Step::CatchUp {
-                    replica: one.replica,
-                    lag: one.lag,
-                }),
-                (None, None) => Err(ReconfigureError::Busy),
-            };
+            return hand_over_step(wanted, &followers);
         }
         let unwanted: BTreeSet<u64> = now
             .learners
@@ -180,6 +156,22 @@ impl Group {
             return Ok(Step::Change(ChangeMembers::RemoveNodes(unwanted)));
         }
         Ok(Step::Done)
+    }
+
+    /// The step that adds, as learners, the wanted replicas that are not members yet; `None` if there are none.
+    fn add_missing(&self, wanted: &Members, now: &Members, term: u64) -> Option<Step> {
+        let is_there = |id: &&ReplicaId| now.voters.contains(id) || now.learners.contains(id);
+        let all = wanted.voters.union(&wanted.learners);
+        let missing = all.filter(|id| !is_there(id));
+        let missing: BTreeMap<_, _> = missing.map(|id| (id.get(), EmptyNode {})).collect();
+        if missing.is_empty() {
+            return None;
+        }
+        // What one said before it was removed says nothing of it now.
+        for id in missing.keys() {
+            self.shared.settled.say(ReplicaId::new(*id), term, false);
+        }
+        Some(Step::Change(ChangeMembers::AddNodes(missing)))
     }
 
     /// Who of those that are to vote does not keep up, or has not said that it is a member like any other; and how much it
@@ -236,6 +228,25 @@ impl Group {
             Ok(_) => Ok(Reconfigured::Stepped),
             Err(error) => Err(change_error(error)),
         }
+    }
+}
+
+/// Picks the in-sync wanted voter with the least lag as the next leader, or waits for one to catch up.
+fn hand_over_step(wanted: &Members, followers: &[Follower]) -> Result<Step, ReconfigureError> {
+    let mut able = followers
+        .iter()
+        .filter(|one| wanted.voters.contains(&one.replica));
+    let best = able
+        .clone()
+        .filter(|one| one.is_in_sync)
+        .min_by_key(|one| one.lag);
+    match (best, able.next()) {
+        (Some(one), _) => Ok(Step::HandOver(one.replica)),
+        (None, Some(one)) => Ok(Step::CatchUp {
+            replica: one.replica,
+            lag: one.lag,
+        }),
+        (None, None) => Err(ReconfigureError::Busy),
     }
 }
 
