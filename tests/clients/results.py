@@ -1,4 +1,4 @@
-"""Keeps what came out of the scenarios, and puts it into a README as a table.
+"""Records the scenarios' results and writes them into a README as a table.
 
     python results.py RESULTS README
 
@@ -12,15 +12,15 @@ import sys
 
 # What was run.
 COLUMNS = {
-    "records": "produced with each codec of the client and acks 0, 1 and all, and read back as they were sent",
-    "group": "members commit, go on from there, join and leave; no record is missed",
+    "records": "produced with each of the client's codecs and with acks 0, 1 and all, then read back unchanged",
+    "group": "members commit, resume, join and leave without missing a record",
     "group, new protocol": "the same with `group.protocol=consumer`",
     "admin": "topics, partitions, configs, groups, offsets, deleted records",
-    "same data over gRPC": "what the client writes a gRPC client reads, and the other way round; commits, too",
-    "topic created again": "producer and consumer go on with the new topic",
-    "records deleted": "an idempotent producer goes on behind them",
-    "producer forgotten": "it goes on once its partition has forgotten it",
-    "leaders killed": "three brokers, killed one after another: every acknowledged record is read, once and in order",
+    "same data over gRPC": "a gRPC client reads the client's records and commits, and vice versa",
+    "topic created again": "producer and consumer continue after the topic is deleted and recreated",
+    "records deleted": "an idempotent producer continues after its records are deleted",
+    "producer forgotten": "an idempotent producer continues after the partition has dropped its state",
+    "leaders killed": "three brokers are killed in turn; every acknowledged record is read once and in order",
 }
 PLACE = re.compile(r"(<!-- kafka clients -->\n).*?(<!-- end of kafka clients -->)", re.DOTALL)
 

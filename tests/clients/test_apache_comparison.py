@@ -8,7 +8,7 @@ from apache.comparison import compare
 from apache.jvm import require_installed
 from apache.known_differences import KNOWN, outdated, unknown
 
-README = pathlib.Path(__file__).parents[2] / "README.md"
+README = pathlib.Path(__file__).with_name("README.md")
 
 
 class Comparison(unittest.TestCase):
@@ -28,7 +28,7 @@ class Comparison(unittest.TestCase):
 
 class Readme(unittest.TestCase):
     def test_every_named_difference_is_listed(self):
-        listed = re.search(r"Where it differs from Kafka(.*?)(?:^#|\Z)", README.read_text(), re.DOTALL | re.MULTILINE)[1]
+        listed = re.search(r"## Where it differs from Kafka(.*?)(?:^#|\Z)", README.read_text(), re.DOTALL | re.MULTILINE)[1]
         listed = " ".join(listed.lower().split())
         if missing := [name for name in KNOWN if name.lower() not in listed]:
             self.fail("the README's list lacks these phrases:\n" + "\n".join(missing))

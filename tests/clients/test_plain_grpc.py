@@ -16,7 +16,7 @@ from strandline.v1 import producer_pb2, producer_pb2_grpc, topic_pb2, topic_pb2_
 from broker import Broker
 
 CODECS = common_pb2.Compression.values()
-README = pathlib.Path(__file__).parents[2] / "README.md"
+README = pathlib.Path(__file__).parents[2] / "proto/README.md"
 
 
 def awkward_records():
@@ -234,7 +234,7 @@ class PlainGrpc(unittest.TestCase):
 
     def test_the_readmes_program_runs_as_it_stands(self):
         programs = re.findall(r"```python\n(.*?)```", README.read_text(), re.DOTALL)
-        self.assertTrue(programs, "the README shows a Python program")
+        self.assertTrue(programs, "proto/README.md shows a Python program")
         for program in programs:
             program = program.replace("127.0.0.1:7700", self.broker.grpc)
             exec(compile(program, str(README), "exec"), {"__name__": "__main__"})

@@ -77,7 +77,7 @@ fn a_throw_away_cluster_runs_and_leaves_nothing_behind() {
     dev.strand(&["cluster", "describe"], b"").exits(5);
 }
 
-/// What the README has people watch.
+/// The failover in the README's section "Three brokers".
 #[test]
 fn a_leader_that_is_killed_is_done_without_and_comes_back() {
     let _alone = ONE_AT_A_TIME.lock();

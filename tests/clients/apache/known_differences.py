@@ -15,8 +15,8 @@ def absent_apis(*names: str) -> dict[str, str]:
     return {f"api versions/{name}": ABSENT for name in names}
 
 
-# Each difference is named by a phrase of its line in the README's list "Where it differs from Kafka". Below the name stand the
-# calls that show it, each with Strandline's answer. Both are shell patterns.
+# Each key is a phrase from "Where it differs from Kafka" in ../README.md. Its value maps the calls that show the difference to
+# Strandline's response. Calls and responses are shell patterns.
 KNOWN: dict[str, dict[str, str]] = {
     "no transactions": {
         "transactions: list": UNSUPPORTED,
@@ -78,8 +78,8 @@ KNOWN: dict[str, dict[str, str]] = {
         "topic configs/max.decompressed.message.bytes": ABSENT,
     },
     "values may have units": {"set retention.ms=7d": "done"},
-    "deleting an unknown config is refused": {"delete unknown topic config": INVALID_CONFIG},
-    "only the broker configs that mean something here": {"types of broker configs/*": ABSENT},
+    "deleting an unknown config is rejected": {"delete unknown topic config": INVALID_CONFIG},
+    "only the broker configs that apply to Strandline": {"types of broker configs/*": ABSENT},
     "only the replication throttles can be changed": {"set log.retention.ms of *": INVALID_REQUEST},
     "no configs of groups or loggers": {
         "group configs": INVALID_REQUEST,

@@ -1,20 +1,21 @@
+use std::path::Path;
+use std::{env, fs};
+
 use super::{ConfigEffect, TOPIC_CONFIGS};
 
-const README: &str = include_str!("../../../../../README.md");
-
-/// What the README says of topic configs, up to the next heading.
-fn section() -> &'static str {
-    let (_, behind) = README.split_once("## Topic configs").unwrap();
-    behind
-        .split_once("\n## ")
-        .map_or(behind, |(section, _)| section)
+/// The section "Topic configs" of `deploy/README.md`. It is read at run time because it lies outside this package.
+fn section() -> String {
+    let package = env::var_os("CARGO_MANIFEST_DIR").unwrap();
+    let readme = fs::read_to_string(Path::new(&package).join("../../deploy/README.md")).unwrap();
+    let (_, rest) = readme.split_once("## Topic configs").unwrap();
+    rest.split_once("\n## ")
+        .map_or(rest, |(section, _)| section)
+        .to_owned()
 }
 
-/// The README's rows: name, default.
-fn rows() -> Vec<(&'static str, &'static str)> {
-    let lines = section()
-        .lines()
-        .filter_map(|line| line.strip_prefix("| `"));
+/// The name and the default in each row of the section's table.
+fn rows(section: &str) -> Vec<(&str, &str)> {
+    let lines = section.lines().filter_map(|line| line.strip_prefix("| `"));
     let cells = lines.filter_map(|line| line.split_once("` | "));
     cells
         .filter_map(|(name, rest)| Some((name, rest.split_once(" | ")?.0.trim_matches('`'))))
@@ -32,12 +33,14 @@ fn the_readme_lists_each_config_that_does_something_with_its_default() {
     let expected: Vec<_> = honoured
         .map(|row| (row.name, row.default.unwrap_or("the quorum")))
         .collect();
-    assert_eq!(rows(), expected);
+    let section = section();
+    assert_eq!(rows(&section), expected);
 }
 
 #[test]
 fn the_readme_names_each_config_without_effect_and_each_refused_one() {
-    let (refused, stored) = section().split_once("Stored, reported").unwrap();
+    let section = section();
+    let (refused, stored) = section.split_once("Stored and reported").unwrap();
     for row in TOPIC_CONFIGS {
         let name = format!("`{}`", row.name);
         match row.effect {
