@@ -35,7 +35,6 @@ pub use limits::Limits;
 pub use members::MetadataMembers;
 pub use outcome::{Answer, Effect, Outcome};
 pub use plan::{NewTopic, TopicPlan};
-pub use query::TopicPage;
 pub use refusal::Refusal;
 pub use replication_factor::ReplicationFactor;
 pub use state::ClusterState;

@@ -1,6 +1,5 @@
 //! What may be asked of the cluster's state.
 
-use std::ops::Bound;
 use std::sync::Arc;
 
 use model::{BrokerId, ClusterId, PartitionIndex, ReplicaId, TopicId, TopicName};
@@ -10,15 +9,6 @@ use crate::limits::Limits;
 use crate::refusal::Refusal;
 use crate::state::ClusterState;
 use crate::topic::{Partition, Topic};
-
-/// Some topics, sorted by name.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TopicPage {
-    /// The topics of this page.
-    pub topics: Vec<Arc<Topic>>,
-    /// Ask for the page after this name to go on; `None` on the last page.
-    pub next_after: Option<TopicName>,
-}
 
 impl ClusterState {
     /// The cluster's id; `None` before it is formed.
@@ -90,22 +80,6 @@ impl ClusterState {
     /// How many partitions all topics have together.
     pub fn partition_count(&self) -> u64 {
         self.partitions_total
-    }
-
-    /// At most `limit` topics (at least one), sorted by name, from the first after `after`.
-    pub fn topics_page(&self, after: Option<&TopicName>, limit: usize) -> TopicPage {
-        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let mut following = self
-            .topics_by_name
-            .range::<TopicName, _>((from, Bound::Unbounded))
-            .filter_map(|(_, id)| self.topics.get(id));
-        let topics: Vec<_> = following.by_ref().take(limit.max(1)).cloned().collect();
-        let more = following.next().is_some();
-        let last = topics.last().map(|topic| topic.name().clone());
-        TopicPage {
-            topics,
-            next_after: last.filter(|_| more),
-        }
     }
 
     /// The partitions that `replica` belongs to, for good or until a move is completed, by topic name.

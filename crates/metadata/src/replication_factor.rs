@@ -28,11 +28,6 @@ impl ReplicationFactor {
     pub const fn quorum(self) -> u16 {
         self.get() / 2 + 1
     }
-
-    /// How many replicas may fail without stopping the partition.
-    pub const fn failures_survived(self) -> u16 {
-        self.get() - self.quorum()
-    }
 }
 
 impl fmt::Display for ReplicationFactor {
@@ -47,13 +42,9 @@ mod tests {
 
     #[test]
     fn a_quorum_is_the_smallest_majority() {
-        for (replicas, quorum, survived) in [(1, 1, 0), (2, 2, 0), (3, 2, 1), (4, 3, 1), (5, 3, 2)]
-        {
+        for (replicas, quorum) in [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3)] {
             let factor = ReplicationFactor::new(replicas).unwrap();
-            assert_eq!(
-                (factor.quorum(), factor.failures_survived()),
-                (quorum, survived)
-            );
+            assert_eq!(factor.quorum(), quorum);
         }
         assert_eq!(ReplicationFactor::new(0), None);
     }

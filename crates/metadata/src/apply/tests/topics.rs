@@ -188,25 +188,3 @@ fn bad_config_changes_are_refused() {
         Refusal::UnknownTopicId { id: topic_id(9) }
     );
 }
-
-#[test]
-fn topics_are_paged_in_the_order_of_their_names() {
-    let mut state = cluster_of(1);
-    for (id, topic) in (1..).zip(["d", "b", "a", "e", "c"]) {
-        create(&mut state, id, topic, 1).unwrap();
-    }
-    let mut pages = Vec::new();
-    let mut after = None;
-    loop {
-        let page = state.topics_page(after.as_ref(), 2);
-        let names: String = page.topics.iter().map(|t| t.name().as_str()).collect();
-        pages.push(names);
-        after = page.next_after;
-        if after.is_none() {
-            break;
-        }
-    }
-    assert_eq!(pages, ["ab", "cd", "e"]);
-    assert_eq!(state.topics_page(Some(&name("e")), 2).topics, []);
-    assert_eq!(state.topics_page(None, 0).topics.len(), 1);
-}
