@@ -1,6 +1,8 @@
 //! What can go wrong, one enum per operation, with the numbers. No protocol's codes here.
 
+mod at;
 mod group;
+mod missing_topic;
 mod not_joined;
 mod partition;
 mod produce;
@@ -10,9 +12,12 @@ mod start;
 mod topic;
 mod transfer;
 
+pub use at::{At, Explain};
 pub use group::{CommitError, DeleteOffsetError, GroupError};
+pub use missing_topic::MissingTopicError;
 pub use not_joined::NotJoined;
 pub use partition::PartitionError;
+pub(crate) use partition::SHUTTING_DOWN;
 pub use produce::ProduceError;
 pub use read::{FetchError, ListOffsetsError};
 pub use records::DeleteRecordsError;

@@ -18,7 +18,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use replication::FilePart;
 
-use crate::FetchError;
+use crate::{At, FetchError};
 
 /// What to read, and how long to wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub struct FetchPartition {
 #[derive(Debug)]
 pub struct FetchAnswer {
     /// One for each partition asked for, in the same order.
-    pub partitions: Vec<Result<FetchedPartition, FetchError>>,
+    pub partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
     /// Gives the bytes back to the broker's budget when it is dropped.
     pub permit: FetchPermit,
 }

@@ -6,7 +6,7 @@ use replication::TermEnd;
 
 use crate::list_offsets::latest;
 use crate::partitions::LocalPartition;
-use crate::{Broker, ListOffsetsError};
+use crate::{At, Broker, ListOffsetsError};
 
 impl Broker {
     /// A partition's leader and its epoch, as far as this broker knows: one pair, which never goes back. `None` where it knows of
@@ -79,10 +79,12 @@ impl Broker {
         topic: &TopicName,
         partition: PartitionIndex,
         epoch: Term,
-    ) -> Result<Option<TermEnd>, ListOffsetsError> {
-        let partition = self.locate(topic, partition).await?.partition;
-        latest(&partition).await?;
-        Ok(partition.group.log().term_end(epoch))
+    ) -> Result<Option<TermEnd>, At<ListOffsetsError>> {
+        let at = |error: ListOffsetsError| At::new(topic, partition, error);
+        let located = self.locate(topic, partition).await;
+        let local = located.map_err(|error| at(error.into()))?.partition;
+        latest(&local).await.map_err(at)?;
+        Ok(local.group.log().term_end(epoch))
     }
 }
 

@@ -47,7 +47,7 @@ pub use metadata::{
     BrokerState, ConfigDescription, ConfigError, ConfigKind, ConfigSource, DoubtState, Refusal,
 };
 
-pub use replication::{ByteBudget, ByteShare, FilePart, TermEnd};
+pub use replication::{ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd};
 
 pub use arrival::{Arrival, ArrivalMemory};
 pub use broker::Broker;
@@ -56,9 +56,9 @@ pub use cluster::{
     Rebalanced,
 };
 pub use error::{
-    ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, FetchError, GroupError,
-    InitProducerError, ListOffsetsError, NotJoined, PartitionError, ProduceError,
-    RegistrationError, StartError, TransferLeadershipError,
+    At, ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, Explain, FetchError,
+    GroupError, InitProducerError, ListOffsetsError, MissingTopicError, NotJoined, PartitionError,
+    ProduceError, RegistrationError, StartError, TransferLeadershipError,
 };
 pub use fetch::{
     FetchAnswer, FetchPartition, FetchPermit, FetchRequest, FetchedPartition, PartitionReader,

@@ -10,7 +10,7 @@ use model::{Offset, PartitionIndex, Term, Timestamp, TopicName};
 use replication::ReadIndexError;
 
 use crate::partitions::LocalPartition;
-use crate::{Broker, ListOffsetsError};
+use crate::{At, Broker, ListOffsetsError};
 
 /// Which offset of which partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,8 +54,12 @@ impl Broker {
     pub async fn list_offsets(
         &self,
         queries: Vec<OffsetQuery>,
-    ) -> Vec<Result<Option<FoundOffset>, ListOffsetsError>> {
-        join_all(queries.iter().map(|query| self.list_offset(query))).await
+    ) -> Vec<Result<Option<FoundOffset>, At<ListOffsetsError>>> {
+        let found = join_all(queries.iter().map(|query| self.list_offset(query))).await;
+        let answers = found.into_iter().zip(&queries).map(|(found, query)| {
+            found.map_err(|error| At::new(&query.topic, query.partition, error))
+        });
+        answers.collect()
     }
 
     async fn list_offset(
@@ -83,12 +87,13 @@ impl Broker {
                 leader_epoch: None,
             })
         };
+        let (topic, index) = (partition.topic.clone(), partition.partition);
         match at {
             OffsetAt::Earliest => Ok(found(partition.group.status().log_start)),
             OffsetAt::Latest => Ok(found(latest)),
             OffsetAt::RecordFrom(wanted) => {
                 let found = record_from::first_from(partition, wanted).await;
-                found.map_err(|error| self.once_repaired(error).into())
+                found.map_err(|error| self.once_repaired(&topic, index, error).into())
             }
             OffsetAt::Timestamp(_) | OffsetAt::LargestTimestamp => {
                 let found = match at {
@@ -96,7 +101,9 @@ impl Broker {
                     _ => by_time::newest(partition).await,
                 };
                 found.map_err(|error| match error {
-                    ListOffsetsError::Read(error) => self.once_repaired(error).into(),
+                    ListOffsetsError::Read(error) => {
+                        self.once_repaired(&topic, index, error).into()
+                    }
                     other => other,
                 })
             }

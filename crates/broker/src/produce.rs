@@ -15,7 +15,7 @@ use model::{Durability, Offset, PartitionIndex, Timestamp, TopicId, TopicName};
 
 pub use session::{OwnSlot, ProduceSession, Results};
 
-use crate::ProduceError;
+use crate::{At, ProduceError};
 
 /// Where a batch goes, and upon what.
 #[derive(Clone, Copy, Debug)]
@@ -36,7 +36,7 @@ pub struct ProduceResult<L = u64> {
     /// The caller's own label for the batch.
     pub tag: L,
     /// Where it was written, or why not. `None`: the caller has answered it, or has given it up before there was a result.
-    pub outcome: Option<Result<Produced, ProduceError>>,
+    pub outcome: Option<Result<Produced, At<ProduceError>>>,
 }
 
 /// A batch that is committed.

@@ -9,9 +9,10 @@ use metadata::{Partition, Topic};
 use model::{GroupId, Offset, PartitionIndex, ReplicaId, TopicId, TopicName};
 use replication::{StateGroup, StateMachine};
 
+use crate::error::SHUTTING_DOWN;
 use crate::groups::Coordinator;
 use crate::partitions::{Local, LocalPartition};
-use crate::{Broker, NotJoined, PartitionError};
+use crate::{At, Broker, NotJoined, PartitionError};
 
 /// How long after its start a broker waits for others that it has not heard: partitions which cannot do without them
 /// may have been served until a moment ago.
@@ -51,7 +52,7 @@ pub struct NotReady {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NotReadyReason {
     /// It is being opened, could not be opened, or has stopped.
-    Unusable(PartitionError),
+    Unusable(At<PartitionError>),
     /// Nobody leads it, or somebody who is gone though the group can do without one replica.
     NoLeader,
     /// Its leader has not yet committed an entry of its own term.
@@ -156,7 +157,7 @@ impl Broker {
 
     fn metadata_problem(&self) -> Option<String> {
         if self.is_stopping() {
-            return Some(PartitionError::ShuttingDown.to_string());
+            return Some(SHUTTING_DOWN.to_owned());
         }
         if let Err(NotJoined { reason }) = self.joined() {
             return Some(reason);
@@ -216,12 +217,10 @@ impl Broker {
         partition: PartitionIndex,
         local: Local,
     ) -> Option<NotReadyReason> {
+        let unusable = |error| NotReadyReason::Unusable(At::new(topic.name(), partition, error));
         match local {
-            Local::Opening => Some(NotReadyReason::Unusable(PartitionError::Opening {
-                topic: topic.name().clone(),
-                partition,
-            })),
-            Local::Failed { error, .. } => Some(NotReadyReason::Unusable(error)),
+            Local::Opening => Some(unusable(PartitionError::Opening)),
+            Local::Failed { error, .. } => Some(unusable(error)),
             Local::Open(partition) => self.judge_open(topic, &partition),
         }
     }
@@ -247,7 +246,8 @@ impl Broker {
     fn judge_open(&self, topic: &Topic, partition: &LocalPartition) -> Option<NotReadyReason> {
         let status = partition.group.status();
         if let Some(reason) = status.stopped {
-            return Some(NotReadyReason::Unusable(partition.stopped(&reason)));
+            let stopped = partition.stopped(&reason);
+            return Some(NotReadyReason::Unusable(partition.at(stopped)));
         }
         let placed = topic.partition(partition.partition);
         if placed.is_some_and(|placed| self.is_guest(placed, &status.voters)) {

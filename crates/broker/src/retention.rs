@@ -8,7 +8,7 @@ use std::sync::Arc;
 use model::{Offset, PartitionIndex, TopicId, TopicName};
 
 use crate::partitions::{LocalPartition, OpenTopic};
-use crate::{Broker, ChangeError, DeleteRecordsError};
+use crate::{At, Broker, ChangeError, DeleteRecordsError};
 use decide::{Facts, decide};
 
 /// Applies retention to every partition that this broker leads, again and again, until the broker stops.
@@ -21,6 +21,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     };
     let retain = async |(topic, partition): (Arc<OpenTopic>, Arc<LocalPartition>)| {
         if let Err(error) = broker.retain(&partition, topic.topic.id()).await {
+            let error = partition.at(error);
             tracing::warn!(%error, "retention is not applied");
         }
     };
@@ -38,7 +39,7 @@ impl Broker {
     pub async fn apply_retention(
         &self,
         topic: &TopicName,
-    ) -> Result<Vec<(PartitionIndex, Result<Offset, DeleteRecordsError>)>, ChangeError> {
+    ) -> Result<Vec<(PartitionIndex, Result<Offset, At<DeleteRecordsError>>)>, ChangeError> {
         let topic = self.state(|state| state.require_topic(topic).cloned())?;
         let mut applied = Vec::new();
         for index in (0..topic.partition_count()).map(PartitionIndex::new) {
@@ -49,6 +50,7 @@ impl Broker {
                 },
                 Err(error) => Err(error.into()),
             };
+            let log_start = log_start.map_err(|error| At::new(topic.name(), index, error));
             applied.push((index, log_start));
         }
         Ok(applied)

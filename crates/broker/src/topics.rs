@@ -16,7 +16,7 @@ use metadata::plan::TopicWarning;
 use metadata::{ConfigDescription, DoubtState};
 use model::{BrokerId, Offset, PartitionIndex, Term, TopicId, TopicName};
 
-use crate::PartitionError;
+use crate::{At, PartitionError};
 
 pub use accept_loss::AcceptedLoss;
 pub(crate) use create::BROKERS_WAIT_MAX;
@@ -93,7 +93,7 @@ pub struct PartitionDescription {
     /// Bytes on this broker's disk.
     pub bytes: u64,
     /// Why it does not serve here, where it does not.
-    pub problem: Option<PartitionError>,
+    pub problem: Option<At<PartitionError>>,
     /// The replicas that may have forgotten, or have lost, what they acknowledged before a power cut.
     pub doubts: Vec<ReplicaDoubt>,
 }

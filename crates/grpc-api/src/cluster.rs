@@ -94,7 +94,7 @@ impl ClusterService {
         if request.create_missing {
             for name in &names {
                 let there = self.broker.partitions_to_produce_to(name).await;
-                there.map_err(|error| failure::produce(&error))?;
+                there.map_err(|error| failure::missing_topic(&error))?;
             }
         }
         let found = self

@@ -6,9 +6,9 @@
 mod refusal;
 
 use broker::{
-    COMMIT_METADATA_BYTES_MAX, ChangeError, CommitError, DeleteRecordsError, FetchError,
-    GroupError, InitProducerError, ListOffsetsError, NotJoined, PartitionError, ProduceError,
-    TransferLeadershipError,
+    At, COMMIT_METADATA_BYTES_MAX, ChangeError, CommitError, DeleteRecordsError, Explain,
+    FetchError, GroupError, InitProducerError, ListOffsetsError, MissingTopicError, NotJoined,
+    PartitionError, ProduceError, ProduceRefusal, TransferLeadershipError,
 };
 use model::{BrokerId, GroupName, PartitionIndex, TopicName};
 use rpc::{Reason, v1};
@@ -16,52 +16,48 @@ use rpc::{Reason, v1};
 use crate::forward::Target;
 
 /// Why a partition does not serve.
-pub(crate) fn partition(error: &PartitionError) -> v1::Error {
-    let (reason, place) = match error {
-        PartitionError::UnknownTopic { topic } => {
-            return v1::Error::new(Reason::UnknownTopic, error.to_string()).with("topic", topic);
-        }
-        PartitionError::ShuttingDown => {
-            return v1::Error::new(Reason::ShuttingDown, error.to_string());
-        }
-        PartitionError::NotJoined(reason) => return not_joined(reason),
-        PartitionError::UnknownPartition {
-            topic, partition, ..
-        } => (Reason::UnknownPartition, (topic, *partition)),
-        PartitionError::NotLeader {
-            topic, partition, ..
-        }
-        | PartitionError::BeingRepaired {
-            topic, partition, ..
-        } => (Reason::NotLeader, (topic, *partition)),
-        PartitionError::Lost {
-            topic, partition, ..
-        } => (Reason::RecordsLost, (topic, *partition)),
-        PartitionError::NoQuorum { topic, partition } => (Reason::NoQuorum, (topic, *partition)),
-        PartitionError::Damaged {
-            topic, partition, ..
-        } => (Reason::DataDamaged, (topic, *partition)),
-        PartitionError::InDoubt {
-            topic, partition, ..
-        } => (Reason::ReplicaInDoubt, (topic, *partition)),
-        PartitionError::NotOpened {
-            topic, partition, ..
-        }
-        | PartitionError::Stopped {
-            topic, partition, ..
-        } => (Reason::PartitionStopped, (topic, *partition)),
-        PartitionError::Opening { topic, partition } => (Reason::NotReady, (topic, *partition)),
-    };
-    let said = at(reason, error, place);
+pub(crate) fn partition(failed: &At<PartitionError>) -> v1::Error {
+    not_serving(failed, &failed.error)
+}
+
+/// Maps `error`, which is `failed`'s error or is nested in it.
+fn not_serving(failed: &At<impl Explain>, error: &PartitionError) -> v1::Error {
+    let said = |reason| located(reason, failed);
     match error {
-        PartitionError::UnknownPartition { partitions, .. } => said.with("partitions", partitions),
-        PartitionError::NotLeader { leader, .. } | PartitionError::BeingRepaired { leader, .. } => {
-            with_leader(said, *leader)
+        PartitionError::UnknownTopic => {
+            v1::Error::new(Reason::UnknownTopic, failed.to_string()).with("topic", &failed.topic)
         }
-        PartitionError::Damaged { file, byte, .. } => {
-            said.with("file", file.display()).with("byte", byte)
+        PartitionError::ShuttingDown => v1::Error::new(Reason::ShuttingDown, failed.to_string()),
+        PartitionError::NotJoined(reason) => not_joined(reason),
+        PartitionError::UnknownPartition { partitions } => {
+            said(Reason::UnknownPartition).with("partitions", partitions)
         }
-        _ => said,
+        PartitionError::NotLeader { leader } | PartitionError::BeingRepaired { leader, .. } => {
+            with_leader(said(Reason::NotLeader), *leader)
+        }
+        PartitionError::Lost { .. } => said(Reason::RecordsLost),
+        PartitionError::NoQuorum => said(Reason::NoQuorum),
+        PartitionError::Damaged { file, byte, .. } => said(Reason::DataDamaged)
+            .with("file", file.display())
+            .with("byte", byte),
+        PartitionError::InDoubt { .. } => said(Reason::ReplicaInDoubt),
+        PartitionError::NotOpened { .. } | PartitionError::Stopped { .. } => {
+            said(Reason::PartitionStopped)
+        }
+        PartitionError::Opening => said(Reason::NotReady),
+    }
+}
+
+/// Why there is no topic to produce to.
+pub(crate) fn missing_topic(error: &MissingTopicError) -> v1::Error {
+    match error {
+        MissingTopicError::Unknown { topic } => {
+            v1::Error::new(Reason::UnknownTopic, error.to_string()).with("topic", topic)
+        }
+        MissingTopicError::NotCreated { topic, reason } => {
+            reworded(change(reason), error).with("topic", topic)
+        }
+        MissingTopicError::NotJoined(reason) => not_joined(reason),
     }
 }
 
@@ -71,145 +67,95 @@ pub(crate) fn not_joined(error: &NotJoined) -> v1::Error {
 }
 
 /// Why a batch was not acknowledged.
-pub(crate) fn produce(error: &ProduceError) -> v1::Error {
-    match error {
-        ProduceError::Partition(reason) => partition(reason),
-        ProduceError::Invalid {
-            topic,
-            partition,
-            reason,
-        } => {
-            let mut said = v1::Error::from(reason);
-            said.message = error.to_string();
-            said.with("topic", topic).with("partition", partition)
+pub(crate) fn produce(failed: &At<ProduceError>) -> v1::Error {
+    let said = |reason| located(reason, failed);
+    match &failed.error {
+        ProduceError::Partition(error) => not_serving(failed, error),
+        ProduceError::Invalid { reason } => reworded(v1::Error::from(reason), failed)
+            .with("topic", &failed.topic)
+            .with("partition", failed.partition),
+        ProduceError::NotCreated { reason } => {
+            reworded(change(reason), failed).with("topic", &failed.topic)
         }
-        ProduceError::NotCreated { topic, reason } => {
-            let mut said = change(reason);
-            said.message = error.to_string();
-            said.with("topic", topic)
-        }
-        ProduceError::OutOfOrderSequence {
-            topic,
-            partition,
-            expected,
-            found,
-            ..
-        } => at(Reason::OutOfOrderSequence, error, (topic, *partition))
-            .with("expected", expected)
-            .with("found", found),
-        ProduceError::DuplicateSequence {
-            topic,
-            partition,
-            expected,
-            found,
-            ..
-        } => at(Reason::DuplicateSequence, error, (topic, *partition))
-            .with("expected", expected)
-            .with("found", found),
-        ProduceError::Fenced {
-            topic,
-            partition,
-            current_epoch,
-            found,
-            ..
-        } => at(Reason::ProducerFenced, error, (topic, *partition))
-            .with("current_epoch", current_epoch)
-            .with("found", found),
-        ProduceError::LogMovedOn {
-            topic,
-            partition,
-            expected,
-            actual,
-        } => at(Reason::LogMovedOn, error, (topic, *partition))
-            .with("expected", expected)
-            .with("actual", actual),
-        ProduceError::NoSpace {
-            topic,
-            partition,
-            needed,
-            free,
-        } => at(Reason::NoSpace, error, (topic, *partition))
+        ProduceError::Refused(refusal) => match refusal {
+            ProduceRefusal::OutOfOrderSequence {
+                expected, found, ..
+            } => said(Reason::OutOfOrderSequence)
+                .with("expected", expected)
+                .with("found", found),
+            ProduceRefusal::DuplicateSequence {
+                expected, found, ..
+            } => said(Reason::DuplicateSequence)
+                .with("expected", expected)
+                .with("found", found),
+            ProduceRefusal::Fenced {
+                current_epoch,
+                found,
+                ..
+            } => said(Reason::ProducerFenced)
+                .with("current_epoch", current_epoch)
+                .with("found", found),
+            ProduceRefusal::LogMovedOn { expected, actual } => said(Reason::LogMovedOn)
+                .with("expected", expected)
+                .with("actual", actual),
+        },
+        ProduceError::NoSpace { needed, free } => said(Reason::NoSpace)
             .with("needed", needed)
             .with("free", free),
-        ProduceError::OutcomeUnknown { topic, partition } => {
-            at(Reason::OutcomeUnknown, error, (topic, *partition))
-        }
+        ProduceError::OutcomeUnknown => said(Reason::OutcomeUnknown),
     }
 }
 
 /// Why nothing was read.
-pub(crate) fn fetch(error: &FetchError) -> v1::Error {
+pub(crate) fn fetch(failed: &At<FetchError>) -> v1::Error {
+    not_read(failed, &failed.error)
+}
+
+/// Maps `error`, which is `failed`'s error or is nested in it.
+fn not_read(failed: &At<impl Explain>, error: &FetchError) -> v1::Error {
+    let said = |reason| located(reason, failed);
     match error {
-        FetchError::Partition(reason) => partition(reason),
-        FetchError::BelowLogStart {
-            topic,
-            partition,
-            wanted,
-            log_start,
-        } => at(Reason::OffsetBelowLogStart, error, (topic, *partition))
+        FetchError::Partition(error) => not_serving(failed, error),
+        FetchError::BelowLogStart { wanted, log_start } => said(Reason::OffsetBelowLogStart)
             .with("offset", wanted)
             .with("log_start", log_start),
-        FetchError::AboveLogEnd {
-            topic,
-            partition,
-            wanted,
-            log_end,
-        } => at(Reason::OffsetAboveLogEnd, error, (topic, *partition))
+        FetchError::AboveLogEnd { wanted, log_end } => said(Reason::OffsetAboveLogEnd)
             .with("offset", wanted)
             .with("log_end", log_end),
-        FetchError::Damaged {
-            topic,
-            partition,
-            file,
-            byte,
-            ..
-        } => at(Reason::DataDamaged, error, (topic, *partition))
+        FetchError::Damaged { file, byte, .. } => said(Reason::DataDamaged)
             .with("file", file.display())
             .with("byte", byte),
-        FetchError::Unreadable {
-            topic,
-            partition,
-            file,
-            ..
-        } => at(Reason::ReadFailed, error, (topic, *partition)).with("file", file.display()),
+        FetchError::Unreadable { file, .. } => {
+            said(Reason::ReadFailed).with("file", file.display())
+        }
     }
 }
 
 /// Why an offset was not found.
-pub(crate) fn list_offsets(error: &ListOffsetsError) -> v1::Error {
-    match error {
-        ListOffsetsError::Read(reason) => fetch(reason),
-        ListOffsetsError::Records {
-            topic,
-            partition,
-            reason,
-        } => v1::Error::from(reason).in_partition(topic, *partition),
+pub(crate) fn list_offsets(failed: &At<ListOffsetsError>) -> v1::Error {
+    match &failed.error {
+        ListOffsetsError::Read(error) => not_read(failed, error),
+        ListOffsetsError::Records { reason } => {
+            v1::Error::from(reason).in_partition(&failed.topic, failed.partition)
+        }
     }
 }
 
 /// Why records were not deleted.
-pub(crate) fn delete_records(error: &DeleteRecordsError) -> v1::Error {
-    match error {
-        DeleteRecordsError::Partition(reason) => partition(reason),
+pub(crate) fn delete_records(failed: &At<DeleteRecordsError>) -> v1::Error {
+    let said = |reason| located(reason, failed);
+    match &failed.error {
+        DeleteRecordsError::Partition(error) => not_serving(failed, error),
         DeleteRecordsError::AboveHighWatermark {
-            topic,
-            partition,
             wanted,
             high_watermark,
-        } => at(Reason::OffsetAboveLogEnd, error, (topic, *partition))
+        } => said(Reason::OffsetAboveLogEnd)
             .with("offset", wanted)
             .with("high_watermark", high_watermark),
-        DeleteRecordsError::NoSpace {
-            topic,
-            partition,
-            needed,
-            free,
-        } => at(Reason::NoSpace, error, (topic, *partition))
+        DeleteRecordsError::NoSpace { needed, free } => said(Reason::NoSpace)
             .with("needed", needed)
             .with("free", free),
-        DeleteRecordsError::OutcomeUnknown { topic, partition } => {
-            at(Reason::OutcomeUnknown, error, (topic, *partition))
-        }
+        DeleteRecordsError::OutcomeUnknown => said(Reason::OutcomeUnknown),
     }
 }
 
@@ -220,9 +166,7 @@ pub(crate) fn group(error: &GroupError) -> v1::Error {
     match error {
         GroupError::NotCoordinator { group, .. } => said(Reason::NotCoordinator, group),
         GroupError::Unavailable { group, reason } => {
-            let mut known = change(reason);
-            known.message = error.to_string();
-            known.with("group", group)
+            reworded(change(reason), error).with("group", group)
         }
         GroupError::UnknownGroup { group } => said(Reason::UnknownGroup, group),
         GroupError::UnknownMember { group, member } => {
@@ -343,29 +287,34 @@ pub(crate) fn change(error: &ChangeError) -> v1::Error {
 }
 
 /// Why a leadership was not handed over.
-pub(crate) fn transfer(error: &TransferLeadershipError) -> v1::Error {
-    match error {
-        TransferLeadershipError::Partition(reason) => partition(reason),
-        TransferLeadershipError::NoReplica {
-            topic,
-            partition,
-            broker,
-        } => at(Reason::InvalidReplicas, error, (topic, *partition)).with("broker", broker),
-        TransferLeadershipError::OnlyReplica { topic, partition } => {
-            at(Reason::InvalidReplicas, error, (topic, *partition))
+pub(crate) fn transfer(failed: &At<TransferLeadershipError>) -> v1::Error {
+    let said = |reason| located(reason, failed);
+    match &failed.error {
+        TransferLeadershipError::Partition(error) => not_serving(failed, error),
+        TransferLeadershipError::NoReplica { broker } => {
+            said(Reason::InvalidReplicas).with("broker", broker)
         }
-        TransferLeadershipError::NobodyElse { topic, partition }
-        | TransferLeadershipError::Refused {
-            topic, partition, ..
-        } => at(Reason::NotTransferred, error, (topic, *partition)),
+        TransferLeadershipError::OnlyReplica => said(Reason::InvalidReplicas),
+        TransferLeadershipError::NobodyElse | TransferLeadershipError::Refused { .. } => {
+            said(Reason::NotTransferred)
+        }
     }
 }
 
 /// Why no producer id was issued.
 pub(crate) fn init_producer(error: &InitProducerError) -> v1::Error {
-    let mut said = change(&error.0);
-    said.message = error.to_string();
-    said
+    reworded(change(&error.0), error)
+}
+
+/// Keeps the reason and metadata of `cause`, with the message of the error that wraps it.
+fn reworded(mut cause: v1::Error, error: &impl std::error::Error) -> v1::Error {
+    cause.message = error.to_string();
+    cause
+}
+
+/// An error with `failed`'s message, and its topic and partition as metadata.
+fn located(reason: Reason, failed: &At<impl Explain>) -> v1::Error {
+    at(reason, failed, (&failed.topic, failed.partition))
 }
 
 fn at(

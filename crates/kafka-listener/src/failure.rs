@@ -6,8 +6,9 @@
 mod refusal;
 
 use broker::{
-    ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, FetchError, GroupError,
-    GroupProtocol, ListOffsetsError, PartitionError, ProduceError, TransferLeadershipError,
+    At, ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, FetchError, GroupError,
+    GroupProtocol, ListOffsetsError, PartitionError, ProduceError, ProduceRefusal,
+    TransferLeadershipError,
 };
 use kafka_wire::ErrorCode;
 use model::batch::{BatchError, HeaderError, InvalidBatch};
@@ -15,13 +16,13 @@ use model::batch::{BatchError, HeaderError, InvalidBatch};
 /// Why a partition does not serve. But where there is none, clients look who leads, and try again.
 pub(crate) const fn partition(error: &PartitionError) -> ErrorCode {
     match error {
-        PartitionError::UnknownTopic { .. } | PartitionError::UnknownPartition { .. } => {
+        PartitionError::UnknownTopic | PartitionError::UnknownPartition { .. } => {
             ErrorCode::UnknownTopicOrPartition
         }
         PartitionError::NotLeader { .. }
         | PartitionError::BeingRepaired { .. }
-        | PartitionError::NoQuorum { .. }
-        | PartitionError::Opening { .. }
+        | PartitionError::NoQuorum
+        | PartitionError::Opening
         | PartitionError::NotJoined(_)
         | PartitionError::ShuttingDown => ErrorCode::NotLeaderOrFollower,
         PartitionError::Lost { .. }
@@ -33,19 +34,23 @@ pub(crate) const fn partition(error: &PartitionError) -> ErrorCode {
 }
 
 /// Why a batch was not acknowledged.
-pub(crate) const fn produce(error: &ProduceError) -> ErrorCode {
-    match error {
+pub(crate) const fn produce(failed: &At<ProduceError>) -> ErrorCode {
+    match &failed.error {
         // Without a quorum, too: a code that says so would have clients try again here for ever, while another leads.
         ProduceError::Partition(reason) => partition(reason),
         ProduceError::Invalid { reason, .. } => batch(reason),
         ProduceError::NotCreated { .. } => ErrorCode::UnknownTopicOrPartition,
-        ProduceError::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
-        ProduceError::DuplicateSequence { .. } => ErrorCode::DuplicateSequenceNumber,
-        ProduceError::Fenced { .. } => ErrorCode::InvalidProducerEpoch,
+        ProduceError::Refused(ProduceRefusal::OutOfOrderSequence { .. }) => {
+            ErrorCode::OutOfOrderSequenceNumber
+        }
+        ProduceError::Refused(ProduceRefusal::DuplicateSequence { .. }) => {
+            ErrorCode::DuplicateSequenceNumber
+        }
+        ProduceError::Refused(ProduceRefusal::Fenced { .. }) => ErrorCode::InvalidProducerEpoch,
         // Kafka's clients cannot ask for an offset.
-        ProduceError::LogMovedOn { .. } => ErrorCode::InvalidRequest,
+        ProduceError::Refused(ProduceRefusal::LogMovedOn { .. }) => ErrorCode::InvalidRequest,
         ProduceError::NoSpace { .. } => ErrorCode::KafkaStorageError,
-        ProduceError::OutcomeUnknown { .. } => ErrorCode::NotEnoughReplicasAfterAppend,
+        ProduceError::OutcomeUnknown => ErrorCode::NotEnoughReplicasAfterAppend,
     }
 }
 
@@ -80,30 +85,30 @@ pub(crate) const fn fetch(error: &FetchError) -> ErrorCode {
 }
 
 /// Why an offset was not found.
-pub(crate) const fn list_offsets(error: &ListOffsetsError) -> ErrorCode {
-    match error {
+pub(crate) const fn list_offsets(failed: &At<ListOffsetsError>) -> ErrorCode {
+    match &failed.error {
         ListOffsetsError::Read(reason) => fetch(reason),
         ListOffsetsError::Records { .. } => ErrorCode::CorruptMessage,
     }
 }
 
 /// Why records were not deleted.
-pub(crate) const fn delete_records(error: &DeleteRecordsError) -> ErrorCode {
-    match error {
+pub(crate) const fn delete_records(failed: &At<DeleteRecordsError>) -> ErrorCode {
+    match &failed.error {
         DeleteRecordsError::Partition(reason) => partition(reason),
         DeleteRecordsError::AboveHighWatermark { .. } => ErrorCode::OffsetOutOfRange,
         DeleteRecordsError::NoSpace { .. } => ErrorCode::KafkaStorageError,
-        DeleteRecordsError::OutcomeUnknown { .. } => ErrorCode::RequestTimedOut,
+        DeleteRecordsError::OutcomeUnknown => ErrorCode::RequestTimedOut,
     }
 }
 
 /// Why a leadership was not handed over.
-pub(crate) const fn transfer(error: &TransferLeadershipError) -> ErrorCode {
-    match error {
+pub(crate) const fn transfer(failed: &At<TransferLeadershipError>) -> ErrorCode {
+    match &failed.error {
         TransferLeadershipError::Partition(reason) => partition(reason),
         TransferLeadershipError::NoReplica { .. }
-        | TransferLeadershipError::OnlyReplica { .. }
-        | TransferLeadershipError::NobodyElse { .. }
+        | TransferLeadershipError::OnlyReplica
+        | TransferLeadershipError::NobodyElse
         | TransferLeadershipError::Refused { .. } => ErrorCode::PreferredLeaderNotAvailable,
     }
 }

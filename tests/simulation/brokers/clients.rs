@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use broker::{FetchError, FetchPartition, FetchRequest, OffsetAt, OffsetQuery, ProduceError};
+use broker::{
+    At, FetchError, FetchPartition, FetchRequest, OffsetAt, OffsetQuery, ProduceError,
+    ProduceRefusal,
+};
 use checker::history::{Action, End, Kind, Seen};
 use model::batch::ProducerStamp;
 use model::{Acks, Offset, PartitionIndex, ProducerId, TopicName};
@@ -36,7 +39,7 @@ pub(super) struct Client {
 enum Attempt {
     Done(u64),
     /// It was certainly not written.
-    NotWritten(ProduceError),
+    NotWritten(At<ProduceError>),
     Unknown,
 }
 
@@ -92,9 +95,15 @@ impl Client {
                         break;
                     }
                     Attempt::NotWritten(
-                        error @ (ProduceError::OutOfOrderSequence { .. }
-                        | ProduceError::DuplicateSequence { .. }
-                        | ProduceError::Fenced { .. }),
+                        error @ At {
+                            error:
+                                ProduceError::Refused(
+                                    ProduceRefusal::OutOfOrderSequence { .. }
+                                    | ProduceRefusal::DuplicateSequence { .. }
+                                    | ProduceRefusal::Fenced { .. },
+                                ),
+                            ..
+                        },
                     ) => {
                         // One at a time, and always the next.
                         return self
@@ -226,7 +235,11 @@ impl Client {
             Ok(Ok(Some(Ok(fetched)))) => fetched,
             other => {
                 self.recorder.end(&open, Kind::Fail, action(None));
-                let Ok(Ok(Some(Err(FetchError::BelowLogStart { log_start, .. })))) = other else {
+                let Ok(Ok(Some(Err(At {
+                    error: FetchError::BelowLogStart { log_start, .. },
+                    ..
+                })))) = other
+                else {
                     return None;
                 };
                 let next = Next {
@@ -320,7 +333,10 @@ async fn write(
     match timeout(ANSWER_WITHIN, writing).await {
         Ok(Ok(Some(outcome))) => match outcome {
             Ok(produced) => Attempt::Done(produced.base_offset.get()),
-            Err(ProduceError::OutcomeUnknown { .. }) => Attempt::Unknown,
+            Err(At {
+                error: ProduceError::OutcomeUnknown,
+                ..
+            }) => Attempt::Unknown,
             Err(error) => Attempt::NotWritten(error),
         },
         _ => Attempt::Unknown,

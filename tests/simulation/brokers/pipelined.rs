@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use broker::{ProduceError, Produced};
+use broker::{At, ProduceError, ProduceRefusal, Produced};
 use checker::history::Kind;
 use model::batch::{Batch, ProducerStamp};
 use model::{Acks, PartitionIndex};
@@ -97,7 +97,10 @@ pub(super) async fn produce(mut client: Client, like: Library, link: Link, pause
                         .end(&open, Kind::Ok, send_to(partition, &values, offset));
                     continue;
                 }
-                Some(Err(ProduceError::OutOfOrderSequence { .. })) => {
+                Some(Err(At {
+                    error: ProduceError::Refused(ProduceRefusal::OutOfOrderSequence { .. }),
+                    ..
+                })) => {
                     raises_epoch |= like == Library::Librdkafka || unacknowledged.is_empty();
                 }
                 _ => {}
@@ -125,7 +128,7 @@ fn send(
     partition: u32,
     batches: Vec<Batch>,
     apart: Option<Duration>,
-) -> mpsc::UnboundedReceiver<Result<Produced, ProduceError>> {
+) -> mpsc::UnboundedReceiver<Result<Produced, At<ProduceError>>> {
     let (broker, (answer, answers)) = (found.broker.clone(), mpsc::unbounded_channel());
     found.process.spawn(async move {
         let (mut session, mut results) = broker.produce_session();

@@ -3,7 +3,7 @@
 use metadata::{Partition, Topic};
 use model::{PartitionIndex, TopicName};
 
-use crate::{Broker, PartitionError};
+use crate::{At, Broker, PartitionError};
 
 impl Broker {
     /// What happened to a partition without a leader, where it will not get one by itself.
@@ -11,7 +11,7 @@ impl Broker {
         &self,
         topic: &TopicName,
         partition: PartitionIndex,
-    ) -> Option<PartitionError> {
+    ) -> Option<At<PartitionError>> {
         if self.leader_of(topic, partition).is_some() && !self.leads_in_vain(topic, partition) {
             return None;
         }
@@ -34,7 +34,7 @@ impl Broker {
         topic: &Topic,
         index: PartitionIndex,
         partition: &Partition,
-    ) -> Option<PartitionError> {
+    ) -> Option<At<PartitionError>> {
         // A replaced disk makes a move, which only a leader could complete.
         let knew = &partition.moved_from;
         let gone = knew
@@ -42,11 +42,15 @@ impl Broker {
             .filter(|replica| self.broker_of(**replica).is_none())
             .count();
         let quorum = knew.len() / 2 + 1;
-        (gone > 0 && knew.len() - gone < quorum).then(|| PartitionError::Lost {
-            topic: topic.name().clone(),
-            partition: index,
-            gone,
-            of: knew.len(),
+        (gone > 0 && knew.len() - gone < quorum).then(|| {
+            At::new(
+                topic.name(),
+                index,
+                PartitionError::Lost {
+                    gone,
+                    of: knew.len(),
+                },
+            )
         })
     }
 }

@@ -4,7 +4,7 @@ use model::{BrokerId, PartitionIndex, ReplicaId, TopicName};
 use replication::TransferError;
 
 use crate::partitions::LocalPartition;
-use crate::{Broker, TransferLeadershipError};
+use crate::{At, Broker, TransferLeadershipError};
 
 impl Broker {
     /// Hands a partition's leadership on, to the broker named or to the best of those in sync, and waits until it
@@ -13,6 +13,16 @@ impl Broker {
     /// # Errors
     /// [`TransferLeadershipError`].
     pub async fn transfer_leadership(
+        &self,
+        topic: &TopicName,
+        partition: PartitionIndex,
+        to: Option<BrokerId>,
+    ) -> Result<BrokerId, At<TransferLeadershipError>> {
+        let transferred = self.transfer_partition(topic, partition, to).await;
+        transferred.map_err(|error| At::new(topic, partition, error))
+    }
+
+    async fn transfer_partition(
         &self,
         topic: &TopicName,
         partition: PartitionIndex,
@@ -29,7 +39,7 @@ impl Broker {
                 let placed = located.topic.topic.partition(partition);
                 let replicas = placed.map_or(&[][..], |placed| &placed.replicas);
                 let next = self.next_leader(replicas, &status.in_sync);
-                next.ok_or_else(|| self.nobody_else(topic, partition, replicas))?
+                next.ok_or_else(|| self.nobody_else(replicas))?
             }
         };
         let transferred = local.group.transfer_leadership(chosen).await;
@@ -39,16 +49,10 @@ impl Broker {
     }
 
     /// Why none of `replicas` takes over: not now, or never.
-    fn nobody_else(
-        &self,
-        topic: &TopicName,
-        partition: PartitionIndex,
-        replicas: &[ReplicaId],
-    ) -> TransferLeadershipError {
-        let topic = topic.clone();
+    fn nobody_else(&self, replicas: &[ReplicaId]) -> TransferLeadershipError {
         match replicas == [self.replica()] {
-            true => TransferLeadershipError::OnlyReplica { topic, partition },
-            false => TransferLeadershipError::NobodyElse { topic, partition },
+            true => TransferLeadershipError::OnlyReplica,
+            false => TransferLeadershipError::NobodyElse,
         }
     }
 
@@ -64,11 +68,7 @@ impl Broker {
             let placed = state.topic_named(topic)?.partition(partition)?;
             placed.holds(replica).then_some(replica)
         });
-        found.ok_or_else(|| TransferLeadershipError::NoReplica {
-            topic: topic.clone(),
-            partition,
-            broker,
-        })
+        found.ok_or(TransferLeadershipError::NoReplica { broker })
     }
 
     /// The first of `replicas` that is in sync, reachable, may lead, and is not here.
@@ -105,8 +105,6 @@ impl Broker {
         match error {
             TransferError::NotLeader { leader } => local.not_leader(leader).into(),
             other => TransferLeadershipError::Refused {
-                topic: local.topic.clone(),
-                partition: local.partition,
                 broker: self.broker_of(to),
                 reason: other.to_string(),
             },

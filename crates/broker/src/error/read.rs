@@ -4,53 +4,30 @@ use std::path::PathBuf;
 
 use model::batch::RecordError;
 use model::{Offset, PartitionIndex, TopicName};
-use thiserror::Error;
 
-use super::PartitionError;
+use super::{Explain, PartitionError};
 
 /// Why a partition's records are not read.
-#[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FetchError {
     /// The partition does not serve.
-    #[error(transparent)]
-    Partition(#[from] PartitionError),
+    Partition(PartitionError),
     /// The records were deleted.
-    #[error(
-        "offset {wanted} of partition {partition} of topic `{topic}` is below its log start {log_start}; read from there"
-    )]
     BelowLogStart {
-        /// The topic.
-        topic: TopicName,
-        /// The partition.
-        partition: PartitionIndex,
         /// The offset asked for.
         wanted: Offset,
         /// The first offset there is.
         log_start: Offset,
     },
     /// The records do not exist.
-    #[error(
-        "offset {wanted} of partition {partition} of topic `{topic}` is above its log end {log_end}; read from there"
-    )]
     AboveLogEnd {
-        /// The topic.
-        topic: TopicName,
-        /// The partition.
-        partition: PartitionIndex,
         /// The offset asked for.
         wanted: Offset,
         /// The offset behind the last record.
         log_end: Offset,
     },
     /// Stored bytes are not what was written.
-    #[error(
-        "partition {partition} of topic `{topic}` is damaged: {} at byte {byte}: {reason}; restore the file, or read on behind it", file.display()
-    )]
     Damaged {
-        /// The topic.
-        topic: TopicName,
-        /// The partition.
-        partition: PartitionIndex,
         /// The file, relative to the data directory.
         file: PathBuf,
         /// Where in it.
@@ -59,12 +36,7 @@ pub enum FetchError {
         reason: String,
     },
     /// The disk refused.
-    #[error("partition {partition} of topic `{topic}`: {} cannot be read: {reason}", file.display())]
     Unreadable {
-        /// The topic.
-        topic: TopicName,
-        /// The partition.
-        partition: PartitionIndex,
         /// The file, relative to the data directory.
         file: PathBuf,
         /// What the operating system said.
@@ -72,22 +44,61 @@ pub enum FetchError {
     },
 }
 
+impl Explain for FetchError {
+    fn explain(&self, topic: &TopicName, partition: PartitionIndex) -> String {
+        match self {
+            Self::Partition(error) => error.explain(topic, partition),
+            Self::BelowLogStart { wanted, log_start } => format!(
+                "offset {wanted} of partition {partition} of topic `{topic}` is below its log start {log_start}; read from there"
+            ),
+            Self::AboveLogEnd { wanted, log_end } => format!(
+                "offset {wanted} of partition {partition} of topic `{topic}` is above its log end {log_end}; read from there"
+            ),
+            Self::Damaged { file, byte, reason } => format!(
+                "partition {partition} of topic `{topic}` is damaged: {} at byte {byte}: {reason}; restore the file, or read on behind it",
+                file.display()
+            ),
+            Self::Unreadable { file, reason } => format!(
+                "partition {partition} of topic `{topic}`: {} cannot be read: {reason}",
+                file.display()
+            ),
+        }
+    }
+}
+
+impl From<PartitionError> for FetchError {
+    fn from(error: PartitionError) -> Self {
+        Self::Partition(error)
+    }
+}
+
 /// Why an offset is not found.
-#[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ListOffsetsError {
     /// The partition does not serve, or its bytes cannot be read.
-    #[error(transparent)]
-    Read(#[from] FetchError),
+    Read(FetchError),
     /// The batch at the time asked for has records that cannot be decoded.
-    #[error("partition {partition} of topic `{topic}`: {reason}")]
     Records {
-        /// The topic.
-        topic: TopicName,
-        /// The partition.
-        partition: PartitionIndex,
         /// What is wrong with them.
         reason: RecordError,
     },
+}
+
+impl Explain for ListOffsetsError {
+    fn explain(&self, topic: &TopicName, partition: PartitionIndex) -> String {
+        match self {
+            Self::Read(error) => error.explain(topic, partition),
+            Self::Records { reason } => {
+                format!("partition {partition} of topic `{topic}`: {reason}")
+            }
+        }
+    }
+}
+
+impl From<FetchError> for ListOffsetsError {
+    fn from(error: FetchError) -> Self {
+        Self::Read(error)
+    }
 }
 
 impl From<PartitionError> for ListOffsetsError {

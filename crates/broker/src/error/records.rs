@@ -1,52 +1,54 @@
 //! Why records are not deleted from the front of a partition.
 
 use model::{Offset, PartitionIndex, TopicName};
-use thiserror::Error;
 
-use super::PartitionError;
+use super::{Explain, PartitionError};
 
 /// Why records are not deleted.
-#[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DeleteRecordsError {
     /// The partition does not serve.
-    #[error(transparent)]
-    Partition(#[from] PartitionError),
+    Partition(PartitionError),
     /// Records that are not committed cannot be deleted.
-    #[error(
-        "records of partition {partition} of topic `{topic}` cannot be deleted below offset {wanted}: its high watermark is {high_watermark}; use at most that"
-    )]
     AboveHighWatermark {
-        /// The topic.
-        topic: TopicName,
-        /// The partition.
-        partition: PartitionIndex,
         /// The offset asked for.
         wanted: Offset,
         /// The offset behind the last committed record.
         high_watermark: Offset,
     },
     /// The disk is too full to write down what is deleted.
-    #[error(
-        "deleting records of partition {partition} of topic `{topic}` needs {needed} bytes of disk, {free} are free; free some by other means first"
-    )]
     NoSpace {
-        /// The topic.
-        topic: TopicName,
-        /// The partition.
-        partition: PartitionIndex,
         /// What is needed, in bytes.
         needed: u64,
         /// What there is, in bytes.
         free: u64,
     },
     /// Leadership was lost, or the partition stopped, in between.
-    #[error(
-        "whether records of partition {partition} of topic `{topic}` were deleted is unknown; it is safe to try again"
-    )]
-    OutcomeUnknown {
-        /// The topic.
-        topic: TopicName,
-        /// The partition.
-        partition: PartitionIndex,
-    },
+    OutcomeUnknown,
+}
+
+impl Explain for DeleteRecordsError {
+    fn explain(&self, topic: &TopicName, partition: PartitionIndex) -> String {
+        match self {
+            Self::Partition(error) => error.explain(topic, partition),
+            Self::AboveHighWatermark {
+                wanted,
+                high_watermark,
+            } => format!(
+                "records of partition {partition} of topic `{topic}` cannot be deleted below offset {wanted}: its high watermark is {high_watermark}; use at most that"
+            ),
+            Self::NoSpace { needed, free } => format!(
+                "deleting records of partition {partition} of topic `{topic}` needs {needed} bytes of disk, {free} are free; free some by other means first"
+            ),
+            Self::OutcomeUnknown => format!(
+                "whether records of partition {partition} of topic `{topic}` were deleted is unknown; it is safe to try again"
+            ),
+        }
+    }
+}
+
+impl From<PartitionError> for DeleteRecordsError {
+    fn from(error: PartitionError) -> Self {
+        Self::Partition(error)
+    }
 }

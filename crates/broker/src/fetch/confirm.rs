@@ -17,8 +17,8 @@ use tokio::time::timeout;
 use super::handles::FoundPartition;
 use super::read::ReadOnce;
 use super::{FetchPartition, FetchedPartition};
-use crate::FetchError;
 use crate::partitions::LocalPartition;
+use crate::{At, FetchError, PartitionError};
 
 /// How long a quorum is waited for. Where none answers, somebody else may lead by then.
 const QUORUM_WAIT_MAX: Duration = Duration::from_millis(500);
@@ -47,12 +47,14 @@ pub(super) async fn confirm(
 }
 
 /// Whether an answer may go out without asking a quorum.
-fn is_confirmed(partition: &LocalPartition, answer: &Result<FetchedPartition, FetchError>) -> bool {
+fn is_confirmed(
+    partition: &LocalPartition,
+    answer: &Result<FetchedPartition, At<FetchError>>,
+) -> bool {
     let group = &partition.group;
     let is_fit = match answer {
         Ok(_) => group.is_confirmed(),
-        Err(FetchError::AboveLogEnd { .. }) => false,
-        Err(_) => true,
+        Err(failed) => !matches!(failed.error, FetchError::AboveLogEnd { .. }),
     };
     is_fit || group.stopped().is_some()
 }
@@ -60,14 +62,14 @@ fn is_confirmed(partition: &LocalPartition, answer: &Result<FetchedPartition, Fe
 async fn confirm_one(
     partition: &LocalPartition,
     wanted: &FetchPartition,
-    answer: &mut Result<FetchedPartition, FetchError>,
+    answer: &mut Result<FetchedPartition, At<FetchError>>,
 ) {
     let error = match timeout(QUORUM_WAIT_MAX, partition.group.latest()).await {
         // Others have read that far: this replica has learned it since it was asked.
         Ok(Ok(latest)) if answer.is_err() && wanted.offset <= latest => partition.not_leader(None),
         Ok(Ok(_)) => return,
         Ok(Err(error)) => partition.unconfirmed(error),
-        Err(_) => partition.no_quorum(),
+        Err(_) => PartitionError::NoQuorum,
     };
-    *answer = Err(error.into());
+    *answer = Err(partition.at(error.into()));
 }

@@ -2,19 +2,19 @@
 
 use std::sync::Arc;
 
-use model::{Offset, PartitionIndex, TopicName};
+use model::Offset;
 use replication::process::blocking;
 use replication::{Fetched, GroupEnds, ReadFromError, ReadLogError};
 
 use super::handles::FoundPartition;
 use super::{FetchPartition, FetchedPartition};
 use crate::partitions::LocalPartition;
-use crate::{FetchError, PartitionError};
+use crate::{At, FetchError, PartitionError};
 
 /// What was read of all partitions.
 #[derive(Debug, Default)]
 pub(super) struct ReadOnce {
-    pub(super) partitions: Vec<Result<FetchedPartition, FetchError>>,
+    pub(super) partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
     pub(super) bytes: u64,
 }
 
@@ -60,6 +60,7 @@ pub(super) async fn read_all(
             Err(error) => Err(error.clone()),
         };
         all.bytes += read.as_ref().map_or(0, |read| read.bytes);
+        let read = read.map_err(|error| At::new(&wanted.topic, wanted.partition, error));
         all.partitions.push(read);
     }
     all
@@ -103,7 +104,7 @@ async fn read_one(
             read.map_err(|_| PartitionError::ShuttingDown)?
         }
     };
-    let read = read.map_err(|error| read_error(&partition.topic, partition.partition, error))?;
+    let read = read.map_err(read_error)?;
     let is_fit = limits.is_first || read.bytes as u64 <= limits.left;
     Ok(served(ends, from, Some(read).filter(|_| is_fit)))
 }
@@ -128,48 +129,25 @@ fn served(ends: GroupEnds, from: Offset, read: Option<Fetched>) -> FetchedPartit
     }
 }
 
-/// A log's read error in the words of the topic and partition.
-pub(crate) fn read_error(
-    topic: &TopicName,
-    partition: PartitionIndex,
-    error: ReadFromError,
-) -> FetchError {
-    let topic = topic.clone();
+/// Converts a log's read error.
+pub(crate) fn read_error(error: ReadFromError) -> FetchError {
     match error {
-        ReadFromError::BelowLogStart { wanted, log_start } => FetchError::BelowLogStart {
-            topic,
-            partition,
-            wanted,
-            log_start,
-        },
+        ReadFromError::BelowLogStart { wanted, log_start } => {
+            FetchError::BelowLogStart { wanted, log_start }
+        }
         ReadFromError::AboveEnd { wanted, end } => FetchError::AboveLogEnd {
-            topic,
-            partition,
             wanted,
             log_end: end,
         },
-        ReadFromError::Stored(error) => stored_error(&topic, partition, error),
+        ReadFromError::Stored(error) => stored_error(error),
     }
 }
 
-/// Damage, or a disk that refuses, in the words of the topic and partition.
-pub(crate) fn stored_error(
-    topic: &TopicName,
-    partition: PartitionIndex,
-    error: ReadLogError,
-) -> FetchError {
-    let topic = topic.clone();
+/// Converts a log's damage or I/O error.
+pub(crate) fn stored_error(error: ReadLogError) -> FetchError {
     match error {
-        ReadLogError::Damaged { file, byte, reason } => FetchError::Damaged {
-            topic,
-            partition,
-            file,
-            byte,
-            reason,
-        },
+        ReadLogError::Damaged { file, byte, reason } => FetchError::Damaged { file, byte, reason },
         ReadLogError::Io { file, source } => FetchError::Unreadable {
-            topic,
-            partition,
             file,
             reason: source.to_string(),
         },

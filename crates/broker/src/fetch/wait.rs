@@ -103,7 +103,8 @@ impl PartitionReader {
         confirm(wanted, &found, &mut read).await;
         for partition in &mut read.partitions {
             if let Err(error) = partition {
-                *error = broker.once_repaired(error.clone());
+                error.error =
+                    broker.once_repaired(&error.topic, error.partition, error.error.clone());
             }
         }
         let answer = broker.answer(wanted, &found, read, delivery).await;

@@ -49,9 +49,10 @@ fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsE
         let mut from = segment.base_offset.max(ends.log_start);
         let end = segment.end_offset.min(ends.high_watermark);
         while from < end {
-            let read = partition.group.read(from, CHUNK_BYTES);
-            let read =
-                read.map_err(|error| read_error(&partition.topic, partition.partition, error))?;
+            let read = partition
+                .group
+                .read(from, CHUNK_BYTES)
+                .map_err(read_error)?;
             for mut run in read.batches {
                 while let Ok(batch) = Batch::split_off(&mut run) {
                     largest = largest.max(Some(batch.header().max_timestamp()));
@@ -67,9 +68,8 @@ fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsE
 }
 
 fn look_up(partition: &LocalPartition, wanted: Timestamp) -> Found {
-    let (topic, number) = (&partition.topic, partition.partition);
     let located = partition.group.offset_for_timestamp(wanted);
-    let located = located.map_err(|error| stored_error(topic, number, error))?;
+    let located = located.map_err(stored_error)?;
     let Some((base, _)) = located else {
         return Ok(None);
     };
@@ -84,10 +84,10 @@ fn look_up(partition: &LocalPartition, wanted: Timestamp) -> Found {
                 (from, log_start) = (now, now);
                 continue;
             }
-            read => read.map_err(|error| read_error(topic, number, error))?,
+            read => read.map_err(read_error)?,
         };
         for run in read.batches {
-            if let Some(found) = first_in_run(partition, run, wanted, log_start)? {
+            if let Some(found) = first_in_run(run, wanted, log_start)? {
                 return Ok(Some(found));
             }
         }
@@ -99,12 +99,7 @@ fn look_up(partition: &LocalPartition, wanted: Timestamp) -> Found {
     }
 }
 
-fn first_in_run(
-    partition: &LocalPartition,
-    mut run: Bytes,
-    wanted: Timestamp,
-    log_start: Offset,
-) -> Found {
+fn first_in_run(mut run: Bytes, wanted: Timestamp, log_start: Offset) -> Found {
     while !run.is_empty() {
         // What the log returns are whole batches, checked; anything else would be its bug.
         let Ok(batch) = Batch::split_off(&mut run) else {
@@ -114,11 +109,7 @@ fn first_in_run(
             continue;
         }
         let found = first_in_batch(&batch, wanted, log_start);
-        let found = found.map_err(|reason| ListOffsetsError::Records {
-            topic: partition.topic.clone(),
-            partition: partition.partition,
-            reason,
-        })?;
+        let found = found.map_err(|reason| ListOffsetsError::Records { reason })?;
         if found.is_some() {
             return Ok(found);
         }

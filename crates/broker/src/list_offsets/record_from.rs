@@ -33,9 +33,7 @@ fn look_up(partition: &LocalPartition, wanted: Offset) -> Found {
                 continue;
             }
             Err(ReadFromError::AboveEnd { .. }) => return Ok(None),
-            read => {
-                read.map_err(|error| read_error(&partition.topic, partition.partition, error))?
-            }
+            read => read.map_err(read_error)?,
         };
         let first = read
             .batches

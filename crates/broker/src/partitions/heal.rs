@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{PartitionIndex, TopicId};
+use model::{PartitionIndex, TopicId, TopicName};
 use replication::{LogSettings, OtherReplicas};
 
 use super::local::log_settings;
 use super::slot::Local;
 use super::{LocalPartition, Located, OpenTopic};
-use crate::{Broker, FetchError, PartitionError};
+use crate::{Broker, Explain, FetchError, PartitionError};
 
 /// How often it is looked whether reads have met damage.
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);
@@ -49,8 +49,6 @@ pub(crate) async fn heal_if_damaged(
     let Some(slot) = slot else { return };
     slot.set(Local::Failed {
         error: PartitionError::BeingRepaired {
-            topic: partition.topic.clone(),
-            partition: number,
             leader: None,
             damage: format!("a read has met damage in {}", file.display()),
         },
@@ -62,24 +60,24 @@ pub(crate) async fn heal_if_damaged(
 
 impl Broker {
     /// Where a read has met damage and others hold the partition: that it is being repaired, which it is from now on.
-    pub(crate) fn once_repaired(&self, error: FetchError) -> FetchError {
-        let FetchError::Damaged {
-            topic, partition, ..
-        } = &error
-        else {
+    pub(crate) fn once_repaired(
+        &self,
+        topic: &TopicName,
+        partition: PartitionIndex,
+        error: FetchError,
+    ) -> FetchError {
+        if !matches!(error, FetchError::Damaged { .. }) {
             return error;
-        };
-        let found = self.partitions.find(topic, *partition);
-        let others = |found: Located| others(self, found.topic.topic.id(), *partition)();
+        }
+        let found = self.partitions.find(topic, partition);
+        let others = |found: Located| others(self, found.topic.topic.id(), partition)();
         if found.is_ok_and(|found| others(found).is_empty()) {
             return error;
         }
         self.partitions.damage_met.notify_one();
         FetchError::Partition(PartitionError::BeingRepaired {
-            topic: topic.clone(),
-            partition: *partition,
             leader: None,
-            damage: error.to_string(),
+            damage: error.explain(topic, partition),
         })
     }
 }

@@ -10,8 +10,8 @@ use parking_lot::Mutex;
 use replication::{GroupStatus, LogGroup, LogSettings, ReadIndexError};
 
 use super::ReplicaNames;
-use crate::PartitionError;
 use crate::figures::Traffic;
+use crate::{At, PartitionError};
 
 /// An open partition.
 pub(crate) struct LocalPartition {
@@ -119,10 +119,13 @@ impl LocalPartition {
         self.moving_problem.lock().clone()
     }
 
+    /// Adds this partition's topic and index to an error.
+    pub(crate) fn at<E>(&self, error: E) -> At<E> {
+        At::new(&self.topic, self.partition, error)
+    }
+
     pub(crate) fn stopped(&self, reason: &str) -> PartitionError {
         PartitionError::Stopped {
-            topic: self.topic.clone(),
-            partition: self.partition,
             reason: reason.to_owned(),
         }
     }
@@ -131,17 +134,7 @@ impl LocalPartition {
     pub(crate) fn not_leader(&self, leader: Option<ReplicaId>) -> PartitionError {
         let other = leader.filter(|leader| *leader != self.here);
         PartitionError::NotLeader {
-            topic: self.topic.clone(),
-            partition: self.partition,
             leader: other.and_then(|leader| self.names.broker(leader)),
-        }
-    }
-
-    /// That no quorum of the replicas answers.
-    pub(crate) fn no_quorum(&self) -> PartitionError {
-        PartitionError::NoQuorum {
-            topic: self.topic.clone(),
-            partition: self.partition,
         }
     }
 
@@ -150,7 +143,7 @@ impl LocalPartition {
         match error {
             ReadIndexError::NotLeader { leader } => self.not_leader(leader),
             ReadIndexError::Stopped { reason } => self.stopped(&reason),
-            ReadIndexError::NoQuorum { .. } => self.no_quorum(),
+            ReadIndexError::NoQuorum { .. } => PartitionError::NoQuorum,
         }
     }
 

@@ -24,9 +24,7 @@ impl Located {
     /// Sees that the topic is the one that was meant, where that was said: it may have been deleted and created again.
     pub(crate) fn check_id(&self, meant: Option<TopicId>) -> Result<(), PartitionError> {
         match meant {
-            Some(id) if id != self.topic.topic.id() => Err(PartitionError::UnknownTopic {
-                topic: self.partition.topic.clone(),
-            }),
+            Some(id) if id != self.topic.topic.id() => Err(PartitionError::UnknownTopic),
             _ => Ok(()),
         }
     }
@@ -41,32 +39,21 @@ impl Partitions {
     ) -> Result<Located, PartitionError> {
         let found = self.topics.read().get(name).cloned();
         let Some(topic) = found else {
-            return Err(PartitionError::UnknownTopic {
-                topic: name.clone(),
-            });
+            return Err(PartitionError::UnknownTopic);
         };
         let slot = usize::try_from(partition.get())
             .ok()
             .and_then(|at| topic.slots.get(at));
         let Some(slot) = slot else {
             return Err(PartitionError::UnknownPartition {
-                topic: name.clone(),
-                partition,
                 partitions: topic.topic.partition_count(),
             });
         };
         match slot.local() {
             Some(Local::Open(partition)) => Ok(Located { topic, partition }),
             Some(Local::Failed { error, .. }) => Err(error),
-            Some(Local::Opening) => Err(PartitionError::Opening {
-                topic: name.clone(),
-                partition,
-            }),
-            None => Err(PartitionError::NotLeader {
-                topic: name.clone(),
-                partition,
-                leader: None,
-            }),
+            Some(Local::Opening) => Err(PartitionError::Opening),
+            None => Err(PartitionError::NotLeader { leader: None }),
         }
     }
 }
@@ -92,8 +79,6 @@ impl Broker {
                     && leader != self.settings.identity.broker
                 {
                     return PartitionError::NotLeader {
-                        topic: name.clone(),
-                        partition,
                         leader: Some(leader),
                     };
                 }
@@ -112,9 +97,9 @@ impl Broker {
         let found = self.partitions.find(name, partition);
         let may_come = matches!(
             found,
-            Err(PartitionError::UnknownTopic { .. }
+            Err(PartitionError::UnknownTopic
                 | PartitionError::UnknownPartition { .. }
-                | PartitionError::Opening { .. })
+                | PartitionError::Opening)
         );
         if !may_come {
             let found = found?;

@@ -8,25 +8,32 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::partitions::Located;
 use crate::topics::BROKERS_WAIT_MAX;
-use crate::{Broker, ChangeError, PartitionError, ProduceError};
+use crate::{Broker, ChangeError, MissingTopicError, PartitionError, ProduceError};
 
 impl Broker {
     /// How many partitions a topic has that is about to be produced to; it is created where it is missing and that is
     /// allowed.
     ///
     /// # Errors
-    /// [`ProduceError`]: there is none, and none was created.
-    pub async fn partitions_to_produce_to(&self, topic: &TopicName) -> Result<u32, ProduceError> {
+    /// [`MissingTopicError`]: there is none, and none was created.
+    pub async fn partitions_to_produce_to(
+        &self,
+        topic: &TopicName,
+    ) -> Result<u32, MissingTopicError> {
         if let Some(partitions) = self.partition_count(topic) {
             return Ok(partitions);
         }
-        self.joined().map_err(PartitionError::from)?;
+        self.joined()?;
         if self.settings.auto_create_topics {
-            self.auto_create(topic).await?;
+            let created = self.auto_create(topic).await;
+            created.map_err(|reason| MissingTopicError::NotCreated {
+                topic: topic.clone(),
+                reason,
+            })?;
         }
         let topic = topic.clone();
         let created = self.partition_count(&topic);
-        Ok(created.ok_or(PartitionError::UnknownTopic { topic })?)
+        created.ok_or(MissingTopicError::Unknown { topic })
     }
 
     /// The open partition; its topic is created where it is missing and that is allowed.
@@ -36,8 +43,9 @@ impl Broker {
         partition: PartitionIndex,
     ) -> Result<Located, ProduceError> {
         match self.locate(topic, partition).await {
-            Err(PartitionError::UnknownTopic { .. }) if self.settings.auto_create_topics => {
-                self.auto_create(topic).await?;
+            Err(PartitionError::UnknownTopic) if self.settings.auto_create_topics => {
+                let created = self.auto_create(topic).await;
+                created.map_err(|reason| ProduceError::NotCreated { reason })?;
                 Ok(self.locate(topic, partition).await?)
             }
             found => Ok(found?),
@@ -45,15 +53,11 @@ impl Broker {
     }
 
     /// Proposes the topic once, however many producers ask for it at the same time.
-    async fn auto_create(&self, name: &TopicName) -> Result<(), ProduceError> {
+    async fn auto_create(&self, name: &TopicName) -> Result<(), ChangeError> {
         // Those who come together wait together, also where it is in vain.
         let deadline = Instant::now() + BROKERS_WAIT_MAX;
-        let not_created = |reason| ProduceError::NotCreated {
-            topic: name.clone(),
-            reason,
-        };
         let turn = timeout_at(deadline, self.auto_creation.lock()).await;
-        let _one_at_a_time = turn.map_err(|_| not_created(ChangeError::NoQuorum))?;
+        let _one_at_a_time = turn.map_err(|_| ChangeError::NoQuorum)?;
         if self.state(|state| state.topic_named(name).is_some()) {
             return Ok(());
         }
@@ -67,7 +71,7 @@ impl Broker {
         match self.propose_topic(&wanted, deadline).await {
             // Somebody has created it by other means.
             Err(ChangeError::Refused(Refusal::TopicExists { .. })) => Ok(()),
-            Err(reason) => Err(not_created(reason)),
+            Err(reason) => Err(reason),
             Ok(_) => {
                 tracing::info!(topic = %name, "created a topic for its first produce");
                 Ok(())

@@ -7,22 +7,16 @@ use model::batch::{
 use model::{Timestamp, TimestampType};
 use replication::process::blocking;
 
-use crate::partitions::LocalPartition;
 use crate::{Broker, PartitionError, ProduceError};
 
 /// Checks a batch, and stamps it where the topic says so: with the time that is returned then.
 pub(super) async fn check(
     batch: &mut Batch,
     config: &TopicConfig,
-    partition: &LocalPartition,
     broker: &Broker,
 ) -> Result<Option<Timestamp>, ProduceError> {
     let now = broker.clock.now();
-    let invalid = |reason| ProduceError::Invalid {
-        topic: partition.topic.clone(),
-        partition: partition.partition,
-        reason,
-    };
+    let invalid = |reason| ProduceError::Invalid { reason };
     let limits = ProduceLimits {
         batch_bytes_max: config.batch_bytes_max,
         timestamp_type: config.timestamp_type,

@@ -121,14 +121,10 @@ impl Refused {
 /// take them: it has no other leader to name.
 fn for_later_batches(error: &ProduceError) -> ProduceError {
     match error {
-        ProduceError::OutcomeUnknown { topic, partition }
-        | ProduceError::Partition(PartitionError::NotLeader {
-            topic, partition, ..
-        }) => ProduceError::Partition(PartitionError::NotLeader {
-            topic: topic.clone(),
-            partition: *partition,
-            leader: None,
-        }),
+        ProduceError::OutcomeUnknown
+        | ProduceError::Partition(PartitionError::NotLeader { .. }) => {
+            ProduceError::Partition(PartitionError::NotLeader { leader: None })
+        }
         other => other.clone(),
     }
 }
@@ -138,12 +134,8 @@ fn is_sent_again(error: &ProduceError) -> bool {
         ProduceError::Partition(_)
         | ProduceError::NotCreated { .. }
         | ProduceError::NoSpace { .. }
-        | ProduceError::OutcomeUnknown { .. } => true,
-        ProduceError::Invalid { .. }
-        | ProduceError::OutOfOrderSequence { .. }
-        | ProduceError::DuplicateSequence { .. }
-        | ProduceError::Fenced { .. }
-        | ProduceError::LogMovedOn { .. } => false,
+        | ProduceError::OutcomeUnknown => true,
+        ProduceError::Invalid { .. } | ProduceError::Refused(_) => false,
     }
 }
 
@@ -167,11 +159,7 @@ mod tests {
     }
 
     fn not_leader(leader: Option<BrokerId>) -> ProduceError {
-        ProduceError::Partition(PartitionError::NotLeader {
-            topic: TopicName::new("t").unwrap(),
-            partition: PartitionIndex::new(0),
-            leader,
-        })
+        ProduceError::Partition(PartitionError::NotLeader { leader })
     }
 
     #[test]
@@ -222,10 +210,7 @@ mod tests {
 
     #[test]
     fn behind_an_unknown_outcome_or_another_leader_a_batch_is_not_written_and_no_leader_is_named() {
-        let unknown = ProduceError::OutcomeUnknown {
-            topic: TopicName::new("t").unwrap(),
-            partition: PartitionIndex::new(0),
-        };
+        let unknown = ProduceError::OutcomeUnknown;
         let now = Instant::now();
         for error in [unknown, not_leader(Some(BrokerId::new(2)))] {
             let mut last = Refused::default();

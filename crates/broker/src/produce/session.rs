@@ -11,12 +11,12 @@ use tokio::time::Instant;
 use super::check::check;
 use super::home::Home;
 use super::last_topic::LastTopic;
-use super::outcome::{not_proposed, unknown, weaker};
+use super::outcome::{not_proposed, weaker};
 use super::refused::Numbered;
 use super::slots::{Position, Proposed, Slots};
 use super::{Destination, ProduceResult};
 use crate::partitions::{LocalPartition, Located};
-use crate::{Broker, PartitionError, ProduceError};
+use crate::{At, Broker, PartitionError, ProduceError};
 
 /// Submits batches, each under a label of the caller's. Dropping it ends the session; what was submitted is still answered.
 pub struct ProduceSession<L = u64> {
@@ -97,6 +97,7 @@ impl<L: Send + 'static> ProduceSession<L> {
             Err(error) => Err(error),
         };
         if let Err(error) = proposed {
+            let error = At::new(to.topic, to.partition, error);
             self.slots.finish(unfinished.position, Err(error));
         }
         unfinished.is_over = true;
@@ -151,7 +152,7 @@ impl<L> Unfinished<'_, L> {
         sink: &Arc<dyn AnswerSink>,
     ) -> Result<(), ProduceError> {
         let config = topic.topic.config();
-        let append_time = check(&mut batch, config, &partition, broker).await?;
+        let append_time = check(&mut batch, config, broker).await?;
         let bytes = batch.total_bytes() as u64;
         let refused = |error| match broker.is_stopping() {
             true => PartitionError::ShuttingDown.into(),
@@ -187,7 +188,10 @@ impl<L> Drop for Unfinished<'_, L> {
             return;
         }
         match &self.partition {
-            Some(partition) => self.slots.finish(self.position, Err(unknown(partition))),
+            Some(partition) => self.slots.finish(
+                self.position,
+                Err(partition.at(ProduceError::OutcomeUnknown)),
+            ),
             None => self.slots.answered(self.position, None),
         }
     }

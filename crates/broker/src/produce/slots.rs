@@ -13,9 +13,9 @@ use tokio::time::Instant;
 use super::outcome::result_of;
 use super::refused::{Numbered, Refused};
 use super::{ProduceResult, Produced};
-use crate::ProduceError;
 use crate::meters::Meters;
 use crate::partitions::LocalPartition;
+use crate::{At, ProduceError};
 
 /// A slot's position in the order of one session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +48,7 @@ pub(super) struct Proposed {
     pub(super) _memory: ByteShare,
 }
 
-type Outcome = Result<Produced, ProduceError>;
+type Outcome = Result<Produced, At<ProduceError>>;
 
 #[derive(Debug)]
 enum State {
@@ -182,7 +182,7 @@ impl<L> Slots<L> {
         };
         self.count(&slot.state, Some(&result), Some(slot.since));
         if let (Err(error), Some(numbered)) = (&result, &slot.numbered) {
-            queue.refused.note(numbered, error, Instant::now());
+            queue.refused.note(numbered, &error.error, Instant::now());
         }
         // The memory goes with the old state.
         slot.state = State::Done(Some(result));

@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use model::{Acks, Durability, Offset};
+use model::{Acks, Durability, Offset, PartitionIndex, TopicName};
 use rand::Rng;
 use rand::seq::SliceRandom;
 
@@ -8,16 +8,21 @@ use super::slots::Slots;
 use super::{ProduceResult, Produced};
 use crate::meters::Meters;
 use crate::test_seed::seeded;
-use crate::{PartitionError, ProduceError};
+use crate::{At, PartitionError, ProduceError};
 
 fn order(batches_max: u32) -> Arc<Slots<u64>> {
     Arc::new(Slots::new(batches_max, Arc::new(Meters::new())))
 }
 
 /// Batches whose tag is a multiple of five are refused.
-fn outcome(tag: u64) -> Result<Produced, ProduceError> {
+fn outcome(tag: u64) -> Result<Produced, At<ProduceError>> {
     if tag.is_multiple_of(5) {
-        return Err(PartitionError::ShuttingDown.into());
+        let (topic, partition) = (TopicName::new("t").unwrap(), PartitionIndex::new(0));
+        return Err(At::new(
+            &topic,
+            partition,
+            PartitionError::ShuttingDown.into(),
+        ));
     }
     Ok(Produced {
         base_offset: Offset::new(tag),

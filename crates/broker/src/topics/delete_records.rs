@@ -7,7 +7,7 @@ use replication::ProposeError;
 use replication::process::blocking;
 
 use crate::partitions::LocalPartition;
-use crate::{Broker, DeleteRecordsError};
+use crate::{At, Broker, DeleteRecordsError, PartitionError};
 
 impl Broker {
     /// Deletes the records below `before`, or all committed ones; returns the log start in force then. Segments
@@ -20,14 +20,22 @@ impl Broker {
         topic: &TopicName,
         partition: PartitionIndex,
         before: Option<Offset>,
+    ) -> Result<Offset, At<DeleteRecordsError>> {
+        let deleted = self.delete_below(topic, partition, before).await;
+        deleted.map_err(|error| At::new(topic, partition, error))
+    }
+
+    async fn delete_below(
+        &self,
+        topic: &TopicName,
+        partition: PartitionIndex,
+        before: Option<Offset>,
     ) -> Result<Offset, DeleteRecordsError> {
         let located = self.locate(topic, partition).await?;
         let status = located.partition.serving()?;
         let to = before.unwrap_or(status.high_watermark);
         if to > status.high_watermark {
             return Err(DeleteRecordsError::AboveHighWatermark {
-                topic: topic.clone(),
-                partition,
                 wanted: to,
                 high_watermark: status.high_watermark,
             });
@@ -77,23 +85,17 @@ impl Broker {
 }
 
 fn not_moved(partition: &LocalPartition, error: ProposeError) -> DeleteRecordsError {
-    let (topic, number) = (partition.topic.clone(), partition.partition);
     match error {
         ProposeError::NotLeader { leader } => partition.not_leader(leader).into(),
         // A new log start does not count among the uncommitted bytes.
         ProposeError::NoQuorum | ProposeError::TooManyUncommitted { .. } => {
-            partition.no_quorum().into()
+            PartitionError::NoQuorum.into()
         }
         ProposeError::NoSpace(full) => DeleteRecordsError::NoSpace {
-            topic,
-            partition: number,
             needed: full.needed,
             free: full.free,
         },
         ProposeError::Stopped { reason } => partition.stopped(&reason).into(),
-        ProposeError::Unknown => DeleteRecordsError::OutcomeUnknown {
-            topic,
-            partition: number,
-        },
+        ProposeError::Unknown => DeleteRecordsError::OutcomeUnknown,
     }
 }

@@ -8,7 +8,7 @@ use model::{BrokerId, GroupId, Offset, PartitionIndex, ReplicaId, Term, TopicNam
 use super::{PartitionDescription, ReplicaDoubt, TopicDescription, TopicListing, TopicsAndGaps};
 use crate::leader_epochs::hears_leader;
 use crate::partitions::{Local, LocalPartition, OpenTopic};
-use crate::{Broker, ChangeError, ConfigDescription, PartitionError};
+use crate::{At, Broker, ChangeError, ConfigDescription, PartitionError};
 
 impl Broker {
     /// The replication factor and the configs of a topic whose creator says nothing.
@@ -157,12 +157,10 @@ impl Broker {
         let problem = match slot.map(|slot| slot.local()) {
             Some(Some(Local::Open(partition))) => return self.describe_local(planned, &partition),
             Some(Some(Local::Failed { error, .. })) => Some(error),
-            Some(Some(Local::Opening)) | None => Some(PartitionError::Opening {
-                topic: topic.clone(),
-                partition: planned.partition,
-            }),
+            Some(Some(Local::Opening)) | None => Some(PartitionError::Opening),
             Some(None) => None,
         };
+        let problem = problem.map(|error| At::new(topic, planned.partition, error));
         PartitionDescription { problem, ..planned }
     }
 
@@ -179,7 +177,9 @@ impl Broker {
             // Newer than that of the last leader, where nobody leads now.
             term: status.term.max(planned.term),
             bytes: partition.bytes(),
-            problem: status.stopped.map(|reason| partition.stopped(&reason)),
+            problem: status
+                .stopped
+                .map(|reason| partition.at(partition.stopped(&reason))),
             ..planned
         }
     }

@@ -1,7 +1,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use broker::{BrokerSettings, FetchError, NotReadyReason, PartitionError, ProduceError};
+use broker::{At, BrokerSettings, FetchError, NotReadyReason, PartitionError, ProduceError};
 use model::Offset;
 use segment_log::disk::SimulatedDisk;
 
@@ -23,7 +23,10 @@ async fn a_full_disk_refuses_batches_serves_reads_and_recovers_without_a_restart
         }
     }
     let refused = refused.expect("the disk fills up");
-    assert!(matches!(refused, ProduceError::NoSpace { .. }), "{refused}");
+    assert!(
+        matches!(refused.error, ProduceError::NoSpace { .. }),
+        "{refused}"
+    );
     assert_eq!(node.values("t").await[..10], numbered("v", 10));
     assert!(
         node.broker.readiness().is_ready(),
@@ -50,7 +53,10 @@ async fn a_batch_that_a_filling_disk_catches_on_its_way_is_acknowledged_once_the
     });
     match produced.0 {
         Ok(produced) => assert_eq!(produced.base_offset, Offset::new(10)),
-        Err(refused) => assert!(matches!(refused, ProduceError::NoSpace { .. }), "{refused}"),
+        Err(refused) => assert!(
+            matches!(refused.error, ProduceError::NoSpace { .. }),
+            "{refused}"
+        ),
     }
     node.produce("t", batch(&["next"])).await.unwrap();
     assert!(node.broker.readiness().is_ready());
@@ -89,13 +95,13 @@ async fn after_a_failed_sync_nothing_is_acknowledged_and_what_was_durable_can_be
     disk.fail_next_sync(&format!("{id}/0/00000000000000000000.0.log"));
     let failed = node.produce("t", batch(&["lost"])).await.unwrap_err();
     assert!(
-        matches!(failed, ProduceError::OutcomeUnknown { .. }),
+        matches!(failed.error, ProduceError::OutcomeUnknown),
         "{failed}"
     );
     let refused = node.produce("t", batch(&["refused"])).await.unwrap_err();
     assert!(
         matches!(
-            refused,
+            refused.error,
             ProduceError::Partition(PartitionError::Stopped { .. })
         ),
         "{refused}"
@@ -104,7 +110,10 @@ async fn after_a_failed_sync_nothing_is_acknowledged_and_what_was_durable_can_be
     let readiness = node.broker.readiness();
     assert!(matches!(
         readiness.not_ready[0].reason,
-        NotReadyReason::Unusable(PartitionError::Stopped { .. })
+        NotReadyReason::Unusable(At {
+            error: PartitionError::Stopped { .. },
+            ..
+        })
     ));
     // The others go on.
     let produced = node.produce("other", batch(&["v"])).await.unwrap();
@@ -130,7 +139,7 @@ async fn the_scrub_finds_what_decays_after_it_was_read_and_none_of_it_is_served(
     disk.flip_bit(Path::new(&file), 20_000, 3).unwrap();
     let is_refused = async || {
         let answer = node.fetch("t", 3).await;
-        matches!(&answer.partitions[0], Err(FetchError::Damaged { file: found, .. }) if *found == Path::new(&file))
+        matches!(&answer.partitions[0], Err(At { error: FetchError::Damaged { file: found, .. }, .. }) if *found == Path::new(&file))
     };
     eventually("the scrub meets the damage", is_refused).await;
     // What lies before and behind it is served.

@@ -1,6 +1,6 @@
 use std::time::{Duration, Instant};
 
-use broker::{BrokerSettings, FetchError, FetchPartition, FetchRequest, PartitionError};
+use broker::{At, BrokerSettings, FetchError, FetchPartition, FetchRequest, PartitionError};
 use model::{Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
 
@@ -37,22 +37,26 @@ async fn offsets_outside_the_log_are_refused_with_its_ends() {
     let below = node.fetch("t", 3).await.partitions.remove(0).unwrap_err();
     assert_eq!(
         below,
-        FetchError::BelowLogStart {
-            topic: topic.clone(),
+        At::new(
+            &topic,
             partition,
-            wanted: Offset::new(3),
-            log_start: Offset::new(4),
-        }
+            FetchError::BelowLogStart {
+                wanted: Offset::new(3),
+                log_start: Offset::new(4)
+            }
+        )
     );
     let above = node.fetch("t", 11).await.partitions.remove(0).unwrap_err();
     assert_eq!(
         above,
-        FetchError::AboveLogEnd {
-            topic,
+        At::new(
+            &topic,
             partition,
-            wanted: Offset::new(11),
-            log_end: Offset::new(10),
-        }
+            FetchError::AboveLogEnd {
+                wanted: Offset::new(11),
+                log_end: Offset::new(10)
+            }
+        )
     );
     node.stop().await;
 }
@@ -189,7 +193,11 @@ async fn a_waiting_fetch_learns_at_once_that_its_topic_was_deleted_or_the_broker
     let error = answer.partitions[0].as_ref().unwrap_err();
     assert_eq!(
         *error,
-        PartitionError::UnknownTopic { topic: name("t") }.into()
+        At::new(
+            &name("t"),
+            PartitionIndex::new(0),
+            PartitionError::UnknownTopic.into()
+        )
     );
 
     node.create("u", 1, &[]).await;
@@ -261,7 +269,13 @@ async fn a_reader_notices_that_a_partition_it_knows_was_deleted_or_created_again
         let answer = reader.fetch(&request("t", 0, Duration::ZERO)).await;
         answer.partitions.into_iter().next().unwrap()
     };
-    let unknown = || FetchError::from(PartitionError::UnknownTopic { topic: name("t") });
+    let unknown = || {
+        At::new(
+            &name("t"),
+            PartitionIndex::new(0),
+            FetchError::from(PartitionError::UnknownTopic),
+        )
+    };
     for round in 0..3 {
         assert_eq!(read().await.unwrap_err(), unknown());
         node.create("t", 1, &[]).await;

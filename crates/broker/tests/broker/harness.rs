@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{
-    Broker, BrokerIdentity, BrokerSettings, CreateTopic, FetchAnswer, FetchError, FetchPartition,
-    FetchRequest, Neighbours, NoNeighbours, ProduceError, Produced, StartError,
+    At, Broker, BrokerIdentity, BrokerSettings, CreateTopic, FetchAnswer, FetchError,
+    FetchPartition, FetchRequest, Neighbours, NoNeighbours, ProduceError, Produced, StartError,
 };
 use model::batch::{Batch, BatchBuilder, Codec, Records};
 use model::clock::SimulatedClock;
@@ -160,7 +160,7 @@ impl Node {
         &self,
         topic: &str,
         batch: Batch,
-    ) -> Result<Produced, ProduceError> {
+    ) -> Result<Produced, At<ProduceError>> {
         self.produce_all(topic, vec![batch]).await.remove(0)
     }
 
@@ -169,7 +169,7 @@ impl Node {
         &self,
         topic: &str,
         batches: Vec<Batch>,
-    ) -> Vec<Result<Produced, ProduceError>> {
+    ) -> Vec<Result<Produced, At<ProduceError>>> {
         let count = batches.len();
         let (mut session, mut results) = self.broker.produce_session();
         let submit = async {
@@ -228,7 +228,7 @@ impl Node {
         self.try_values(topic).await.expect("reads")
     }
 
-    pub(crate) async fn try_values(&self, topic: &str) -> Result<Vec<String>, FetchError> {
+    pub(crate) async fn try_values(&self, topic: &str) -> Result<Vec<String>, At<FetchError>> {
         let described = self.broker.topic(&name(topic)).expect("the topic exists");
         let mut at = described.partitions[0].log_start;
         let mut values = Vec::new();

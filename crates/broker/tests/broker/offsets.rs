@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use broker::{FoundOffset, ListOffsetsError, OffsetAt, OffsetQuery, PartitionError};
+use broker::{At, FoundOffset, ListOffsetsError, OffsetAt, OffsetQuery, PartitionError};
 use model::batch::{BatchBuilder, Codec};
 use model::{Offset, PartitionIndex, Term, Timestamp};
 use segment_log::disk::SimulatedDisk;
@@ -11,7 +11,7 @@ async fn at(
     node: &Node,
     topic: &str,
     at: OffsetAt,
-) -> Result<Option<FoundOffset>, ListOffsetsError> {
+) -> Result<Option<FoundOffset>, At<ListOffsetsError>> {
     let query = OffsetQuery {
         topic: name(topic),
         partition: PartitionIndex::new(0),
@@ -94,10 +94,11 @@ async fn an_unknown_topic_is_named() {
     let refused = at(&node, "none", OffsetAt::Latest).await.unwrap_err();
     assert_eq!(
         refused,
-        PartitionError::UnknownTopic {
-            topic: name("none")
-        }
-        .into()
+        At::new(
+            &name("none"),
+            PartitionIndex::new(0),
+            PartitionError::UnknownTopic.into()
+        )
     );
     node.stop().await;
 }

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{BrokerSettings, PartitionError, ProduceError};
+use broker::{At, BrokerSettings, PartitionError, ProduceError, ProduceRefusal};
 use model::batch::{Batch, BatchBuilder, Codec, InvalidBatch, ProducerStamp};
 use model::{Acks, Durability, Offset, PartitionIndex, ProducerId, Timestamp, TimestampType};
 use segment_log::disk::SimulatedDisk;
@@ -64,7 +64,14 @@ async fn a_missing_topic_is_refused_where_it_is_not_created_by_itself() {
         .unwrap();
     let refused = node.produce("missing", batch(&["v"])).await.unwrap_err();
     let topic = name("missing");
-    assert_eq!(refused, PartitionError::UnknownTopic { topic }.into());
+    assert_eq!(
+        refused,
+        At::new(
+            &topic,
+            PartitionIndex::new(0),
+            PartitionError::UnknownTopic.into()
+        )
+    );
     node.stop().await;
 }
 
@@ -88,12 +95,11 @@ async fn a_partition_that_the_topic_does_not_have_is_refused_with_their_number()
     let refused = taken.remove(0).outcome.unwrap().unwrap_err();
     assert_eq!(
         refused,
-        PartitionError::UnknownPartition {
-            topic: name("t"),
-            partition: PartitionIndex::new(2),
-            partitions: 2,
-        }
-        .into()
+        At::new(
+            &name("t"),
+            PartitionIndex::new(2),
+            PartitionError::UnknownPartition { partitions: 2 }.into()
+        )
     );
     node.stop().await;
 }
@@ -109,8 +115,10 @@ async fn a_refused_batch_does_not_end_the_session() {
     assert_eq!(outcomes[0].as_ref().unwrap().base_offset, Offset::ZERO);
     assert!(matches!(
         outcomes[1],
-        Err(ProduceError::Invalid {
-            reason: InvalidBatch::TooLarge { limit: 200, .. },
+        Err(At {
+            error: ProduceError::Invalid {
+                reason: InvalidBatch::TooLarge { limit: 200, .. }
+            },
             ..
         })
     ));
@@ -125,10 +133,9 @@ async fn a_timestamp_too_far_in_the_future_is_refused() {
     let late = START.plus(Duration::from_secs(3601));
     let refused = node.produce("t", batch_at(&["v"], late)).await.unwrap_err();
     assert!(matches!(
-        refused,
+        refused.error,
         ProduceError::Invalid {
-            reason: InvalidBatch::TimestampOutOfRange { .. },
-            ..
+            reason: InvalidBatch::TimestampOutOfRange { .. }
         }
     ));
     node.stop().await;
@@ -179,9 +186,12 @@ async fn a_retried_batch_of_an_idempotent_producer_is_written_once() {
     assert_eq!((repeated.base_offset, repeated.records), (Offset::ZERO, 1));
     assert!(matches!(
         outcomes[3],
-        Err(ProduceError::OutOfOrderSequence {
-            expected: 2,
-            found: 5,
+        Err(At {
+            error: ProduceError::Refused(ProduceRefusal::OutOfOrderSequence {
+                expected: 2,
+                found: 5,
+                ..
+            }),
             ..
         })
     ));
@@ -221,7 +231,11 @@ async fn what_an_idempotent_producer_sent_behind_a_refused_batch_is_refused_unti
         assert!(results.next_ready(&mut taken).await);
         outcomes.push(taken.remove(0).outcome.unwrap());
     }
-    let missing: ProduceError = PartitionError::UnknownTopic { topic: name("t") }.into();
+    let missing = At::new(
+        &name("t"),
+        PartitionIndex::new(0),
+        ProduceError::from(PartitionError::UnknownTopic),
+    );
     assert_eq!(outcomes[0], Err(missing.clone()));
     assert_eq!(outcomes[1], Err(missing));
     let offsets = outcomes[2..].iter().map(|one| one.as_ref().unwrap());
@@ -347,6 +361,10 @@ async fn a_broker_that_has_stopped_refuses() {
     while results.next_ready(&mut taken).await {}
     assert_eq!(
         taken[0].outcome,
-        Some(Err(PartitionError::ShuttingDown.into()))
+        Some(Err(At::new(
+            &name("t"),
+            PartitionIndex::new(0),
+            PartitionError::ShuttingDown.into()
+        )))
     );
 }

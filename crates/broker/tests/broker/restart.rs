@@ -120,7 +120,7 @@ async fn a_damaged_partition_refuses_by_file_and_byte_and_the_others_serve() {
     node.produce("good", batch(&["v"])).await.unwrap();
     let answer = node.fetch("bad", 0).await;
     let error = answer.partitions[0].as_ref().unwrap_err();
-    let FetchError::Partition(PartitionError::Damaged { file, .. }) = error else {
+    let FetchError::Partition(PartitionError::Damaged { file, .. }) = &error.error else {
         panic!("{error:?}")
     };
     assert!(file.ends_with("00000000000000000000.0.log"));

@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::{ChangeError, CreateTopic, PartitionError};
+use broker::{At, ChangeError, CreateTopic, PartitionError};
 use metadata::{ConfigError, ConfigSource, Refusal};
 use model::{BrokerId, Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
@@ -224,10 +224,11 @@ async fn records_are_deleted_up_to_the_high_watermark_and_no_further() {
         .await;
     assert_eq!(
         missing,
-        Err(PartitionError::UnknownTopic {
-            topic: name("none")
-        }
-        .into())
+        Err(At::new(
+            &name("none"),
+            partition,
+            PartitionError::UnknownTopic.into()
+        ))
     );
     node.stop().await;
 }

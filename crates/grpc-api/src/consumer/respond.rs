@@ -1,6 +1,6 @@
 //! Turns what the broker has read into results, in the form that was asked for.
 
-use broker::{FetchAnswer, FetchError, FetchPermit, FetchedPartition};
+use broker::{At, FetchAnswer, FetchError, FetchPermit, FetchedPartition};
 use model::batch::{Batch, Codec};
 use rpc::{Reason, v1, wire_offset};
 
@@ -62,11 +62,11 @@ impl Responder {
 
     fn encoded(
         &self,
-        partitions: Vec<Result<FetchedPartition, FetchError>>,
+        partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
         asked: &[Asked],
     ) -> (Vec<v1::FetchResult>, u64) {
         let mut used_bytes = 0;
-        let result = |(fetched, asked): (Result<FetchedPartition, FetchError>, &Asked)| {
+        let result = |(fetched, asked): (Result<FetchedPartition, At<FetchError>>, &Asked)| {
             let mut fetched = match fetched {
                 Ok(fetched) => fetched,
                 Err(error) => return failed(asked, failure::fetch(&error)),
@@ -87,7 +87,7 @@ impl Responder {
 
     async fn plain(
         &self,
-        mut partitions: Vec<Result<FetchedPartition, FetchError>>,
+        mut partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
         asked: &[Asked],
         bytes_max: u64,
     ) -> Result<(Vec<v1::FetchResult>, u64), v1::Error> {
@@ -116,23 +116,24 @@ impl Responder {
         let used_bytes = decoded.iter().map(|plain| plain.used_bytes).sum();
         let each = partitions.into_iter().zip(decoded).zip(asked);
         let result =
-            |((fetched, plain), asked): ((Result<FetchedPartition, FetchError>, Plain), &Asked)| {
-                match (fetched, plain.error) {
-                    (Err(error), _) => failed(asked, failure::fetch(&error)),
-                    (Ok(fetched), Some(error)) => v1::FetchResult {
-                        error: Some(plain_error(asked, error)),
-                        ..ends(asked, &fetched)
-                    },
-                    (Ok(fetched), None) => v1::FetchResult {
-                        records: plain.records,
-                        next_offset: wire_offset(if plain.whole {
-                            plain.next_offset.max(fetched.next_offset)
-                        } else {
-                            plain.next_offset
-                        }),
-                        ..ends(asked, &fetched)
-                    },
-                }
+            |((fetched, plain), asked): ((Result<FetchedPartition, _>, Plain), &Asked)| match (
+                fetched,
+                plain.error,
+            ) {
+                (Err(error), _) => failed(asked, failure::fetch(&error)),
+                (Ok(fetched), Some(error)) => v1::FetchResult {
+                    error: Some(plain_error(asked, error)),
+                    ..ends(asked, &fetched)
+                },
+                (Ok(fetched), None) => v1::FetchResult {
+                    records: plain.records,
+                    next_offset: wire_offset(if plain.whole {
+                        plain.next_offset.max(fetched.next_offset)
+                    } else {
+                        plain.next_offset
+                    }),
+                    ..ends(asked, &fetched)
+                },
             };
         Ok((each.map(result).collect(), used_bytes))
     }

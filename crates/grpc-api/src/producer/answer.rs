@@ -1,6 +1,6 @@
 //! What a batch is answered: its position, topic and partition as they were asked for, and the outcome.
 
-use broker::{ProduceError, ProduceResult, Produced};
+use broker::{At, ProduceError, ProduceResult, Produced};
 use rpc::{Reason, v1, wire_offset};
 use tonic::Status;
 
@@ -55,7 +55,7 @@ fn acknowledged(asked: v1::ProduceResult, produced: &Produced) -> v1::ProduceRes
     }
 }
 
-fn refused(asked: v1::ProduceResult, error: &ProduceError, hints: &Hints) -> v1::ProduceResult {
+fn refused(asked: v1::ProduceResult, error: &At<ProduceError>, hints: &Hints) -> v1::ProduceResult {
     failed(asked, hints.complete(failure::produce(error)))
 }
 

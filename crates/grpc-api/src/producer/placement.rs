@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use broker::{Broker, PartitionError};
+use broker::{Broker, MissingTopicError};
 use model::partitioner::partition_for_key;
 use model::{PartitionIndex, TopicName};
 use rpc::{InvalidField, v1};
@@ -46,11 +46,11 @@ impl Placement {
     /// How many partitions a topic has; a missing one is created first, unless the broker forbids it.
     pub(super) async fn partitions_of(&self, topic: &TopicName) -> Result<NonZeroU32, v1::Error> {
         let found = self.broker.partitions_to_produce_to(topic).await;
-        let partitions = found.map_err(|error| failure::produce(&error))?;
-        let none = PartitionError::UnknownTopic {
+        let partitions = found.map_err(|error| failure::missing_topic(&error))?;
+        let none = MissingTopicError::Unknown {
             topic: topic.clone(),
         };
-        NonZeroU32::new(partitions).ok_or_else(|| failure::partition(&none))
+        NonZeroU32::new(partitions).ok_or_else(|| failure::missing_topic(&none))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Topics, partitions and brokers as messages.
 
 use broker::{
-    AcceptedLoss, BrokerState, ConfigDescription, ConfigSource, DeleteRecordsError, DoubtState,
+    AcceptedLoss, At, BrokerState, ConfigDescription, ConfigSource, DeleteRecordsError, DoubtState,
     PartitionDescription, ReplicaDoubt, TopicDescription,
 };
 use model::{BrokerId, Offset, PartitionIndex};
@@ -113,7 +113,7 @@ pub(crate) fn broker_id(id: BrokerId) -> i32 {
 pub(super) fn log_start(
     topic: &str,
     partition: PartitionIndex,
-    deleted: Result<Offset, DeleteRecordsError>,
+    deleted: Result<Offset, At<DeleteRecordsError>>,
 ) -> v1::LogStartResult {
     let (log_start, error) = match deleted {
         Ok(log_start) => (wire_offset(log_start), None),

@@ -106,7 +106,7 @@ async fn respond(
             let outcome = match &wanted {
                 Ok(_) => match read.next() {
                     Some(Ok(read)) => Ok(read),
-                    Some(Err(error)) => Err(code(&error, topic.topic_id, call.version)),
+                    Some(Err(error)) => Err(code(&error.error, topic.topic_id, call.version)),
                     None => Err(ErrorCode::UnknownServerError),
                 },
                 Err(code) => Err(*code),

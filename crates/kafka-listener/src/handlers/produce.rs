@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{
-    Broker, Destination, PartitionError, ProduceError, ProduceResult, ProduceSession, Results,
+    At, Broker, Destination, PartitionError, ProduceError, ProduceResult, ProduceSession, Results,
 };
 use bytes::Bytes;
 use kafka_wire::messages::produce::{
@@ -269,10 +269,10 @@ impl Produced {
     }
 }
 
-fn tell(error: &ProduceError, answer: &mut PartitionProduceResponse) {
+fn tell(error: &At<ProduceError>, answer: &mut PartitionProduceResponse) {
     answer.error_code = failure::produce(error).into();
     let is_usual = matches!(
-        error,
+        error.error,
         ProduceError::Partition(PartitionError::NotLeader { .. })
     );
     if !is_usual {

@@ -12,7 +12,7 @@ use crate::partitions::doubts::await_readmission;
 use crate::partitions::heal::repair;
 use crate::partitions::local::log_settings;
 use crate::partitions::{Local, LocalPartition, OpenTopic, Slot};
-use crate::{Broker, PartitionError};
+use crate::{Broker, Explain, PartitionError};
 
 /// How long a partition that was opened is waited for.
 const SERVING_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -125,14 +125,12 @@ async fn failed(broker: &Broker, wanted: &ToOpen, error: OpenGroupError) -> bool
     let is_damage = error.is_damage();
     let passes = error.passes();
     let suspects = error.suspect().map(Path::to_owned).into_iter().collect();
-    let error = open_error(wanted, error);
+    let error = open_error(error);
     let is_repaired = is_damage && repair(broker, &wanted.topic, partition, suspects).await;
     let error = match is_repaired {
         true => PartitionError::BeingRepaired {
-            topic: topic.clone(),
-            partition,
             leader: None,
-            damage: error.to_string(),
+            damage: error.explain(topic, partition),
         },
         false => error,
     };
@@ -149,8 +147,6 @@ fn wait_in_doubt(broker: &Broker, wanted: &ToOpen, since: u64, state: String) {
     let (topic, partition) = (wanted.topic.topic.name(), wanted.partition);
     await_readmission(broker, &wanted.topic, partition, since);
     let error = PartitionError::InDoubt {
-        topic: topic.clone(),
-        partition,
         since,
         reason: state,
     };
@@ -170,36 +166,22 @@ fn wait_in_doubt(broker: &Broker, wanted: &ToOpen, since: u64, state: String) {
     });
 }
 
-fn open_error(wanted: &ToOpen, error: OpenGroupError) -> PartitionError {
-    let topic = wanted.topic.topic.name().clone();
-    let partition = wanted.partition;
+fn open_error(error: OpenGroupError) -> PartitionError {
     match error {
         OpenGroupError::Log(OpenLogError::Damaged {
             file, byte, reason, ..
-        }) => PartitionError::Damaged {
-            topic,
-            partition,
-            file,
-            byte,
-            reason,
-        },
+        }) => PartitionError::Damaged { file, byte, reason },
         OpenGroupError::Damaged { file, source } => PartitionError::Damaged {
-            topic,
-            partition,
             file,
             byte: 0,
             reason: source.to_string(),
         },
         OpenGroupError::StateLost { file, reason, .. } => PartitionError::Damaged {
-            topic,
-            partition,
             file,
             byte: 0,
             reason,
         },
         other => PartitionError::NotOpened {
-            topic,
-            partition,
             reason: other.to_string(),
         },
     }

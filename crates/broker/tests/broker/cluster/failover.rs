@@ -1,6 +1,8 @@
 //! The leader dies, and the next one serves everything that was acknowledged.
 
-use broker::{FetchError, ListOffsetsError, OffsetAt, OffsetQuery, PartitionError, ProduceError};
+use broker::{
+    At, FetchError, ListOffsetsError, OffsetAt, OffsetQuery, PartitionError, ProduceError,
+};
 use model::{BrokerId, Timestamp};
 
 use super::stage::{Stage, partition};
@@ -39,15 +41,19 @@ async fn who_does_not_lead_says_who_does() {
         .await;
         let refused = stage.node(other).produce("t", batch(&["v"])).await;
         let hint = Some(BrokerId::new(leader));
-        let Err(ProduceError::Partition(PartitionError::NotLeader { leader, .. })) = refused else {
+        let Err(At {
+            error: ProduceError::Partition(PartitionError::NotLeader { leader, .. }),
+            ..
+        }) = refused
+        else {
             panic!("{refused:?}");
         };
         assert_eq!(leader, hint);
         let answer = stage.node(other).fetch("t", 0).await;
         let error = answer.partitions[0].as_ref().unwrap_err();
         assert!(matches!(
-            error,
-            FetchError::Partition(PartitionError::NotLeader { leader, .. }) if *leader == hint
+            error.error,
+            FetchError::Partition(PartitionError::NotLeader { leader, .. }) if leader == hint
         ));
     }
 }
@@ -68,7 +74,7 @@ async fn a_fetch_that_waits_is_answered_when_its_leader_leads_no_more_or_is_cut_
     let error = answer.partitions[0].as_ref().unwrap_err();
     assert!(
         matches!(
-            error,
+            error.error,
             FetchError::Partition(PartitionError::NotLeader { .. })
         ),
         "{error}"
@@ -83,10 +89,8 @@ async fn a_fetch_that_waits_is_answered_when_its_leader_leads_no_more_or_is_cut_
     let error = answer.partitions[0].as_ref().unwrap_err();
     assert!(
         matches!(
-            error,
-            FetchError::Partition(
-                PartitionError::NotLeader { .. } | PartitionError::NoQuorum { .. }
-            )
+            error.error,
+            FetchError::Partition(PartitionError::NotLeader { .. } | PartitionError::NoQuorum)
         ),
         "{error}"
     );
@@ -112,9 +116,9 @@ async fn a_leader_that_is_cut_off_tells_no_offset() {
         let error = answer.expect_err(&format!("{at:?}"));
         assert!(
             matches!(
-                error,
+                error.error,
                 ListOffsetsError::Read(FetchError::Partition(
-                    PartitionError::NotLeader { .. } | PartitionError::NoQuorum { .. }
+                    PartitionError::NotLeader { .. } | PartitionError::NoQuorum
                 ))
             ),
             "{at:?}: {error}"
@@ -130,16 +134,17 @@ async fn a_leader_that_is_cut_off_does_not_say_that_an_offset_lies_above_the_end
     let leader = stage.leader("t").await;
     let fetch = async || stage.node(leader).fetch("t", 9).await.partitions.remove(0);
     let error = fetch().await.unwrap_err();
-    assert!(matches!(error, FetchError::AboveLogEnd { .. }), "{error}");
+    assert!(
+        matches!(error.error, FetchError::AboveLogEnd { .. }),
+        "{error}"
+    );
     stage.cut_off(leader);
     // It leads still, for all it knows; others may have read that far from the next one.
     let error = fetch().await.unwrap_err();
     assert!(
         matches!(
-            error,
-            FetchError::Partition(
-                PartitionError::NotLeader { .. } | PartitionError::NoQuorum { .. }
-            )
+            error.error,
+            FetchError::Partition(PartitionError::NotLeader { .. } | PartitionError::NoQuorum)
         ),
         "{error}"
     );

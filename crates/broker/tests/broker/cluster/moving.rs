@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker::{
-    ChangeError, CreateTopic, FetchError, PartitionError, PartitionWish, Refusal,
+    At, ChangeError, CreateTopic, FetchError, PartitionError, PartitionWish, Refusal,
     TransferLeadershipError,
 };
 use model::BrokerId;
@@ -40,7 +40,7 @@ async fn a_partition_moves_with_its_records_and_leaves_no_files_behind() {
         let leader = Some(BrokerId::new(to));
         let is_told = matches!(
             moved,
-            Err(FetchError::Partition(PartitionError::NotLeader { leader: told, .. })) if told == leader
+            Err(At { error: FetchError::Partition(PartitionError::NotLeader { leader: told, .. }), .. }) if told == leader
         );
         assert!(is_told, "{moved:?}");
         assert_eq!(stage.leader("t").await, to);
@@ -211,7 +211,10 @@ async fn a_leadership_is_handed_over_on_request() {
         .await;
     assert!(matches!(
         refused,
-        Err(TransferLeadershipError::Partition(_)) | Ok(_)
+        Err(At {
+            error: TransferLeadershipError::Partition(_),
+            ..
+        }) | Ok(_)
     ));
     let refused = stage
         .broker(leader)
@@ -219,7 +222,10 @@ async fn a_leadership_is_handed_over_on_request() {
         .await;
     assert!(matches!(
         refused,
-        Err(TransferLeadershipError::NoReplica { .. })
+        Err(At {
+            error: TransferLeadershipError::NoReplica { .. },
+            ..
+        })
     ));
     stage.hand_over("t", leader, Some(other)).await;
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use broker::{PartitionError, ProduceError};
+use broker::{At, PartitionError, ProduceError};
 use model::Offset;
 
 use super::stage::{Stage, partition};
@@ -64,7 +64,13 @@ async fn a_partition_whose_only_disk_was_replaced_says_so_and_what_can_be_done()
     stage.join(holder).await;
     eventually("the loss is told", async || {
         let why = stage.broker(other).why_leaderless(&name("t"), partition(0));
-        matches!(why, Some(PartitionError::Lost { gone: 1, of: 1, .. }))
+        matches!(
+            why,
+            Some(At {
+                error: PartitionError::Lost { gone: 1, of: 1, .. },
+                ..
+            })
+        )
     })
     .await;
     let shown = stage.broker(holder).topic(&name("t")).unwrap();
@@ -94,7 +100,13 @@ async fn no_broker_that_is_to_stop_waits_for_a_partition_that_is_lost() {
     }
     eventually("the loss is told", async || {
         let why = stage.broker(left).why_leaderless(&name("t"), partition(0));
-        matches!(why, Some(PartitionError::Lost { gone: 2, of: 3, .. }))
+        matches!(
+            why,
+            Some(At {
+                error: PartitionError::Lost { gone: 2, of: 3, .. },
+                ..
+            })
+        )
     })
     .await;
     eventually("nobody needs it", async || needed(&stage) == 0).await;
@@ -125,7 +137,10 @@ async fn the_only_replica_of_a_partition_takes_nothing_before_its_broker_knows_w
         assert!(produced.is_err(), "{produced:?}");
         matches!(
             produced,
-            Err(ProduceError::Partition(PartitionError::NotJoined(_)))
+            Err(At {
+                error: ProduceError::Partition(PartitionError::NotJoined(_)),
+                ..
+            })
         )
     })
     .await;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{
-    Broker, BrokerIdentity, BrokerSettings, BrokerState, CreateTopic, Formation, ProduceError,
+    At, Broker, BrokerIdentity, BrokerSettings, BrokerState, CreateTopic, Formation, ProduceError,
     StartError, registered_replica, registration,
 };
 use bytes::Bytes;
@@ -386,7 +386,10 @@ impl Stage {
                     let batch = crate::harness::batch(&[&value]);
                     match self.node(leader).produce(topic, batch).await {
                         Ok(_) => break,
-                        Err(ProduceError::OutcomeUnknown { .. }) => {
+                        Err(At {
+                            error: ProduceError::OutcomeUnknown,
+                            ..
+                        }) => {
                             if self.values(topic).await.contains(&value) {
                                 break;
                             }
