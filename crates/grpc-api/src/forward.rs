@@ -6,6 +6,7 @@ mod groups;
 mod lane;
 
 use std::collections::HashMap;
+use std::iter;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -59,6 +60,21 @@ impl Target {
         v1::Error::new(Reason::NotLeader, message)
             .with("leader", broker)
             .with("leader_address", address)
+    }
+
+    /// The results of a forwarded request in order, followed by endless errors for the partitions that got none.
+    pub(crate) fn results<R>(
+        &self,
+        answered: Result<Vec<R>, v1::Error>,
+    ) -> impl Iterator<Item = Result<R, v1::Error>> {
+        let (results, missing) = match answered {
+            Ok(results) => (results, self.unreachable("no result")),
+            Err(error) => (Vec::new(), error),
+        };
+        results
+            .into_iter()
+            .map(Ok)
+            .chain(iter::repeat(missing).map(Err))
     }
 
     /// Why a call to it failed, for a request that may be done twice.

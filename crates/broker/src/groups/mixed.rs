@@ -11,14 +11,13 @@ use bytes::Bytes;
 use metadata::{BrokerState, ClusterState};
 use model::{GroupName, MemberId};
 
-use super::PartitionId;
 use super::classic::embedded::{
     CONSUMER_TYPE, ClassicSubscription, decode_assignment, encode_assignment,
 };
 use super::classic::{ClassicMember, Phase};
 use super::consumer::{Member, MemberSettings, Subscription};
 use super::group::{Group, GroupProtocol};
-use super::round::{Place, Round};
+use super::round::{Place, Round, place_in};
 use crate::GroupError;
 
 /// Has the coordinator assign from now on, where the group's members are classic ones. Each keeps what it may be reading.
@@ -114,9 +113,8 @@ pub(super) fn hand_back(group: &mut Group, cluster: &ClusterState) {
     }
     // Each reads on until it has joined. The coordinator may take over again before that.
     for (member, held) in classic.members.values_mut().zip(consumer.members.values()) {
-        let place =
-            |of: &PartitionId| Some((cluster.topic(of.topic)?.name().clone(), of.partition));
-        Arc::make_mut(member).assignment = encode_assignment(held.owned().filter_map(place));
+        let owned = held.owned().filter_map(|of| place_in(cluster, of));
+        Arc::make_mut(member).assignment = encode_assignment(owned);
     }
     *consumer = Default::default();
     (classic.phase, classic.leader) = (Phase::Stable, None);

@@ -261,8 +261,7 @@ impl<'a> Round<'a> {
 
     /// What clients call a partition; `None` where its topic is gone.
     pub(crate) fn place(&self, partition: &PartitionId) -> Option<Place> {
-        let topic = self.cluster.topic(partition.topic)?;
-        Some((topic.name().clone(), partition.partition))
+        place_in(self.cluster, partition)
     }
 
     /// Ends the round.
@@ -285,3 +284,9 @@ impl<'a> Round<'a> {
 
 /// A partition as clients call it.
 pub type Place = (TopicName, PartitionIndex);
+
+/// Resolves a partition's topic id to its name; `None` if the topic was deleted.
+pub(super) fn place_in(cluster: &ClusterState, partition: &PartitionId) -> Option<Place> {
+    let topic = cluster.topic(partition.topic)?;
+    Some((topic.name().clone(), partition.partition))
+}

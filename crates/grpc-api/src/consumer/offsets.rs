@@ -86,24 +86,16 @@ async fn find_there(
             .map(|answer| answer.into_inner().results)
             .map_err(|status| target.failure(&status))
     };
-    let answered = answer.await;
-    let failed = answered.as_ref().err().cloned();
-    let mut results = answered.unwrap_or_default().into_iter();
-    let result = |query: v1::OffsetQuery| {
-        let lost = || v1::OffsetResult {
-            topic: query.topic.clone(),
+    let results = target.results(answer.await);
+    let results = asked.into_iter().zip(results).map(|(query, result)| {
+        let mut result = result.unwrap_or_else(|error| v1::OffsetResult {
+            topic: query.topic,
             partition: query.partition,
-            error: Some(
-                failed
-                    .clone()
-                    .unwrap_or_else(|| target.unreachable("no result")),
-            ),
+            error: Some(error),
             ..v1::OffsetResult::default()
-        };
-        v1::OffsetResult {
-            leader: target.told(),
-            ..results.next().unwrap_or_else(lost)
-        }
-    };
-    asked.into_iter().map(result).collect()
+        });
+        result.leader = target.told();
+        result
+    });
+    results.collect()
 }

@@ -12,6 +12,7 @@ use std::time::Duration;
 use broker::{Broker, FetchPartition, FetchPermit, FetchRequest, PartitionReader};
 use futures_util::{Stream, StreamExt, stream};
 use model::Offset;
+use model::name::TOPIC_NAME_BYTES_MAX;
 use rpc::v1::subscribe_request::Request as Wish;
 use rpc::{InvalidField, v1};
 use tokio::sync::mpsc;
@@ -29,9 +30,8 @@ use crate::stop::{StopSignal, shutting_down};
 /// the first records do not wait for the last ones.
 const READ_BYTES: u64 = 1 << 20;
 
-/// The most partitions that are left between two reads, and the longest name of a topic.
+/// The most partitions that are left between two reads.
 const LEFT_MAX: usize = 10_000;
-const TOPIC_BYTES_MAX: usize = 249;
 
 /// What a subscription needs.
 #[derive(Clone)]
@@ -273,7 +273,7 @@ impl Reading {
                 // Bounded, whatever a client names while a read waits.
                 let named = leave
                     .into_iter()
-                    .filter(|one| one.topic.len() <= TOPIC_BYTES_MAX);
+                    .filter(|one| one.topic.len() <= TOPIC_NAME_BYTES_MAX);
                 let named = named.take(LEFT_MAX.saturating_sub(self.left.len()));
                 self.left
                     .extend(named.map(|one| (one.topic, one.partition)));

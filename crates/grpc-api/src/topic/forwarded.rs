@@ -122,25 +122,19 @@ async fn delete_there(
             .map(|answer| answer.into_inner().results)
             .map_err(|status| target.failure(&status))
     };
-    let answered = answer.await;
-    let failed = answered.as_ref().err().cloned();
-    let mut results = answered.unwrap_or_default().into_iter();
-    let result = |(place, (asked, _)): (usize, (v1::DeleteRecordsPartition, Deletion))| {
-        let lost = || v1::LogStartResult {
-            topic: asked.topic.clone(),
+    let results = target.results(answer.await);
+    let results = group.parts.into_iter().zip(results);
+    let results = results.map(|((place, (asked, _)), result)| {
+        let mut result = result.unwrap_or_else(|error| v1::LogStartResult {
+            topic: asked.topic,
             partition: asked.partition,
-            error: Some(
-                failed
-                    .clone()
-                    .unwrap_or_else(|| target.unreachable("no result")),
-            ),
+            error: Some(error),
             ..v1::LogStartResult::default()
-        };
-        let mut result = results.next().unwrap_or_else(lost);
+        });
         result.leader = target.told();
         (place, result)
-    };
-    group.parts.into_iter().map(result).collect()
+    });
+    results.collect()
 }
 
 async fn retain_there(
