@@ -79,20 +79,7 @@ async fn respond(
     }
     let topics = request.topics.iter();
     let wanted: Vec<Vec<Wanted>> = topics.map(|one| wanted(one, call, reader)).collect();
-    let are_refused = wanted.iter().flatten().any(Result::is_err);
-    // Who wants no bytes in particular takes what there is, and who is told of a mistake hears that at once.
-    let waits = request.min_bytes > 0 && !are_refused && call.may_wait;
-    let wait_max = if waits {
-        numbers::positive(request.max_wait_ms)
-    } else {
-        0
-    };
-    let fetch = broker::FetchRequest {
-        partitions: wanted.iter().flatten().flatten().cloned().collect(),
-        wait_max: Duration::from_millis(wait_max.into()),
-        bytes_min: numbers::positive(request.min_bytes).into(),
-        bytes_max: Some(numbers::positive(request.max_bytes).into()),
-    };
+    let fetch = broker_request(&request, &wanted, call);
     let fetched = match CAN_SEND {
         true => reader.fetch_to_send(&fetch).await,
         false => reader.fetch(&fetch).await,
@@ -134,6 +121,28 @@ async fn respond(
         ..FetchResponse::default()
     };
     (response, files, fetched.permit)
+}
+
+/// The request to the broker: the valid partitions, and how long to wait for them.
+fn broker_request(
+    request: &FetchRequest,
+    wanted: &[Vec<Wanted>],
+    call: &Call,
+) -> broker::FetchRequest {
+    let are_refused = wanted.iter().flatten().any(Result::is_err);
+    // Who wants no bytes in particular takes what there is, and who is told of a mistake hears that at once.
+    let waits = request.min_bytes > 0 && !are_refused && call.may_wait;
+    let wait_max = if waits {
+        numbers::positive(request.max_wait_ms)
+    } else {
+        0
+    };
+    broker::FetchRequest {
+        partitions: wanted.iter().flatten().flatten().cloned().collect(),
+        wait_max: Duration::from_millis(wait_max.into()),
+        bytes_min: numbers::positive(request.min_bytes).into(),
+        bytes_max: Some(numbers::positive(request.max_bytes).into()),
+    }
 }
 
 /// The topic's name, whichever way it is named.

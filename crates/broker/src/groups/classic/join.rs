@@ -11,7 +11,7 @@ use super::super::membership::{JoinGroup, unknown_member};
 use super::super::mixed;
 use super::super::request::{Desk, Request};
 use super::super::sessions::Sessions;
-use super::embedded::CONSUMER_TYPE;
+use super::embedded::{CONSUMER_TYPE, ClassicSubscription};
 use super::{ClassicGroup, ClassicMember, JoinProtocol, Phase, Progress, bytes_told};
 use crate::GroupError;
 
@@ -147,19 +147,7 @@ impl JoinClassicGroup {
         if !rejoins {
             mixed::check_may_mix(round, &self.group, GroupProtocol::Classic)?;
         }
-        let is_mixed = group.is_some_and(|group| !group.consumer.members.is_empty());
-        // What is too large is refused below, and not decoded.
-        let fits = own_bytes <= GROUP_BYTES_MAX;
-        let subscription = (is_mixed && fits)
-            .then(|| self.as_member(None).subscription())
-            .flatten();
-        let subscription = subscription.filter(|_| self.protocol_type == CONSUMER_TYPE);
-        if is_mixed && fits && subscription.is_none() {
-            return Err(GroupError::OtherProtocol {
-                group: self.group.clone(),
-                spoken: GroupProtocol::Consumer,
-            });
-        }
+        let subscription = self.mixed_subscription(group, own_bytes)?;
         let no_group = ClassicGroup::default();
         let classic = group.map_or(&no_group, |group| &group.classic);
         let instance = self.instance.as_deref();
@@ -175,31 +163,7 @@ impl JoinClassicGroup {
         if self.member.is_some() && !is_known {
             return Err(unknown_member(&self.group, &id));
         }
-        let others = replaced.as_ref().or(Some(&id));
-        if self.protocols.is_empty()
-            || !classic.agrees_with(others, &self.protocol_type, &self.protocols)
-        {
-            return Err(GroupError::InconsistentProtocol {
-                group: self.group.clone(),
-            });
-        }
-        if !is_known
-            && replaced.is_none()
-            && classic.members.len() + classic.issued.len() >= MEMBERS_MAX
-        {
-            return Err(GroupError::TooManyMembers {
-                group: self.group.clone(),
-                limit: MEMBERS_MAX,
-            });
-        }
-        let bytes = own_bytes + classic.bytes_told_by_others(&id);
-        if bytes > GROUP_BYTES_MAX {
-            return Err(GroupError::TooLarge {
-                group: self.group.clone(),
-                bytes,
-                limit: GROUP_BYTES_MAX,
-            });
-        }
+        self.check_admission(classic, &id, replaced.as_ref(), is_known, own_bytes)?;
         if !is_known && self.must_know_id && self.instance.is_none() {
             let classic = &mut round.group_mut(&self.group).classic;
             classic.issued.insert(id.clone(), self.session_timeout_ms);
@@ -224,6 +188,65 @@ impl JoinClassicGroup {
         // It may have replaced the last run of its instance, and that may have been the last one of the other protocol.
         round.hand_back(&self.group);
         Ok(id)
+    }
+
+    /// The member's subscription, if the group has members of the consumer protocol.
+    fn mixed_subscription(
+        &self,
+        group: Option<&Group>,
+        own_bytes: usize,
+    ) -> Result<Option<ClassicSubscription>, GroupError> {
+        let is_mixed = group.is_some_and(|group| !group.consumer.members.is_empty());
+        // Oversized metadata is not decoded: `check_admission` refuses it.
+        let fits = own_bytes <= GROUP_BYTES_MAX;
+        let subscription = (is_mixed && fits)
+            .then(|| self.as_member(None).subscription())
+            .flatten();
+        let subscription = subscription.filter(|_| self.protocol_type == CONSUMER_TYPE);
+        if is_mixed && fits && subscription.is_none() {
+            return Err(GroupError::OtherProtocol {
+                group: self.group.clone(),
+                spoken: GroupProtocol::Consumer,
+            });
+        }
+        Ok(subscription)
+    }
+
+    /// Checks the member's protocols against the group's, and the limits on members and metadata bytes.
+    fn check_admission(
+        &self,
+        classic: &ClassicGroup,
+        id: &MemberId,
+        replaced: Option<&MemberId>,
+        is_known: bool,
+        own_bytes: usize,
+    ) -> Result<(), GroupError> {
+        let others = replaced.or(Some(id));
+        if self.protocols.is_empty()
+            || !classic.agrees_with(others, &self.protocol_type, &self.protocols)
+        {
+            return Err(GroupError::InconsistentProtocol {
+                group: self.group.clone(),
+            });
+        }
+        if !is_known
+            && replaced.is_none()
+            && classic.members.len() + classic.issued.len() >= MEMBERS_MAX
+        {
+            return Err(GroupError::TooManyMembers {
+                group: self.group.clone(),
+                limit: MEMBERS_MAX,
+            });
+        }
+        let bytes = own_bytes + classic.bytes_told_by_others(id);
+        if bytes > GROUP_BYTES_MAX {
+            return Err(GroupError::TooLarge {
+                group: self.group.clone(),
+                bytes,
+                limit: GROUP_BYTES_MAX,
+            });
+        }
+        Ok(())
     }
 
     /// The member that it is, with what it was assigned before.
