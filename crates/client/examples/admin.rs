@@ -1,4 +1,4 @@
-//! Makes a topic, and tells how far behind each group is: `cargo run -p client --example admin -- 127.0.0.1:7700`.
+//! Creates a topic and prints each group's lag: `cargo run -p client --example admin -- 127.0.0.1:7700`.
 
 use std::error::Error;
 

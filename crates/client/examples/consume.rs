@@ -21,7 +21,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         let value = String::from_utf8_lossy(&value);
         println!("{} at {}: {value}", record.partition, record.offset);
     }
-    // Commits what is processed, and has others take over at once.
+    // Commits the processed records and leaves the group, so other members take over at once.
     consumer.close().await?;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Sends a thousand records and tells where the last one went: `cargo run -p client --example produce -- 127.0.0.1:7700`.
+//! Sends 1,000 records and prints the last one's offset: `cargo run -p client --example produce -- 127.0.0.1:7700`.
 
 use std::error::Error;
 

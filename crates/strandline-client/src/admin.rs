@@ -1,4 +1,4 @@
-//! Calls about topics and the cluster.
+//! Admin API for topics, consumer groups and the cluster.
 
 mod cluster;
 mod description;
@@ -21,8 +21,8 @@ pub use topics::{AcceptedLoss, CreatedTopic, LogStart, NewTopic, TopicChange};
 
 use crate::client::Client;
 
-/// Calls about topics and the cluster. Where a broker is gone or cannot answer now, another one is asked, as long as a call
-/// may take; a change that may have been made already is not asked for again.
+/// Manages topics, consumer groups and the cluster. If a broker is unavailable, a call tries others until the request
+/// timeout. A non-idempotent change that may already have been applied is not retried.
 ///
 /// ```no_run
 /// use client::{Client, NewTopic};

@@ -1,9 +1,8 @@
-//! Reads partitions on and on, by offset, over one stream with byte credits from each broker that leads any of them.
+//! Reads partitions continuously by offset, over one stream per leader with byte credits for flow control.
 //!
-//! Where nobody is known to lead, any broker is asked: it passes the request on. Reading twice does no harm, so what a
-//! broken stream brought is asked for again at the offsets reached, until it could not be read for
-//! [`BatchConsumerSettings::retry_for`]. All streams together have the credit of one: each its share, and where there are more
-//! than before, those with too large a share are opened anew.
+//! If the leader is unknown, any broker forwards the request. After a stream breaks, the consumer subscribes again at
+//! the offsets it reached, for up to [`BatchConsumerSettings::retry_for`]. The streams share one credit equally; when
+//! their number grows, those with too large a share are reopened.
 
 mod chunk;
 mod error;
@@ -34,12 +33,12 @@ use leaders::FindLeaders;
 use place::Place;
 use stream::SubscribeStream;
 
-/// How a [`BatchConsumer`] works.
+/// Settings of a [`BatchConsumer`].
 #[derive(Clone, Debug)]
 pub struct BatchConsumerSettings {
-    /// How many bytes, counted as stored, brokers may send ahead, all together. One batch of each may be larger.
+    /// Total bytes, counted as stored, that brokers may send ahead. One batch per broker may exceed it.
     pub credit_bytes: u64,
-    /// How long a broker that cannot be reached, or a partition without a leader, is tried again.
+    /// How long to retry an unreachable broker or a partition without a leader.
     pub retry_for: Duration,
 }
 
@@ -52,37 +51,37 @@ impl Default for BatchConsumerSettings {
     }
 }
 
-/// What a consumer tries to get over.
+/// A failure that a consumer is retrying.
 #[derive(Clone, Debug)]
 pub struct Trouble {
-    /// Since when something cannot be read.
+    /// When reading first failed.
     pub since: Instant,
-    /// Why, as the last attempt has it.
+    /// The error of the last attempt.
     pub error: ConsumeError,
 }
 
-/// Which broker a stream is from: the leader at this address, or any.
+/// A stream's broker: the leader's address, or `None` for any broker.
 type Source = Option<String>;
 
-/// Reads partitions on and on. The order within a partition is kept.
+/// Reads partitions continuously, preserving the order within each partition.
 #[derive(Debug)]
 pub struct BatchConsumer {
     client: Client,
     settings: BatchConsumerSettings,
-    /// Each partition that is still read.
+    /// The subscribed partitions.
     places: BTreeMap<TopicPartition, Place>,
     streams: BTreeMap<Source, SubscribeStream>,
-    /// Whose turn it is: the stream after this one is looked at first.
+    /// Round-robin cursor: the stream after this one is polled first.
     turn: Source,
-    /// Received, and not handed out yet.
+    /// Results received but not yet returned.
     ready: VecDeque<(Source, v1::FetchResult)>,
     trouble: watch::Sender<Option<Trouble>>,
-    /// Who leads is being found out, whether anybody waits for that or not.
+    /// The leader lookup in progress. It survives cancellation of `next`.
     finding: Option<FindLeaders>,
 }
 
 impl BatchConsumer {
-    /// Begins to read partitions, each from an offset. Nothing is sent yet.
+    /// Subscribes to partitions, each from an offset. Sends nothing yet.
     pub fn subscribe(
         client: &Client,
         starts: impl IntoIterator<Item = (TopicPartition, Offset)>,
@@ -103,23 +102,23 @@ impl BatchConsumer {
         }
     }
 
-    /// Tells what cannot be read and is tried again.
+    /// Watches the failure that is being retried, if any.
     pub fn trouble(&self) -> watch::Receiver<Option<Trouble>> {
         self.trouble.subscribe()
     }
 
-    /// Whether any partition is read.
+    /// Whether any partition is subscribed.
     pub fn is_reading(&self) -> bool {
         !self.places.is_empty()
     }
 
-    /// Begins to read another partition, or reads one from elsewhere.
+    /// Subscribes to another partition, or moves a subscribed one to `position`.
     pub fn read_from(&mut self, partition: TopicPartition, position: Offset) {
         self.unsubscribe(&partition);
         self.places.insert(partition, Place::new(position));
     }
 
-    /// The same, but not before a while has passed: the others are read meanwhile.
+    /// Like `read_from`, but starts after a delay. Other partitions continue meanwhile.
     pub(crate) fn read_later(
         &mut self,
         partition: TopicPartition,
@@ -130,7 +129,7 @@ impl BatchConsumer {
         self.places.insert(partition, Place::later(position, after));
     }
 
-    /// Reads a partition no further.
+    /// Stops reading a partition.
     pub fn unsubscribe(&mut self, partition: &TopicPartition) {
         if self.places.remove(partition).is_none() {
             return;
@@ -142,10 +141,10 @@ impl BatchConsumer {
         self.ready.retain(|(_, result)| !is_of(result, partition));
     }
 
-    /// The next records of some partition; `None` once no partition is read any more. May be dropped while it waits.
+    /// Returns the next records of any partition; `None` once no partition is subscribed. Cancel safe.
     ///
     /// # Errors
-    /// [`ConsumeError`]. A partition that is refused for good is read no further; the others may be.
+    /// A permanently refused partition is unsubscribed; the others remain readable.
     pub async fn next(&mut self) -> Result<Option<Chunk>, ConsumeError> {
         while !self.places.is_empty() {
             if let Some((source, result)) = self.ready.pop_front() {
@@ -160,7 +159,7 @@ impl BatchConsumer {
         Ok(None)
     }
 
-    /// Opens streams for the partitions that none brings and whose time has come.
+    /// Opens streams for the partitions that have none and whose backoff has elapsed.
     async fn open_what_is_missing(&mut self) {
         let now = Instant::now();
         let is_due = |place: &Place| !place.is_read && place.not_before <= now;
@@ -200,7 +199,7 @@ impl BatchConsumer {
         }
     }
 
-    /// Opens a stream for what is to be read from a broker now.
+    /// Opens a stream for the partitions that are due on one broker.
     fn open(&mut self, source: Source, share: i64) {
         let now = Instant::now();
         let address = source.clone().unwrap_or_else(|| self.client.address());
@@ -218,7 +217,7 @@ impl BatchConsumer {
         }
     }
 
-    /// Finds out who leads the partitions, where that is not known. In vain or not: any broker may be asked.
+    /// Looks up unknown leaders. Failure is harmless, because any broker forwards.
     async fn find_leaders(&mut self, due: &[TopicPartition]) {
         let is_unknown = |partition: &&TopicPartition| {
             let place = self.places.get(*partition);
@@ -229,7 +228,7 @@ impl BatchConsumer {
         if topics.is_empty() {
             return;
         }
-        // Where this was dropped while it waited, it goes on with what was begun.
+        // Resumes the lookup of a cancelled call.
         self.finding.take_if(|finding| finding.topics != topics);
         let client = &self.client;
         let finding = self
@@ -246,9 +245,9 @@ impl BatchConsumer {
         }
     }
 
-    /// Receives the next message of any stream, unless it is time to open one.
+    /// Receives the next message from any stream, or returns when a stream is due to be opened.
     async fn receive(&mut self) -> Result<(), ConsumeError> {
-        // All that came before is handed out and, being asked for more, dealt with.
+        // The caller wants more, so it has consumed everything received so far.
         self.streams
             .values_mut()
             .for_each(SubscribeStream::grant_what_was_used);
@@ -284,7 +283,7 @@ impl BatchConsumer {
         }
     }
 
-    /// Takes in a message. One without any error, be it a heartbeat of a quiet topic, ends the trouble.
+    /// Queues a response's results. Any response without errors, even an idle topic's heartbeat, clears the failure.
     fn hear(&mut self, source: &Source, response: v1::SubscribeResponse) {
         let has_errors = response.results.iter().any(|result| result.error.is_some());
         if !has_errors && let Some(stream) = self.streams.get(source) {
@@ -300,14 +299,14 @@ impl BatchConsumer {
             .extend(results.map(|result| (source.clone(), result)));
     }
 
-    /// What a result holds that is new.
+    /// Returns the new records in a result, if any.
     fn take(
         &mut self,
         source: &Source,
         result: v1::FetchResult,
     ) -> Result<Option<Chunk>, ConsumeError> {
         let Some(stream) = self.streams.get_mut(source) else {
-            // The stream is gone: what it brought is asked for again.
+            // The stream is closed; its records will be requested again.
             return Ok(None);
         };
         let partition = stream
@@ -332,7 +331,7 @@ impl BatchConsumer {
         Ok(is_new.then_some(chunk))
     }
 
-    /// A broker refuses one partition, and reads it no further.
+    /// Handles a broker's refusal of one partition, which removes it from that stream.
     fn refuse(
         &mut self,
         source: &Source,
@@ -355,7 +354,7 @@ impl BatchConsumer {
         let leader = refusal.metadata.get("leader_address");
         let leader = leader.filter(|leader| **leader != from).cloned();
         if leader.is_none() && refusal.is_for_another() {
-            // It knows of nobody: it may be cut off from those who do.
+            // The broker knows no leader, so it may be cut off from the others.
             self.client.turn_away_from(&from);
         }
         let place = self.places.get_mut(&partition);
@@ -364,7 +363,7 @@ impl BatchConsumer {
         self.retry_or_give_up(since, error)
     }
 
-    /// A stream has ended.
+    /// Handles the end of a stream.
     fn lose(&mut self, source: &Source, status: Option<&Status>) -> Result<(), ConsumeError> {
         let Some(stream) = self.streams.remove(source) else {
             return Ok(());
@@ -395,7 +394,7 @@ impl BatchConsumer {
         self.retry_or_give_up(since, error.into())
     }
 
-    /// Whether something that cannot be read since then is to be tried again.
+    /// Returns `error` if reading has failed for `retry_for`; otherwise publishes it as being retried.
     fn retry_or_give_up(
         &mut self,
         since: Option<Instant>,
@@ -422,7 +421,7 @@ impl BatchConsumer {
         }
     }
 
-    /// What the stream brings is asked for again at once.
+    /// Closes a stream and makes its partitions due at once.
     fn drop_stream(&mut self, source: &Source) {
         if let Some(stream) = self.streams.remove(source) {
             for partition in &stream.partitions {

@@ -1,10 +1,10 @@
-//! Writes batches, many in flight, their results in order.
+//! Writes batches with many in flight and returns their results in order.
 //!
-//! An idempotent producer (the default) numbers its batches and sends each again until it is answered or its time is
-//! over; the broker writes it once. Otherwise a batch is sent again only where it was certainly not written: it had not
-//! left this process, or the broker refused it for a passing reason and nothing behind it was written to the same
-//! partition. A batch that was under way when the stream broke has an unknown outcome then, and says so. So it is with
-//! batches without acknowledgement.
+//! An idempotent producer (the default) assigns sequence numbers and retries each batch until it has a result or times
+//! out; the broker writes it once. Otherwise a batch is retried only if it was certainly not written: it had not left
+//! this process, or the broker refused it with a transient error and no later batch was written to the same partition.
+//! A batch that was in flight when the stream broke then fails with an unknown outcome. The same applies to batches
+//! without acknowledgement.
 
 mod batch;
 mod delivery;
@@ -35,22 +35,21 @@ use idempotent::IdempotentDriver;
 use in_flight::InFlight;
 use window::Window;
 
-/// How a [`BatchProducer`] works.
+/// Settings of a [`BatchProducer`].
 #[derive(Clone, Debug)]
 pub struct BatchProducerSettings {
-    /// What to wait for.
+    /// The acknowledgement to wait for.
     pub acks: Acks,
-    /// How long a batch may take from [`BatchProducer::send`] to its result, attempts and all.
+    /// Time limit from [`BatchProducer::send`] to a batch's result, including retries.
     pub delivery_timeout: Duration,
-    /// Most batches without a result; at least 1.
+    /// Maximum number of batches without a result; at least 1.
     pub in_flight_batches_max: usize,
-    /// Most bytes without a result. A larger batch travels alone.
+    /// Maximum bytes without a result. A larger batch is sent alone.
     pub in_flight_bytes_max: usize,
-    /// Whether batches are numbered, so that each is written once however often it is sent. Only with
-    /// [`Acks::Quorum`].
+    /// Whether batches carry sequence numbers, so that retries write no duplicates. Applies only with [`Acks::Quorum`].
     pub idempotent: bool,
-    /// Whether batches of a partition behind one that failed fail too: nothing is written behind a gap. Only where
-    /// batches are numbered.
+    /// Whether a failed batch also fails the later batches of its partition, so that nothing is written after a gap.
+    /// Applies only to idempotent producers.
     pub stops_at_failure: bool,
 }
 
@@ -67,16 +66,16 @@ impl Default for BatchProducerSettings {
     }
 }
 
-/// The producer has ended: it was closed, or its runtime is shutting down.
+/// The producer was closed, or its runtime is shutting down.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 #[error("the producer has ended")]
 pub struct ProducerClosed;
 
-/// Writes batches. Those of one partition are written in the order in which they were sent.
+/// Writes batches, preserving the send order within each partition.
 #[derive(Debug)]
 pub struct BatchProducer {
     queue: mpsc::UnboundedSender<InFlight>,
-    /// For batches with numbers.
+    /// The idempotent driver's queue.
     numbered: Option<mpsc::UnboundedSender<InFlight>>,
     window: Window,
     settings: BatchProducerSettings,
@@ -84,7 +83,7 @@ pub struct BatchProducer {
 }
 
 impl BatchProducer {
-    /// Begins a producer; the stream is opened by the first batch.
+    /// Creates a producer. The first batch opens the stream.
     pub fn open(client: &Client, settings: BatchProducerSettings) -> Self {
         // Bounded by the window, which every batch passes before it is queued.
         let (queue, batches) = mpsc::unbounded_channel();
@@ -107,15 +106,12 @@ impl BatchProducer {
         }
     }
 
-    /// Hands a batch on, once the window has room. The result comes from the [`BatchDelivery`].
-    ///
-    /// # Errors
-    /// [`ProducerClosed`].
+    /// Queues a batch, waiting while the in-flight limits are reached. The [`BatchDelivery`] resolves to its result.
     pub async fn send(&self, batch: OutgoingBatch) -> Result<BatchDelivery, ProducerClosed> {
         self.hand_on(batch, None).await
     }
 
-    /// As [`BatchProducer::send`], for a batch whose time began before: its result comes by `deadline`.
+    /// Like [`BatchProducer::send`], with an explicit delivery deadline.
     pub(crate) async fn send_by(
         &self,
         batch: OutgoingBatch,
@@ -138,10 +134,10 @@ impl BatchProducer {
         Ok(delivery)
     }
 
-    /// Waits until every batch has its result and the broker has taken all that was sent.
+    /// Waits until every batch has a result and the broker has received everything sent.
     ///
     /// # Errors
-    /// Why the broker may not have taken all. Batches' own errors come from their deliveries.
+    /// Fails if the broker may not have received everything. Each batch's own error comes from its delivery.
     pub async fn close(self) -> Result<(), ProduceError> {
         drop(self.queue);
         drop(self.numbered);

@@ -1,4 +1,4 @@
-//! The brokers that are known, and connections to them: opened when first needed and again whenever they have broken.
+//! The known brokers and their connections, which open lazily and reconnect after a failure.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,22 +12,21 @@ use crate::detours::Detours;
 use crate::settings::ClientSettings;
 use crate::severing::{Severing, Tasks};
 
-/// A broker that is paused or cut off must be noticed soon: another leads within a second. Pings are sent only while calls are
-/// open, for servers and gateways made of gRPC's own libraries close a connection that pings without any (gRPC's
-/// `doc/keepalive.md`). For quiet streams such a gateway must permit a ping each second.
+/// Detects a paused or cut-off broker quickly, since another one leads within a second. Pings are sent only while calls
+/// are open, because servers and gateways built on gRPC's own libraries close a connection that pings without any
+/// (gRPC's `doc/keepalive.md`). For idle streams such a gateway must permit one ping per second.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long the answer to a ping may take where everything under way can be sent again.
+/// Ping timeout for connections whose requests can all be retried.
 const PING_TIMEOUT_OF_STREAMS: Duration = Duration::from_secs(2);
 
-/// And where the outcome of a call would be unknown.
+/// Ping timeout for connections whose loss leaves a call's outcome unknown.
 const PING_TIMEOUT_OF_CALLS: Duration = Duration::from_secs(6);
 
-/// The brokers that are known.
 #[derive(Debug)]
 pub(crate) struct Brokers {
     settings: Arc<ClientSettings>,
-    /// What was given at first: never forgotten.
+    /// The bootstrap addresses, which are never removed.
     first: Vec<String>,
     known: Mutex<Known>,
     connector: Connector,
@@ -36,9 +35,9 @@ pub(crate) struct Brokers {
 
 #[derive(Debug)]
 struct Known {
-    /// The one that is asked next.
+    /// The broker for the next call.
     current: String,
-    /// The others, the one to be asked next first.
+    /// The other brokers, in failover order.
     others: Vec<String>,
     channels: BTreeMap<(String, Use), Channel>,
 }
@@ -46,7 +45,7 @@ struct Known {
 /// What a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Use {
-    /// Requests that cannot simply be sent again.
+    /// Requests that may not be safe to retry.
     Calls,
     /// Subscriptions, and batches with sequence numbers.
     Streams,
@@ -79,19 +78,18 @@ impl Brokers {
         })
     }
 
-    /// How many are known.
     pub(crate) fn count(&self) -> usize {
         self.known().others.len() + 1
     }
 
-    /// The broker to ask.
+    /// The broker for the next call.
     pub(crate) fn current(&self) -> (String, Channel) {
         let address = self.known().current.clone();
         let channel = self.channel(&address, Use::Calls);
         (address, channel)
     }
 
-    /// A connection to this address that nothing else uses, and what closes it.
+    /// Returns a dedicated connection and the guard that closes it.
     pub(crate) fn own_channel(&self, address: &str, used_for: Use) -> (Channel, Severing) {
         let tasks = Tasks::default();
         let severing = tasks.severing();
@@ -99,7 +97,7 @@ impl Brokers {
         (self.connector.channel(&endpoint, address), severing)
     }
 
-    /// The shared connection to this address. What is no address is never reached.
+    /// Returns the shared connection to `address`. An invalid address never connects.
     pub(crate) fn channel(&self, address: &str, used_for: Use) -> Channel {
         let open = || {
             self.connector
@@ -122,7 +120,7 @@ impl Brokers {
             })
     }
 
-    /// These are the brokers now. What was given at first stays among them.
+    /// Replaces the known brokers, keeping the bootstrap addresses.
     pub(crate) fn learn(&self, addresses: impl Iterator<Item = String>) {
         let mut known = self.known();
         let mut others: Vec<String> = Vec::new();
@@ -141,12 +139,12 @@ impl Brokers {
         known.others = others;
     }
 
-    /// The addresses that are out of reach.
     pub(crate) fn detours(&self) -> &Detours {
         &self.detours
     }
 
-    /// Turns to the next broker, where this one is the one to ask. Those out of reach are left out, unless all are.
+    /// Switches to the next broker if `address` is the current one. Skips unreachable brokers unless all are
+    /// unreachable.
     pub(crate) fn turn_away_from(&self, address: &str) {
         let mut known = self.known();
         if known.current == address && !known.others.is_empty() {
@@ -172,7 +170,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn calls_go_on_to_the_next_broker_and_come_round_to_the_first_again() {
+    async fn failover_cycles_through_the_brokers() {
         let brokers = Brokers::new(&["a:1".to_owned()], Arc::default()).unwrap();
         brokers.turn_away_from("a:1");
         assert_eq!(brokers.current().0, "a:1", "there is no other");
@@ -189,11 +187,11 @@ mod tests {
         assert_eq!(brokers.current().0, "b:1");
         brokers.detours().begin("c:1");
         brokers.turn_away_from("b:1");
-        assert_eq!(brokers.current().0, "a:1", "the other one is out of reach");
+        assert_eq!(brokers.current().0, "a:1", "the other one is unreachable");
     }
 
     #[tokio::test]
-    async fn of_several_addresses_each_is_a_way_in() {
+    async fn every_bootstrap_address_is_used() {
         let given = ["a:1", "b:1"].map(str::to_owned);
         let brokers = Brokers::new(&given, Arc::default()).unwrap();
         assert_eq!(brokers.count(), 2);

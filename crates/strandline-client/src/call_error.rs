@@ -1,4 +1,4 @@
-//! Why a call to a broker has no good answer.
+//! Errors of a call to a broker.
 
 use std::error::Error as StdError;
 use std::io;
@@ -10,48 +10,48 @@ use tonic::{Code, ConnectError, Status, TimeoutExpired};
 
 use crate::refusal::Refusal;
 
-/// Why a call to a broker has no good answer.
+/// Why a call to a broker failed.
 #[derive(Clone, Debug, Error)]
 pub enum CallError {
     /// No connection: nothing was sent.
     #[error("cannot reach a broker at {address}: {cause}")]
     Unreachable {
-        /// The broker.
+        /// The broker's address.
         address: String,
-        /// Why.
+        /// The underlying error.
         cause: String,
     },
-    /// The connection broke during the call: what it did is unknown.
+    /// The connection broke during the call; the outcome is unknown.
     #[error("the connection to the broker at {address} broke: {cause}")]
     Disconnected {
-        /// The broker.
+        /// The broker's address.
         address: String,
-        /// Why.
+        /// The underlying error.
         cause: String,
     },
-    /// No answer in time: what the call did is unknown.
+    /// The call timed out; the outcome is unknown.
     #[error("the broker at {address} did not answer within {timeout:?}")]
     TimedOut {
-        /// The broker.
+        /// The broker's address.
         address: String,
-        /// How long was waited.
+        /// The timeout that elapsed.
         timeout: Duration,
     },
     /// The broker refused.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The broker answered what the API does not allow.
-    #[error("the broker at {address} gave an answer that makes no sense: {problem}")]
+    /// The broker's response violates the API.
+    #[error("malformed response from the broker at {address}: {problem}")]
     Malformed {
-        /// The broker.
+        /// The broker's address.
         address: String,
-        /// What is wrong with it.
+        /// What is wrong with the response.
         problem: String,
     },
 }
 
 impl CallError {
-    /// Sorts a failed call by what it means. Only a broker's own status has no error behind it.
+    /// Classifies a failed call. Only a status sent by a broker has no source error.
     pub(crate) fn of(status: &Status, address: &str, timeout: Duration) -> Self {
         let address = address.to_owned();
         let causes = causes(status);
@@ -77,7 +77,7 @@ impl CallError {
         }
     }
 
-    /// Whether there was no answer at all.
+    /// Whether no response was received.
     pub(crate) fn is_no_answer(&self) -> bool {
         match self {
             Self::Unreachable { .. } | Self::Disconnected { .. } | Self::TimedOut { .. } => true,
@@ -85,8 +85,7 @@ impl CallError {
         }
     }
 
-    /// Whether another broker may well answer: this one, or the way to it, has failed as a whole, or is cut off from
-    /// those who lead.
+    /// Whether another broker may succeed: this one is down, unreachable or cut off from the leaders.
     pub(crate) fn is_for_another(&self) -> bool {
         match self {
             Self::Refused(refusal) => refusal.is_for_another(),
@@ -94,12 +93,12 @@ impl CallError {
         }
     }
 
-    /// Whether a broker says itself that nobody knows whether it was done.
+    /// Whether the broker itself reported an unknown outcome.
     pub(crate) fn outcome_is_unknown(&self) -> bool {
         matches!(self, Self::Refused(refusal) if refusal.is(Reason::OutcomeUnknown))
     }
 
-    /// Whether nothing was done, and will not be.
+    /// Whether the call had no effect and never will.
     pub(crate) fn certainly_not_done(&self) -> bool {
         match self {
             Self::Unreachable { .. } => true,
@@ -108,7 +107,7 @@ impl CallError {
         }
     }
 
-    /// Whether the same call may work in a moment. Whether it may be sent again is for the caller to know.
+    /// Whether the error is transient. The caller must decide whether the call is safe to repeat.
     pub fn is_passing(&self) -> bool {
         match self {
             Self::Unreachable { .. } | Self::Disconnected { .. } | Self::TimedOut { .. } => true,
@@ -118,18 +117,18 @@ impl CallError {
     }
 }
 
-/// The server's library says so, not a broker: most often a broker's port for its peers was named.
+/// The error comes from the gRPC library, not the broker; usually the client was given the peer port.
 fn not_served(status: &Status, address: &str) -> Refusal {
     Refusal {
         message: format!(
-            "what answers at {address} does not know this request: name the broker's address for clients (`--grpc`, 7700 \
-             unless set otherwise), not the one for its peers; or the broker is older than this client"
+            "the server at {address} does not support this request: use the broker's address for clients (`--grpc`, 7700 \
+             by default), not its peer address; or the broker is older than this client"
         ),
         ..Refusal::from(status)
     }
 }
 
-/// The errors behind a status, the innermost last.
+/// A status's chain of source errors, innermost last.
 fn causes(status: &Status) -> Vec<&(dyn StdError + 'static)> {
     let mut causes = Vec::new();
     let mut next = status.source();

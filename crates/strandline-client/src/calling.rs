@@ -1,7 +1,7 @@
-//! Single calls: sent to one broker after the other until one answers.
+//! Unary calls with failover.
 //!
-//! A broker that cannot be reached, or says that it cannot answer now, is left for the next one that is known. What may
-//! have been done already is sent again only where that does no harm.
+//! If a broker is unreachable or temporarily unavailable, the call moves to the next known one. A call that may have
+//! taken effect is retried only if it is idempotent.
 
 use std::time::Duration;
 
@@ -20,18 +20,18 @@ use crate::client::Client;
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
-/// Whether a call may be sent again.
+/// When a call may be retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Repeat {
-    /// Doing it twice is as good as once.
+    /// The call is idempotent.
     Always,
-    /// Only where it was certainly not done.
+    /// Only if it certainly had no effect.
     IfNotDone,
 }
 
-/// A service of the brokers, over a connection to one of them.
+/// A generated gRPC client on a connection to one broker.
 pub(crate) trait Api {
-    /// Takes messages of so many bytes.
+    /// Creates a client that accepts responses of up to `message_bytes_max` bytes.
     fn over(channel: Channel, message_bytes_max: usize) -> Self;
 }
 
@@ -56,7 +56,7 @@ apis! {
 }
 
 impl Client {
-    /// Asks brokers until one answers, the time for a call is over, or none of those known can be reached.
+    /// Tries brokers until one responds, the request timeout elapses, or all known ones are unreachable.
     pub(crate) async fn call<A: Api, M: Clone, R>(
         &self,
         repeat: Repeat,
@@ -98,7 +98,7 @@ impl Client {
         }
     }
 
-    /// Turns away from a broker that cannot help. Where it is the only one known and `answers`, it is asked for the others first.
+    /// Switches away from a broker. If it is the only known one and still `answers`, first asks it for the others.
     pub(crate) async fn leave(&self, address: &str, answers: bool) {
         if answers && self.brokers_known() == 1 {
             self.learn_others().await;

@@ -1,4 +1,4 @@
-//! The way to a cluster.
+//! The handle to a cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,18 +16,18 @@ use crate::detours::Detours;
 use crate::settings::ClientSettings;
 use crate::severing::Severing;
 
-/// A text that is not an address.
+/// An invalid broker address.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("`{address}` is not HOST:PORT, as in 127.0.0.1:7700")]
 pub struct AddressError {
-    /// The text.
+    /// The rejected text.
     pub address: String,
 }
 
-/// The way to a cluster: connections to its brokers. Clones share them.
+/// A handle to a cluster. Clones share the connections to its brokers.
 ///
-/// One address that can be reached is enough: any broker answers any call. The others are learned from it, and where
-/// it is gone the next call goes to another.
+/// One reachable address is enough, because any broker serves any call. The client discovers the other brokers from it
+/// and fails over to them.
 #[derive(Clone, Debug)]
 pub struct Client {
     brokers: Arc<Brokers>,
@@ -35,27 +35,21 @@ pub struct Client {
 }
 
 impl Client {
-    /// Makes ready to talk to the broker at `address` (`HOST:PORT`). Nothing is sent yet, so an address where nobody
-    /// listens is found out by the first call. Runs inside a tokio runtime.
-    ///
-    /// # Errors
-    /// [`AddressError`].
+    /// Creates a client for the broker at `address` (`HOST:PORT`). It connects lazily, so the first call reports an
+    /// unreachable address. Requires a tokio runtime.
     pub fn connect(address: &str) -> Result<Self, AddressError> {
         Self::connect_with(address, ClientSettings::default())
     }
 
-    /// As [`Client::connect`], with settings.
-    ///
-    /// # Errors
-    /// [`AddressError`].
+    /// Like [`Client::connect`], with settings.
     pub fn connect_with(address: &str, settings: ClientSettings) -> Result<Self, AddressError> {
         Self::connect_to_any(&[address.to_owned()], settings)
     }
 
-    /// As [`Client::connect_with`], where one of several addresses will do: the first is asked first.
+    /// Like [`Client::connect_with`], with several bootstrap addresses, tried in order.
     ///
     /// # Errors
-    /// [`AddressError`], of the first that is none; so is no address at all.
+    /// Fails on the first invalid address, or if `addresses` is empty.
     pub fn connect_to_any(
         addresses: &[String],
         settings: ClientSettings,
@@ -67,15 +61,12 @@ impl Client {
         })
     }
 
-    /// The address of the broker that is asked next.
+    /// The address of the broker for the next call.
     pub fn address(&self) -> String {
         self.brokers.current().0
     }
 
-    /// Finds out which brokers there are, so that calls can go there.
-    ///
-    /// # Errors
-    /// [`CallError`]; those known before stay known.
+    /// Lists the cluster's brokers and remembers them for failover. On error, the known brokers stay unchanged.
     pub async fn learn_brokers(&self) -> Result<Vec<BrokerDescription>, CallError> {
         let brokers = self.admin().list_brokers().await?;
         let addresses = brokers.iter().map(|broker| broker.grpc_address.clone());
@@ -83,7 +74,7 @@ impl Client {
         Ok(brokers)
     }
 
-    /// Asks the one broker that is known for the others: it may be cut off from them, and they are not from this client.
+    /// Asks the only known broker for the others, which this client may reach even if that broker cannot.
     pub(crate) async fn learn_others(&self) {
         let mut api = Clusters::over(self.broker_to_ask().1, self.message_bytes_max());
         let listed = api.list_brokers(v1::ListBrokersRequest::default());
@@ -94,23 +85,22 @@ impl Client {
         }
     }
 
-    /// Turns to another broker, where the one at this address is the one that is asked next.
+    /// Switches to another broker if `address` is the current one.
     pub(crate) fn turn_away_from(&self, address: &str) {
         self.brokers.turn_away_from(address);
     }
 
-    /// The addresses that are out of reach: who is there is asked by way of others.
     pub(crate) fn detours(&self) -> &Detours {
         self.brokers.detours()
     }
 
-    /// Calls about topics and the cluster.
+    /// Returns the admin API for topics, consumer groups and the cluster.
     pub fn admin(&self) -> Admin {
         Admin::new(self.clone())
     }
 
-    /// The way to a broker for batches alone: where they wait for room in a partition, the broker takes nothing more of
-    /// their connection, and who reads would wait with them.
+    /// Opens a dedicated connection for producing. Under backpressure the broker stops reading the connection, which
+    /// would also block consumers that shared it.
     pub(crate) fn producer_api_at(&self, address: &str, used_for: Use) -> (Producers, Severing) {
         let (channel, severing) = self.brokers.own_channel(address, used_for);
         (Api::over(channel, self.message_bytes_max()), severing)
@@ -121,27 +111,24 @@ impl Client {
         Api::over(channel, self.message_bytes_max())
     }
 
-    /// The broker to ask next, and the way to it.
+    /// The address and channel of the broker for the next call.
     pub(crate) fn broker_to_ask(&self) -> (String, Channel) {
         self.brokers.current()
     }
 
-    /// How many brokers are known.
     pub(crate) fn brokers_known(&self) -> usize {
         self.brokers.count()
     }
 
-    /// The largest message taken from a broker, in bytes.
     pub(crate) fn message_bytes_max(&self) -> usize {
         self.settings.message_bytes_max
     }
 
-    /// How long a call may take.
     pub(crate) fn request_timeout(&self) -> Duration {
         self.settings.request_timeout
     }
 
-    /// What the end of a stream to the broker that is asked next means.
+    /// Classifies the status of a stream to the current broker, and switches brokers if another may succeed.
     pub(crate) fn call_error(&self, status: &Status) -> CallError {
         let address = self.address();
         let error = self.call_error_at(status, &address);
@@ -151,7 +138,7 @@ impl Client {
         error
     }
 
-    /// What the end of a stream to this address means.
+    /// Classifies a status received from `address`.
     pub(crate) fn call_error_at(&self, status: &Status, address: &str) -> CallError {
         CallError::of(status, address, self.settings.request_timeout)
     }

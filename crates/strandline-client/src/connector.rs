@@ -1,8 +1,8 @@
-//! Opens TCP connections, and does not wait long for a host that is silent.
+//! Opens TCP connections and fails fast on a silent host.
 //!
-//! An attempt that has no answer after 0.3 s gets company (as in RFC 8305): a second one to the same address, which a load
-//! balancer may send elsewhere, and one to each of some other brokers. Where another broker answers and this one still does not,
-//! the connection fails at once, and the caller goes on there.
+//! If an attempt gets no response within 0.3 s, parallel attempts start (as in RFC 8305): one to the same address,
+//! which a load balancer may route elsewhere, and probes of some other brokers. If another broker responds and this one
+//! still does not, the connection fails early so that the caller can fail over.
 
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,10 +15,10 @@ use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 
-/// How long an attempt is alone.
+/// Delay before the next parallel attempt.
 const HEAD_START: Duration = Duration::from_millis(300);
 
-/// How many attempts go to the address itself, and to how many other brokers.
+/// Number of attempts to the address itself, and of other brokers probed.
 const ATTEMPTS: u32 = 4;
 const OTHERS_MAX: usize = 3;
 
@@ -37,12 +37,12 @@ impl Connector {
         }
     }
 
-    /// The addresses of all brokers that are known.
+    /// Sets the brokers to probe.
     pub(crate) fn set_brokers(&self, addresses: Vec<String>) {
         *self.brokers.lock().unwrap_or_else(PoisonError::into_inner) = addresses;
     }
 
-    /// A channel that connects to `address` when it is first used, and again whenever it has broken.
+    /// Returns a channel that connects to `address` lazily and reconnects after a failure.
     pub(crate) fn channel(&self, endpoint: &Endpoint, address: &str) -> Channel {
         let address = match endpoint.uri().port() {
             Some(_) => address.to_owned(),
@@ -60,7 +60,7 @@ impl Connector {
             if number > 0 {
                 sleep(HEAD_START * number).await;
             }
-            // A name may stand for several hosts, or for IPv6 and IPv4: each attempt begins with another.
+            // A name may resolve to several hosts, or to IPv6 and IPv4; each attempt starts with a different one.
             let mut hosts: Vec<_> = lookup_host(address).await?.collect();
             let first = number as usize % hosts.len().max(1);
             hosts.rotate_left(first);
@@ -80,7 +80,7 @@ impl Connector {
         Ok(stream)
     }
 
-    /// Returns another broker some time after that has accepted a connection; never, where none does.
+    /// Returns another broker's address `HEAD_START` after it accepts a connection. Stays pending if none does.
     async fn another_answers(&self, address: &str) -> String {
         sleep(HEAD_START).await;
         let brokers = self

@@ -1,7 +1,7 @@
-//! Reads records: as a member of a group, which shares partitions out and remembers how far it has come, or from given offsets.
+//! Reads records as a member of a consumer group, or from explicit offsets.
 //!
-//! Records come by way of a [`BatchConsumer`](crate::BatchConsumer), which finds the leaders and gets over their changes. A task
-//! beside it keeps up the membership, so that a record may take as long as it takes.
+//! A [`BatchConsumer`](crate::BatchConsumer) fetches the records and follows leader changes. A background task sends
+//! the group heartbeats, so slow processing does not end the membership.
 
 mod commits;
 mod follow;
@@ -36,9 +36,9 @@ use lookup::{Lookup, REFUSED_RETRY_AFTER, is_told_by_group};
 use membership::Membership;
 use progress::Progress;
 
-/// Reads records, those of a partition in their order.
+/// Reads records, preserving the order within each partition.
 ///
-/// In a group each record is processed at least once: what was not committed when its consumer died is read again by another.
+/// In a group each record is processed at least once: if a consumer dies, another one reads its uncommitted records again.
 ///
 /// ```no_run
 /// use client::{Client, Consumer, ConsumerSettings, Subscription, TopicName};
@@ -58,30 +58,31 @@ use progress::Progress;
 pub struct Consumer {
     settings: ConsumerSettings,
     batches: BatchConsumer,
-    /// What is read, paused or not.
+    /// All partitions being read, including paused ones.
     progress: Progress,
     paused: BTreeSet<TopicPartition>,
-    /// Records that have come and are not handed out.
+    /// Records received but not yet returned.
     ready: Option<ChunkRecords>,
-    /// Whose record was handed out last: it is processed once the next one is asked for.
+    /// The partition of the last returned record, which counts as processed on the next call to `next`.
     last: Option<TopicPartition>,
-    /// `None`: it reads for itself.
+    /// `None` outside a group.
     member: Option<Membership>,
-    /// How often it was out of its group, as far as it has dealt with that.
+    /// Number of membership losses handled so far.
     losses: u64,
-    /// What the group has assigned to it.
+    /// The group's current assignment.
     assigned: BTreeSet<TopicPartition>,
-    /// What it is to give up, and has not yet committed: nothing more is read of that.
+    /// Revoked partitions that await their final commit and are no longer read.
     leaving: BTreeSet<TopicPartition>,
-    /// Where to begin in what is new.
+    /// Looks up the start offsets of newly assigned partitions.
     lookup: Option<Lookup>,
-    /// Until then what it reads is its own, as far as it can know.
+    /// After this time the group may have reassigned the partitions.
     certain_until: Option<Instant>,
     commits: Commits,
 }
 
 impl Consumer {
-    /// Joins a group. Returns at once: [`Consumer::next`] waits until partitions are assigned. Runs inside a tokio runtime.
+    /// Joins a group. Returns at once; [`Consumer::next`] waits until partitions are assigned. Requires a tokio
+    /// runtime.
     pub fn join(
         client: &Client,
         group: impl Into<String>,
@@ -96,7 +97,7 @@ impl Consumer {
         Self::new(client, settings, Some(member))
     }
 
-    /// Reads partitions from given offsets, in no group: nothing is committed.
+    /// Reads partitions from explicit offsets, without a group and without committing.
     pub fn assign(
         client: &Client,
         starts: impl IntoIterator<Item = (TopicPartition, Offset)>,
@@ -131,12 +132,13 @@ impl Consumer {
         }
     }
 
-    /// The next record of any partition that is read. In a group it waits for ever; without one `None` says that no partition
-    /// can be read any more. The record handed out before counts as processed. May be dropped while it waits.
+    /// Returns the next record of any partition, and marks the previous record as processed. Cancel safe.
+    ///
+    /// In a group it waits indefinitely. Without a group, `None` means that no readable partition is left.
     ///
     /// # Errors
-    /// [`ConsumeError`]. Others may be read all the same: ask again. What could not be reached is tried on; behind a record that
-    /// is damaged it goes on only after [`Consumer::seek`].
+    /// The consumer stays usable: call `next` again to read other partitions and retry unreachable ones. To skip a
+    /// damaged record, call [`Consumer::seek`].
     pub async fn next(&mut self) -> Result<Option<ConsumedRecord>, ConsumeError> {
         self.finish_last();
         loop {
@@ -151,7 +153,7 @@ impl Consumer {
         }
     }
 
-    /// The same as a stream. What was read last stays uncommitted until it is asked for more.
+    /// Wraps [`Consumer::next`] in a stream. The last record stays uncommitted until the stream is polled again.
     pub fn stream(
         &mut self,
     ) -> Pin<Box<dyn Stream<Item = Result<ConsumedRecord, ConsumeError>> + Send + '_>> {
@@ -161,13 +163,13 @@ impl Consumer {
         }))
     }
 
-    /// Says that everything of a partition up to this record is processed, where that is to be said by hand
-    /// ([`ConsumerSettings::processed_by_hand`]).
+    /// Marks a partition's records up to and including `offset` as processed. Use it with
+    /// [`ConsumerSettings::processed_by_hand`].
     pub fn processed(&mut self, partition: &TopicPartition, offset: Offset) {
         self.progress.finish_before(partition, offset.next());
     }
 
-    /// The record that was handed out last is processed, unless that is said by hand.
+    /// Marks the last returned record as processed, unless the application does that itself.
     fn finish_last(&mut self) {
         if let Some(last) = self.last.take()
             && !self.settings.processed_by_hand
@@ -176,29 +178,29 @@ impl Consumer {
         }
     }
 
-    /// The partitions that are read now, paused ones among them.
+    /// The partitions being read, including paused ones.
     pub fn assignment(&self) -> BTreeSet<TopicPartition> {
         self.progress.partitions().cloned().collect()
     }
 
-    /// Whether it reads all that its group has assigned to it, and nothing else. False before it has joined.
+    /// Whether the consumer reads exactly its group assignment. False while that is empty, as it is before joining.
     pub fn is_settled(&self) -> bool {
         !self.assigned.is_empty() && self.progress.partitions().eq(&self.assigned)
     }
 
-    /// Behind the last record that was handed out of a partition; `None` where it is not read.
+    /// The next offset to read in a partition; `None` if the partition is not being read.
     pub fn position(&self, partition: &TopicPartition) -> Option<Offset> {
         self.progress.position(partition)
     }
 
-    /// Hands out no more records of a partition until [`Consumer::resume`]. It stays this consumer's.
+    /// Stops returning a partition's records until [`Consumer::resume`]. The partition stays assigned.
     pub fn pause(&mut self, partition: &TopicPartition) {
         if self.progress.contains(partition) && self.paused.insert(partition.clone()) {
             self.stop_reading(partition);
         }
     }
 
-    /// Goes on where [`Consumer::pause`] has stopped.
+    /// Resumes a partition where [`Consumer::pause`] stopped it.
     pub fn resume(&mut self, partition: &TopicPartition) {
         if self.paused.remove(partition)
             && !self.leaving.contains(partition)
@@ -208,7 +210,7 @@ impl Consumer {
         }
     }
 
-    /// Goes on at another offset of a partition that is read; the next commit says so.
+    /// Moves the position of a partition that is being read. The next commit stores it.
     pub fn seek(&mut self, partition: &TopicPartition, offset: Offset) {
         if !self.progress.contains(partition) {
             return;
@@ -220,18 +222,17 @@ impl Consumer {
         }
     }
 
-    /// Tells what cannot be read and is tried again.
+    /// Watches the failure that is being retried, if any.
     pub fn trouble(&self) -> watch::Receiver<Option<Trouble>> {
         self.batches.trouble()
     }
 
-    /// Begins to read a partition.
     fn begin(&mut self, partition: TopicPartition, at: Offset, committed: Option<Offset>) {
         self.progress.begin(partition.clone(), at, committed);
         self.batches.read_from(partition, at);
     }
 
-    /// Has nothing more to do with a partition.
+    /// Drops all state of a partition.
     fn end(&mut self, partition: &TopicPartition) {
         self.stop_reading(partition);
         self.progress.end(partition);
@@ -239,7 +240,7 @@ impl Consumer {
         self.leaving.remove(partition);
     }
 
-    /// Reads nothing more of a partition, and forgets what has come and is not handed out.
+    /// Unsubscribes a partition and discards its buffered records.
     fn stop_reading(&mut self, partition: &TopicPartition) {
         self.batches.unsubscribe(partition);
         self.ready
@@ -247,7 +248,7 @@ impl Consumer {
     }
 
     fn take_ready(&mut self) -> Result<Option<ConsumedRecord>, ConsumeError> {
-        // What may be another's by now is not handed out.
+        // The partition may belong to another member by now.
         if self
             .certain_until
             .is_some_and(|until| Instant::now() >= until)
@@ -265,7 +266,8 @@ impl Consumer {
                 Ok(Some(ConsumedRecord::new(partition, record)))
             }
             Some(Err(damaged)) => {
-                // It may be sound when it comes again, and what stands behind it is not lost. Meanwhile others have their turn.
+                // Fetch it again later: it may arrive intact, and no later record is skipped. Other partitions continue
+                // meanwhile.
                 self.ready = None;
                 if let Some(position) = self.progress.position(&partition) {
                     self.batches
@@ -281,7 +283,7 @@ impl Consumer {
         }
     }
 
-    /// Waits for records, or for news of the group; `false` where neither will come.
+    /// Waits for records or a membership change. Returns `false` if neither can arrive.
     async fn receive(&mut self) -> Result<bool, ConsumeError> {
         let is_reading = self.batches.is_reading();
         if self.member.is_none() && !is_reading {
@@ -289,7 +291,7 @@ impl Consumer {
         }
         let commit_at = self.commits.due_at();
         let (member, lookup) = (&mut self.member, &mut self.lookup);
-        // Pending for ever where there is none.
+        // Each stays pending if its source is `None`.
         let news = async {
             match member {
                 Some(member) => member.news().await,
@@ -302,7 +304,7 @@ impl Consumer {
                 None => std::future::pending().await,
             }
         };
-        // Where what it holds is not certain, only the group can say more.
+        // While ownership is uncertain, `ready` stays set and the consumer waits for the group.
         let may_read = is_reading && self.ready.is_none();
         let received = tokio::select! {
             biased;
@@ -310,7 +312,7 @@ impl Consumer {
             found = found => return self.take_up(found).map(|()| true),
             ended = self.commits.ended() => {
                 if let Err(error) = self.end_commit(ended) {
-                    tracing::warn!(%error, "offsets are not committed: some records may be read again");
+                    tracing::warn!(%error, "offset commit failed, some records may be read again");
                 }
                 return Ok(true);
             }
@@ -326,13 +328,13 @@ impl Consumer {
         }
     }
 
-    /// Goes on where records are gone that the group had yet to read, and tries again what cannot be read.
+    /// Recovers from a read error. In a group, skips deleted records and retries refused partitions.
     fn get_over(&mut self, error: ConsumeError) -> Result<(), ConsumeError> {
         let ConsumeError::Partition { partition, refusal } = &error else {
             return Err(error);
         };
         if refusal.is_passing() {
-            // It is tried on.
+            // The batch consumer keeps retrying.
             return Err(error);
         }
         if self.member.is_none() {
@@ -351,7 +353,7 @@ impl Consumer {
             self.seek(partition, start);
             return Ok(());
         }
-        // Where it is gone, it goes with the next assignment; else it is looked for again.
+        // The next assignment drops a deleted partition; otherwise its offset is looked up again.
         self.end(partition);
         self.look_up_what_is_new(REFUSED_RETRY_AFTER);
         if is_told_by_group(refusal) {
@@ -362,7 +364,7 @@ impl Consumer {
     }
 }
 
-/// What is committed, by partition.
+/// Offsets to commit, by partition.
 type Offsets = BTreeMap<TopicPartition, Offset>;
 
 #[cfg(test)]

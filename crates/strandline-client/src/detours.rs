@@ -1,5 +1,5 @@
-//! Addresses that brokers name and that could not be reached from here: others are asked instead, for any of them passes
-//! a request on. Whether one can be reached by now is tried beside that, so that no record waits for it.
+//! Tracks advertised broker addresses that this client cannot reach. Requests go through other brokers, which forward
+//! them. A background task probes each address, so no record waits for a probe.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,10 +8,9 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-/// How often an address is tried.
+/// Interval between probes of an address.
 const TRIED_EVERY: Duration = Duration::from_secs(10);
 
-/// The addresses that are out of reach.
 #[derive(Debug)]
 pub(crate) struct Detours {
     around: Arc<Mutex<BTreeSet<String>>>,
@@ -19,7 +18,6 @@ pub(crate) struct Detours {
 }
 
 impl Detours {
-    /// None yet. A connection may take so long.
     pub(crate) fn new(connect_timeout: Duration) -> Self {
         Self {
             around: Arc::default(),
@@ -27,12 +25,12 @@ impl Detours {
         }
     }
 
-    /// Whether to go around this address.
+    /// Whether `address` is marked unreachable.
     pub(crate) fn lead_around(&self, address: &str) -> bool {
         locked(&self.around).contains(address)
     }
 
-    /// Goes around this address until a connection can be made. Runs inside a tokio runtime.
+    /// Marks `address` unreachable until a probe connects. Requires a tokio runtime.
     pub(crate) fn begin(&self, address: &str) {
         if !locked(&self.around).insert(address.to_owned()) {
             return;
@@ -42,7 +40,7 @@ impl Detours {
         tokio::spawn(async move {
             loop {
                 sleep(TRIED_EVERY).await;
-                // Nobody asks any more where the client is gone.
+                // The client was dropped.
                 if around.strong_count() == 0 {
                     return;
                 }
@@ -69,8 +67,8 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_detour_ends_once_somebody_listens_there() {
-        // Of this test alone, so that the port stays free.
+    async fn an_address_is_reachable_again_once_a_probe_connects() {
+        // Only this test uses this IP address, so the port stays free.
         let listener = TcpListener::bind("127.77.1.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         drop(listener);

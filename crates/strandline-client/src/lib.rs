@@ -1,10 +1,9 @@
-//! The Rust client: topics, the cluster, producing, consuming.
+//! The Rust client for Strandline.
 //!
-//! [`Client`] is the way to a cluster, [`Admin`] asks about topics and the cluster and changes them, [`Producer`] writes
-//! records, [`Consumer`] reads them, in a group or for itself. Below them [`BatchProducer`] writes batches over a stream, and
-//! [`BatchConsumer`] reads them by offset. Batches are encoded
-//! and decoded here, so that the broker passes their bytes through. This crate knows the API and the batch format, and
-//! nothing of how brokers work.
+//! [`Client`] connects to a cluster, [`Admin`] manages topics, groups and the cluster, [`Producer`] writes records, and
+//! [`Consumer`] reads them, with or without a group. At a lower level, [`BatchProducer`] writes batches over a stream
+//! and [`BatchConsumer`] reads them by offset. The client encodes and decodes batches, so brokers pass the bytes
+//! through. This crate depends on the API and the batch format, not on broker internals.
 //!
 //! ```no_run
 //! use strandline_client::{Client, OutgoingRecord, Producer, ProducerSettings, TopicName};

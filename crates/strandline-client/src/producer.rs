@@ -1,11 +1,10 @@
-//! Writes records: chooses their partitions, makes batches of them, tells where each one went.
+//! Writes records: chooses partitions, builds batches and reports each record's result.
 //!
-//! Batches go out by way of a [`BatchProducer`](crate::BatchProducer), which numbers them, finds the leaders and tries
-//! again. This module knows topics and records, nothing of connections and attempts.
+//! A [`BatchProducer`](crate::BatchProducer) sends the batches and handles sequence numbers, leaders, connections and
+//! retries.
 //!
-//! No batch of several records is larger than the topic's `max.message.bytes`, which is asked for with the number of its
-//! partitions. So none is ever to be split after a refusal, as Kafka's producer does: by then those behind it may have
-//! been written, and its records would come out of order.
+//! A batch of several records never exceeds the topic's `max.message.bytes`, which is fetched with the partition count.
+//! So a refused batch never needs splitting, as in Kafka's producer, which could reorder its records after later ones.
 
 mod accumulator;
 mod delivery;
@@ -34,30 +33,28 @@ use delivery::Undelivered;
 use driver::{Driver, Input};
 use memory::Memory;
 
-/// How a [`Producer`] works.
+/// Settings of a [`Producer`].
 #[derive(Clone, Debug)]
 pub struct ProducerSettings {
-    /// What to wait for.
+    /// The acknowledgement to wait for.
     pub acks: Acks,
     /// How batches are compressed.
     pub codec: Codec,
-    /// Most bytes of a batch before compression (Kafka's `batch.size`); a larger record travels alone. Less, where the
-    /// topic allows less.
+    /// Maximum bytes of a batch before compression (Kafka's `batch.size`), capped by the topic's limit. A larger record
+    /// is sent alone.
     ///
-    /// 128 KiB: Kafka's own default of 16 KiB is the first thing that is raised for throughput. Here no memory is set
-    /// aside for a batch before it has records, and `linger` bounds how long they wait, so that a larger one costs
-    /// nothing. It is an eighth of what a topic allows unless told otherwise.
+    /// The default is 128 KiB, an eighth of a topic's default limit; Kafka's 16 KiB limits throughput. A larger value
+    /// costs nothing, because batch memory is not preallocated and `linger` bounds the wait.
     pub batch_bytes: usize,
-    /// How long a record may wait for others to fill its batch (Kafka's `linger.ms`). None waits where nothing is under
-    /// way.
+    /// How long a record may wait for its batch to fill (Kafka's `linger.ms`). Records do not wait if nothing is in
+    /// flight.
     pub linger: Duration,
-    /// Most bytes of records without a result (Kafka's `buffer.memory`): [`Producer::send`] waits while they are used
-    /// up. A larger record is sent once there is no other.
+    /// Maximum bytes of records without a result (Kafka's `buffer.memory`). [`Producer::send`] waits at this limit. A
+    /// larger record is sent once no other is pending.
     pub memory_bytes: usize,
-    /// How long a record may take from [`Producer::send`] to its result, attempts and all.
+    /// Time limit from [`Producer::send`] to a record's result, including retries.
     pub delivery_timeout: Duration,
-    /// Whether batches are numbered, so that each is written once however often it is sent. Only with
-    /// [`Acks::Quorum`].
+    /// Whether batches carry sequence numbers, so that retries write no duplicates. Applies only with [`Acks::Quorum`].
     pub idempotent: bool,
 }
 
@@ -81,7 +78,7 @@ impl ProducerSettings {
         BatchProducerSettings {
             acks: self.acks,
             delivery_timeout: self.delivery_timeout,
-            // The records' memory is the bound: one partition that takes nothing does not hold up the others.
+            // `memory_bytes` is the only limit, so one stalled partition does not block the others.
             in_flight_batches_max: usize::MAX,
             in_flight_bytes_max: usize::MAX,
             idempotent: self.idempotent,
@@ -90,13 +87,13 @@ impl ProducerSettings {
     }
 }
 
-/// Writes records. Clones are one producer: any task may have its own.
+/// Writes records. Clones share one producer, so each task can hold its own.
 ///
-/// Records with a key go to the partition that Kafka's clients choose for it. Those of one partition are written in the
-/// order in which they were sent; sent at the same time by several tasks, in any order. Behind one that fails the others
-/// are written all the same.
+/// Records with a key go to the partition that Kafka's clients choose for it. Records of one partition are written in
+/// send order; concurrent sends from several tasks have no defined order. A failed record does not stop later ones from
+/// being written.
 ///
-/// A producer that is dropped still writes what was sent, as long as its runtime lives; [`Producer::close`] waits for
+/// A dropped producer still writes its pending records as long as its runtime lives; [`Producer::close`] waits for
 /// that.
 ///
 /// ```no_run
@@ -109,7 +106,7 @@ impl ProducerSettings {
 ///
 /// let record = OutgoingRecord::new(orders).key("customer-7").value("two teapots");
 /// let delivery = producer.send(record).await?;
-/// // Meanwhile others may be sent. Where it went is known once a quorum has it:
+/// // More records can be sent meanwhile. The delivery resolves once a quorum has the record:
 /// let written = delivery.await?;
 /// println!("it is in {}, at {:?}", written.partition, written.offset);
 ///
@@ -122,14 +119,14 @@ pub struct Producer {
     queue: mpsc::UnboundedSender<Input>,
     memory: Arc<Memory>,
     delivery_timeout: Duration,
-    /// How it ended, once it has.
+    /// The driver's result, once it has finished.
     ended: watch::Receiver<Option<Result<(), ProduceError>>>,
 }
 
 impl Producer {
-    /// Begins a producer; nothing is sent before the first record. Runs inside a tokio runtime.
+    /// Creates a producer. Sends nothing before the first record. Requires a tokio runtime.
     pub fn open(client: &Client, settings: ProducerSettings) -> Self {
-        // Bounded by the memory, in which every record has room before it is queued.
+        // Bounded by `memory`, which every record reserves before it is queued.
         let (queue, inputs) = mpsc::unbounded_channel();
         let (tell, ended) = watch::channel(None);
         let producer = Self {
@@ -143,11 +140,8 @@ impl Producer {
         producer
     }
 
-    /// Takes a record, once there is room for it in memory. Its result comes from the [`Delivery`], which need not be
-    /// waited for. Where this is dropped while it waits, nothing is sent.
-    ///
-    /// # Errors
-    /// [`ProducerClosed`].
+    /// Queues a record, waiting until memory is available. The [`Delivery`] resolves to its result and need not be
+    /// awaited. If this call is cancelled, the record is not sent.
     pub async fn send(&self, record: OutgoingRecord) -> Result<Delivery, ProducerClosed> {
         let room = self.memory.reserve(record.bytes_max()).await;
         let (undelivered, delivery) = Undelivered::new(room);
@@ -162,25 +156,24 @@ impl Producer {
         sent.map(|()| delivery).map_err(|_| ProducerClosed)
     }
 
-    /// Waits until every record that was sent before has its result, good or bad. Batches that are not full do not wait
-    /// for more records meanwhile.
+    /// Waits until every record sent so far has succeeded or failed. Partial batches do not linger meanwhile.
     pub async fn flush(&self) {
         let (done, flushed) = oneshot::channel();
         if self.queue.send(Input::Flush(done)).is_ok() {
-            // An error: the producer has ended, and with it every record.
+            // An error means that the producer has ended, and with it every record.
             let _ = flushed.await;
         } else {
             self.end().await.ok();
         }
     }
 
-    /// Ends the producer and all its clones: takes no more records, waits until each has its result.
+    /// Closes the producer and all its clones, and waits until every record has a result.
     ///
     /// # Errors
-    /// Why the broker may not have taken all that was sent without acknowledgement, or that the runtime ended before.
-    /// Records' own errors come from their deliveries.
+    /// Fails if the broker may not have received all records sent without acknowledgement, or if the runtime shut down
+    /// first. Each record's own error comes from its delivery.
     pub async fn close(self) -> Result<(), ProduceError> {
-        // Where a clone has closed it, there is only the end to wait for.
+        // A clone may already have closed the queue.
         let _ = self.queue.send(Input::Close);
         self.end().await
     }

@@ -1,4 +1,4 @@
-//! What a broker says where it refuses something.
+//! Errors returned by a broker.
 
 use std::collections::BTreeMap;
 
@@ -6,31 +6,31 @@ use rpc::{ExitClass, Reason, Retry, v1};
 use thiserror::Error;
 use tonic::{Code, Status};
 
-/// A broker's refusal: for people the message, for programs the code, the reason and the facts.
+/// An error returned by a broker. The message is for people; the code, reason and metadata are for programs.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("{message}")]
 pub struct Refusal {
     /// The gRPC code.
     pub code: Code,
-    /// The reason in UPPER_SNAKE_CASE; the code's name, where the broker gave none.
+    /// The reason in UPPER_SNAKE_CASE, or the code's name if the broker sent none.
     pub reason: String,
     /// What happened, the limit, and what to do.
     pub message: String,
-    /// The facts: `topic`, `partition`, `log_start` …
+    /// Structured details: `topic`, `partition`, `log_start` …
     pub metadata: BTreeMap<String, String>,
-    /// Whether to try again.
+    /// Whether a retry is safe.
     pub retry: Retry,
-    /// What a script makes of it.
+    /// The exit code class for command-line tools.
     pub exit_class: ExitClass,
 }
 
 impl Refusal {
-    /// Whether this is the reason.
+    /// Whether the error has this reason.
     pub fn is(&self, reason: Reason) -> bool {
         self.reason == reason.as_str()
     }
 
-    /// Whether nothing was done and the same may well work in a moment, with nobody's help.
+    /// Whether the request had no effect and a retry may succeed without operator action.
     pub fn is_passing(&self) -> bool {
         let needs_help = [
             Reason::NoSpace,
@@ -40,7 +40,7 @@ impl Refusal {
         self.retry == Retry::Safe && !needs_help.into_iter().any(|reason| self.is(reason))
     }
 
-    /// Whether another broker may well do what this one cannot now.
+    /// Whether another broker may succeed.
     pub(crate) fn is_for_another(&self) -> bool {
         let reasons = [
             Reason::NotLeader,
@@ -52,7 +52,7 @@ impl Refusal {
         reasons.into_iter().any(|reason| self.is(reason))
     }
 
-    /// Whether what was asked for may have been done all the same.
+    /// Whether the request may have taken effect despite the error.
     pub fn outcome_is_unknown(&self) -> bool {
         self.retry == Retry::OnlyIfIdempotent
     }

@@ -1,25 +1,25 @@
-//! How a client talks to brokers.
+//! Connection settings.
 
 use std::time::Duration;
 
 use model::limits::BATCH_BYTES_LIMIT;
 
-/// What a message may hold around the largest batch, in bytes.
+/// Bytes that a message may need in addition to the largest batch.
 const MESSAGE_OVERHEAD_BYTES: usize = 1 << 20;
 
-/// How a [`Client`](crate::Client) talks to its broker.
+/// Settings of a [`Client`](crate::Client).
 #[derive(Clone, Debug)]
 pub struct ClientSettings {
-    /// How long a TCP connection may take.
+    /// Timeout for opening a TCP connection.
     pub connect_timeout: Duration,
-    /// How long a single call may take; streams and long polls have bounds of their own.
+    /// Timeout of a single call. Streams and long polls have their own limits.
     pub request_timeout: Duration,
-    /// The largest message taken from a broker, in bytes. What may be sent is the broker's to say.
+    /// The largest message accepted from a broker, in bytes. The broker sets the limit for requests.
     pub message_bytes_max: usize,
-    /// How many bytes of one stream may be under way before they are read (HTTP/2's window).
+    /// The HTTP/2 flow-control window of one stream, in bytes.
     pub stream_window_bytes: u32,
-    /// The same for all streams of a connection together. Where it is used up, consumers that do not read hold up
-    /// whatever else a broker answers: acknowledgements, too.
+    /// The HTTP/2 window shared by all streams of a connection, in bytes. If stalled consumers exhaust it, all other
+    /// responses on the connection are blocked, including acknowledgements.
     pub connection_window_bytes: u32,
 }
 
@@ -30,7 +30,7 @@ impl Default for ClientSettings {
             request_timeout: Duration::from_secs(30),
             message_bytes_max: BATCH_BYTES_LIMIT as usize + MESSAGE_OVERHEAD_BYTES,
             stream_window_bytes: 8 << 20,
-            // The widest there is: the streams' windows and the consumers' credits bound what is kept.
+            // HTTP/2's maximum. Stream windows and consumer credits bound the buffered data.
             connection_window_bytes: (1 << 31) - 1,
         }
     }

@@ -1,5 +1,5 @@
-//! Connections that can be closed at once. A stream whose peer takes nothing more keeps its connection open until that one
-//! does, also once nobody wants its answers.
+//! Closes connections immediately. Otherwise a stream keeps its connection open while the peer is not reading, even
+//! after the response stream is dropped.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use hyper::rt::Executor;
 use tokio::task::JoinSet;
 
-/// What runs for a connection.
+/// The background tasks of one connection.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tasks(Arc<Mutex<JoinSet<()>>>);
 

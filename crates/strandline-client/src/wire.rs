@@ -1,9 +1,9 @@
-//! Numbers of the API as the model's words: what cannot be one is named, never guessed.
+//! Converts API numbers to model types. An out-of-range value is an error that names the field.
 
 use model::{BrokerId, Durability, Offset, PartitionIndex};
 use rpc::v1;
 
-/// What is wrong with a broker's answer.
+/// What is wrong with a broker's response.
 pub(crate) type Problem = String;
 
 pub(crate) fn offset(field: &str, value: i64) -> Result<Offset, Problem> {
@@ -39,7 +39,7 @@ pub(crate) fn durability(value: i32) -> Result<Durability, Problem> {
     known.ok_or_else(|| format!("durability is {value}"))
 }
 
-/// A broker's id as the API has it; one that does not fit is none that exists.
+/// Converts a broker id for the API. An id that does not fit maps to one that no broker has.
 pub(crate) fn broker_field(broker: BrokerId) -> i32 {
     i32::try_from(broker.get()).unwrap_or(i32::MAX)
 }

@@ -1,4 +1,4 @@
-//! Shows the cluster.
+//! Describes the cluster and its brokers.
 
 use std::num::NonZeroU32;
 
@@ -11,76 +11,76 @@ use crate::call_error::CallError;
 use crate::calling::{Clusters, Repeat};
 use crate::wire::{self, Problem};
 
-/// The cluster.
+/// The cluster as one broker sees it.
 #[derive(Clone, Debug)]
 pub struct ClusterDescription {
-    /// Its id.
+    /// The cluster id.
     pub cluster_id: String,
     /// The broker that answered.
     pub broker: BrokerId,
     /// Every broker.
     pub brokers: Vec<BrokerDescription>,
-    /// How many topics there are.
+    /// Number of topics.
     pub topics: u64,
-    /// How many partitions there are.
+    /// Number of partitions.
     pub partitions: u64,
-    /// The largest message that the answering broker takes or sends, in bytes.
+    /// The largest message that the responding broker accepts or sends, in bytes.
     pub message_bytes_max: u64,
-    /// The answering broker's version.
+    /// The responding broker's version.
     pub version: String,
-    /// How many partitions have fewer replicas in sync than they should have.
+    /// Number of partitions with fewer in-sync replicas than they should have.
     pub under_replicated: u64,
-    /// How many partitions nobody leads.
+    /// Number of partitions without a leader.
     pub leaderless: u64,
-    /// How many partitions have a replica that may have forgotten what it acknowledged before a power cut.
+    /// Number of partitions with a replica in doubt: it may have lost acknowledged records in a power cut.
     pub in_doubt: u64,
-    /// How many have a replica that has started with what was left after one, by an operator's leave.
+    /// Number of partitions with a replica that restarted after an operator accepted such a loss.
     pub lossy: u64,
 }
 
 /// A broker.
 #[derive(Clone, Debug)]
 pub struct BrokerDescription {
-    /// Its id.
+    /// The broker id.
     pub id: BrokerId,
-    /// Where clients reach it.
+    /// The address for clients.
     pub grpc_address: String,
-    /// Where other brokers reach it.
+    /// The address for other brokers.
     pub peer_address: String,
-    /// Its failure domain; empty where it has none.
+    /// The failure domain; empty if unset.
     pub rack: String,
-    /// What it is up to.
+    /// The broker's state.
     pub state: BrokerState,
-    /// How many partitions it leads.
+    /// Number of partitions it leads.
     pub leaders: u64,
-    /// How many of those leaderships nobody can take over: there is no other replica, or all brokers are to stop.
+    /// Number of those leaderships that cannot be transferred: there is no other replica, or all brokers are stopping.
     pub leads_alone: u64,
-    /// How many partitions have a replica on it.
+    /// Number of replicas it hosts.
     pub replicas: u64,
-    /// Bytes of its data directory; `None` where it has not told.
+    /// Size of its data directory in bytes; `None` if not reported.
     pub disk_bytes: Option<u64>,
-    /// How many partitions have too few other replicas in sync for a quorum; the cluster's metadata counts as one. None
-    /// where all brokers are to stop.
+    /// Number of partitions that have no quorum of in-sync replicas without this broker; the cluster metadata counts as
+    /// one. Zero if all brokers are stopping.
     pub needed_by: u64,
 }
 
-/// What a broker is up to. Where several hold, the last one of this list is told.
+/// A broker's state. If several apply, the last one in this list is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BrokerState {
-    /// It takes part.
+    /// Serves normally.
     Active,
-    /// It is to lead nothing until it starts again.
+    /// Receives no leaderships until it restarts.
     Drained,
-    /// Its replicas are on their way to others.
+    /// Its replicas are moving to other brokers.
     Decommissioning,
-    /// The answering broker does not hear from it.
+    /// The responding broker has no contact with it.
     Unreachable,
-    /// It holds no replica any more and gets none.
+    /// Hosts no replicas and receives no new ones.
     Decommissioned,
 }
 
 impl BrokerState {
-    /// The state in one word, for people and for programs.
+    /// The state as one machine-readable word.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Active => "active",
@@ -91,7 +91,7 @@ impl BrokerState {
         }
     }
 
-    /// A state that this version does not know is none that needs attention.
+    /// Maps unknown states to `Active`.
     fn read(number: i32) -> Self {
         match v1::BrokerState::try_from(number).unwrap_or_default() {
             v1::BrokerState::Unspecified | v1::BrokerState::Active => Self::Active,
@@ -104,10 +104,7 @@ impl BrokerState {
 }
 
 impl Admin {
-    /// The cluster: its id, its brokers, its limits.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Returns the cluster's id, brokers and limits.
     pub async fn describe_cluster(&self) -> Result<ClusterDescription, CallError> {
         let request = v1::DescribeClusterRequest {};
         let answer = self
@@ -117,10 +114,7 @@ impl Admin {
         read_cluster(answer).map_err(|problem| self.client.malformed(problem))
     }
 
-    /// Every broker.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Lists all brokers.
     pub async fn list_brokers(&self) -> Result<Vec<BrokerDescription>, CallError> {
         let request = v1::ListBrokersRequest {};
         let answer = self
@@ -130,19 +124,13 @@ impl Admin {
         read_brokers(answer.brokers).map_err(|problem| self.client.malformed(problem))
     }
 
-    /// A topic with its partitions, without configs; `None` where there is no such topic.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Returns a topic with its partitions, without configs; `None` if it does not exist.
     pub async fn find_topic(&self, name: &str) -> Result<Option<TopicDescription>, CallError> {
         let found = self.find_topics(vec![name.to_owned()]).await?;
         Ok(found.into_iter().find(|topic| topic.name == name))
     }
 
-    /// The topics of these names that exist, with their partitions, without configs. No name at all asks for none.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Returns the named topics that exist, with their partitions, without configs. An empty list returns no topics.
     pub async fn find_topics(
         &self,
         names: Vec<String>,
@@ -154,7 +142,7 @@ impl Admin {
         found.map(|info| self.topic(Some(info))).collect()
     }
 
-    /// How many partitions a topic has; a missing one is created first, where the broker does that.
+    /// Returns a topic's partition count. Creates a missing topic if the broker allows that.
     pub(crate) async fn partitions_to_produce_to(
         &self,
         name: &TopicName,
@@ -167,7 +155,7 @@ impl Admin {
         let partitions = partitions.and_then(NonZeroU32::new);
         partitions.ok_or_else(|| {
             self.client
-                .malformed(format!("it shows no partition of {name}"))
+                .malformed(format!("no partitions listed for topic {name}"))
         })
     }
 

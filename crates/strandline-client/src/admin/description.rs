@@ -1,4 +1,4 @@
-//! What brokers say of topics.
+//! Topic and partition descriptions.
 
 use model::{BrokerId, Offset, PartitionIndex};
 use rpc::v1;
@@ -9,73 +9,73 @@ use crate::wire::{self, Problem};
 /// A topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicDescription {
-    /// Its name.
+    /// The topic name.
     pub name: String,
-    /// The id of this incarnation; empty where it was only checked.
+    /// The id, which differs each time a topic of this name is created; empty if the request only validated.
     pub id: String,
-    /// How many replicas each partition was placed on.
+    /// Number of replicas assigned to each partition.
     pub replication_factor: u32,
     /// The partitions, in order.
     pub partitions: Vec<PartitionDescription>,
-    /// Every config, set or not; empty in lists.
+    /// All configs, including defaults; empty in listings.
     pub configs: Vec<ConfigDescription>,
 }
 
 /// A partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionDescription {
-    /// Which one.
+    /// The partition index.
     pub partition: PartitionIndex,
-    /// Who leads, if anybody does.
+    /// The leader, if any.
     pub leader: Option<BrokerId>,
-    /// Who holds a replica.
+    /// The brokers that host a replica.
     pub replicas: Vec<BrokerId>,
-    /// Who of them is in sync.
+    /// The in-sync replicas.
     pub in_sync: Vec<BrokerId>,
-    /// The first offset there is.
+    /// The first available offset.
     pub log_start: Offset,
-    /// The offset behind the last record that may be read.
+    /// End offset of the readable records (exclusive).
     pub high_watermark: Offset,
     /// The leader's term.
     pub leader_epoch: u64,
-    /// Who comes in a move that is under way; among `replicas`.
+    /// Replicas that a move in progress adds; included in `replicas`.
     pub adding: Vec<BrokerId>,
-    /// Who goes in it; not among `replicas`.
+    /// Replicas that a move in progress removes; not included in `replicas`.
     pub removing: Vec<BrokerId>,
-    /// How often the replicas were assigned anew.
+    /// Incremented by each reassignment of the replicas.
     pub epoch: u64,
-    /// Bytes on the answering broker's disk.
+    /// Bytes on the responding broker's disk.
     pub bytes: u64,
-    /// Why it does not serve, where it does not.
+    /// Why the partition is unavailable, if it is.
     pub problem: Option<Refusal>,
-    /// The replicas that may have forgotten, or have lost, what they acknowledged before a power cut.
+    /// The replicas that lost, or may have lost, acknowledged records in a power cut.
     pub doubts: Vec<ReplicaDoubt>,
 }
 
-/// A replica whose partition was on `page-cache` in a power cut.
+/// A replica in doubt: its partition had `page-cache` durability during a power cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaDoubt {
-    /// Its broker.
+    /// The broker that hosts the replica.
     pub broker: BrokerId,
-    /// What has become of it.
+    /// The replica's state.
     pub state: DoubtState,
-    /// The run of its data directory at which that arose.
+    /// The run number of the broker's data directory at which the doubt arose.
     pub since: u64,
 }
 
-/// What has become of a replica in doubt.
+/// The state of a replica in doubt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DoubtState {
-    /// It takes no part until a leader has given back what it may have forgotten.
+    /// The replica does not participate until a leader has restored the records it may have lost.
     Open,
-    /// The loss is accepted: it starts with what is left, unless a leader comes first.
+    /// The loss is accepted: the replica starts with its remaining data, unless a leader restores it first.
     Accepted,
-    /// It has started so: acknowledged records may be lost.
+    /// The replica started with its remaining data: acknowledged records may be lost.
     Lost,
 }
 
 impl DoubtState {
-    /// The state in a word, for programs.
+    /// The state as one machine-readable word.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Open => "in-doubt",
@@ -85,16 +85,16 @@ impl DoubtState {
     }
 }
 
-/// A config of a topic.
+/// A topic config.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigDescription {
-    /// Its name.
+    /// The config name.
     pub name: String,
-    /// Its value: the topic's, or the default.
+    /// The topic's value, or the default.
     pub value: String,
     /// Whether the topic sets it.
     pub is_set: bool,
-    /// What it does not do here; empty where it does what it says.
+    /// How the config's effect is limited in Strandline; empty if it is fully supported.
     pub note: String,
 }
 
@@ -120,7 +120,7 @@ impl TopicDescription {
         })
     }
 
-    /// The value of a config, if the broker told it.
+    /// Returns a config's value, if the broker reported it.
     pub fn config(&self, name: &str) -> Option<&str> {
         self.configs
             .iter()
@@ -158,7 +158,7 @@ impl ReplicaDoubt {
     fn read(info: v1::ReplicaDoubt) -> Result<Self, Problem> {
         Ok(Self {
             broker: wire::broker(info.broker)?,
-            // What a newer broker says is at least a doubt.
+            // An unknown state from a newer broker counts as in doubt.
             state: match info.state() {
                 v1::DoubtState::Accepted => DoubtState::Accepted,
                 v1::DoubtState::Lost => DoubtState::Lost,

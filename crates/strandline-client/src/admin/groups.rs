@@ -1,4 +1,4 @@
-//! Shows consumer groups, has them go on elsewhere, deletes them.
+//! Lists, describes and deletes consumer groups, and resets their offsets.
 
 use model::{Offset, Timestamp};
 use rpc::v1;
@@ -12,16 +12,16 @@ use crate::refusal::Refusal;
 use crate::topic_partition::TopicPartition;
 use crate::wire::{self, Problem};
 
-/// A consumer group in a few words.
+/// Summary of a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupListing {
-    /// Its name.
+    /// The group name.
     pub group: String,
     /// `empty`, `stable`, `reconciling` …
     pub state: String,
-    /// `consumer` or `classic`; empty where it has no members.
+    /// `consumer` or `classic`; empty if the group has no members.
     pub protocol: String,
-    /// How many members it has.
+    /// Number of members.
     pub members: u64,
 }
 
@@ -30,90 +30,87 @@ pub struct GroupListing {
 pub struct GroupListings {
     /// Sorted by name.
     pub groups: Vec<GroupListing>,
-    /// Why some may be missing.
+    /// Errors that may have left the list incomplete.
     pub problems: Vec<Refusal>,
 }
 
 /// A consumer group.
 #[derive(Clone, Debug)]
 pub struct GroupDescription {
-    /// In a few words.
+    /// The group's summary.
     pub listing: GroupListing,
-    /// Counts its assignments.
+    /// Incremented by each new assignment.
     pub generation: u64,
-    /// How partitions are shared out.
+    /// The partition assignment strategy.
     pub assignor: String,
-    /// Its members, by id.
+    /// The members, by id.
     pub members: Vec<GroupMember>,
-    /// Each partition that a member has, or for which anything is committed.
+    /// Each partition that is assigned to a member or has a committed offset.
     pub partitions: Vec<GroupPartition>,
 }
 
 /// A member of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupMember {
-    /// Its id.
+    /// The member id.
     pub member: String,
-    /// The name that outlives its runs; empty: none.
+    /// The static instance id, which survives restarts; empty if unset.
     pub instance: String,
-    /// What the client calls itself.
+    /// The id that the client reports.
     pub client_id: String,
-    /// Where it is.
+    /// The client's host.
     pub client_host: String,
-    /// What it reads.
+    /// The assigned partitions.
     pub assigned: Vec<TopicPartition>,
 }
 
-/// How far a group is in a partition.
+/// A group's progress in one partition.
 #[derive(Clone, Debug)]
 pub struct GroupPartition {
-    /// Which one.
+    /// The partition.
     pub partition: TopicPartition,
-    /// Where the group goes on; `None`: nothing is committed.
+    /// The committed offset, at which the group resumes; `None` if there is none.
     pub committed: Option<Offset>,
-    /// Behind the last record; `None` where nobody could say.
+    /// The partition's end offset (exclusive); `None` if unknown.
     pub end: Option<Offset>,
-    /// How many records are to be read; `None` where nobody could say.
+    /// Number of records left to read; `None` if unknown.
     pub lag: Option<u64>,
-    /// How long the first of them has waited, in seconds.
+    /// Age of the first unread record, in seconds.
     pub lag_seconds: Option<f64>,
-    /// Who has it; empty: nobody.
+    /// The assigned member; empty if unassigned.
     pub member: String,
-    /// Why something is not known.
+    /// Why a value is unknown.
     pub problem: Option<Refusal>,
 }
 
-/// Where a group is to go on.
+/// The target of an offset reset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResetTo {
-    /// At the first record there is.
+    /// The first available record.
     Earliest,
-    /// Behind the last one.
+    /// The end of the partition.
     Latest,
-    /// At this offset, or the nearest there is.
+    /// This offset, or the nearest available one.
     Offset(Offset),
-    /// At the first record of this time or later.
+    /// The first record with this timestamp or a later one.
     Time(Timestamp),
-    /// So many records further on, or back.
+    /// This many records forward, or backward if negative.
     Shift(i64),
 }
 
-/// Where a group goes on in a partition.
+/// The result of an offset reset for one partition.
 #[derive(Clone, Debug)]
 pub struct ResetOffset {
-    /// Which one.
+    /// The partition.
     pub partition: TopicPartition,
-    /// What was committed before.
+    /// The previously committed offset.
     pub before: Option<Offset>,
-    /// What is now, or would be; or why not.
+    /// The new offset (in a dry run, the planned one), or the error.
     pub outcome: Result<Offset, Refusal>,
 }
 
 impl Admin {
-    /// All consumer groups.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Lists all consumer groups.
     pub async fn list_groups(&self) -> Result<GroupListings, CallError> {
         let request = v1::ListGroupsRequest {};
         let answer = self
@@ -127,10 +124,7 @@ impl Admin {
         })
     }
 
-    /// One group: its members, what it has committed, how far it is behind.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Returns a group's members, committed offsets and lag.
     pub async fn describe_group(&self, group: &str) -> Result<GroupDescription, CallError> {
         let group = group.to_owned();
         let request = v1::DescribeGroupRequest { group };
@@ -141,11 +135,10 @@ impl Admin {
         read_group(answer).map_err(|problem| self.client.malformed(problem))
     }
 
-    /// Has a group without members go on elsewhere: in some partitions of some topics (none named: all of the topic), or, where
-    /// nothing is named, wherever it has committed anything. With `dry_run` nothing is changed.
+    /// Resets the committed offsets of a group without members. A topic with an empty partition list selects all its
+    /// partitions; empty `partitions` selects every partition with a committed offset. `dry_run` changes nothing.
     ///
-    /// # Errors
-    /// [`CallError`]; what failed for single partitions stands in the result.
+    /// Per-partition errors are in the result.
     pub async fn reset_offsets(
         &self,
         group: &str,
@@ -168,7 +161,7 @@ impl Admin {
             }),
             dry_run,
         };
-        // A shift that was made would be made again.
+        // A shift is not idempotent.
         let repeat = match to {
             ResetTo::Shift(_) if !dry_run => Repeat::IfNotDone,
             _ => Repeat::Always,
@@ -194,10 +187,7 @@ impl Admin {
         read.map_err(|problem| self.client.malformed(problem))
     }
 
-    /// Deletes a group without members, and what it has committed.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Deletes a group without members, and its committed offsets.
     pub async fn delete_group(&self, group: &str) -> Result<(), CallError> {
         let group = group.to_owned();
         let request = v1::DeleteGroupRequest { group };
@@ -242,7 +232,7 @@ fn read_group(answer: v1::DescribeGroupResponse) -> Result<GroupDescription, Pro
         })
     };
     Ok(GroupDescription {
-        listing: read_listing(answer.info.ok_or("there is no group in it")?)?,
+        listing: read_listing(answer.info.ok_or("the group is missing")?)?,
         generation: wire::count("generation", answer.generation.into())?,
         assignor: answer.assignor,
         members: answer

@@ -1,4 +1,4 @@
-//! Moves leaderships and replicas about.
+//! Moves leaderships and replicas between brokers.
 
 use model::{BrokerId, PartitionIndex};
 use rpc::v1;
@@ -16,88 +16,85 @@ pub struct Move {
     pub topic: String,
     /// The partition.
     pub partition: PartitionIndex,
-    /// Who held a replica before.
+    /// The replicas before the move.
     pub from: Vec<BrokerId>,
-    /// Who is to hold one; the first is preferred to lead.
+    /// The target replicas; the first is the preferred leader.
     pub to: Vec<BrokerId>,
-    /// How far it is.
+    /// The move's state.
     pub state: MoveState,
-    /// By how many batches the slowest replica that comes is behind; `None` where it is not known.
+    /// Lag of the slowest new replica, in batches; `None` if unknown.
     pub lag: Option<u64>,
-    /// About how many bytes a replica that comes has to copy; `None` where it is not known.
+    /// Approximate bytes that a new replica must copy; `None` if unknown.
     pub bytes: Option<u64>,
-    /// What holds it up; empty: nothing.
+    /// What blocks the move; empty if nothing does.
     pub problem: String,
-    /// The partition's epoch once it is decided. It is done where the partition is described with this epoch or a higher
-    /// one, and nothing comes or goes.
+    /// The partition's epoch once the move is committed. The move is done when the partition has this epoch or a higher
+    /// one, and no replica is being added or removed.
     pub epoch: u64,
 }
 
-/// How far a move is.
+/// The state of a move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MoveState {
-    /// It would be made: nothing was decided.
+    /// Only planned, not committed.
     Planned,
-    /// It is decided and has not begun.
+    /// Committed, but not started.
     Waiting,
-    /// Replicas that come are catching up.
+    /// New replicas are catching up.
     CatchingUp,
-    /// Replicas that go are being let go.
+    /// Old replicas are being removed.
     Leaving,
-    /// It is done.
+    /// Finished.
     Done,
 }
 
-/// Which replicas a partition is to have. Numbers are checked by the broker.
+/// The target replicas of a partition. The broker validates the numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reassignment {
     /// The topic.
     pub topic: String,
     /// The partition.
     pub partition: i32,
-    /// The ids of the brokers, all of them; the first is preferred to lead.
+    /// The ids of all target brokers; the first is the preferred leader.
     pub replicas: Vec<i32>,
 }
 
-/// What was decided for one partition.
+/// The result of one reassignment.
 #[derive(Clone, Debug)]
 pub struct Reassigned {
-    /// The move, or why there is none.
+    /// The move, or the error.
     pub outcome: Result<Move, Refusal>,
-    /// What the user may not expect; empty: nothing.
+    /// A warning for the user; empty if there is none.
     pub warning: String,
 }
 
-/// What is moved so that replicas and leaderships are spread evenly, or would be.
+/// The moves, started or planned, that spread replicas and leaderships evenly.
 #[derive(Clone, Debug, Default)]
 pub struct Rebalance {
-    /// The replicas' moves.
+    /// The replica moves.
     pub moves: Vec<Move>,
-    /// The leaderships' moves.
+    /// The leadership transfers.
     pub leader_moves: Vec<LeaderMove>,
 }
 
-/// A leadership's move.
+/// A leadership transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaderMove {
     /// The topic.
     pub topic: String,
     /// The partition.
     pub partition: PartitionIndex,
-    /// Who leads, if anybody does.
+    /// The current leader, if any.
     pub from: Option<BrokerId>,
-    /// Who is to lead.
+    /// The target leader.
     pub to: BrokerId,
-    /// The partition's epoch once that is decided.
+    /// The partition's epoch once the transfer is committed.
     pub epoch: u64,
 }
 
 impl Admin {
-    /// Hands a partition's leadership to another of its replicas (`None`: the preferred one of those that can), and
-    /// waits until it leads: the broker that leads now.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Transfers a partition's leadership to another replica (`None`: the most preferred eligible one), waits until
+    /// that replica leads, and returns the new leader.
     pub async fn transfer_leadership(
         &self,
         topic: &str,
@@ -109,7 +106,7 @@ impl Admin {
             partition,
             to,
         };
-        // To whichever is best, a second time would be one further.
+        // Without a target, a retry would transfer the leadership a second time.
         let repeat = to.map_or(Repeat::IfNotDone, |_| Repeat::Always);
         let answer = self
             .client
@@ -118,10 +115,9 @@ impl Admin {
         self.read(wire::broker(answer.leader))
     }
 
-    /// Gives partitions other replicas. The moves go on by themselves, see [`Admin::list_moves`].
+    /// Reassigns the replicas of partitions. The moves continue in the background; see [`Admin::list_moves`].
     ///
-    /// # Errors
-    /// [`CallError`]; why single partitions do not move stands in the result, which has the order of the request.
+    /// Results, including per-partition errors, are in request order.
     pub async fn reassign_partitions(
         &self,
         reassignments: Vec<Reassignment>,
@@ -152,10 +148,7 @@ impl Admin {
         self.read(answer.results.into_iter().map(read).collect())
     }
 
-    /// Spreads replicas and leaderships evenly, or only tells what that would move.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Spreads replicas and leaderships evenly. `dry_run` only returns the plan.
     pub async fn rebalance(&self, dry_run: bool) -> Result<Rebalance, CallError> {
         let request = v1::RebalanceRequest { dry_run };
         let answer = self
@@ -169,10 +162,7 @@ impl Admin {
         })
     }
 
-    /// Moves every leadership off a broker, until it starts again: how many it still leads.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Transfers all leaderships off a broker until it restarts. Returns how many partitions it still leads.
     pub async fn drain(&self, broker: i32) -> Result<u64, CallError> {
         let request = v1::DrainRequest { broker };
         let answer = self
@@ -183,9 +173,6 @@ impl Admin {
     }
 
     /// Ends a drain.
-    ///
-    /// # Errors
-    /// [`CallError`].
     pub async fn undrain(&self, broker: i32) -> Result<(), CallError> {
         let request = v1::UndrainRequest { broker };
         self.client
@@ -194,10 +181,7 @@ impl Admin {
         Ok(())
     }
 
-    /// Moves every replica off a broker, for good: the moves.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Permanently moves all replicas off a broker. Returns the moves.
     pub async fn decommission(&self, broker: i32) -> Result<Vec<Move>, CallError> {
         let request = v1::DecommissionRequest { broker };
         let answer = self
@@ -207,10 +191,7 @@ impl Admin {
         self.moves(answer.moves)
     }
 
-    /// The moves that are under way; with a broker, those that come from it or go to it.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Lists the moves in progress, optionally only those from or to one broker.
     pub async fn list_moves(&self, broker: Option<BrokerId>) -> Result<Vec<Move>, CallError> {
         let broker = broker.map(wire::broker_field);
         let request = v1::ListMovesRequest { broker };
@@ -231,7 +212,7 @@ impl Admin {
 }
 
 impl MoveState {
-    /// The state in a word or two, for people and for programs.
+    /// The state as a machine-readable word.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Planned => "planned",
@@ -242,7 +223,7 @@ impl MoveState {
         }
     }
 
-    /// A state that this version does not know is one in which the move is not done.
+    /// Maps unknown states to `Waiting`, so they never count as done.
     fn read(number: i32) -> Self {
         match v1::MoveState::try_from(number).unwrap_or_default() {
             v1::MoveState::Planned => Self::Planned,

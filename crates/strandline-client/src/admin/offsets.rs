@@ -1,4 +1,4 @@
-//! Finds offsets: the first, the one behind the last, or the first at a time.
+//! Looks up the earliest offset, the end offset, or an offset by timestamp.
 
 use model::{Offset, Timestamp};
 use rpc::v1;
@@ -12,35 +12,35 @@ use crate::refusal::Refusal;
 use crate::topic_partition::TopicPartition;
 use crate::wire;
 
-/// Which offset of a partition.
+/// The offset to look up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OffsetPosition {
-    /// The first one there is.
+    /// The first available offset.
     Earliest,
-    /// The one behind the last record that may be read.
+    /// End offset of the readable records (exclusive).
     Latest,
     /// The first record with this timestamp or a later one.
     AtTime(Timestamp),
 }
 
-/// Why offsets were not found.
+/// Why an offset lookup failed.
 #[derive(Clone, Debug, Error)]
 pub enum OffsetsError {
-    /// No good answer at all.
+    /// The whole call failed.
     #[error(transparent)]
     Call(#[from] CallError),
-    /// One partition was refused.
+    /// The broker refused one partition.
     #[error("{partition}: {refusal}")]
     Partition {
-        /// Which one.
+        /// The partition.
         partition: TopicPartition,
-        /// Why.
+        /// The broker's error.
         refusal: Refusal,
     },
 }
 
 impl OffsetsError {
-    /// Whether the same may well work in a moment.
+    /// Whether the error is transient, so that a retry may succeed.
     pub fn is_passing(&self) -> bool {
         match self {
             Self::Call(error) => error.is_passing(),
@@ -50,11 +50,11 @@ impl OffsetsError {
 }
 
 impl Admin {
-    /// One offset for each partition, in the same order; `None` where no record is that late.
+    /// Returns one offset per partition, in request order; `None` if no record is at or after the timestamp.
     ///
     /// # Errors
-    /// [`OffsetsError`]: the first partition that was refused, or no answer. A partition without a leader, for one, has
-    /// one in a moment: see [`OffsetsError::is_passing`].
+    /// The call's error or the first refused partition. Some errors, such as a missing leader, are transient: see
+    /// [`OffsetsError::is_passing`].
     pub async fn list_offsets(
         &self,
         partitions: &[TopicPartition],
@@ -64,7 +64,7 @@ impl Admin {
         found.into_iter().collect()
     }
 
-    /// The same, where each partition has its own result.
+    /// Like `list_offsets`, with a separate result per partition.
     pub(crate) async fn find_offsets(
         &self,
         partitions: &[TopicPartition],
@@ -108,7 +108,7 @@ impl Admin {
         let results: Vec<_> = results.map(read).collect();
         let is_for_another = |result: &Result<_, _>| matches!(result, Err(OffsetsError::Partition { refusal, .. }) if refusal.is_for_another());
         if results.iter().any(is_for_another) {
-            // It may be cut off from the other brokers.
+            // The broker may be cut off from the others.
             self.client.leave(&self.client.address(), true).await;
         }
         Ok(results)

@@ -1,4 +1,4 @@
-//! Creates, shows, changes and deletes topics.
+//! Creates, describes, changes and deletes topics.
 
 use std::collections::BTreeMap;
 
@@ -12,18 +12,18 @@ use crate::calling::{Repeat, Topics};
 use crate::refusal::Refusal;
 use crate::wire;
 
-/// A topic to create. Names and numbers are checked by the broker.
+/// A topic to create. The broker validates the fields.
 #[derive(Clone, Debug, Default)]
 pub struct NewTopic {
-    /// Its name.
+    /// The topic name.
     pub name: String,
-    /// How many partitions; `None`: the broker's default.
+    /// Number of partitions; `None` uses the broker's default.
     pub partitions: Option<i32>,
-    /// Replicas of each; `None`: the broker's default.
+    /// Replicas per partition; `None` uses the broker's default.
     pub replication_factor: Option<i32>,
     /// Configs to set.
     pub configs: BTreeMap<String, String>,
-    /// Only checks, creates nothing.
+    /// Validates the request without creating the topic.
     pub validate_only: bool,
 }
 
@@ -32,44 +32,41 @@ pub struct NewTopic {
 pub struct CreatedTopic {
     /// The topic.
     pub topic: TopicDescription,
-    /// What the user may not expect; empty: nothing.
+    /// A warning for the user; empty if there is none.
     pub warning: String,
 }
 
-/// A change of configs: all of it or nothing.
+/// An atomic change of configs.
 #[derive(Clone, Debug, Default)]
 pub struct TopicChange {
     /// Configs to set.
     pub set: BTreeMap<String, String>,
-    /// Configs to return to their defaults.
+    /// Configs to reset to their defaults.
     pub remove: Vec<String>,
 }
 
-/// Where a partition begins after deleting.
+/// A partition's log start after a deletion.
 #[derive(Clone, Debug)]
 pub struct LogStart {
     /// The partition.
     pub partition: PartitionIndex,
-    /// The first offset there is now, or why nothing was deleted.
+    /// The first available offset, or the error.
     pub outcome: Result<Offset, Refusal>,
 }
 
-/// A partition of which a loss is accepted.
+/// A partition whose data loss is accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AcceptedLoss {
-    /// Which one.
+    /// The partition.
     pub partition: PartitionIndex,
-    /// The brokers whose replicas may start with what is left.
+    /// The brokers whose replicas may start with their remaining data.
     pub brokers: Vec<BrokerId>,
-    /// Who leads, where that is known: then what is lacking is given back by it.
+    /// The leader, if known. It restores the missing records.
     pub leader: Option<BrokerId>,
 }
 
 impl Admin {
     /// Creates a topic.
-    ///
-    /// # Errors
-    /// [`CallError`].
     pub async fn create_topic(&self, topic: NewTopic) -> Result<CreatedTopic, CallError> {
         let request = v1::CreateTopicRequest {
             name: topic.name,
@@ -88,10 +85,7 @@ impl Admin {
         })
     }
 
-    /// One topic with its partitions and configs.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Returns a topic with its partitions and configs.
     pub async fn get_topic(&self, name: &str) -> Result<TopicDescription, CallError> {
         let request = v1::GetTopicRequest {
             name: name.to_owned(),
@@ -103,10 +97,7 @@ impl Admin {
         self.topic(answer.topic)
     }
 
-    /// All topics whose names begin with `prefix`, sorted by name, without their configs.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Lists the topics whose names start with `prefix`, sorted by name, without configs.
     pub async fn list_topics(&self, prefix: &str) -> Result<Vec<TopicDescription>, CallError> {
         let mut topics = Vec::new();
         let mut page_token = String::new();
@@ -129,16 +120,13 @@ impl Admin {
             if page.next_page_token == page_token {
                 return Err(self
                     .client
-                    .malformed("a page of topics is followed by itself"));
+                    .malformed("the next page token repeats the current one"));
             }
             page_token = page.next_page_token;
         }
     }
 
-    /// Sets configs and returns others to their defaults.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Sets configs and resets others to their defaults.
     pub async fn update_topic(
         &self,
         name: &str,
@@ -157,10 +145,7 @@ impl Admin {
         self.topic(answer.topic)
     }
 
-    /// Deletes a topic with all its records; the id of the incarnation that is gone.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Deletes a topic with all its records. Returns the deleted topic's id.
     pub async fn delete_topic(&self, name: &str) -> Result<String, CallError> {
         let request = v1::DeleteTopicRequest {
             name: name.to_owned(),
@@ -173,9 +158,6 @@ impl Admin {
     }
 
     /// Adds partitions, up to `total`.
-    ///
-    /// # Errors
-    /// [`CallError`].
     pub async fn create_partitions(
         &self,
         name: &str,
@@ -190,10 +172,8 @@ impl Admin {
         self.topic(answer.topic)
     }
 
-    /// Deletes the records below an offset (`None`: all of them) from partitions of a topic.
-    ///
-    /// # Errors
-    /// [`CallError`]; what failed for single partitions stands in the result.
+    /// Deletes the records below an offset (`None`: all records) from partitions of a topic. Per-partition errors are
+    /// in the result.
     pub async fn delete_records(
         &self,
         topic: &str,
@@ -217,10 +197,7 @@ impl Admin {
         self.log_starts(answer.results)
     }
 
-    /// Applies a topic's retention now.
-    ///
-    /// # Errors
-    /// [`CallError`]; what failed for single partitions stands in the result.
+    /// Applies a topic's retention now. Per-partition errors are in the result.
     pub async fn apply_retention(&self, name: &str) -> Result<Vec<LogStart>, CallError> {
         let request = v1::ApplyRetentionRequest {
             name: name.to_owned(),
@@ -232,11 +209,11 @@ impl Admin {
         self.log_starts(answer.results)
     }
 
-    /// Lets the replicas in doubt of a partition (`None`: of all of the topic's) start with what is left after a power cut;
-    /// with `validate_only` says what would be accepted.
+    /// Lets the replicas in doubt of a partition (`None`: of all partitions) start with the data that survived a power
+    /// cut. `validate_only` only reports what would be accepted.
     ///
     /// # Errors
-    /// [`CallError`]: refused where nothing is in doubt.
+    /// The broker refuses the call if no replica is in doubt.
     pub async fn accept_loss(
         &self,
         name: &str,
@@ -264,7 +241,7 @@ impl Admin {
     }
 
     pub(super) fn topic(&self, info: Option<v1::TopicInfo>) -> Result<TopicDescription, CallError> {
-        let info = info.ok_or_else(|| self.client.malformed("there is no topic in it"))?;
+        let info = info.ok_or_else(|| self.client.malformed("the topic is missing"))?;
         TopicDescription::read(info).map_err(|problem| self.client.malformed(problem))
     }
 

@@ -1,4 +1,4 @@
-//! Some records of one partition, still encoded.
+//! Encoded records of one partition.
 
 use bytes::Bytes;
 use model::Offset;
@@ -10,18 +10,18 @@ use super::error::{Damage, DamagedError};
 use crate::topic_partition::TopicPartition;
 use crate::wire::{self, Problem};
 
-/// Some records of one partition, in order, still encoded.
+/// Encoded records of one partition, in order.
 #[derive(Clone, Debug)]
 pub struct Chunk {
-    /// Whose records.
+    /// The partition.
     pub partition: TopicPartition,
-    /// The first offset that was asked for; the first batch may begin before it.
+    /// The first requested offset; the first batch may start before it.
     pub from: Offset,
-    /// Where to read on: behind the last record.
+    /// The offset to read next, after the last record.
     pub next_offset: Offset,
-    /// The offset behind the last record that may be read.
+    /// End offset of the partition's readable records (exclusive).
     pub high_watermark: Offset,
-    /// Each element holds whole batches, one behind the other.
+    /// Each element holds consecutive whole batches.
     encoded: Vec<Bytes>,
 }
 
@@ -34,7 +34,7 @@ impl Chunk {
         let next_offset = wire::offset("next_offset", result.next_offset)?;
         if next_offset < from {
             return Err(format!(
-                "{partition} is to be read on at {next_offset}, before {from}"
+                "next offset {next_offset} of {partition} is below the requested offset {from}"
             ));
         }
         Ok(Self {
@@ -46,7 +46,7 @@ impl Chunk {
         })
     }
 
-    /// The batches, their checksums checked, not decompressed. Ends behind the first error.
+    /// Iterates over the batches, verifying checksums but not decompressing. Ends after the first error.
     pub fn batches(&self) -> impl Iterator<Item = Result<Batch, DamagedError>> {
         let mut rest = self.encoded.iter().cloned();
         let mut bytes = Bytes::new();
@@ -74,12 +74,12 @@ impl Chunk {
         })
     }
 
-    /// The records asked for, decompressed batch by batch. Ends behind the first error.
+    /// Iterates over the requested records, decompressing one batch at a time. Ends after the first error.
     pub fn records(&self) -> impl Iterator<Item = Result<Record, DamagedError>> {
         self.clone().into_records()
     }
 
-    /// The same, with the chunk in them.
+    /// Owning version of `records`.
     pub(crate) fn into_records(self) -> ChunkRecords {
         let batches: Vec<_> = self.batches().collect();
         ChunkRecords {
@@ -98,12 +98,12 @@ impl Chunk {
     }
 }
 
-/// The records of a chunk.
+/// Iterator over a chunk's records.
 #[derive(Debug)]
 pub(crate) struct ChunkRecords {
     pub(crate) chunk: Chunk,
     batches: std::vec::IntoIter<Result<Batch, DamagedError>>,
-    /// Those of the batch that is read now, and where it begins.
+    /// Base offset and records of the current batch.
     records: Option<(Offset, Records)>,
 }
 
@@ -139,7 +139,7 @@ impl Iterator for ChunkRecords {
     fn next(&mut self) -> Option<Self::Item> {
         let read = self.read();
         if read.is_err() {
-            // What stands behind damage is not told apart from it.
+            // Iteration ends at the first damaged batch.
             self.batches = Vec::new().into_iter();
             self.records = None;
         }

@@ -1,4 +1,4 @@
-//! Why records cannot be read.
+//! Consumer errors.
 
 use model::Offset;
 use model::batch::{BatchError, RecordError};
@@ -8,26 +8,26 @@ use crate::call_error::CallError;
 use crate::refusal::Refusal;
 use crate::topic_partition::TopicPartition;
 
-/// Why a consumer does not go on.
+/// Why reading or committing failed.
 #[derive(Clone, Debug, Error)]
 pub enum ConsumeError {
-    /// The stream could not be opened, or opened again, in time.
+    /// A call failed, or a stream could not be opened or reopened in time.
     #[error(transparent)]
     Call(#[from] CallError),
-    /// What came is not sound.
+    /// A received batch is corrupt.
     #[error(transparent)]
     Damaged(#[from] DamagedError),
-    /// One partition was refused.
+    /// The broker refused one partition.
     #[error("{partition}: {refusal}")]
     Partition {
-        /// Which one.
+        /// The partition.
         partition: TopicPartition,
-        /// Why.
+        /// The broker's error.
         refusal: Refusal,
     },
-    /// Nothing was committed, for the group does not know this consumer any more, or not yet.
+    /// Nothing was committed, because this consumer is no longer, or not yet, a member of the group.
     #[error(
-        "this consumer is out of group `{group}` for now: nothing is committed, and others read on from what was before"
+        "this consumer is currently not a member of group `{group}`: nothing was committed, and other members resume from the previous commit"
     )]
     OutOfGroup {
         /// The group.
@@ -36,7 +36,7 @@ pub enum ConsumeError {
 }
 
 impl ConsumeError {
-    /// Whether it may end by itself.
+    /// Whether the error is transient.
     pub fn is_passing(&self) -> bool {
         match self {
             Self::Call(error) => error.is_passing(),
@@ -47,15 +47,15 @@ impl ConsumeError {
     }
 }
 
-/// Bytes that came and are not sound: a batch was damaged on its way, or written so by its producer.
+/// A corrupt batch: damaged in transit, or written that way by its producer.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("{partition}: the batch at offset {at} cannot be read: {damage}")]
 pub struct DamagedError {
-    /// Whose batch.
+    /// The batch's partition.
     pub partition: TopicPartition,
-    /// Where it begins, or where the batch before it ends.
+    /// The batch's base offset, or the end offset of the previous batch.
     pub at: Offset,
-    /// What is wrong with it.
+    /// The kind of damage.
     #[source]
     pub damage: Damage,
 }
@@ -63,10 +63,10 @@ pub struct DamagedError {
 /// What is wrong with a batch.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum Damage {
-    /// The batch as a whole.
+    /// The batch's framing or checksum is invalid.
     #[error(transparent)]
     Batch(BatchError),
-    /// Its records.
+    /// The batch's records cannot be decoded.
     #[error(transparent)]
     Records(RecordError),
 }

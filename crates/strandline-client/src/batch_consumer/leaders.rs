@@ -1,4 +1,4 @@
-//! Finds out who leads partitions, and where that broker is reached.
+//! Looks up the addresses of partition leaders.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,10 +11,10 @@ use crate::call_error::CallError;
 use crate::client::Client;
 use crate::topic_partition::TopicPartition;
 
-/// How long it may take to find out who leads.
+/// Timeout of a lookup.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Finds out who leads the partitions of some topics, on a task of its own.
+/// A background task that looks up the partition leaders of some topics.
 #[derive(Debug)]
 pub(super) struct FindLeaders {
     pub(super) topics: BTreeSet<TopicName>,
@@ -33,13 +33,12 @@ impl FindLeaders {
         Self { topics, task }
     }
 
-    /// The addresses of the leaders that are known. May be dropped while it waits.
+    /// Returns the addresses of the known leaders. Cancel safe.
     pub(super) async fn leaders(&mut self) -> BTreeMap<TopicPartition, String> {
         (&mut self.task).await.unwrap_or_default()
     }
 }
 
-/// The addresses of the leaders of all partitions of some topics, where they are known.
 async fn leaders_of(
     client: &Client,
     topics: BTreeSet<TopicName>,

@@ -1,4 +1,4 @@
-//! One partition that is read: how far, over which stream, and what stands in the way.
+//! Read position and retry state of one subscribed partition.
 
 use std::time::Duration;
 
@@ -8,19 +8,18 @@ use tokio::time::Instant;
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
-/// A partition that is read.
 #[derive(Debug)]
 pub(super) struct Place {
-    /// Where to read on.
+    /// The offset to read next.
     pub(super) position: Offset,
-    /// Where its leader is said to be.
+    /// The last reported leader address.
     pub(super) leader: Option<String>,
-    /// Whether a stream brings it.
+    /// Whether a stream carries the partition.
     pub(super) is_read: bool,
-    /// It is not asked for before.
+    /// Earliest time of the next request.
     pub(super) not_before: Instant,
     backoff: Duration,
-    /// Since when it cannot be read.
+    /// When reading first failed.
     since: Option<Instant>,
 }
 
@@ -36,7 +35,7 @@ impl Place {
         }
     }
 
-    /// The same, but not before a while has passed.
+    /// Like `new`, but delays the first request.
     pub(super) fn later(position: Offset, after: Duration) -> Self {
         Self {
             not_before: Instant::now() + after,
@@ -44,13 +43,13 @@ impl Place {
         }
     }
 
-    /// It can be read: trouble is over.
+    /// Clears the failure and resets the backoff.
     pub(super) fn is_well(&mut self) {
         self.since = None;
         self.backoff = BACKOFF_MIN;
     }
 
-    /// It could not be read, and is to be asked for again in a moment; since when.
+    /// Schedules a retry after the backoff. Returns when reading first failed.
     pub(super) fn fails(&mut self, leader: Option<String>) -> Instant {
         let now = Instant::now();
         self.is_read = false;
@@ -60,13 +59,12 @@ impl Place {
         *self.since.get_or_insert(now)
     }
 
-    /// It is asked for again at once, over another stream.
+    /// Makes the partition due at once on another stream.
     pub(super) fn moves(&mut self) {
         self.is_read = false;
         self.not_before = Instant::now();
     }
 
-    /// Whether it cannot be read.
     pub(super) fn is_in_trouble(&self) -> bool {
         self.since.is_some()
     }

@@ -1,4 +1,4 @@
-//! One open stream of records.
+//! One `Subscribe` stream.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -17,23 +17,22 @@ use tonic::{Response, Status};
 
 use crate::topic_partition::TopicPartition;
 
-/// What the broker sends.
 type Responses = Pin<Box<dyn Stream<Item = Result<v1::SubscribeResponse, Status>> + Send>>;
 
-/// One open stream of records, or one that is being opened.
+/// A `Subscribe` stream that is open or being opened.
 pub(super) struct SubscribeStream {
-    /// Of the broker.
+    /// The broker's address.
     pub(super) address: String,
-    /// What is read over it still.
+    /// The partitions still read over this stream.
     pub(super) partitions: BTreeSet<TopicPartition>,
-    /// Partitions that the broker is told to leave out with the next grant.
+    /// Partitions to unsubscribe with the next credit grant.
     left: Vec<v1::LeftPartition>,
-    /// The start, then a grant now and then.
+    /// Carries the start message, then credit grants.
     requests: mpsc::UnboundedSender<v1::SubscribeRequest>,
     responses: Responses,
-    /// What the broker may send.
+    /// Bytes that the broker may still send.
     credit: i64,
-    /// What it may have sent, at most, before that is used.
+    /// This stream's share of the total credit, in bytes.
     share: i64,
 }
 
@@ -87,7 +86,7 @@ impl SubscribeStream {
         response
     }
 
-    /// Reads a partition no further; the others go on as they are. Whether it was read here.
+    /// Unsubscribes one partition. Returns whether this stream carried it.
     pub(super) fn leave(&mut self, partition: &TopicPartition) -> bool {
         let was_read = self.partitions.remove(partition);
         if was_read {
@@ -99,12 +98,11 @@ impl SubscribeStream {
         was_read
     }
 
-    /// What the broker may send ahead.
     pub(super) fn share(&self) -> i64 {
         self.share
     }
 
-    /// Lets the broker send as much more as it has sent, once that is worth a message.
+    /// Replenishes the broker's credit once enough is used to justify a message.
     pub(super) fn grant_what_was_used(&mut self) {
         let used = self.share.saturating_sub(self.credit);
         if used > self.share / 4 || (used > 0 && !self.left.is_empty()) {
@@ -114,7 +112,7 @@ impl SubscribeStream {
     }
 
     fn request(&mut self, request: Request) {
-        // Where the stream has just broken, its end is the next thing that it tells.
+        // If the stream just broke, the next poll reports that.
         let _ = self.requests.send(v1::SubscribeRequest {
             request: Some(request),
             leave: std::mem::take(&mut self.left),

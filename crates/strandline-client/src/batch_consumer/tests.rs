@@ -9,7 +9,7 @@ fn partition(number: u32) -> TopicPartition {
     }
 }
 
-/// A consumer of partitions, with a stream that was opened from anybody and has not answered.
+/// A consumer with one stream to an arbitrary broker that has not responded yet.
 fn reading(partitions: u32) -> BatchConsumer {
     let client = Client::connect(HERE).unwrap();
     let starts = (0..partitions).map(|number| (partition(number), Offset::ZERO));
@@ -38,7 +38,7 @@ fn refused(number: i32, reason: rpc::Reason) -> v1::SubscribeResponse {
     }
 }
 
-/// Takes in a message and all it holds.
+/// Processes a response and all its results.
 fn hear(consumer: &mut BatchConsumer, message: v1::SubscribeResponse) -> Result<(), ConsumeError> {
     consumer.hear(&None, message);
     while let Some((source, result)) = consumer.ready.pop_front() {
@@ -48,7 +48,7 @@ fn hear(consumer: &mut BatchConsumer, message: v1::SubscribeResponse) -> Result<
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_quiet_topic_s_second_broken_stream_long_after_the_first_is_tried_again_too() {
+async fn an_idle_topics_stream_is_retried_when_it_breaks_again_much_later() {
     let mut consumer = reading(1);
     consumer.lose(&None, None).unwrap();
     assert!(consumer.trouble().borrow().is_some());
@@ -60,7 +60,7 @@ async fn a_quiet_topic_s_second_broken_stream_long_after_the_first_is_tried_agai
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_partition_that_is_refused_each_time_is_not_tried_for_ever_though_others_are_well() {
+async fn retries_of_a_refused_partition_time_out_while_others_are_healthy() {
     let mut consumer = reading(2);
     let started = Instant::now();
     let refusal = loop {
@@ -78,7 +78,7 @@ async fn a_partition_that_is_refused_each_time_is_not_tried_for_ever_though_othe
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_leader_that_is_named_is_asked_next_and_one_refused_for_good_is_read_no_further() {
+async fn a_leader_hint_is_followed_and_a_permanently_refused_partition_is_dropped() {
     let mut consumer = reading(3);
     let mut moved = refused(1, rpc::Reason::NotLeader);
     let leader = "127.0.0.1:2".to_owned();
@@ -109,7 +109,7 @@ async fn leaving_out_a_partition_keeps_the_stream_of_the_others() {
     consumer.unsubscribe(&partition(0));
     assert!(consumer.places[&partition(1)].is_read);
     assert_eq!(consumer.streams[&None].partitions, [partition(1)].into());
-    // What was under way for it is dropped.
+    // Results still in flight for it are dropped.
     hear(&mut consumer, refused(0, rpc::Reason::UnknownTopic)).unwrap();
     consumer.unsubscribe(&partition(1));
     assert!(consumer.streams.is_empty());

@@ -1,4 +1,4 @@
-//! A batch on its way to the broker.
+//! A batch and its destination.
 
 use std::num::NonZeroU32;
 
@@ -21,7 +21,7 @@ pub struct OutgoingBatch {
 #[derive(Clone, Debug)]
 enum Place {
     Partition(PartitionIndex, Batch),
-    /// The broker chooses; one record, so that there is one result.
+    /// The partition is chosen later. Holds one record, so that there is one result.
     Anywhere(Box<Record>, Codec),
 }
 
@@ -36,7 +36,7 @@ impl OutgoingBatch {
         }
     }
 
-    /// Has the batch written only if its first record gets this offset; else it is refused with
+    /// Writes the batch only if its first record gets this offset; otherwise the broker refuses it with
     /// [`rpc::Reason::LogMovedOn`].
     #[must_use]
     pub fn at_offset(self, expected: Offset) -> Self {
@@ -46,8 +46,8 @@ impl OutgoingBatch {
         }
     }
 
-    /// One record for which the partition is chosen as Kafka's default partitioner does: what to send while it is unknown
-    /// how many partitions there are. Its offset is ignored.
+    /// A single record whose partition is chosen as by Kafka's default partitioner. Use it while the partition count is
+    /// unknown. The record's offset is ignored.
     pub fn unplaced(topic: TopicName, record: Record, codec: Codec) -> Self {
         let place = Place::Anywhere(Box::new(record), codec);
         Self {
@@ -72,15 +72,12 @@ impl OutgoingBatch {
         }
     }
 
-    /// The topic that it goes to.
     pub(super) fn topic(&self) -> &TopicName {
         &self.topic
     }
 
-    /// Gives it its partition, where it has none: by its key, without one `turn`.
-    ///
-    /// # Errors
-    /// The record is too large for a batch.
+    /// Assigns a partition if the batch has none: by key, or `turn` without a key. Fails if the record is too large for
+    /// a batch.
     pub(super) fn place(
         &mut self,
         partitions: NonZeroU32,
@@ -98,7 +95,7 @@ impl OutgoingBatch {
         Ok(partition)
     }
 
-    /// Where it goes; `None` where the broker chooses.
+    /// `None` until a partition is chosen.
     pub(super) fn partition(&self) -> Option<TopicPartition> {
         match &self.place {
             Place::Partition(partition, _) => Some(TopicPartition {
@@ -109,7 +106,7 @@ impl OutgoingBatch {
         }
     }
 
-    /// How many sequence numbers it takes: one for each record.
+    /// Number of sequence numbers that the batch uses: one per record.
     pub(super) fn records(&self) -> i32 {
         match &self.place {
             Place::Partition(_, batch) => batch.header().record_count().max(1),
@@ -117,14 +114,14 @@ impl OutgoingBatch {
         }
     }
 
-    /// Gives it a place in its producer's sequence.
+    /// Sets the producer id, epoch and base sequence.
     pub(super) fn stamp(&mut self, stamp: ProducerStamp) {
         if let Place::Partition(_, batch) = &mut self.place {
             batch.set_producer(stamp);
         }
     }
 
-    /// Whether both go to the same partition, as far as is known: an unplaced batch may go anywhere.
+    /// Whether both batches may go to the same partition. An unplaced batch may go to any.
     pub(super) fn may_share_partition(&self, other: &Self) -> bool {
         let partition = |batch: &Self| match &batch.place {
             Place::Partition(partition, _) => Some(*partition),
@@ -135,7 +132,6 @@ impl OutgoingBatch {
         self.topic == other.topic && !differ
     }
 
-    /// The message that carries the batch.
     pub(super) fn message(&self, acks: Acks) -> v1::ProduceStreamRequest {
         let (partition, payload) = match &self.place {
             Place::Partition(partition, batch) => (

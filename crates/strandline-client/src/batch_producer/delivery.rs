@@ -1,4 +1,4 @@
-//! What becomes of a batch.
+//! The result of writing a batch.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -11,31 +11,31 @@ use super::error::ProduceError;
 use crate::refusal::Refusal;
 use crate::wire::{self, Problem};
 
-/// How far a batch has come.
+/// A batch's successful outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivered {
     /// The broker has acknowledged it.
     Acknowledged(Acknowledgement),
-    /// It was sent; no acknowledgement was asked for.
+    /// The batch was sent without requesting an acknowledgement.
     Sent,
 }
 
 /// A broker's acknowledgement of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Acknowledgement {
-    /// Where the batch went.
+    /// The partition that the batch was written to.
     pub partition: PartitionIndex,
     /// The offset of its first record.
     pub base_offset: Offset,
-    /// How many records were written.
+    /// Number of records written.
     pub records: u64,
-    /// What the acknowledgement promises.
+    /// The durability that the acknowledgement guarantees.
     pub durability: Durability,
     /// Whether an earlier attempt had written it.
     pub duplicate: bool,
 }
 
-/// Waits for the result of one batch.
+/// A future that resolves to one batch's result.
 #[derive(Debug)]
 pub struct BatchDelivery {
     result: oneshot::Receiver<Result<Delivered, ProduceError>>,
@@ -57,7 +57,7 @@ impl Future for BatchDelivery {
     }
 }
 
-/// What the broker says of a batch; the outer error is an answer that makes no sense.
+/// Decodes a batch's result. The outer error is a malformed response.
 pub(super) fn read_result(
     result: v1::ProduceResult,
 ) -> Result<Result<Acknowledgement, Refusal>, Problem> {

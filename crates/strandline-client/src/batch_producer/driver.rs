@@ -1,4 +1,4 @@
-//! The task behind a producer: sends what is queued, gives results out, opens the stream again when it breaks.
+//! The non-idempotent producer's task: sends queued batches, delivers results and reopens a broken stream.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -26,18 +26,17 @@ pub(super) struct Driver {
     client: Client,
     settings: BatchProducerSettings,
     queue: mpsc::UnboundedReceiver<InFlight>,
-    /// To be sent before what is queued, in this order.
+    /// Retries, sent in this order before queued batches.
     again: VecDeque<InFlight>,
     backoff: Duration,
-    /// The first that went wrong with batches that nobody waits for any more: they are sent without acknowledgement.
+    /// The first error of a batch sent without acknowledgement, which has no delivery left to report it.
     unacknowledged: Option<ProduceError>,
 }
 
 /// How a stream ended.
 enum End {
-    /// All was sent and answered.
+    /// Every batch was sent and has its result.
     Finished,
-    /// It broke.
     Broken(CallError),
 }
 
@@ -83,7 +82,7 @@ impl Driver {
         self.unacknowledged.map_or(Ok(()), Err)
     }
 
-    /// Talks over one stream until it ends.
+    /// Sends batches and handles responses until the stream ends.
     async fn converse(&mut self, stream: &mut ProduceStream, ledger: &mut Ledger) -> End {
         let alarm = sleep_until(ledger.next_deadline().unwrap_or_else(|| self.patience()));
         tokio::pin!(alarm);
@@ -126,7 +125,7 @@ impl Driver {
                     let is_late = stream.next_deadline().is_some_and(|deadline| deadline <= now);
                     let left = stream.left();
                     if is_late && left == std::mem::replace(&mut left_before, left) {
-                        // The broker takes nothing more.
+                        // The broker has stopped reading.
                         let (address, timeout) =
                             (self.client.address(), self.settings.delivery_timeout);
                         return End::Broken(CallError::TimedOut { address, timeout });
@@ -138,13 +137,13 @@ impl Driver {
                 }
             }
             if queue_ended && ledger.must_pause() {
-                // What was refused goes out once more, behind the queue's end.
+                // Refused batches are retried even after the queue has ended.
                 queue_ended = false;
             }
         }
     }
 
-    /// Takes in a result. Without acknowledgements a broker tells only of batches that it refused at once.
+    /// Handles a result. Without acknowledgements, a broker reports only batches that it refused immediately.
     fn settle(&mut self, result: v1::ProduceResult, ledger: &mut Ledger) -> Result<(), Problem> {
         match result.error {
             Some(error) if self.settings.acks == Acks::None => {
@@ -156,14 +155,14 @@ impl Driver {
         }
     }
 
-    /// The next batch to send whose time has not come; `None` when there will be none. May be dropped while it waits.
+    /// Returns the next unexpired batch; `None` once the queue has ended. Cancel safe.
     async fn next(&mut self) -> Option<InFlight> {
         loop {
             let in_flight = match self.again.pop_front() {
                 Some(in_flight) => in_flight,
                 None => self.queue.recv().await?,
             };
-            // A batch has at least one attempt.
+            // Every batch gets at least one attempt.
             if in_flight.setback.is_none() || in_flight.deadline > Instant::now() {
                 return Some(in_flight);
             }
@@ -177,14 +176,14 @@ impl Driver {
         }
     }
 
-    /// Puts batches before all others that wait, in this order.
+    /// Puts batches at the front of the retry queue, keeping their order.
     fn send_again_first(&mut self, batches: Vec<InFlight>) {
         for in_flight in batches.into_iter().rev() {
             self.again.push_front(in_flight);
         }
     }
 
-    /// Waits a little longer each time, until a response shows that the broker is back.
+    /// Sleeps with exponential backoff. A response resets the backoff.
     async fn wait(&mut self) {
         sleep(self.backoff).await;
         self.backoff = (self.backoff * 2).min(BACKOFF_MAX);
@@ -215,7 +214,7 @@ mod tests {
     use crate::batch_producer::{BatchProducer, OutgoingBatch};
 
     #[tokio::test]
-    async fn what_cannot_be_sent_is_tried_again_also_where_no_acknowledgement_is_asked_for() {
+    async fn unsent_batches_are_retried_with_acks_none() {
         let client = Client::connect("127.0.0.1:1").unwrap();
         let settings = BatchProducerSettings {
             acks: Acks::None,
@@ -242,8 +241,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_no_broker_takes_ends_in_time_also_where_no_acknowledgement_is_asked_for() {
-        // It takes the connection, as a broker does that has no room, and reads nothing.
+    async fn batches_that_no_broker_reads_time_out_with_acks_none() {
+        // Accepts the connection but reads nothing, like a broker that applies backpressure.
         let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = Client::connect(&silent.local_addr().unwrap().to_string()).unwrap();
         let settings = BatchProducerSettings {

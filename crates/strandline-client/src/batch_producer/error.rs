@@ -1,4 +1,4 @@
-//! Why a batch was not acknowledged.
+//! Producer errors.
 
 use std::time::Duration;
 
@@ -18,25 +18,26 @@ pub enum ProduceError {
     /// It was not sent in time. Nothing of it was written.
     #[error("the batch could not be sent within {timeout:?}: {cause}")]
     NotSent {
-        /// How long was tried.
+        /// The delivery timeout.
         timeout: Duration,
-        /// What stood in the way.
+        /// The last error.
         cause: CallError,
     },
-    /// It was sent, and no result came. It may have been written or not, or may still be.
+    /// The batch was sent, but no result was received. It may have been written, or may still be.
     #[error(
         "it is unknown whether the batch was written: {cause}; read the end of the topic before sending it again"
     )]
     OutcomeUnknown {
-        /// Why no result came.
+        /// Why there is no result.
         cause: String,
-        /// What the broker said, if it said so itself.
+        /// The broker's error, if it sent one.
         refusal: Option<Refusal>,
     },
-    /// A batch before it in the same partition failed, and the producer stops there. Nothing of it was written.
-    #[error("a batch before it was not written")]
+    /// An earlier batch of the same partition failed and the producer stops at failures. Nothing of this one was
+    /// written.
+    #[error("an earlier batch was not written")]
     BehindFailed,
-    /// As many batches had an unknown outcome as a producer has epochs. Nothing of this one was written.
+    /// Batches with unknown outcomes exhausted the producer's epochs. Nothing of this one was written.
     #[error("the producer has used up its epochs for this partition: make a new producer")]
     UsedUp,
     /// The producer was dropped or its runtime ended. It may have been written or not.
@@ -52,7 +53,7 @@ impl ProduceError {
         }
     }
 
-    /// What is certainly not written, and why it was not within the time that it had.
+    /// The error for a batch that was certainly not written within `timeout`.
     pub(crate) fn not_written(cause: CallError, timeout: Duration) -> Self {
         match cause {
             CallError::Refused(refusal) => Self::Refused(refusal),
@@ -60,7 +61,7 @@ impl ProduceError {
         }
     }
 
-    /// Records that do not make a batch: refused here as the broker would.
+    /// Refuses records that do not fit in a batch, as the broker would.
     pub(crate) fn unbuildable(error: &BuildError) -> Self {
         let error = v1::Error::new(Reason::BatchTooLarge, error.to_string());
         Self::Refused(Refusal::from(error))

@@ -1,18 +1,18 @@
-//! Counts the batches that left for the network, and can shut behind the last one.
+//! Counts the batches passed to the network, and can atomically stop further ones.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Between the producer and the network: what has not passed was certainly not sent.
+/// A batch that has not passed this gate was certainly not sent.
 #[derive(Debug, Default)]
 pub(super) struct Gate {
-    /// How many have passed, and [`SHUT`].
+    /// The number of batches passed, plus the [`SHUT`] bit.
     state: AtomicU64,
 }
 
 const SHUT: u64 = 1 << 63;
 
 impl Gate {
-    /// Lets one batch pass; `false` where the gate is shut.
+    /// Counts one batch; returns `false` if the gate is shut.
     pub(super) fn pass(&self) -> bool {
         let open = |state: u64| (state & SHUT == 0).then(|| state + 1);
         self.state
@@ -20,12 +20,12 @@ impl Gate {
             .is_ok()
     }
 
-    /// How many have passed so far.
+    /// Number of batches passed so far.
     pub(super) fn left(&self) -> u64 {
         self.state.load(Ordering::Acquire) & !SHUT
     }
 
-    /// Shuts the gate; how many have passed, for good.
+    /// Shuts the gate and returns the final count.
     pub(super) fn shut(&self) -> u64 {
         self.state.fetch_or(SHUT, Ordering::AcqRel) & !SHUT
     }

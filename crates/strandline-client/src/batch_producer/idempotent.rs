@@ -1,5 +1,5 @@
-//! The task behind an idempotent producer: gets a producer id, numbers batches, sends each partition's to its leader
-//! where that is known, else to any broker, and sends again what has no answer until its time is over.
+//! The idempotent producer's task. It obtains a producer id, assigns sequence numbers, sends batches to their
+//! partition's leader (any broker if unknown), and retries them until their deadline.
 
 mod connection;
 mod lane;
@@ -29,10 +29,10 @@ use placing::Placing;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
-/// How long a connection may give no answer while others than the first wait for theirs: they come in order. Longer than
-/// it takes to find out that nobody is there; after each time in vain, twice as long.
+/// How long a connection may stay silent while other partitions wait on it (results arrive in order). Longer than it
+/// takes to detect a dead broker; doubles after each timeout.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// How long the task sleeps where nothing is to be done.
+/// Sleep time when no timer is pending.
 const IDLE: Duration = Duration::from_secs(3600);
 
 pub(super) struct IdempotentDriver {
@@ -49,15 +49,15 @@ pub(super) struct IdempotentDriver {
     tell: mpsc::UnboundedSender<Event>,
 }
 
-/// A lane, and where it goes.
+/// A partition's queue and its destination.
 struct Route {
     lane: Lane,
-    /// Where the leader is said to be.
+    /// The last reported leader address.
     leader: Option<String>,
     connection: Option<u64>,
-    /// Whether it has a connection of its own: on one with others it has held them up.
+    /// Whether the partition has its own connection, because it blocked others on a shared one.
     is_alone: bool,
-    /// Nothing is sent before.
+    /// End of the current backoff.
     not_before: Instant,
     backoff: Duration,
 }
@@ -90,7 +90,7 @@ impl IdempotentDriver {
             return Ok(());
         };
         loop {
-            // One moment for both: who is held back until then wakes up then.
+            // Both calls use the same `now`, so a partition skipped for its backoff always gets a wake-up.
             let now = Instant::now();
             self.send_all(producer, now);
             if self.has_ended && self.is_empty() {
@@ -111,7 +111,7 @@ impl IdempotentDriver {
         }
     }
 
-    /// Asks for a producer id with the first batch, again and again. `None` where there is nothing to produce.
+    /// Waits for the first batch, then requests a producer id with retries. `None` if there is nothing to produce.
     async fn producer_id(&mut self) -> Option<ProducerId> {
         let first = self.queue.recv().await?;
         self.take(first);
@@ -120,7 +120,7 @@ impl IdempotentDriver {
             let cause = match self.init_producer().await? {
                 Ok(answer) => match u64::try_from(answer.producer_id) {
                     Ok(id) => {
-                        // Where the others are is needed once this broker is gone; no batch waits for that.
+                        // The other brokers are needed only for failover, so no batch waits for this.
                         tokio::spawn(learn_brokers(self.client.clone()));
                         return Some(ProducerId::new(id));
                     }
@@ -140,8 +140,8 @@ impl IdempotentDriver {
         }
     }
 
-    /// Asks once. Batches are taken meanwhile, and given up when their time comes; `None` where none is left and none will
-    /// come.
+    /// Requests a producer id once, while accepting and expiring batches. `None` if the queue has ended and no batch is
+    /// left.
     async fn init_producer(&mut self) -> Option<Result<v1::InitProducerResponse, CallError>> {
         let client = self.client.clone();
         let request = v1::InitProducerRequest {};
@@ -187,7 +187,7 @@ impl IdempotentDriver {
         }
     }
 
-    /// Adds a batch to its partition's lane.
+    /// Adds a batch to its partition's queue.
     fn push(&mut self, in_flight: InFlight) {
         let Some(partition) = in_flight.batch.partition() else {
             return in_flight.give_up();
@@ -204,7 +204,7 @@ impl IdempotentDriver {
         route.lane.push(in_flight);
     }
 
-    /// Sends whatever may be sent.
+    /// Sends every batch that is ready.
     fn send_all(&mut self, producer: ProducerId, now: Instant) {
         let partitions: Vec<_> = self.lanes.keys().cloned().collect();
         for partition in partitions {
@@ -230,7 +230,7 @@ impl IdempotentDriver {
         }
     }
 
-    /// The connection to use; `None` where batches under way on another one must have their answers first.
+    /// Picks or opens a connection; `None` while batches are in flight on another one.
     fn connection_for(&mut self, partition: &TopicPartition) -> Option<u64> {
         let route = self.lanes.get(partition)?;
         let leader = route.leader.clone();
@@ -296,8 +296,8 @@ impl IdempotentDriver {
         }
     }
 
-    /// Where a stream has ended for a message over the broker's limit, refuses the first batch without a result, for that
-    /// was it, and ends the connection: what stands behind it was never read. Whether it was so.
+    /// If the stream ended because a message exceeded the broker's limit, fails the first batch without a result (the
+    /// oversized one) and closes the connection; later batches were never read. Returns whether that was the case.
     fn refuse_too_large(&mut self, number: u64, status: &Status) -> bool {
         let error = v1::Error::from_status(status);
         let connection = self.connections.get(&number);
@@ -323,7 +323,7 @@ impl IdempotentDriver {
         let batch = result.batch;
         let since = connection.waits_for().map(|(_, since)| since);
         let Some((partition, id)) = connection.answered(batch) else {
-            return Err(format!("a result for batch {batch}, which is not the next"));
+            return Err(format!("out-of-order result for batch {batch}"));
         };
         let Some(route) = self.lanes.get_mut(&partition) else {
             return Ok(());
@@ -337,20 +337,20 @@ impl IdempotentDriver {
         if !has_failed {
             route.backoff = BACKOFF_MIN;
         } else if !was_stalled {
-            // Once for all that were under way: they are refused one by one, for the same reason.
+            // Back off only once: all in-flight batches are refused in turn for the same reason.
             route.hold_back();
         }
         let was_quick = since.is_some_and(|since| since.elapsed() < SILENCE_MAX);
         let is_well = was_quick && !has_failed;
         if connection.only.is_some() && is_well && !route.lane.is_under_way() {
-            // It holds nobody up any more.
+            // The partition no longer blocks others.
             (route.is_alone, route.connection) = (false, None);
             self.connections.remove(&number);
         }
         Ok(())
     }
 
-    /// A connection is gone; what had left over it may have been read.
+    /// Handles a lost connection. With `was_read`, the broker may have read the batches already sent.
     fn lose(&mut self, number: u64, cause: &CallError, was_read: bool) {
         let Some(connection) = self.connections.remove(&number) else {
             return;
@@ -392,7 +392,7 @@ impl IdempotentDriver {
                 silent.push((connection.number, connection.address.clone()));
             }
         }
-        // What is behind them goes out again over others.
+        // The blocked batches are retried on other connections.
         for (number, address) in silent {
             let timeout = self.silence_max;
             self.lose(number, &CallError::TimedOut { address, timeout }, true);
@@ -400,7 +400,7 @@ impl IdempotentDriver {
         }
     }
 
-    /// When there is something to do that nothing else tells of.
+    /// The earliest deadline, end of a backoff or silence timeout.
     fn wakes_at(&self, now: Instant) -> Instant {
         let waiting = self.lanes.values().filter(|route| !route.lane.is_empty());
         let times = waiting.flat_map(|route| {
@@ -415,8 +415,8 @@ impl IdempotentDriver {
 }
 
 impl Route {
-    /// Notes who is said to lead. Whether the broker that has answered is to be left: it knows of no leader, for it may
-    /// be cut off from those who do.
+    /// Records the leader hint. Returns whether to switch brokers: one that knows no leader may be cut off from the
+    /// others.
     fn follow(&mut self, result: &v1::ProduceResult, from: &str) -> bool {
         if let Some(leader) = &result.leader {
             self.leader = Some(leader.grpc_address.clone());
@@ -434,7 +434,7 @@ impl Route {
         self.leader.is_none()
     }
 
-    /// Waits a little longer each time, until an answer shows that things are well.
+    /// Delays the next send with exponential backoff. A successful result resets it.
     fn hold_back(&mut self) {
         self.not_before = Instant::now() + self.backoff;
         self.backoff = (self.backoff * 2).min(BACKOFF_MAX);
@@ -443,7 +443,7 @@ impl Route {
 
 async fn learn_brokers(client: Client) {
     if let Err(error) = client.learn_brokers().await {
-        tracing::debug!(%error, "the other brokers are not known");
+        tracing::debug!(%error, "broker discovery failed");
     }
 }
 

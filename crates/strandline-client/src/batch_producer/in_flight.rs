@@ -11,12 +11,12 @@ use super::error::ProduceError;
 use super::window::Room;
 use crate::call_error::CallError;
 
-/// A batch that has no result yet, with its room in the window.
+/// A batch that has no result yet, with its window permit.
 #[derive(Debug)]
 pub(super) struct InFlight {
     pub(super) batch: OutgoingBatch,
     pub(super) deadline: Instant,
-    /// Why the last attempt did not write it, for certain.
+    /// The error of the last attempt.
     pub(super) setback: Option<CallError>,
     timeout: Duration,
     result: oneshot::Sender<Result<Delivered, ProduceError>>,
@@ -41,12 +41,12 @@ impl InFlight {
         (in_flight, BatchDelivery::new(receiver))
     }
 
-    /// Gives the result and the room back. Whoever no longer waits for it is not told.
+    /// Delivers the result, unless the delivery was dropped, and releases the permit.
     pub(super) fn complete(self, result: Result<Delivered, ProduceError>) {
         let _ = self.result.send(result);
     }
 
-    /// Ends the attempts: the last setback is the result. Only for a batch that was certainly not written.
+    /// Fails the batch with its last error. Only for a batch that was certainly not written.
     pub(super) fn give_up(mut self) {
         let timeout = self.timeout;
         let error = match self.setback.take() {

@@ -1,4 +1,4 @@
-//! What is in flight on one stream, and what each result means for it. Pure: no I/O, no clock.
+//! Matches results to the in-flight batches of one stream. Pure: no I/O, no clock.
 
 use std::collections::VecDeque;
 
@@ -11,21 +11,21 @@ use super::in_flight::InFlight;
 use crate::call_error::CallError;
 use crate::wire::Problem;
 
-/// The batches of one stream that have no result yet, in the order in which they were sent.
+/// The batches of one stream that have no result yet, in send order.
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
-    /// The number on the stream of the first slot.
+    /// Stream index of the first slot.
     first: u64,
-    /// `None` where the batch is no longer waited for.
+    /// `None` for an expired batch.
     slots: VecDeque<Option<InFlight>>,
-    /// How many slots are waited for.
+    /// Number of occupied slots.
     open: usize,
-    /// Refused for a passing reason, in order, to be sent again once nothing is in flight any more.
+    /// Batches refused with a transient error, in order. They are retried once nothing is in flight.
     refused: Vec<InFlight>,
 }
 
 impl Ledger {
-    /// Notes a batch that was sent.
+    /// Records a sent batch.
     pub(super) fn push(&mut self, in_flight: InFlight) {
         self.slots.push_back(Some(in_flight));
         self.open += 1;
@@ -36,7 +36,7 @@ impl Ledger {
         self.open == 0
     }
 
-    /// Whether a batch was refused that is to be sent again, so that others must wait behind it.
+    /// Whether new batches must wait for the retry of a refused one.
     pub(super) fn must_pause(&self) -> bool {
         !self.refused.is_empty()
     }
@@ -46,7 +46,7 @@ impl Ledger {
         std::mem::take(&mut self.refused)
     }
 
-    /// When the batch that was sent first must have its result.
+    /// The deadline of the oldest batch.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.slots
             .iter()
@@ -55,10 +55,7 @@ impl Ledger {
             .next()
     }
 
-    /// Gives a batch its result.
-    ///
-    /// # Errors
-    /// What is wrong with the result; the stream cannot be trusted any further.
+    /// Completes a batch with its result. Fails if the result is malformed; the stream is then unusable.
     pub(super) fn settle(&mut self, result: v1::ProduceResult) -> Result<(), Problem> {
         let number = result.batch;
         if u64::try_from(number) != Ok(self.first) {
@@ -98,7 +95,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Gives up waiting for the batches whose time has come.
+    /// Fails the batches past their deadline with an unknown outcome.
     pub(super) fn expire(&mut self, now: Instant) {
         for slot in &mut self.slots {
             if slot
@@ -107,13 +104,15 @@ impl Ledger {
                 && let Some(in_flight) = slot.take()
             {
                 self.open -= 1;
-                in_flight.complete(Err(ProduceError::unknown("no result came in time")));
+                in_flight.complete(Err(ProduceError::unknown(
+                    "no result within the delivery timeout",
+                )));
             }
         }
     }
 
-    /// Ends the ledger of a broken stream of which `sent` batches had left. The outcome of those is unknown; the others
-    /// are returned to be sent again.
+    /// Handles a broken stream that had passed `sent` batches to the network. Fails those with an unknown outcome and
+    /// returns the others for a retry.
     pub(super) fn abandon(mut self, sent: u64, cause: &CallError) -> Vec<InFlight> {
         let mut unsent = Vec::new();
         for (number, slot) in (self.first..).zip(std::mem::take(&mut self.slots)) {
@@ -134,8 +133,8 @@ impl Ledger {
         again
     }
 
-    /// A batch was or may have been written: what was refused before it on the same partition comes too late, since
-    /// sending it again would change the order.
+    /// Fails earlier refused batches of the partition that `written` was, or may have been, written to. Retrying them
+    /// would change the order.
     fn overtake(&mut self, written: &InFlight) {
         let late = |refused: &mut InFlight| refused.batch.may_share_partition(&written.batch);
         self.refused

@@ -1,4 +1,4 @@
-//! One open stream to the broker.
+//! The non-idempotent producer's stream.
 
 use std::collections::VecDeque;
 use std::future::ready;
@@ -20,10 +20,9 @@ use crate::brokers::Use;
 use crate::client::Client;
 use crate::severing::Severing;
 
-/// What the broker sends back.
 type Responses = Pin<Box<dyn Stream<Item = Result<v1::ProduceStreamResponse, Status>> + Send>>;
 
-/// One open stream to the broker, or one that is being opened: batches need not wait for that.
+/// A produce stream. It accepts batches while it is still being opened.
 pub(super) struct ProduceStream {
     /// Bounded by the producer's window. `None` once all is sent.
     outbound: Option<mpsc::UnboundedSender<v1::ProduceStreamRequest>>,
@@ -32,11 +31,11 @@ pub(super) struct ProduceStream {
     _severing: Severing,
 }
 
-/// Where batches leave for the network.
+/// The point at which batches pass to the network.
 #[derive(Default)]
 struct Exit {
     gate: Gate,
-    /// Those for which no acknowledgement is asked: they have their result as soon as they leave.
+    /// Batches without acknowledgement, which complete as soon as they pass.
     unacknowledged: Mutex<VecDeque<InFlight>>,
 }
 
@@ -57,7 +56,7 @@ impl ProduceStream {
         }
     }
 
-    /// Sends a batch; gives it back where an acknowledgement is to be waited for.
+    /// Sends a batch, and returns it if it awaits an acknowledgement.
     pub(super) fn send(&self, in_flight: InFlight, acks: Acks) -> Option<InFlight> {
         let message = in_flight.batch.message(acks);
         let waiting = match acks {
@@ -67,36 +66,36 @@ impl ProduceStream {
                 None
             }
         };
-        // Where the stream has just broken, its end is the next thing that it tells.
+        // If the stream just broke, the next response reports that.
         if let Some(outbound) = &self.outbound {
             let _ = outbound.send(message);
         }
         waiting
     }
 
-    /// The next response; `None` at the end of the stream. May be dropped while it waits.
+    /// The next response; `None` at the end of the stream. Cancel safe.
     pub(super) async fn response(&mut self) -> Option<Result<v1::ProduceStreamResponse, Status>> {
         self.responses.next().await
     }
 
-    /// How many batches have left.
+    /// Number of batches passed to the network.
     pub(super) fn left(&self) -> u64 {
         self.exit.gate.left()
     }
 
-    /// When the first batch without acknowledgement that has not left must have.
+    /// The deadline of the first unsent batch without acknowledgement.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let unacknowledged = self.exit.unacknowledged();
         unacknowledged.front().map(|in_flight| in_flight.deadline)
     }
 
-    /// Says that nothing more will be sent.
+    /// Closes the sending side.
     pub(super) fn finish(&mut self) {
         self.outbound = None;
     }
 
-    /// Ends the stream; how many batches had left for the network, and those without acknowledgement that had not. None
-    /// leaves any more.
+    /// Stops all sending. Returns the number of batches passed to the network, and the unsent batches without
+    /// acknowledgement.
     pub(super) fn abandon(self) -> (u64, VecDeque<InFlight>) {
         let mut unacknowledged = self.exit.unacknowledged();
         (self.exit.gate.shut(), std::mem::take(&mut unacknowledged))
@@ -104,9 +103,9 @@ impl ProduceStream {
 }
 
 impl Exit {
-    /// Lets the next batch leave; `false` where none leaves any more.
+    /// Passes the next batch; returns `false` if the gate is shut.
     fn pass(&self) -> bool {
-        // Locked first: a batch has either left or is given back.
+        // Lock first, so that a batch is either sent or returned by `abandon`.
         let mut unacknowledged = self.unacknowledged();
         let passes = self.gate.pass();
         if passes && let Some(in_flight) = unacknowledged.pop_front() {

@@ -1,10 +1,9 @@
-//! How much may be in flight: batches and bytes.
+//! Limits the batches and bytes in flight.
 
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Bounds what is in flight.
 #[derive(Debug)]
 pub(super) struct Window {
     batches: Arc<Semaphore>,
@@ -12,7 +11,7 @@ pub(super) struct Window {
     bytes_max: u32,
 }
 
-/// A batch's room in the window, given back when dropped.
+/// A batch's share of the window, released on drop.
 #[derive(Debug)]
 pub(super) struct Room {
     _batch: Option<OwnedSemaphorePermit>,
@@ -29,7 +28,7 @@ impl Window {
         }
     }
 
-    /// Waits for room. A batch larger than the window waits until it is empty.
+    /// Waits for capacity. A batch larger than the window waits until the window is empty.
     pub(super) async fn enter(&self, bytes: usize) -> Room {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(self.bytes_max);
         // The semaphores are never closed, so there is always a permit.

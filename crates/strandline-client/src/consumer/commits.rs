@@ -1,4 +1,4 @@
-//! Commits how far a consumer has come: now and then beside its work, or when it is told to.
+//! Commits offsets, periodically in the background or on request.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::{Consumer, Offsets};
 use crate::batch_consumer::ConsumeError;
 use crate::topic_partition::TopicPartition;
 
-/// The commit that is under way, one at a time: a later one must not be overtaken by an earlier one.
+/// The commit timer and the commit in flight. Only one runs at a time, so commits cannot be reordered.
 #[derive(Debug)]
 pub(super) struct Commits {
     every: Option<Duration>,
@@ -17,7 +17,7 @@ pub(super) struct Commits {
     under_way: Option<(Offsets, JoinHandle<Result<(), ConsumeError>>)>,
 }
 
-/// What was to be committed, and what became of it.
+/// A finished commit's offsets and result.
 pub(super) type Ended = (Offsets, Result<Result<(), ConsumeError>, JoinError>);
 
 impl Commits {
@@ -33,14 +33,14 @@ impl Commits {
         self.under_way.is_some()
     }
 
-    /// When to commit by itself; `None` where a commit is under way, or that is never to be.
+    /// The time of the next automatic commit; `None` if one is in flight or they are disabled.
     pub(super) fn due_at(&self) -> Option<Instant> {
         self.every
             .filter(|_| !self.is_under_way())
             .map(|_| self.next_at)
     }
 
-    /// Waits for the commit that is under way; for ever where there is none. May be dropped while it waits.
+    /// Waits for the commit in flight; stays pending if there is none. Cancel safe.
     pub(super) async fn ended(&mut self) -> Ended {
         let Some((_, task)) = &mut self.under_way else {
             return std::future::pending().await;
@@ -52,12 +52,13 @@ impl Commits {
 }
 
 impl Consumer {
-    /// Commits everything that was handed out: call it once that is processed. Where that is said by hand
-    /// ([`ConsumerSettings::processed_by_hand`](super::ConsumerSettings::processed_by_hand)), it commits what was said to be.
+    /// Commits all records returned so far, so call it after processing them. With
+    /// [`ConsumerSettings::processed_by_hand`](super::ConsumerSettings::processed_by_hand), commits only the records
+    /// marked as processed.
     ///
     /// # Errors
-    /// [`ConsumeError`]: the first partition that was refused, or no answer. One that is another's by now is read on there
-    /// from what was committed before.
+    /// The call's error or the first refused partition. If a partition was reassigned, its new owner resumes from the
+    /// previous commit.
     pub async fn commit(&mut self) -> Result<(), ConsumeError> {
         if !self.settings.processed_by_hand {
             self.progress.finish_all();
@@ -65,10 +66,10 @@ impl Consumer {
         self.commit_all().await
     }
 
-    /// Commits everything that is processed.
+    /// Commits all processed records.
     pub(super) async fn commit_all(&mut self) -> Result<(), ConsumeError> {
         while self.commits.is_under_way() {
-            // What it could not commit is tried again with the rest.
+            // If it failed, its offsets are retried with the rest.
             let ended = self.commits.ended().await;
             if let Err(error) = self.end_commit(ended) {
                 tracing::debug!(%error, "an earlier commit has failed");
@@ -87,7 +88,7 @@ impl Consumer {
         }
     }
 
-    /// Commits in the background, where it is time.
+    /// Starts a background commit if one is due.
     pub(super) fn commit_when_due(&mut self) {
         if self.commits.due_at().is_some_and(|at| at <= Instant::now()) {
             self.begin_commit(|_| true);
@@ -95,11 +96,12 @@ impl Consumer {
         }
     }
 
-    /// Begins to commit what is processed of some partitions; whether there is anything to be committed by a member.
+    /// Starts a commit of the selected partitions. Returns `false` if there is nothing to commit or the consumer is not
+    /// a member.
     pub(super) fn begin_commit(&mut self, wanted: impl Fn(&TopicPartition) -> bool) -> bool {
         let offsets = self.progress.uncommitted(wanted);
         let member = self.member.as_ref().filter(|_| !offsets.is_empty());
-        // What was processed before it was out of the group is another's to commit.
+        // Progress from before a membership loss must not be committed.
         let told =
             member.and_then(|member| Some((member.group.clone(), member.told(self.losses)?)));
         let Some((group, told)) = told else {
@@ -111,18 +113,18 @@ impl Consumer {
         true
     }
 
-    /// Takes note of a commit that has ended.
+    /// Records a finished commit.
     pub(super) fn end_commit(&mut self, (offsets, outcome): Ended) -> Result<(), ConsumeError> {
         let outcome = outcome.unwrap_or_else(|error| {
-            // Nothing cancels it but the end of the runtime.
-            tracing::error!(%error, "a commit has ended without an answer");
+            // Only runtime shutdown cancels the task.
+            tracing::error!(%error, "commit task ended without a result");
             Ok(())
         });
         if outcome.is_ok() {
             self.progress.note_committed(&offsets);
             return Ok(());
         }
-        // What others wait for goes to them as it is, once it is processed.
+        // Release fully processed revoked partitions despite the failure, because other members wait for them.
         let is_given_up =
             |of: &TopicPartition| self.leaving.contains(of) && self.progress.is_finished(of);
         let given_up = offsets.into_keys().filter(is_given_up);

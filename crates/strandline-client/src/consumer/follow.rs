@@ -1,5 +1,5 @@
-//! Follows what the group assigns: lets go what is to be another's once that is processed and committed, and begins with what is
-//! new. Meanwhile the rest is read on.
+//! Applies the group's assignment: releases revoked partitions once they are processed and committed, and starts new
+//! ones. Other partitions continue meanwhile.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::call_error::CallError;
 use crate::topic_partition::TopicPartition;
 
 impl Consumer {
-    /// Deals with what the group has said.
+    /// Applies the latest membership state.
     pub(super) fn follow(&mut self) -> Result<(), ConsumeError> {
         if let Some(member) = &mut self.member
             && member.has_news()
@@ -34,7 +34,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// Everything is somebody else's: what was not committed is read again there.
+    /// Releases all partitions after a membership loss. Their new owners read uncommitted records again.
     fn lose_everything(&mut self) {
         let mut held = self.assignment();
         held.extend(
@@ -50,7 +50,7 @@ impl Consumer {
         let held = self.assignment();
         for partition in &held {
             if !self.assigned.contains(partition) && self.leaving.insert(partition.clone()) {
-                tracing::debug!(%partition, "goes to another member");
+                tracing::debug!(%partition, "partition revoked, reading stops");
                 self.stop_reading(partition);
             }
         }
@@ -64,7 +64,7 @@ impl Consumer {
         self.release(&idle);
     }
 
-    /// Lets others go on behind what is processed here, once all is that was handed out.
+    /// Commits and releases the revoked partitions whose returned records are all processed.
     fn let_go(&mut self) {
         if self.leaving.is_empty() || self.commits.is_under_way() {
             return;
@@ -78,7 +78,7 @@ impl Consumer {
         }
     }
 
-    /// These are no longer this member's.
+    /// Drops partitions and returns them to the group.
     pub(super) fn release(&mut self, partitions: &BTreeSet<TopicPartition>) {
         if partitions.is_empty() {
             return;
@@ -91,7 +91,7 @@ impl Consumer {
         }
     }
 
-    /// Begins to look where the group has come to in what is new.
+    /// Starts looking up the committed offsets of newly assigned partitions.
     pub(super) fn look_up_what_is_new(&mut self, after: Duration) {
         let is_new = |of: &&TopicPartition| !self.progress.contains(of);
         let new: BTreeSet<_> = self.assigned.iter().filter(is_new).cloned().collect();
@@ -100,7 +100,7 @@ impl Consumer {
         if new.is_empty() || self.lookup.as_ref().is_some_and(is_sought) {
             return;
         }
-        // From now on they are held: nobody else commits anything there.
+        // Claim them first, so that no other member commits to them.
         let Some((told, taken)) = member.take(&new) else {
             return;
         };
@@ -108,7 +108,7 @@ impl Consumer {
         self.lookup = Some(Lookup::begin(who, settings, taken, after));
     }
 
-    /// Begins where the group has come to.
+    /// Starts reading a partition at the offset that the lookup found.
     pub(super) fn take_up(
         &mut self,
         found: Option<Result<Start, ConsumeError>>,
@@ -125,13 +125,15 @@ impl Consumer {
         Ok(())
     }
 
-    /// Commits what is processed (in a group that commits by itself) and leaves the group: its partitions go to others at once.
-    /// An [instance](super::ConsumerSettings::instance) does not leave: its next run is waited for.
+    /// Commits the processed records (if automatic commits are enabled) and leaves the group, which reassigns the
+    /// partitions at once. A [static member](super::ConsumerSettings::instance) does not leave: the group waits for it
+    /// to restart.
     ///
-    /// The record that was handed out last does not count as processed: call [`Consumer::commit`] before, if it is.
+    /// The last returned record does not count as processed; if it is, call [`Consumer::commit`] first.
     ///
     /// # Errors
-    /// [`ConsumeError`]: others read some records again; or the group finds out by itself that this member is gone.
+    /// If the commit fails, other members read some records again. If leaving fails, the group detects the departure by
+    /// itself.
     pub async fn close(mut self) -> Result<(), ConsumeError> {
         let committed = match self.settings.commit_interval {
             Some(_) => self.commit_all().await,
@@ -143,7 +145,7 @@ impl Consumer {
         };
         committed?;
         left.or_else(|error| match error {
-            // It is out already.
+            // Already removed from the group.
             CallError::Refused(refusal) if refusal.is(rpc::Reason::UnknownMember) => Ok(()),
             error => Err(error.into()),
         })

@@ -1,4 +1,4 @@
-//! What a member says to its group's coordinator. Any broker passes it on.
+//! A member's calls to its group coordinator. Any broker forwards them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,16 +14,15 @@ use crate::refusal::Refusal;
 use crate::topic_partition::TopicPartition;
 use crate::wire::{self, Problem};
 
-/// What a member was told last.
+/// The member id, generation and assignment last received from the coordinator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Told {
     pub(super) member: String,
     pub(super) generation: i32,
-    /// All that it may process.
     pub(super) assigned: BTreeSet<TopicPartition>,
 }
 
-/// A group, as one member calls its coordinator.
+/// Calls one group's coordinator.
 #[derive(Clone, Debug)]
 pub(super) struct Group {
     pub(super) client: Client,
@@ -31,7 +30,6 @@ pub(super) struct Group {
 }
 
 impl Group {
-    /// Joins, or joins again.
     pub(super) async fn join(
         &self,
         member: String,
@@ -65,7 +63,7 @@ impl Group {
         })
     }
 
-    /// Says what the member holds; waits for news.
+    /// Reports the held partitions and long-polls for a new assignment.
     pub(super) async fn heartbeat(
         &self,
         told: &Told,
@@ -100,7 +98,7 @@ impl Group {
         left.map(drop)
     }
 
-    /// How far the group has come; partitions for which nothing is committed are left out.
+    /// Fetches the committed offsets, omitting partitions that have none.
     pub(super) async fn committed(
         &self,
         partitions: &BTreeSet<TopicPartition>,
@@ -126,7 +124,6 @@ impl Group {
         Ok(found.into_iter().flatten().collect())
     }
 
-    /// Commits how far the member has come.
     pub(super) async fn commit(
         &self,
         told: &Told,
@@ -168,7 +165,7 @@ impl Group {
     }
 }
 
-/// Partitions as the API lists them.
+/// Decodes the API's partition lists.
 pub(crate) fn read_partitions(
     topics: Vec<v1::TopicPartitions>,
 ) -> Result<BTreeSet<TopicPartition>, Problem> {

@@ -1,4 +1,4 @@
-//! Finds out where to begin in partitions that are new to a member of a group, while it goes on with the others.
+//! Looks up the start offsets of newly assigned partitions in the background.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,20 +16,20 @@ use crate::batch_consumer::ConsumeError;
 use crate::refusal::Refusal;
 use crate::topic_partition::TopicPartition;
 
-/// How soon it is tried again where that may help soon, and where not.
+/// Retry delays after a transient and after a permanent error.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 pub(super) const REFUSED_RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Where to begin in a partition.
+/// A partition's start offset.
 #[derive(Clone, Debug)]
 pub(super) struct Start {
     pub(super) partition: TopicPartition,
     pub(super) at: Offset,
-    /// What the group has committed.
+    /// The group's committed offset.
     pub(super) committed: Option<Offset>,
 }
 
-/// A search that goes on by itself, until this is dropped.
+/// Handle to a background lookup. Dropping it cancels the lookup.
 #[derive(Debug)]
 pub(super) struct Lookup {
     pub(super) wanted: BTreeSet<TopicPartition>,
@@ -37,14 +37,14 @@ pub(super) struct Lookup {
 }
 
 impl Lookup {
-    /// Begins after a while.
+    /// Starts the lookup after a delay.
     pub(super) fn begin(
         (group, told): (Group, Told),
         settings: ConsumerSettings,
         wanted: BTreeSet<TopicPartition>,
         after: Duration,
     ) -> Self {
-        // Room for all: the search must not wait while the consumer is busy, or an end is looked up too late.
+        // One slot per partition: blocking on a busy consumer would look up an end offset too late.
         let (finds, found) = mpsc::channel(wanted.len().max(1));
         let search = Search {
             group,
@@ -62,7 +62,7 @@ impl Lookup {
         Self { wanted, found }
     }
 
-    /// What is found next, or why nothing was found for long; `None` where all is found.
+    /// Returns the next start offset or a persistent error; `None` once all are found.
     pub(super) async fn next(&mut self) -> Option<Result<Start, ConsumeError>> {
         let found = self.found.recv().await?;
         if let Ok(start) = &found {
@@ -74,7 +74,7 @@ impl Lookup {
 
 struct Search {
     group: Group,
-    /// As whom it commits.
+    /// The member identity for commits.
     told: Told,
     settings: ConsumerSettings,
     missing: BTreeSet<TopicPartition>,
@@ -95,7 +95,7 @@ impl Search {
             let is_told = !is_passing || since.elapsed() >= self.settings.retry_for;
             if is_told {
                 since = Instant::now();
-                // Where the consumer has not heard of the last one, that is enough.
+                // If the channel is full, the error is dropped.
                 let _ = self.finds.try_send(Err(trouble));
             }
             sleep(if is_passing {
@@ -107,7 +107,7 @@ impl Search {
         }
     }
 
-    /// Finds what can be found now.
+    /// Runs one lookup attempt.
     async fn look(&mut self) -> Result<(), ConsumeError> {
         let committed = self.group.committed(&self.missing).await?;
         for (partition, offset) in committed {
@@ -115,7 +115,7 @@ impl Search {
         }
         let unknown: Vec<_> = self.missing.iter().cloned().collect();
         if self.settings.start_at == StartAt::Earliest {
-            // Where the first records are gone, the consumer hears of that when it reads.
+            // If the first records are deleted, the first read reports the log start.
             for partition in unknown {
                 self.find(partition, Offset::ZERO, None).await;
             }
@@ -135,7 +135,7 @@ impl Search {
             }
         }
         if !ends.is_empty() {
-            // Whoever goes on here must not begin at a later end.
+            // Commit now, so that the next owner does not start at a later end offset.
             self.group.commit(&self.told, &ends).await?;
         }
         for (partition, end) in ends {
@@ -146,7 +146,7 @@ impl Search {
 
     async fn find(&mut self, partition: TopicPartition, at: Offset, committed: Option<Offset>) {
         self.missing.remove(&partition);
-        // The consumer may have gone away.
+        // The consumer may have been dropped.
         let start = Start {
             partition,
             at,
@@ -156,7 +156,7 @@ impl Search {
     }
 }
 
-/// Whether something is refused for what the group will tell, too: there is no such partition, or not yet, or it is another's.
+/// Whether a later assignment resolves this refusal: the partition does not exist (yet), or belongs to another member.
 pub(super) fn is_told_by_group(refusal: &Refusal) -> bool {
     [
         Reason::UnknownTopic,

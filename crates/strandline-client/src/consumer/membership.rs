@@ -1,7 +1,7 @@
-//! Keeps a consumer in its group, whatever the application does meanwhile: joins, says that it is there, hears what it shall
-//! read.
+//! Keeps a consumer in its group, independently of the application: joins, sends heartbeats and receives assignments.
 //!
-//! What the consumer *may* have begun to process counts as held: all that it was told last, and what it has not let go yet.
+//! Every partition that the consumer *may* have started counts as held: its last assignment, and all it has not yet
+//! released.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,34 +17,35 @@ use super::settings::{ConsumerSettings, Subscription};
 use crate::call_error::CallError;
 use crate::topic_partition::TopicPartition;
 
-/// How long a heartbeat waits for news, at most.
+/// Maximum long-poll time of a heartbeat.
 const NEWS_WAIT: Duration = Duration::from_secs(3);
-/// How long a group waits, at least, for a member whose connection has broken.
+/// Minimum time that a group waits for a disconnected member.
 const LOST_CONNECTION_WAIT: Duration = Duration::from_secs(3);
-/// How soon what failed is tried again.
+/// Delay before a failed call is retried.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
-/// What the consumer and its membership know of each other.
+/// State shared by the consumer and its membership task.
 #[derive(Clone, Debug)]
 pub(super) struct State {
-    /// `None`: it does not belong to the group now.
+    /// `None` while not a member.
     pub(super) told: Option<Told>,
-    /// What the consumer reads.
+    /// The partitions that the consumer has claimed.
     pub(super) holds: BTreeSet<TopicPartition>,
-    /// Counts how often it was out of the group: whatever it read before is no longer its own.
+    /// Number of membership losses. Each one ends the ownership of all partitions.
     pub(super) losses: u64,
-    /// The group may have given everything to others by then, unless it is heard of before. It may do so sooner where a
-    /// connection breaks of which this side does not hear; then two process the same for a while, and one of them commits.
+    /// Without another heartbeat, the group may reassign everything at this time. It may do so earlier after a
+    /// disconnect that the client does not notice; two members then process the same records for a while, and one of
+    /// them commits.
     pub(super) certain_until: Instant,
-    /// When that was asked which the group has answered last.
+    /// Send time of the last successful request.
     heard: Instant,
-    /// Why it does not come into the group. It tries on.
+    /// Why joining fails. The task keeps retrying.
     pub(super) trouble: Option<CallError>,
-    /// The id under which it joins, or has joined.
+    /// The member id used for joining.
     id: String,
 }
 
-/// A consumer's membership; it ends when this is dropped, and the group notices soon.
+/// A consumer's membership. Dropping it stops the heartbeats, which the group soon detects.
 #[derive(Debug)]
 pub(super) struct Membership {
     pub(super) group: Group,
@@ -78,19 +79,19 @@ impl Membership {
         }
     }
 
-    /// Whether anything is new.
+    /// Whether the state has changed.
     pub(super) fn has_news(&self) -> bool {
         self.seen.has_changed().unwrap_or(false)
     }
 
-    /// Waits until something is new.
+    /// Waits until the state changes.
     pub(super) async fn news(&mut self) {
-        // The sender is here, too: it is not gone.
+        // Cannot fail, because `self` owns a sender.
         let _ = self.seen.changed().await;
         self.seen.mark_changed();
     }
 
-    /// What is known now. What kept it out is told once.
+    /// Returns the current state. A join error is returned only once.
     pub(super) fn look(&mut self) -> State {
         let mut seen = self.seen.borrow_and_update().clone();
         self.state.send_if_modified(|state| {
@@ -100,13 +101,13 @@ impl Membership {
         seen
     }
 
-    /// What the member was told last; `None` where it was out of the group more often than `losses` says.
+    /// The last assignment; `None` if the membership was lost more than `losses` times.
     pub(super) fn told(&self, losses: u64) -> Option<Told> {
         let state = self.seen.borrow();
         state.told.clone().filter(|_| state.losses == losses)
     }
 
-    /// Begins with partitions, as far as they are still the consumer's; returns those, if any, and what it was told.
+    /// Claims the `wanted` partitions that are still assigned. Returns the assignment and those partitions, if any.
     pub(super) fn take(
         &self,
         wanted: &BTreeSet<TopicPartition>,
@@ -123,7 +124,7 @@ impl Membership {
         taken.filter(|(_, held)| !held.is_empty())
     }
 
-    /// Lets partitions go: others may have them.
+    /// Releases partitions for reassignment.
     pub(super) fn release(&self, partitions: &BTreeSet<TopicPartition>) {
         self.state
             .send_modify(|state| state.holds.retain(|of| !partitions.contains(of)));
@@ -132,7 +133,7 @@ impl Membership {
     /// Leaves the group at once.
     pub(super) async fn leave(self) -> Result<(), CallError> {
         self.task.abort();
-        // It may have joined, though it has not heard so.
+        // The join may have succeeded without a response.
         let id = self.seen.borrow().id.clone();
         if id.is_empty() {
             return Ok(());
@@ -147,7 +148,7 @@ impl Drop for Membership {
     }
 }
 
-/// The task that speaks with the coordinator.
+/// The task that talks to the coordinator.
 struct Member {
     group: Group,
     wanted: Subscription,
@@ -157,7 +158,7 @@ struct Member {
 
 impl Member {
     async fn run(self) {
-        // Since when nobody has answered.
+        // Time of the last contact with the coordinator.
         let mut silent_since = Instant::now();
         loop {
             let (joined, sent) = self.join(&mut silent_since).await;
@@ -172,9 +173,9 @@ impl Member {
         }
     }
 
-    /// Joins as a new member, however long that takes. Returns when it asked, too.
+    /// Joins as a new member, retrying indefinitely. Also returns the successful request's send time.
     async fn join(&self, silent_since: &mut Instant) -> (Told, Instant) {
-        // Drawn once: however often the request is sent, it is one member.
+        // Generated once, so that retries create only one member.
         let id = new_id();
         self.state.send_modify(|state| state.id.clone_from(&id));
         loop {
@@ -204,7 +205,7 @@ impl Member {
         });
     }
 
-    /// Says again and again that the member is there, until the group has it no longer.
+    /// Sends heartbeats until the membership is lost.
     async fn stay(&self) {
         let patience = self.settings.session_timeout / 3;
         let mut changes = self.state.subscribe();
@@ -214,7 +215,7 @@ impl Member {
             let holds = &told.assigned | &state.holds;
             let is_settled = holds == told.assigned;
             if !is_settled {
-                // Nothing is new to the group until the consumer has let something go.
+                // There is nothing to report until the consumer releases a partition.
                 let _ = timeout(NEWS_WAIT.min(patience), self.lets_go(&mut changes, &holds)).await;
             }
             let state = changes.borrow_and_update().clone();
@@ -231,11 +232,11 @@ impl Member {
                 Ok(Err(CallError::Refused(refusal)))
                     if refusal.is(Reason::UnknownMember) || refusal.is(Reason::StaleGeneration) =>
                 {
-                    tracing::info!(group = %self.group.name, %refusal, "out of the group, joining again");
+                    tracing::info!(group = %self.group.name, %refusal, "removed from the group, rejoining");
                     return;
                 }
                 _ if state.heard.elapsed() >= self.settings.session_timeout => return,
-                // Nobody coordinates for a moment: whoever does next gives everybody time.
+                // The coordinator is changing; the next one restarts all session timers.
                 Ok(Err(CallError::Refused(_))) => sleep(RETRY_AFTER).await,
                 _ => {
                     self.doubt();
@@ -245,7 +246,7 @@ impl Member {
         }
     }
 
-    /// The connection may have broken: the group waits no longer for anybody but an instance.
+    /// Shortens `certain_until` after a possible disconnect, when the group keeps waiting only for static members.
     fn doubt(&self) {
         if self.settings.instance.is_none() {
             let by = Instant::now() + LOST_CONNECTION_WAIT;
@@ -254,18 +255,17 @@ impl Member {
         }
     }
 
-    /// Waits until the consumer holds less than it did.
+    /// Waits until the consumer releases a partition.
     async fn lets_go(&self, changes: &mut watch::Receiver<State>, held: &BTreeSet<TopicPartition>) {
         let has_let_go = |state: &State| {
             let told = state.told.as_ref().map(|told| &told.assigned);
             told.is_none_or(|assigned| (assigned | &state.holds) != *held)
         };
-        // The sender is here, too.
+        // Cannot fail, because `self` owns a sender.
         let _ = changes.wait_for(has_let_go).await;
     }
 }
 
-/// An id that nobody else has.
 fn new_id() -> String {
     uuid::Uuid::new_v4().to_string()
 }

@@ -1,4 +1,4 @@
-//! How far each partition is processed, and how much of that is committed. Pure.
+//! Tracks the processed and committed offsets of each partition. Pure.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,6 @@ use model::Offset;
 
 use crate::topic_partition::TopicPartition;
 
-/// Of the partitions that are read.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     places: BTreeMap<TopicPartition, Place>,
@@ -14,11 +13,11 @@ pub(super) struct Progress {
 
 #[derive(Clone, Copy, Debug)]
 struct Place {
-    /// Where to read on. Between records there may be offsets without any.
+    /// The next offset to read. Offsets between records may be unused.
     next: Offset,
-    /// Behind the last record that was handed out.
+    /// End offset of the returned records (exclusive).
     handed: Offset,
-    /// Behind what is processed.
+    /// End offset of the processed records (exclusive).
     done: Offset,
     committed: Option<Offset>,
 }
@@ -38,7 +37,7 @@ impl Place {
 }
 
 impl Progress {
-    /// Begins with a partition; `committed` is what the group has committed, if anything.
+    /// Starts tracking a partition; `committed` is the group's committed offset, if any.
     pub(super) fn begin(
         &mut self,
         partition: TopicPartition,
@@ -58,7 +57,6 @@ impl Progress {
         self.places.remove(partition);
     }
 
-    /// The partitions that are read.
     pub(super) fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {
         self.places.keys()
     }
@@ -67,12 +65,12 @@ impl Progress {
         self.places.contains_key(partition)
     }
 
-    /// Where to read on.
+    /// The next offset to read.
     pub(super) fn position(&self, partition: &TopicPartition) -> Option<Offset> {
         self.places.get(partition).map(|place| place.next)
     }
 
-    /// A record is handed out, and everything before it.
+    /// Marks the records up to and including `record` as returned.
     pub(super) fn hand_out(&mut self, partition: &TopicPartition, record: Offset) {
         if let Some(place) = self.places.get_mut(partition) {
             place.next = record.next();
@@ -80,7 +78,7 @@ impl Progress {
         }
     }
 
-    /// There are no records before this offset that were not handed out.
+    /// Advances to `next` over offsets that hold no records.
     pub(super) fn pass_over(&mut self, partition: &TopicPartition, next: Offset) {
         if let Some(place) = self.places.get_mut(partition) {
             place.next = next;
@@ -90,41 +88,41 @@ impl Progress {
         }
     }
 
-    /// Goes on elsewhere, forward or back: everything before that counts as processed.
+    /// Moves forward or backward. Everything before `to` counts as processed.
     pub(super) fn seek(&mut self, partition: &TopicPartition, to: Offset) {
         if let Some(place) = self.places.get_mut(partition) {
             (place.next, place.handed, place.done) = (to, to, to);
         }
     }
 
-    /// Everything that was handed out of a partition is processed.
+    /// Marks a partition's returned records as processed.
     pub(super) fn finish(&mut self, partition: &TopicPartition) {
         if let Some(place) = self.places.get_mut(partition) {
             place.done = place.next;
         }
     }
 
-    /// The same of all.
+    /// Like `finish`, for all partitions.
     pub(super) fn finish_all(&mut self) {
         for place in self.places.values_mut() {
             place.done = place.next;
         }
     }
 
-    /// Everything that was handed out of a partition before this offset is processed.
+    /// Marks a partition's returned records before `end` as processed.
     pub(super) fn finish_before(&mut self, partition: &TopicPartition, end: Offset) {
         if let Some(place) = self.places.get_mut(partition) {
             place.finish_before(end);
         }
     }
 
-    /// Whether everything that was handed out of a partition is processed.
+    /// Whether all returned records of a partition are processed.
     pub(super) fn is_finished(&self, partition: &TopicPartition) -> bool {
         self.places.get(partition).is_none_or(Place::is_finished)
     }
 
-    /// What is processed and not committed yet, of some partitions. Where a group begins is committed, too: whoever begins at
-    /// the end goes on there, whatever comes before it reads anything.
+    /// Returns the processed but uncommitted offsets of the selected partitions. Start offsets are included, so a group
+    /// that starts at the end resumes there even if it has read nothing.
     pub(super) fn uncommitted(
         &self,
         wanted: impl Fn(&TopicPartition) -> bool,
@@ -138,7 +136,6 @@ impl Progress {
             .collect()
     }
 
-    /// These are committed.
     pub(super) fn note_committed(&mut self, offsets: &BTreeMap<TopicPartition, Offset>) {
         for (partition, offset) in offsets {
             if let Some(place) = self.places.get_mut(partition) {
@@ -162,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_is_committed_once_it_is_processed_and_not_when_it_is_handed_out() {
+    fn a_record_is_committed_once_it_is_processed_and_not_when_it_is_returned() {
         let mut progress = Progress::default();
         progress.begin(of(0), Offset::new(5), Some(Offset::new(5)));
         progress.hand_out(&of(0), Offset::new(5));
@@ -190,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_has_processed_the_last_record_has_processed_what_lies_behind_it_without_records() {
+    fn processing_the_last_record_also_covers_the_empty_offsets_after_it() {
         let mut progress = Progress::default();
         progress.begin(of(0), Offset::new(0), None);
         progress.hand_out(&of(0), Offset::new(0));

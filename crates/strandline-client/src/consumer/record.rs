@@ -9,11 +9,11 @@ use crate::topic_partition::TopicPartition;
 /// A record that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumedRecord {
-    /// Where it is from.
+    /// The record's partition.
     pub partition: TopicPartition,
-    /// Its place in the partition.
+    /// The record's offset in the partition.
     pub offset: Offset,
-    /// When it was created, or appended where the topic says so.
+    /// The creation time, or the append time if the topic is configured for that.
     pub timestamp: Timestamp,
     /// The key; `None` is null, which differs from empty.
     pub key: Option<Bytes>,

@@ -1,44 +1,45 @@
-//! How a consumer works, and what it wants.
+//! Consumer settings and subscriptions.
 
 use std::time::Duration;
 
 use model::TopicName;
 
-/// Where to begin in a partition for which the group has committed nothing.
+/// Where to start in a partition without a committed offset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum StartAt {
-    /// At the first record there is: nothing is missed.
+    /// At the first available record.
     #[default]
     Earliest,
-    /// Behind the last one: only what comes from now on.
+    /// At the end, reading only new records.
     Latest,
 }
 
-/// How a [`Consumer`](crate::Consumer) works.
+/// Settings of a [`Consumer`](crate::Consumer).
 #[derive(Clone, Debug)]
 pub struct ConsumerSettings {
-    /// How often what is processed is committed in the background, and whenever a partition goes to another member; `None`:
-    /// by [`Consumer::commit`](crate::Consumer::commit) alone. Where a group begins at the end is committed in any case.
+    /// Interval of automatic commits, which also run when a partition is revoked. With `None`, only
+    /// [`Consumer::commit`](crate::Consumer::commit) commits. A start offset from [`StartAt::Latest`] is always
+    /// committed.
     pub commit_interval: Option<Duration>,
-    /// Whether a record counts as processed only once [`Consumer::processed`](crate::Consumer::processed) says so, for those
-    /// who work on several at a time. Else it does when the next one is asked for.
+    /// If true, only [`Consumer::processed`](crate::Consumer::processed) marks a record as processed, which suits
+    /// concurrent processing. Otherwise requesting the next record does.
     pub processed_by_hand: bool,
-    /// Where to begin where nothing is committed.
+    /// Where to start without a committed offset.
     pub start_at: StartAt,
     /// How many bytes, counted as stored, brokers may send ahead.
     pub prefetch_bytes: u64,
-    /// How long a broker that cannot be reached, or a partition without a leader, is tried again.
+    /// How long to retry an unreachable broker or a partition without a leader.
     pub retry_for: Duration,
-    /// How long the group waits for a member that is silent; a broken connection is noticed sooner.
+    /// How long the group waits for a member's heartbeat. A broken connection is detected sooner.
     pub session_timeout: Duration,
-    /// How long the group waits for a member that is to give partitions up: longer than it takes to process a record.
+    /// How long the group waits for a member to release revoked partitions. Must exceed the time to process a record.
     pub rebalance_timeout: Duration,
-    /// A name that outlives this process, such as a pod's: the next one under it takes over its partitions, and nobody else's
-    /// move. It is waited for as long as the session lasts.
+    /// A static instance id that survives restarts, such as a pod name. The next process with this id takes over the
+    /// partitions without moving any others. The group waits for it until the session timeout.
     pub instance: Option<String>,
-    /// What operators see.
+    /// A name shown to operators.
     pub client_id: String,
-    /// How the group shares partitions out.
+    /// The partition assignment strategy.
     pub assignor: Option<Assignor>,
 }
 
@@ -59,12 +60,12 @@ impl Default for ConsumerSettings {
     }
 }
 
-/// How a group shares partitions out.
+/// A partition assignment strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Assignor {
-    /// As many for each member, and as few moves as that takes.
+    /// Gives each member the same number of partitions, with as few moves as possible.
     Uniform,
-    /// Partitions of one number meet at one member: for joins of topics with as many partitions.
+    /// Gives partitions with the same index to the same member, for joining topics with equal partition counts.
     Range,
 }
 
@@ -77,17 +78,17 @@ impl Assignor {
     }
 }
 
-/// Which topics a member of a group wants. Those that do not exist yet are waited for.
+/// The topics that a group member subscribes to. They need not exist yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Subscription {
-    /// By name.
+    /// Topic names.
     pub topics: Vec<TopicName>,
-    /// All whose whole name matches this regular expression, too.
+    /// A regular expression that adds every topic whose whole name matches.
     pub pattern: Option<String>,
 }
 
 impl Subscription {
-    /// Topics by name.
+    /// Subscribes to topics by name.
     pub fn to(topics: impl IntoIterator<Item = TopicName>) -> Self {
         Self {
             topics: topics.into_iter().collect(),
@@ -95,7 +96,7 @@ impl Subscription {
         }
     }
 
-    /// All topics whose whole name matches a regular expression, those that are created later, too.
+    /// Subscribes to every topic, present or future, whose whole name matches a regular expression.
     pub fn matching(pattern: impl Into<String>) -> Self {
         Self {
             topics: Vec::new(),

@@ -15,7 +15,7 @@ fn batch(offset: u64, value: &str) -> BytesMut {
 }
 
 #[tokio::test]
-async fn a_damaged_batch_and_those_behind_it_are_asked_for_again() {
+async fn a_damaged_batch_and_later_ones_are_fetched_again() {
     let client = Client::connect("127.0.0.1:1").unwrap();
     let partition = TopicPartition {
         topic: TopicName::new("t").unwrap(),

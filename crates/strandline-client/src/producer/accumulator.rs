@@ -1,12 +1,11 @@
-//! Makes batches of records, and says when each is to go. Pure: no I/O; the time is given.
+//! Collects records into batches and decides when each is ready. Pure: no I/O; the caller supplies the time.
 //!
-//! A batch goes when the next record does not fit, when its first record has waited for the linger time, or at once
-//! where nothing is under way: who sends one record after the other and waits for each does not wait for company that
-//! never comes (as with Nagle's algorithm). Where a partition has many batches under way already, its open one stays
-//! open and grows: a slow broker gets larger batches, not more of them.
+//! A batch is ready when the next record does not fit, when its first record has waited for the linger time, or at once
+//! if nothing is in flight, so a caller that awaits each record never lingers (as with Nagle's algorithm). While a
+//! partition has many batches in flight, its open batch keeps growing: a slow broker gets larger batches, not more.
 //!
-//! Records without a key go where a batch is open, as long as it takes them, then to the next partition in turn
-//! (KIP-480): a few large batches instead of many small ones.
+//! Records without a key fill one partition's open batch, then move to the next partition (KIP-480), which yields few
+//! large batches.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::Duration;
@@ -20,40 +19,39 @@ use super::placement::Placement;
 use super::record::OutgoingRecord;
 use crate::topic_partition::TopicPartition;
 
-/// Most batches of a partition under way while more are sent only if they are full: as many as go out at a time.
+/// With this many batches of a partition in flight, only full ones are sent. Matches the idempotent in-flight limit.
 const UNDER_WAY_MAX: usize = 5;
 
-/// A record that has been taken.
+/// A record that `send` has accepted.
 #[derive(Debug)]
 pub(super) struct AcceptedRecord {
     pub(super) record: OutgoingRecord,
-    /// What the record says, else when it was sent.
+    /// The record's own timestamp, or the send time.
     pub(super) timestamp: Timestamp,
-    /// When it must have its result.
     pub(super) deadline: Instant,
     pub(super) undelivered: Undelivered,
 }
 
-/// Some records of one partition, in order; not empty.
+/// A non-empty batch of one partition's records, in order.
 #[derive(Debug)]
 pub(super) struct Accumulated {
     pub(super) partition: TopicPartition,
     pub(super) builder: BatchBuilder,
     pub(super) records: Vec<Undelivered>,
-    /// That of the first record.
+    /// The first record's deadline.
     pub(super) deadline: Instant,
     lingers_until: Instant,
 }
 
-/// The batches that have not been sent, and how many are under way.
+/// The unsent batches, and the number in flight per partition.
 #[derive(Debug)]
 pub(super) struct Accumulator {
     codec: Codec,
     linger: Duration,
     open: BTreeMap<TopicPartition, Accumulated>,
-    /// These take no more records.
+    /// Batches that accept no more records.
     full: VecDeque<Accumulated>,
-    /// Without the partitions that have none.
+    /// Has no zero counts.
     under_way: HashMap<TopicPartition, usize>,
 }
 
@@ -68,8 +66,8 @@ impl Accumulator {
         }
     }
 
-    /// Adds a record behind the others of its partition. One that is larger than a batch should be gets one of its own:
-    /// compressed it may be allowed, and where it is not, no other is refused with it.
+    /// Appends a record to its partition's batch. An oversized record gets its own batch: it may fit once compressed,
+    /// and otherwise fails alone.
     pub(super) fn push(
         &mut self,
         accepted: AcceptedRecord,
@@ -101,7 +99,7 @@ impl Accumulator {
         self.close_beyond(&partition, bytes_max.saturating_sub(1));
     }
 
-    /// Takes the batches that are to go now, in order; they are under way then. With `at_once` none lingers.
+    /// Takes the ready batches, in order, and counts them as in flight. `at_once` ignores the linger time.
     pub(super) fn take_ready(&mut self, now: Instant, at_once: bool) -> Vec<Accumulated> {
         let at_once = at_once || self.under_way.is_empty();
         let mut ready: Vec<_> = self.full.drain(..).collect();
@@ -116,7 +114,7 @@ impl Accumulator {
         ready
     }
 
-    /// A batch of this partition has its result.
+    /// Records that one of the partition's batches has its result.
     pub(super) fn settle(&mut self, partition: &TopicPartition) {
         if let Some(batches) = self.under_way.get_mut(partition) {
             *batches -= 1;
@@ -126,14 +124,14 @@ impl Accumulator {
         }
     }
 
-    /// When the next batch has lingered long enough; `None` where only a record or a result changes anything.
+    /// The earliest linger expiry; `None` if only a new record or a result can make a batch ready.
     pub(super) fn next_due(&self) -> Option<Instant> {
         let open = self.open.iter();
         let waiting = open.filter(|(partition, _)| !is_busy(&self.under_way, partition));
         waiting.map(|(_, batch)| batch.lingers_until).min()
     }
 
-    /// The partition for a record without a key: that of the open batch, while there is one that takes it.
+    /// Chooses the partition for a record without a key, keeping the current one while its open batch has space.
     fn sticky(
         &mut self,
         topic: &TopicName,
@@ -142,7 +140,7 @@ impl Accumulator {
     ) -> TopicPartition {
         let current = of_topic(topic, placement.sticky());
         self.close_beyond(&current, room_before);
-        // Behind a partition that is slow or without a leader nobody waits who need not.
+        // Skip a slow or leaderless partition.
         if self.open.contains_key(&current) && !is_busy(&self.under_way, &current) {
             return current;
         }
@@ -150,7 +148,7 @@ impl Accumulator {
         of_topic(topic, placement.sticky())
     }
 
-    /// Closes the partition's batch, where it has more bytes than these.
+    /// Closes the partition's open batch if it exceeds `bytes`.
     fn close_beyond(&mut self, partition: &TopicPartition, bytes: usize) {
         let is_beyond = |batch: &Accumulated| batch.builder.plain_bytes() > bytes;
         if self.open.get(partition).is_some_and(is_beyond) {

@@ -1,4 +1,4 @@
-//! What becomes of a record.
+//! The result of writing a record.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -10,20 +10,20 @@ use super::memory::Room;
 use crate::batch_producer::{Delivered, ProduceError};
 use crate::topic_partition::TopicPartition;
 
-/// Where a record went.
+/// Where a record was written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordMetadata {
     /// The partition that it was sent to.
     pub partition: TopicPartition,
-    /// Its offset; `None` where no acknowledgement was asked for: it was sent, and that is all that is known.
+    /// The record's offset; `None` if no acknowledgement was requested.
     pub offset: Option<Offset>,
-    /// What the acknowledgement promises; `None` without one.
+    /// The durability that the acknowledgement guarantees; `None` without one.
     pub durability: Option<Durability>,
-    /// Whether an earlier attempt had written it. It is there once all the same.
+    /// Whether an earlier attempt had written the record. It is still stored only once.
     pub duplicate: bool,
 }
 
-/// Waits for the result of one record. Dropping it changes nothing for the record.
+/// A future that resolves to one record's result. Dropping it does not cancel the record.
 #[derive(Debug)]
 pub struct Delivery {
     result: oneshot::Receiver<Result<RecordMetadata, ProduceError>>,
@@ -40,7 +40,7 @@ impl Future for Delivery {
 }
 
 impl RecordMetadata {
-    /// That of the record at this place in a batch, counted from 0.
+    /// Metadata of the record at zero-based index `place` in a batch.
     pub(super) fn of(partition: &TopicPartition, batch: Delivered, place: u64) -> Self {
         let batch = match batch {
             Delivered::Acknowledged(batch) => Some(batch),
@@ -55,10 +55,10 @@ impl RecordMetadata {
     }
 }
 
-/// The other end: a record that has no result yet, with its room in memory.
+/// The sending half of a `Delivery`, with the record's memory permit.
 #[derive(Debug)]
 pub(super) struct Undelivered {
-    /// Between which flushes it came.
+    /// The interval between flushes in which the record was sent.
     pub(super) span: u64,
     result: oneshot::Sender<Result<RecordMetadata, ProduceError>>,
     _room: Room,
@@ -75,7 +75,7 @@ impl Undelivered {
         (undelivered, Delivery { result: receiver })
     }
 
-    /// Gives the result and the room back. Whoever no longer waits for it is not told.
+    /// Delivers the result, unless the delivery was dropped, and releases the permit.
     pub(super) fn complete(self, result: Result<RecordMetadata, ProduceError>) {
         let _ = self.result.send(result);
     }

@@ -1,4 +1,4 @@
-//! The task behind a producer: asks about topics, hands batches on as the accumulator has them ready, gives out results.
+//! The producer's task: fetches topic metadata, sends ready batches and delivers results.
 
 use std::collections::HashMap;
 use std::collections::hash_map::RandomState;
@@ -24,18 +24,17 @@ use crate::call_error::CallError;
 use crate::client::Client;
 use crate::topic_partition::TopicPartition;
 
-/// Most records taken before it is looked at what is ready.
+/// Maximum inputs handled between checks for ready batches.
 const INPUTS_MAX: usize = 1024;
-/// How long the task sleeps where nothing is to be done.
+/// Sleep time when no timer is pending.
 const IDLE: Duration = Duration::from_secs(3600);
 
-/// What the task is told.
 #[derive(Debug)]
 pub(super) enum Input {
     Record(AcceptedRecord),
-    /// To be told once everything before it has its result.
+    /// Notified once all earlier records have a result.
     Flush(oneshot::Sender<()>),
-    /// Nothing comes behind it.
+    /// Closes the queue.
     Close,
 }
 
@@ -110,12 +109,12 @@ impl Driver {
                 self.place(accepted);
             }
             Input::Flush(done) => self.flushes.flush(done),
-            // What was sent before is still received.
+            // Inputs already queued are still received.
             Input::Close => self.queue.close(),
         }
     }
 
-    /// Adds a record to its batch, or has it wait until its topic is known.
+    /// Adds a record to its batch, or queues it until its topic's metadata is known.
     fn place(&mut self, accepted: AcceptedRecord) {
         let now = Instant::now();
         let name = &accepted.record.topic;
@@ -138,7 +137,7 @@ impl Driver {
         }
     }
 
-    /// Takes in what a broker says of a topic.
+    /// Handles a topic metadata response.
     fn hear(&mut self, name: TopicName, answer: Result<TopicShape, CallError>) {
         let Some(topic) = self.topics.get_mut(&name) else {
             return;
@@ -152,7 +151,7 @@ impl Driver {
             }
             Err(error) if error.is_passing() => {
                 topic.miss(error);
-                // Else the next record asks.
+                // Otherwise the next record triggers the retry.
                 if !topic.waiting.is_empty()
                     && let Some(after) = topic.ask(Instant::now())
                 {
@@ -161,7 +160,7 @@ impl Driver {
                 }
             }
             Err(error) => {
-                // The next record asks anew.
+                // The next record triggers a new request.
                 let topic = self.topics.remove(&name);
                 for accepted in topic.into_iter().flat_map(|topic| topic.waiting) {
                     self.give_up(accepted, error.clone());
@@ -223,7 +222,7 @@ impl Driver {
         }
     }
 
-    /// Gives up the records whose topic has not become known in time.
+    /// Fails the records whose deadline passed while they waited for topic metadata.
     fn expire(&mut self) {
         let now = Instant::now();
         let (address, timeout) = (self.client.address(), self.settings.delivery_timeout);
@@ -251,7 +250,7 @@ impl Driver {
         self.flushes.finish(span);
     }
 
-    /// When there is something to do that nothing else tells of.
+    /// The earliest deadline or linger expiry.
     fn wakes_at(&self) -> Instant {
         let waiting = self.topics.values();
         let deadlines = waiting.filter_map(|topic| Some(topic.waiting.front()?.deadline));
@@ -260,7 +259,7 @@ impl Driver {
     }
 }
 
-/// Asks how a topic is, after a while; a missing one is created, where brokers do that.
+/// Fetches a topic's metadata after a delay. Creates a missing topic if the broker allows that.
 async fn ask(
     client: Client,
     name: TopicName,
@@ -272,7 +271,7 @@ async fn ask(
         Ok(partitions) => partitions,
         Err(error) => return (name, Err(error)),
     };
-    // Only this call tells the limit. Without it the default is taken to hold.
+    // Only this call returns the size limit. If it fails, `batch_bytes` alone applies.
     let described = admin.get_topic(name.as_str()).await.ok();
     let batch_bytes_max =
         described.and_then(|topic| topic.config("max.message.bytes")?.parse().ok());

@@ -1,27 +1,27 @@
-//! Who waits until all that was sent before has its result. Pure: no I/O, no clock.
+//! Tracks pending flushes. Pure: no I/O, no clock.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use tokio::sync::oneshot;
 
-/// Counts the records without a result by span: what comes between two flushes.
+/// Counts the records without a result per span, the interval between two flushes.
 #[derive(Debug, Default)]
 pub(super) struct Flushes {
     span: u64,
-    /// None of these is 0.
+    /// Has no zero counts.
     unfinished: BTreeMap<u64, usize>,
-    /// Each with the last span that it waits for.
+    /// Each flush with the last span that it waits for.
     waiting: VecDeque<(u64, oneshot::Sender<()>)>,
 }
 
 impl Flushes {
-    /// Counts a record that has come; returns its span.
+    /// Counts a new record and returns its span.
     pub(super) fn begin(&mut self) -> u64 {
         *self.unfinished.entry(self.span).or_default() += 1;
         self.span
     }
 
-    /// A record of this span has its result.
+    /// Records that one record of `span` has its result.
     pub(super) fn finish(&mut self, span: u64) {
         if let Some(records) = self.unfinished.get_mut(&span) {
             *records -= 1;
@@ -32,14 +32,14 @@ impl Flushes {
         }
     }
 
-    /// Tells `done` once every record that has come so far has its result.
+    /// Notifies `done` once every record counted so far has its result.
     pub(super) fn flush(&mut self, done: oneshot::Sender<()>) {
         self.waiting.push_back((self.span, done));
         self.span += 1;
         self.tell();
     }
 
-    /// Whether anybody waits.
+    /// Whether a flush is pending.
     pub(super) fn is_awaited(&self) -> bool {
         !self.waiting.is_empty()
     }
@@ -53,7 +53,7 @@ impl Flushes {
         let first = self.unfinished.keys().next().copied();
         let is_over = |span: u64| first.is_none_or(|first| first > span);
         while let Some((_, done)) = self.waiting.pop_front_if(|(span, _)| is_over(*span)) {
-            // Whoever no longer waits is not told.
+            // The caller may have stopped waiting.
             let _ = done.send(());
         }
     }

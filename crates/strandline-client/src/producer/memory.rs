@@ -1,21 +1,19 @@
-//! How many bytes of records without a result there may be.
+//! Limits the memory of records without a result.
 
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// What a record takes beside its bytes, about: its place in a batch and its result. So records without a value are
-/// bounded, too.
+/// Approximate overhead per record for its batch slot and result. It also bounds the number of empty records.
 const RECORD_BYTES: usize = 256;
 
-/// Bounds the records without a result.
 #[derive(Debug)]
 pub(super) struct Memory {
     bytes: Arc<Semaphore>,
     bytes_max: u32,
 }
 
-/// A record's room in memory, given back when dropped.
+/// A record's memory reservation, released on drop.
 #[derive(Debug)]
 pub(super) struct Room {
     _bytes: Option<OwnedSemaphorePermit>,
@@ -30,8 +28,7 @@ impl Memory {
         }
     }
 
-    /// Waits for room for a record of this size; first come, first served. One that is larger than all there is waits
-    /// until it is alone.
+    /// Reserves memory for a record, in FIFO order. A record larger than the limit waits until no other is pending.
     pub(super) async fn reserve(&self, record_bytes: usize) -> Room {
         let bytes = u32::try_from(record_bytes.saturating_add(RECORD_BYTES));
         let bytes = bytes.unwrap_or(u32::MAX).min(self.bytes_max);

@@ -4,17 +4,17 @@ use bytes::Bytes;
 use model::batch::RecordHeader;
 use model::{PartitionIndex, Timestamp, TopicName};
 
-/// Most bytes that a record takes in a batch beside its key, value and headers: its attributes and seven varints.
+/// Maximum encoding overhead of a record: its attributes and seven varints.
 const FRAME_BYTES_MAX: usize = 40;
-/// The same for a header: two varints.
+/// Maximum encoding overhead of a header: two varints.
 const HEADER_FRAME_BYTES_MAX: usize = 10;
 
 /// A record to write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutgoingRecord {
-    /// The topic that it goes to.
+    /// The destination topic.
     pub topic: TopicName,
-    /// The partition; `None`: by its key, without one wherever a batch is open.
+    /// The partition. With `None`, the key selects it; records without a key join an open batch.
     pub partition: Option<PartitionIndex>,
     /// The key; `None` is null, which differs from empty.
     pub key: Option<Bytes>,
@@ -22,12 +22,12 @@ pub struct OutgoingRecord {
     pub value: Option<Bytes>,
     /// The headers, in order. Keys may repeat.
     pub headers: Vec<RecordHeader>,
-    /// When it was created; `None`: when it is sent.
+    /// The creation time; `None` uses the send time.
     pub timestamp: Option<Timestamp>,
 }
 
 impl OutgoingRecord {
-    /// A record for a topic, with nothing in it yet.
+    /// Creates an empty record for a topic.
     pub fn new(topic: TopicName) -> Self {
         Self {
             topic,
@@ -39,7 +39,7 @@ impl OutgoingRecord {
         }
     }
 
-    /// Sends it to this partition, whatever its key.
+    /// Sets the partition, overriding the key's.
     #[must_use]
     pub fn partition(self, partition: PartitionIndex) -> Self {
         Self {
@@ -48,7 +48,7 @@ impl OutgoingRecord {
         }
     }
 
-    /// Gives it a key. Records of one key go to one partition, and are read in the order in which they were sent.
+    /// Sets the key. Records with the same key go to the same partition and are read in send order.
     #[must_use]
     pub fn key(self, key: impl Into<Bytes>) -> Self {
         Self {
@@ -57,7 +57,7 @@ impl OutgoingRecord {
         }
     }
 
-    /// Gives it a value.
+    /// Sets the value.
     #[must_use]
     pub fn value(self, value: impl Into<Bytes>) -> Self {
         Self {
@@ -66,7 +66,7 @@ impl OutgoingRecord {
         }
     }
 
-    /// Adds a header behind the others.
+    /// Appends a header.
     #[must_use]
     pub fn header(mut self, key: impl Into<Bytes>, value: impl Into<Bytes>) -> Self {
         self.headers.push(RecordHeader {
@@ -76,7 +76,7 @@ impl OutgoingRecord {
         self
     }
 
-    /// Says when it was created.
+    /// Sets the creation time.
     #[must_use]
     pub fn timestamp(self, timestamp: Timestamp) -> Self {
         Self {
@@ -85,7 +85,7 @@ impl OutgoingRecord {
         }
     }
 
-    /// Most bytes that it takes in a batch, before compression.
+    /// Upper bound of the encoded size, before compression.
     pub(super) fn bytes_max(&self) -> usize {
         let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
         let headers = self.headers.iter();
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_record_takes_more_bytes_in_a_batch_than_were_reckoned() {
+    fn no_record_takes_more_bytes_in_a_batch_than_estimated() {
         let topic = || TopicName::new("t").unwrap();
         let value = vec![0; 3 << 20];
         let full = OutgoingRecord::new(topic())
@@ -114,7 +114,7 @@ mod tests {
         for record in [OutgoingRecord::new(topic()), full] {
             let mut builder = BatchBuilder::new(Codec::None);
             let (key, value) = (record.key.as_deref(), record.value.as_deref());
-            // The widest difference of timestamps that there is.
+            // The largest possible timestamp delta.
             builder.push(Timestamp::from_millis(0), None, None, &[]);
             let before = builder.plain_bytes();
             let late = Timestamp::from_millis(i64::MAX);

@@ -1,4 +1,4 @@
-//! Tests of the producer as a whole, where no broker answers.
+//! Tests of the producer against a broker that never responds.
 
 use futures_util::FutureExt;
 use model::TopicName;
@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use super::*;
 
 const TIME: Duration = Duration::from_millis(400);
-/// Long after every record must have its result.
+/// Well past every record's deadline.
 const LATE: Duration = Duration::from_secs(5);
 
 fn record() -> OutgoingRecord {
@@ -17,7 +17,7 @@ fn record() -> OutgoingRecord {
 
 #[tokio::test]
 async fn records_end_in_time_and_no_more_are_taken_than_memory_holds() {
-    // It takes the connection, as a broker that is stopped does, and says nothing.
+    // Accepts the connection but never responds, like a paused broker.
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let client = Client::connect(&silent.local_addr().unwrap().to_string()).unwrap();
     let settings = ProducerSettings {
@@ -29,7 +29,7 @@ async fn records_end_in_time_and_no_more_are_taken_than_memory_holds() {
     let mut deliveries = Vec::new();
     for _ in 0..3 {
         let sent = producer.send(record()).now_or_never();
-        deliveries.push(sent.expect("there is room for it").unwrap());
+        deliveries.push(sent.expect("memory is available").unwrap());
     }
     assert!(producer.send(record()).now_or_never().is_none());
     timeout(LATE, producer.flush()).await.unwrap();
@@ -40,7 +40,7 @@ async fn records_end_in_time_and_no_more_are_taken_than_memory_holds() {
             "{ended:?}"
         );
     }
-    // They have given their room back.
+    // Their memory is released.
     let sent = producer.send(record()).now_or_never().unwrap();
     let clone = producer.clone();
     timeout(LATE, producer.close()).await.unwrap().unwrap();

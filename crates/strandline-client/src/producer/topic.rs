@@ -1,4 +1,4 @@
-//! What is known of a topic, and the records that wait until it is. Pure: no I/O; the time is given.
+//! A topic's cached metadata and the records that wait for it. Pure: no I/O; the caller supplies the time.
 
 use std::collections::VecDeque;
 use std::num::NonZeroU32;
@@ -10,36 +10,36 @@ use super::accumulator::AcceptedRecord;
 use super::placement::Placement;
 use crate::call_error::CallError;
 
-/// How long it is believed that a topic is as it was: a growing one is noticed then (Kafka's `metadata.max.age.ms`).
+/// How long metadata is cached, and so how soon new partitions are used (Kafka's `metadata.max.age.ms`).
 const AGE_MAX: Duration = Duration::from_secs(300);
-/// How soon a broker is asked again that could not tell.
+/// Delay before a failed metadata request is retried.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 
-/// How a topic is, as a broker says.
+/// Topic metadata from a broker.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TopicShape {
     pub(super) partitions: NonZeroU32,
-    /// Its `max.message.bytes`; `None` where that is not known.
+    /// The topic's `max.message.bytes`, if known.
     pub(super) batch_bytes_max: Option<usize>,
 }
 
 /// A topic that records are sent to.
 #[derive(Debug)]
 pub(super) struct Topic {
-    /// `None` until its shape is known.
+    /// `None` until the metadata is known.
     pub(super) placement: Option<Placement>,
-    /// For want of a placement. In order.
+    /// Records that wait for the metadata, in order.
     pub(super) waiting: VecDeque<AcceptedRecord>,
-    /// Why its shape is not known.
+    /// The error of the last metadata request.
     pub(super) setback: Option<CallError>,
     is_being_asked: bool,
-    /// Until when what is known is believed.
+    /// When the cached metadata expires.
     fresh_until: Instant,
     first_turn: u32,
 }
 
 impl Topic {
-    /// `first_turn` chooses where records without a key begin.
+    /// `first_turn` selects the first partition for records without a key.
     pub(super) fn new(now: Instant, first_turn: u32) -> Self {
         Self {
             placement: None,
@@ -51,7 +51,8 @@ impl Topic {
         }
     }
 
-    /// How soon a broker is to be asked; `None` where none is. Says so once: until there is an answer, it is being asked.
+    /// Marks a metadata request as pending and returns its delay; `None` if the cache is fresh or a request is already
+    /// pending.
     pub(super) fn ask(&mut self, now: Instant) -> Option<Duration> {
         if self.is_being_asked || self.fresh_until > now {
             return None;
@@ -63,7 +64,7 @@ impl Topic {
         })
     }
 
-    /// Takes in its shape; returns the records that have waited for it.
+    /// Stores the metadata and returns the records that waited for it.
     pub(super) fn learn(
         &mut self,
         shape: TopicShape,
@@ -71,7 +72,7 @@ impl Topic {
         now: Instant,
     ) -> VecDeque<AcceptedRecord> {
         let allowed = shape.batch_bytes_max.unwrap_or(usize::MAX);
-        // What cannot be compressed grows a little when that is tried.
+        // Compression slightly enlarges incompressible data.
         let bytes_max = (allowed - allowed / 16).min(batch_bytes);
         self.placement = Some(match self.placement {
             Some(placement) => placement.updated(shape.partitions, bytes_max),
@@ -83,18 +84,18 @@ impl Topic {
         std::mem::take(&mut self.waiting)
     }
 
-    /// There was no answer. What was known is believed until there is one.
+    /// Records a failed request. The cached metadata stays in use.
     pub(super) fn miss(&mut self, cause: CallError) {
         self.setback = Some(cause);
         self.is_being_asked = false;
     }
 
-    /// A broker has said something that does not fit what is known.
+    /// Expires the cache after a response that contradicts it.
     pub(super) fn doubt(&mut self, now: Instant) {
         self.fresh_until = now;
     }
 
-    /// Takes out a record whose time has come.
+    /// Pops the first record if it is past its deadline.
     pub(super) fn pop_expired(&mut self, now: Instant) -> Option<AcceptedRecord> {
         self.waiting.pop_front_if(|first| first.deadline <= now)
     }
@@ -110,7 +111,7 @@ mod tests {
     };
 
     #[test]
-    fn a_topic_is_asked_about_once_then_when_what_is_known_is_old_or_in_doubt() {
+    fn metadata_is_requested_once_and_again_when_expired_or_invalidated() {
         let now = Instant::now();
         let mut topic = Topic::new(now, 0);
         assert_eq!(topic.ask(now), Some(Duration::ZERO));
@@ -124,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_setback_a_broker_is_not_asked_at_once_and_what_was_known_still_holds() {
+    fn a_failed_request_delays_the_retry_and_keeps_the_cache() {
         let now = Instant::now();
         let mut topic = Topic::new(now, 0);
         topic.learn(SHAPE, 5000, now);

@@ -1,4 +1,4 @@
-//! One open stream of numbered batches to one broker. A task of its own hands on what comes back.
+//! One stream of sequenced batches to one broker. A separate task forwards its responses.
 
 use std::collections::VecDeque;
 use std::future::ready;
@@ -19,18 +19,18 @@ use crate::calling::Producers;
 use crate::severing::Severing;
 use crate::topic_partition::TopicPartition;
 
-/// What a connection, or who was asked of a topic, tells.
+/// A notification from a connection or a partition count lookup.
 #[derive(Debug)]
 pub(super) enum Event {
     /// Results, in the order of the batches.
     Results(u64, Vec<v1::ProduceResult>),
-    /// How many partitions a topic has, or why that is not known.
+    /// A topic's partition count, or the lookup error.
     Partitions(TopicName, Result<NonZeroU32, CallError>),
-    /// It is over; `None` where the broker ended it.
+    /// The stream ended; `None` if the broker ended it without an error.
     Ended(u64, Option<Status>),
 }
 
-/// A batch on a connection: whose, and which of its lane.
+/// A batch's partition and its id in that partition's queue.
 pub(super) type Sent = (TopicPartition, u64);
 
 /// One open stream. Dropping it closes the connection.
@@ -38,14 +38,14 @@ pub(super) type Sent = (TopicPartition, u64);
 pub(super) struct Connection {
     pub(super) number: u64,
     pub(super) address: String,
-    /// The only partition whose batches it takes, where that held others up.
+    /// Set if the connection is dedicated to one partition that blocked others.
     pub(super) only: Option<TopicPartition>,
     _severing: Severing,
     outbound: mpsc::UnboundedSender<v1::ProduceStreamRequest>,
     gate: Arc<Gate>,
-    /// The number on the stream of the first batch without a result.
+    /// Stream index of the first batch without a result.
     first: u64,
-    /// Since when that one is the first.
+    /// When that batch became the first.
     first_since: Instant,
     sent: VecDeque<Sent>,
 }
@@ -82,7 +82,7 @@ impl Connection {
                     }
                 }
             };
-            // Where the producer is gone, nobody minds.
+            // The producer may have been dropped.
             let _ = events.send(Event::Ended(number, ended));
         });
         Self {
@@ -103,11 +103,11 @@ impl Connection {
             self.first_since = Instant::now();
         }
         self.sent.push_back(sent);
-        // Where the stream has just broken, its end is the next thing that it tells.
+        // If the stream just broke, the next event reports that.
         let _ = self.outbound.send(message);
     }
 
-    /// Whose batch a result is for; `None` where it is for none that is next.
+    /// Pops the batch that a result belongs to; `None` if the result is out of order.
     pub(super) fn answered(&mut self, number: i64) -> Option<Sent> {
         if u64::try_from(number) != Ok(self.first) {
             return None;
@@ -117,13 +117,13 @@ impl Connection {
         self.sent.pop_front()
     }
 
-    /// The partition whose answer is waited for, and since when.
+    /// The partition whose result is next, and when the wait began.
     pub(super) fn waits_for(&self) -> Option<(&TopicPartition, Instant)> {
         let (partition, _) = self.sent.front()?;
         Some((partition, self.first_since))
     }
 
-    /// Whether batches of other partitions wait behind that answer.
+    /// Whether batches of other partitions wait for that result.
     pub(super) fn holds_others_up(&self) -> bool {
         let first = self.sent.front().map(|(partition, _)| partition);
         self.sent
@@ -131,13 +131,13 @@ impl Connection {
             .any(|(partition, _)| Some(partition) != first)
     }
 
-    /// The number of the batch that is to be answered next; `None` where none is.
+    /// Stream index of the first batch without a result, if any.
     pub(super) fn first(&self) -> Option<i64> {
         let has_any = !self.sent.is_empty();
         has_any.then(|| i64::try_from(self.first).ok()).flatten()
     }
 
-    /// Ends it: the batches without a result, and whether each had left for the network.
+    /// Closes the connection. Returns the batches without a result, and whether each was passed to the network.
     pub(super) fn abandon(self) -> Vec<(Sent, bool)> {
         let left = self.gate.shut();
         let numbered = (self.first..).zip(self.sent);

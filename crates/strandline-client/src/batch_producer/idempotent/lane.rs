@@ -1,15 +1,15 @@
-//! One partition's batches between queue and result: their sequence numbers, attempts and order. Pure: no I/O, no clock.
+//! Sequence numbers, retries and ordering of one partition's pending batches. Pure: no I/O, no clock.
 //!
-//! Batches are numbered when they are first sent and keep their numbers in every attempt, so the broker writes each once
-//! (KIP-98). At most [`IN_FLIGHT_MAX`] are under way, one until the first is acknowledged: a partition that knows nothing
-//! of the producer takes any number for its first. After a failed attempt nothing is sent until every batch under way has
-//! its answer; then all go out again in their order.
+//! A batch gets its sequence number when first sent and keeps it on retries, so the broker writes it once (KIP-98). At
+//! most [`IN_FLIGHT_MAX`] batches are in flight, and only one until the first is acknowledged, because a partition
+//! accepts any first sequence from an unknown producer. After a failed attempt, sending pauses until every in-flight
+//! batch has a result; then all are resent in order.
 //!
-//! A batch that ends without being written leaves a gap, behind which the broker takes nothing. Once nothing is under way
-//! any more, the next batch takes its number, where every attempt of it and of those behind it was refused. Else the
-//! epoch is raised and the numbers begin again at 0 (KIP-360). A batch of which it is not certain that no attempt was
-//! written is not renumbered: that could write it twice. Its outcome is unknown. Behind the last epoch nothing more is
-//! sent: with a number used before, a batch would be taken for the one that bore it.
+//! A batch that fails without being written leaves a gap, after which the broker accepts nothing. Once nothing is in
+//! flight, the next batch reuses its sequence number if every attempt of it and of all later batches was refused.
+//! Otherwise the epoch is bumped and sequences restart at 0 (KIP-360). A batch that may have been written is never
+//! renumbered, which could write it twice; its outcome is unknown. After the last epoch nothing is sent, because the
+//! broker would treat a reused number as a duplicate.
 
 use std::collections::VecDeque;
 
@@ -25,36 +25,36 @@ use crate::call_error::CallError;
 use crate::refusal::Refusal;
 use crate::wire::Problem;
 
-/// Most batches of a partition under way: as many as the broker remembers.
+/// Maximum in-flight batches per partition: as many as the broker remembers for deduplication.
 const IN_FLIGHT_MAX: usize = 5;
 
 /// One partition's batches that have no result yet.
 #[derive(Debug, Default)]
 pub(super) struct Lane {
-    /// In order: those under way first.
+    /// In order, in-flight batches first.
     batches: VecDeque<Waiting>,
     next_id: u64,
     epoch: i16,
     next_sequence: i32,
     /// Whether the partition has acknowledged a batch of this epoch.
     is_known: bool,
-    /// Nothing is sent until every batch under way has its answer.
+    /// Sending is paused until every in-flight batch has a result.
     is_stalled: bool,
-    /// A batch with a number was not written: those behind it need others.
+    /// A sequenced batch was not written, so later ones must be renumbered.
     gap: Option<Gap>,
-    /// Whether what stands behind a failed batch is to fail too.
+    /// Whether a failed batch also fails all later ones.
     stops_at_failure: bool,
     has_stopped: bool,
-    /// There is no epoch left.
+    /// The epochs are exhausted.
     is_used_up: bool,
 }
 
-/// What is known of the numbers that a gap has left unused.
+/// What is known about the sequence numbers from a gap onward.
 #[derive(Clone, Copy, Debug)]
 enum Gap {
-    /// None from this one on was written.
+    /// No sequence from this one onward was written.
     From(i32),
-    /// Some may have been.
+    /// Some may have been written.
     Unknown,
 }
 
@@ -64,7 +64,7 @@ struct Waiting {
     in_flight: InFlight,
     stamp: Option<(i16, i32)>,
     is_under_way: bool,
-    /// An attempt had no answer.
+    /// An attempt has an unknown outcome.
     may_be_written: bool,
 }
 
@@ -76,7 +76,6 @@ impl Lane {
         }
     }
 
-    /// Adds a batch behind the others.
     pub(super) fn push(&mut self, in_flight: InFlight) {
         if self.is_used_up {
             return in_flight.complete(Err(ProduceError::UsedUp));
@@ -99,17 +98,16 @@ impl Lane {
         self.batches.is_empty()
     }
 
-    /// Whether any batch is under way.
     pub(super) fn is_under_way(&self) -> bool {
         self.batches.iter().any(|batch| batch.is_under_way)
     }
 
-    /// Whether an attempt has failed, and others are under way still.
+    /// Whether an attempt has failed while others are still in flight.
     pub(super) fn is_stalled(&self) -> bool {
         self.is_stalled
     }
 
-    /// When the first batch must have its result.
+    /// The earliest delivery deadline.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.batches
             .iter()
@@ -117,7 +115,7 @@ impl Lane {
             .min()
     }
 
-    /// The next batch to send: its id and its message. `None` where nothing may be sent now.
+    /// Returns the id and message of the next batch; `None` if nothing may be sent now.
     pub(super) fn send(&mut self, producer: ProducerId) -> Option<(u64, v1::ProduceStreamRequest)> {
         let under_way = self
             .batches
@@ -144,13 +142,11 @@ impl Lane {
         Some((batch.id, batch.in_flight.batch.message(model::Acks::Quorum)))
     }
 
-    /// Takes in what the broker says of a batch. Returns whether an attempt has failed that is worth another one.
-    ///
-    /// # Errors
-    /// What is wrong with the answer.
+    /// Handles a batch's result. Returns whether the attempt failed with a retryable error. Fails if the result is
+    /// malformed.
     pub(super) fn settle(&mut self, id: u64, result: v1::ProduceResult) -> Result<bool, Problem> {
         let Some(at) = self.batches.iter().position(|batch| batch.id == id) else {
-            // It was given up; what was behind it may go on.
+            // The batch already expired; later ones may continue.
             self.recover();
             return Ok(false);
         };
@@ -182,7 +178,7 @@ impl Lane {
             return true;
         }
         if is_out_of_order {
-            // The batch before it was not written: it goes out again, or there is a gap.
+            // The previous batch was not written: either it is retried or there is a gap.
             batch.in_flight.setback = Some(CallError::Refused(refusal));
             self.is_stalled = true;
             if !is_behind_another {
@@ -205,7 +201,7 @@ impl Lane {
         } else {
             let begins = batch.stamp.filter(|_| !is_unknown);
             let gap = begins.map_or(Gap::Unknown, |(_, sequence)| Gap::From(sequence));
-            // Those behind it had no chance: where the first one begins, all do.
+            // Later batches could not have been written, so the gap starts at the first failure.
             self.gap = match (self.gap, gap) {
                 (Some(Gap::From(first)), Gap::From(_)) => Some(Gap::From(first)),
                 (None, gap) => Some(gap),
@@ -218,15 +214,15 @@ impl Lane {
         false
     }
 
-    /// A batch was written, perhaps behind a gap: a partition that has forgotten the producer takes any number. Then the
-    /// numbers from the gap on are not unused.
+    /// Records that a batch was written, possibly after a gap: a partition that has forgotten the producer accepts any
+    /// sequence. The numbers from the gap onward then cannot be reused.
     fn note_written(&mut self) {
         if let Some(gap) = &mut self.gap {
             *gap = Gap::Unknown;
         }
     }
 
-    /// The stream broke. These had left and have no answer; others that were to leave have not.
+    /// Handles a broken stream. `had_left` says which in-flight batches were passed to the network.
     pub(super) fn lose(&mut self, had_left: impl Fn(u64) -> bool, cause: &CallError) {
         for batch in self.batches.iter_mut().filter(|batch| batch.is_under_way) {
             batch.is_under_way = false;
@@ -237,14 +233,14 @@ impl Lane {
         self.recover();
     }
 
-    /// Notes what stands in the way of those that were not sent.
+    /// Records `cause` as the last error of the unsent batches.
     pub(super) fn hinder(&mut self, cause: &CallError) {
         for batch in self.batches.iter_mut().filter(|batch| !batch.is_under_way) {
             batch.in_flight.setback = Some(cause.clone());
         }
     }
 
-    /// Gives up the batches whose time has come. Whether any of them was under way.
+    /// Fails the batches past their deadline. Returns whether any was in flight.
     pub(super) fn expire(&mut self, now: Instant) -> bool {
         let mut was_under_way = false;
         while let Some(at) = self
@@ -260,13 +256,13 @@ impl Lane {
                 self.gap = Some(Gap::Unknown);
                 self.is_stalled = true;
             }
-            // Those behind it end with it, also where it was never sent.
+            // Later batches fail with it, even if it was never sent.
             self.is_stalled |= self.stops_at_failure;
             self.has_stopped |= self.stops_at_failure;
             if batch.is_under_way || batch.may_be_written {
                 let cause = match batch.in_flight.setback.as_ref() {
                     Some(setback) => setback.to_string(),
-                    None => "no result came in time".to_owned(),
+                    None => "no result within the delivery timeout".to_owned(),
                 };
                 batch.in_flight.complete(Err(ProduceError::unknown(cause)));
             } else {
@@ -277,7 +273,7 @@ impl Lane {
         was_under_way
     }
 
-    /// Once nothing is under way, all that is left may go out again.
+    /// Once nothing is in flight, resolves any gap and resumes sending.
     fn recover(&mut self) {
         if !self.is_stalled || self.is_under_way() {
             return;
@@ -286,7 +282,7 @@ impl Lane {
         if self.has_stopped {
             for batch in self.batches.drain(..) {
                 let error = match batch.may_be_written {
-                    true => ProduceError::unknown("a batch before it failed"),
+                    true => ProduceError::unknown("an earlier batch failed"),
                     false => ProduceError::BehindFailed,
                 };
                 batch.in_flight.complete(Err(error));
@@ -296,8 +292,7 @@ impl Lane {
         let is_certain = !self.batches.iter().any(|batch| batch.may_be_written);
         for batch in std::mem::take(&mut self.batches) {
             if batch.may_be_written {
-                let cause =
-                    "an attempt to write it had no answer, and a batch before it was not written";
+                let cause = "an attempt got no response, and an earlier batch was not written";
                 batch.in_flight.complete(Err(ProduceError::unknown(cause)));
             } else {
                 self.batches.push_back(Waiting {

@@ -1,6 +1,5 @@
-//! Records for which nobody has named a partition: where they go is decided here, once it is known how many partitions
-//! there are. So they are numbered like all others. A missing topic is created for them first, where the broker does
-//! that.
+//! Assigns partitions to records that have none once the partition count is known, so that they get sequence numbers
+//! like all others. Creates a missing topic first if the broker allows that.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::num::NonZeroU32;
@@ -16,7 +15,7 @@ use crate::batch_producer::in_flight::InFlight;
 use crate::call_error::CallError;
 use crate::client::Client;
 
-/// How soon it is asked again.
+/// Delay before a lookup is retried.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 
 /// The records that wait for their partition.
@@ -24,9 +23,9 @@ const ASK_AGAIN: Duration = Duration::from_millis(100);
 pub(super) struct Placing {
     partitions: HashMap<TopicName, NonZeroU32>,
     waiting: VecDeque<InFlight>,
-    /// Of which it is being asked how many partitions they have.
+    /// Topics with a partition count lookup in progress.
     asking: BTreeSet<TopicName>,
-    /// Where the next record without a key goes.
+    /// Round-robin counter for records without a key.
     turn: u32,
 }
 
@@ -35,7 +34,7 @@ impl Placing {
         self.waiting.is_empty()
     }
 
-    /// When the first one must have its result.
+    /// The earliest delivery deadline.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.waiting
             .iter()
@@ -43,7 +42,7 @@ impl Placing {
             .min()
     }
 
-    /// Takes a batch; returns it placed, where it is known how many partitions there are.
+    /// Returns the batch with a partition if the partition count is known; otherwise queues it.
     pub(super) fn take(
         &mut self,
         in_flight: InFlight,
@@ -61,7 +60,7 @@ impl Placing {
         None
     }
 
-    /// Takes in how many partitions a topic has, or why that is not known; returns the batches that are placed now.
+    /// Handles a lookup's result. Returns the batches that now have a partition.
     pub(super) fn hear(
         &mut self,
         topic: &TopicName,
@@ -104,14 +103,14 @@ impl Placing {
         }
     }
 
-    /// Notes what stands in the way of those that wait.
+    /// Records `cause` as the last error of the waiting batches.
     pub(super) fn hinder(&mut self, cause: &CallError) {
         for in_flight in &mut self.waiting {
             in_flight.setback = Some(cause.clone());
         }
     }
 
-    /// Gives up the batches whose time has come.
+    /// Fails the batches past their deadline.
     pub(super) fn expire(&mut self, now: Instant) {
         let waiting = std::mem::take(&mut self.waiting);
         for in_flight in waiting {
@@ -123,7 +122,7 @@ impl Placing {
         }
     }
 
-    /// `None` where the record cannot be a batch: that is its result.
+    /// Fails the record and returns `None` if it does not fit in a batch.
     fn place(&mut self, mut in_flight: InFlight, partitions: NonZeroU32) -> Option<InFlight> {
         let turn = PartitionIndex::new(self.turn % partitions);
         match in_flight.batch.place(partitions, turn) {
@@ -141,7 +140,7 @@ impl Placing {
     }
 }
 
-/// Asks how many partitions a topic has, after a while.
+/// Looks up a topic's partition count after a delay.
 async fn ask(
     client: Client,
     topic: TopicName,
@@ -150,6 +149,6 @@ async fn ask(
 ) {
     sleep(after).await;
     let answer = client.admin().partitions_to_produce_to(&topic).await;
-    // Where the producer is gone, nobody minds.
+    // The producer may have been dropped.
     let _ = tell.send(Event::Partitions(topic, answer));
 }

@@ -1,4 +1,4 @@
-//! Tests of the task as a whole.
+//! Tests of the idempotent producer's task.
 
 use bytes::Bytes;
 use model::batch::{BatchBuilder, Codec};
@@ -10,10 +10,10 @@ use super::*;
 use crate::batch_producer::window::Window;
 use crate::batch_producer::{BatchDelivery, BatchProducer, OutgoingBatch};
 
-/// How long a batch may take.
+/// The delivery timeout.
 const TIME: Duration = Duration::from_millis(800);
 
-/// Long before a connection without a word is given up.
+/// Much shorter than the timeout of a silent connection.
 const SOON: Duration = Duration::from_secs(3);
 
 const PRODUCER: ProducerId = ProducerId::new(7);
@@ -34,8 +34,8 @@ fn batch_for(partition: u32) -> OutgoingBatch {
 }
 
 #[tokio::test]
-async fn batches_end_in_time_where_no_producer_id_is_to_be_had() {
-    // It takes the connection, as a broker that is stopped does, and says nothing.
+async fn batches_time_out_without_a_producer_id() {
+    // Accepts the connection but never responds, like a paused broker.
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let client = Client::connect(&silent.local_addr().unwrap().to_string()).unwrap();
     let settings = BatchProducerSettings {
@@ -45,7 +45,7 @@ async fn batches_end_in_time_where_no_producer_id_is_to_be_had() {
     let producer = BatchProducer::open(&client, settings);
     let began = Instant::now();
     let first = producer.send(batch()).await.unwrap();
-    // The second one comes while the id is asked for.
+    // The second batch arrives during the producer id request.
     sleep(TIME / 2).await;
     let second = producer.send(batch()).await.unwrap();
     for delivery in [first, second] {
@@ -71,7 +71,7 @@ fn result(number: i64, error: Option<v1::Error>) -> v1::ProduceResult {
     }
 }
 
-/// A task that nobody runs, without a broker.
+/// A driver that is not running and has no broker.
 fn driver() -> IdempotentDriver {
     let client = Client::connect("127.0.0.1:1").unwrap();
     let (_queue, batches) = mpsc::unbounded_channel();
@@ -85,14 +85,14 @@ async fn take(driver: &mut IdempotentDriver, partition: u32) -> BatchDelivery {
     delivery
 }
 
-/// The connections that the partitions' batches are under way on.
+/// Each partition's current connection.
 fn ways(driver: &IdempotentDriver) -> Vec<Option<u64>> {
     let routes = driver.lanes.values();
     routes.map(|route| route.connection).collect()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_partition_without_answers_holds_up_no_other_for_long() {
+async fn a_silent_partition_does_not_block_others_for_long() {
     let mut driver = driver();
     let _stuck = take(&mut driver, 0).await;
     let sound = take(&mut driver, 1).await;
@@ -111,7 +111,7 @@ async fn a_partition_without_answers_holds_up_no_other_for_long() {
     assert_eq!(ways(&driver), [Some(1), Some(2)]);
     driver.settle(2, result(0, None)).unwrap();
     sound.await.unwrap();
-    // Once it has its answer it travels with the others again.
+    // After its result, the partition shares a connection again.
     driver.settle(1, result(0, None)).unwrap();
     let _next = take(&mut driver, 0).await;
     driver.send_all(PRODUCER, Instant::now() + BACKOFF_MAX);
@@ -119,7 +119,7 @@ async fn a_partition_without_answers_holds_up_no_other_for_long() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_message_over_the_brokers_limit_is_refused_and_takes_no_other_along() {
+async fn a_message_over_the_brokers_limit_is_refused_without_failing_others() {
     let mut driver = driver();
     let large = take(&mut driver, 0).await;
     let other = take(&mut driver, 1).await;
@@ -134,7 +134,7 @@ async fn a_message_over_the_brokers_limit_is_refused_and_takes_no_other_along() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_refuses_all_that_was_under_way_holds_its_successor_back_once() {
+async fn a_leader_change_backs_off_once_for_all_in_flight_batches() {
     let mut driver = driver();
     let mut deliveries = Vec::new();
     for _ in 0..6 {

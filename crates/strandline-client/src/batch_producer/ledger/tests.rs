@@ -1,4 +1,4 @@
-//! Tests of the ledger: who gets which result when results come, are late or never come.
+//! Tests of matching results to batches, including late and missing results.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -79,7 +79,7 @@ async fn results_go_to_the_batches_in_the_order_of_sending() {
 }
 
 #[tokio::test]
-async fn results_that_skip_repeat_or_invent_a_batch_are_not_believed() {
+async fn results_that_skip_repeat_or_invent_a_batch_are_rejected() {
     let mut ledger = Ledger::default();
     let _first = batch_for(0, &mut ledger).await;
     assert!(ledger.settle(acknowledged(1, 0)).is_err());
@@ -90,7 +90,7 @@ async fn results_that_skip_repeat_or_invent_a_batch_are_not_believed() {
 }
 
 #[tokio::test]
-async fn a_batch_whose_acknowledgement_makes_no_sense_has_an_unknown_outcome() {
+async fn a_batch_with_a_malformed_acknowledgement_has_an_unknown_outcome() {
     let mut ledger = Ledger::default();
     let delivery = batch_for(0, &mut ledger).await;
     assert!(ledger.settle(acknowledged(0, -7)).is_err());
@@ -102,7 +102,7 @@ async fn a_batch_whose_acknowledgement_makes_no_sense_has_an_unknown_outcome() {
 }
 
 #[tokio::test]
-async fn a_passing_refusal_is_kept_to_be_sent_again() {
+async fn a_transient_refusal_is_retried() {
     let mut ledger = Ledger::default();
     let mut delivery = batch_for(0, &mut ledger).await;
     ledger.settle(refused(0, Reason::NotLeader)).unwrap();
@@ -113,7 +113,7 @@ async fn a_passing_refusal_is_kept_to_be_sent_again() {
 }
 
 #[tokio::test]
-async fn a_full_disk_is_told_at_once() {
+async fn a_full_disk_is_reported_at_once() {
     let mut ledger = Ledger::default();
     let delivery = batch_for(0, &mut ledger).await;
     ledger.settle(refused(0, Reason::NoSpace)).unwrap();
@@ -149,7 +149,7 @@ async fn after_a_break_what_had_left_is_unknown_and_the_rest_is_sent_again_in_or
 }
 
 #[tokio::test]
-async fn a_late_result_is_for_nobody_and_later_ones_still_fit() {
+async fn a_late_result_is_ignored_and_later_ones_still_match() {
     let mut ledger = Ledger::default();
     let late = batch_for(0, &mut ledger).await;
     ledger.expire(Instant::now() + Duration::from_secs(31));

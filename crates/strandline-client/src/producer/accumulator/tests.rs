@@ -14,7 +14,7 @@ use super::*;
 const LINGER: Duration = Duration::from_millis(5);
 const BATCH_BYTES: usize = 1000;
 
-/// An accumulator with one topic, and what it has been given.
+/// An accumulator with one topic and a fake clock.
 struct Bench {
     accumulator: Accumulator,
     placement: Placement,
@@ -31,7 +31,7 @@ impl Bench {
         }
     }
 
-    /// One that has a batch under way to a partition that is not looked at.
+    /// Starts with a batch in flight to an unrelated partition.
     fn busy(partitions: u32) -> Self {
         let mut bench = Self::new(partitions);
         let elsewhere = of_topic(&topic(), PartitionIndex::new(99));
@@ -51,7 +51,7 @@ impl Bench {
             .push(accepted, &mut self.placement, self.now);
     }
 
-    /// What is ready: the partitions, and each record's value.
+    /// The partition and record values of each ready batch.
     fn ready(&mut self) -> Vec<(u32, Vec<String>)> {
         let ready = self.accumulator.take_ready(self.now, false);
         ready.into_iter().map(read).collect()
@@ -87,7 +87,7 @@ fn strings(values: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn a_batch_lingers_while_another_is_under_way_and_no_longer_than_it_may() {
+fn a_batch_lingers_while_another_is_in_flight_and_no_longer_than_it_may() {
     let mut bench = Bench::busy(1);
     bench.push(to(0, "a"));
     bench.now += LINGER / 2;
@@ -100,7 +100,7 @@ fn a_batch_lingers_while_another_is_under_way_and_no_longer_than_it_may() {
 }
 
 #[test]
-fn nothing_lingers_where_nothing_is_under_way() {
+fn nothing_lingers_while_nothing_is_in_flight() {
     let mut bench = Bench::new(2);
     bench.push(to(0, "a"));
     bench.push(to(1, "b"));
@@ -135,7 +135,7 @@ fn a_full_batch_goes_at_once_and_none_is_larger_than_it_may_be() {
 }
 
 #[test]
-fn a_record_that_is_too_large_travels_alone_and_in_its_place() {
+fn a_record_that_is_too_large_is_sent_alone_and_in_order() {
     let mut bench = Bench::busy(1);
     let large = "x".repeat(2 * BATCH_BYTES);
     for value in ["a", &large, "b"] {
@@ -191,7 +191,7 @@ fn a_full_batch_sends_records_without_a_key_on_to_the_next_partition() {
 }
 
 #[test]
-fn a_partition_with_many_batches_under_way_fills_its_next_one_and_holds_up_nobody() {
+fn a_partition_with_many_batches_in_flight_fills_its_next_one_and_blocks_no_other() {
     let mut bench = Bench::new(2);
     for _ in 0..UNDER_WAY_MAX {
         bench.push(to(1, "a"));
@@ -203,7 +203,7 @@ fn a_partition_with_many_batches_under_way_fills_its_next_one_and_holds_up_nobod
     assert_eq!(bench.ready(), []);
     assert_eq!(bench.accumulator.next_due(), None);
     bench.push(to(1, "c"));
-    // The turn is partition 1's, which is slow.
+    // Partition 1, which is slow, is next.
     bench.placement.move_on();
     bench.push(record("d"));
     bench.now += LINGER;

@@ -1,4 +1,4 @@
-//! Tests of a lane: which numbers batches bear, and what each answer means for them and for those behind.
+//! Tests of sequence numbering, and of how each result affects a batch and later ones.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ async fn push(lane: &mut Lane, records: usize) -> BatchDelivery {
     delivery
 }
 
-/// Sends all that may be sent: ids, and epochs and sequences on the wire.
+/// Sends every ready batch. Returns each one's id, and its epoch and sequence on the wire.
 fn send(lane: &mut Lane) -> Vec<(u64, i16, i32)> {
     let mut sent = Vec::new();
     while let Some((id, message)) = lane.send(PRODUCER) {
@@ -67,7 +67,7 @@ fn broken() -> CallError {
     }
 }
 
-/// A lane whose first batch is acknowledged: five may be under way.
+/// A queue whose first batch is acknowledged, so five may be in flight.
 async fn known_lane(stops_at_failure: bool) -> Lane {
     let mut lane = Lane::new(stops_at_failure);
     let first = push(&mut lane, 1).await;
@@ -78,7 +78,7 @@ async fn known_lane(stops_at_failure: bool) -> Lane {
 }
 
 #[tokio::test]
-async fn one_is_under_way_until_the_first_is_acknowledged_then_five_and_numbers_count_records() {
+async fn one_is_in_flight_until_the_first_is_acknowledged_then_five_and_numbers_count_records() {
     let mut lane = Lane::new(false);
     let mut deliveries = Vec::new();
     for _ in 0..8 {
@@ -93,7 +93,7 @@ async fn one_is_under_way_until_the_first_is_acknowledged_then_five_and_numbers_
 }
 
 #[tokio::test]
-async fn a_refused_batch_and_those_behind_it_go_out_again_in_order_with_their_numbers() {
+async fn a_refused_batch_and_later_ones_are_resent_in_order_with_their_numbers() {
     let mut lane = known_lane(false).await;
     let deliveries = [push(&mut lane, 1).await, push(&mut lane, 1).await];
     assert_eq!(send(&mut lane), [(1, 0, 1), (2, 0, 2)]);
@@ -109,7 +109,7 @@ async fn a_refused_batch_and_those_behind_it_go_out_again_in_order_with_their_nu
 }
 
 #[tokio::test]
-async fn what_was_under_way_when_the_stream_broke_goes_out_again_with_its_numbers() {
+async fn in_flight_batches_keep_their_sequences_after_a_broken_stream() {
     let mut lane = known_lane(false).await;
     let deliveries = [push(&mut lane, 1).await, push(&mut lane, 1).await];
     send(&mut lane);
@@ -127,7 +127,7 @@ async fn what_was_under_way_when_the_stream_broke_goes_out_again_with_its_number
 }
 
 #[tokio::test]
-async fn behind_a_batch_that_is_refused_for_good_the_next_takes_its_number() {
+async fn the_next_batch_reuses_the_sequence_of_a_permanently_refused_one() {
     let mut lane = known_lane(false).await;
     let bad = push(&mut lane, 1).await;
     let good = [push(&mut lane, 2).await, push(&mut lane, 1).await];
@@ -135,7 +135,7 @@ async fn behind_a_batch_that_is_refused_for_good_the_next_takes_its_number() {
     lane.settle(1, refused(Reason::BatchTooLarge)).unwrap();
     assert!(matches!(bad.await, Err(ProduceError::Refused(_))));
     lane.settle(2, refused(Reason::OutOfOrderSequence)).unwrap();
-    assert_eq!(send(&mut lane), [], "one is under way still");
+    assert_eq!(send(&mut lane), [], "one is still in flight");
     lane.settle(3, refused(Reason::OutOfOrderSequence)).unwrap();
     assert_eq!(send(&mut lane), [(2, 0, 1), (3, 0, 3)]);
     lane.settle(2, acknowledged(1)).unwrap();
@@ -146,14 +146,14 @@ async fn behind_a_batch_that_is_refused_for_good_the_next_takes_its_number() {
 }
 
 #[tokio::test]
-async fn no_number_is_used_again_that_a_partition_took_behind_a_gap() {
+async fn a_sequence_accepted_after_a_gap_is_not_reused() {
     let mut lane = known_lane(false).await;
     let bad = push(&mut lane, 1).await;
     let behind = push(&mut lane, 1).await;
     assert_eq!(send(&mut lane), [(1, 0, 1), (2, 0, 2)]);
     lane.settle(1, refused(Reason::BatchTooLarge)).unwrap();
     assert!(bad.await.is_err());
-    // It had forgotten the producer, and took any number.
+    // The partition had forgotten the producer and accepted any sequence.
     lane.settle(2, acknowledged(7)).unwrap();
     behind.await.unwrap();
     let next = push(&mut lane, 1).await;
@@ -167,7 +167,7 @@ async fn a_batch_that_may_be_written_is_never_given_other_numbers() {
     let (first, second) = (push(&mut lane, 1).await, push(&mut lane, 1).await);
     send(&mut lane);
     lane.lose(|_| true, &broken());
-    // The first one's time is over while nobody knows; the second comes too late for its old number.
+    // The first batch expires with an unknown outcome, so the second cannot keep its sequence.
     lane.batches[0].in_flight.deadline = Instant::now();
     lane.expire(Instant::now());
     assert!(matches!(
@@ -185,7 +185,7 @@ async fn a_batch_that_may_be_written_is_never_given_other_numbers() {
 }
 
 #[tokio::test]
-async fn behind_a_batch_that_may_be_written_refused_ones_do_not_lend_their_numbers() {
+async fn sequences_are_not_reused_after_a_batch_that_may_be_written() {
     let mut lane = known_lane(false).await;
     let (first, second) = (push(&mut lane, 1).await, push(&mut lane, 1).await);
     send(&mut lane);
@@ -225,7 +225,7 @@ async fn no_number_is_used_twice_once_there_is_no_epoch_left() {
 }
 
 #[tokio::test]
-async fn who_stops_at_a_failure_has_nothing_written_behind_it() {
+async fn stops_at_failure_writes_nothing_after_a_refused_batch() {
     let mut lane = known_lane(true).await;
     let bad = push(&mut lane, 1).await;
     let behind = push(&mut lane, 1).await;
@@ -240,7 +240,7 @@ async fn who_stops_at_a_failure_has_nothing_written_behind_it() {
 }
 
 #[tokio::test]
-async fn who_stops_at_a_failure_has_nothing_written_behind_what_was_never_sent() {
+async fn stops_at_failure_writes_nothing_after_an_unsent_batch() {
     let mut lane = Lane::new(true);
     let given_up = push(&mut lane, 1).await;
     let behind = push(&mut lane, 1).await;
@@ -252,7 +252,7 @@ async fn who_stops_at_a_failure_has_nothing_written_behind_what_was_never_sent()
 }
 
 #[tokio::test]
-async fn a_duplicate_whose_offset_is_forgotten_is_not_told_as_refused() {
+async fn a_duplicate_whose_offset_is_forgotten_is_not_reported_as_refused() {
     let mut lane = known_lane(false).await;
     let delivery = push(&mut lane, 1).await;
     send(&mut lane);
@@ -262,7 +262,7 @@ async fn a_duplicate_whose_offset_is_forgotten_is_not_told_as_refused() {
 }
 
 #[tokio::test]
-async fn numbers_wrap_behind_the_largest() {
+async fn sequences_wrap_after_the_maximum() {
     let mut lane = known_lane(false).await;
     lane.next_sequence = i32::MAX;
     let deliveries = [push(&mut lane, 3).await, push(&mut lane, 1).await];
