@@ -1,4 +1,4 @@
-//! The command line: what `strand` may be asked for.
+//! The command-line definition of `strand`.
 
 mod global;
 mod parsers;
@@ -25,16 +25,16 @@ Examples:
   strand dev --brokers 3                            run a throw-away cluster on this machine
   echo hello | strand produce greetings             write a record; the topic is created
   strand consume greetings --from-beginning --until-end
-  strand consume greetings --group readers          share it with others, and go on where the group has come to
+  strand consume greetings --group readers          read in a group, resuming at its committed offsets
   strand topic describe greetings --json
 
 Exit codes:
-  0  done
+  0  success
   1  failed
-  2  the command line is wrong
+  2  invalid command line
   3  not found: a topic, a partition, a file
   4  input refused: an invalid argument, out of range, already exists
-  5  no broker reached, or no answer in time; what became of a write may be unknown
+  5  no broker reachable, or a timeout; the outcome of a write may be unknown
   6  no space, or over a limit
   7  the data directory is unusable: locked, foreign, newer or damaged";
 
@@ -62,7 +62,7 @@ pub(crate) enum Command {
     Completions(completions::CompletionsArgs),
 }
 
-/// Reads the process's arguments; the code to exit with, where there is nothing to run.
+/// Parses the process's arguments. Returns an exit code if there is nothing to run.
 pub(crate) fn parse() -> Result<Cli, ExitCode> {
     Cli::try_parse().map_err(|error| {
         if matches!(
@@ -70,7 +70,7 @@ pub(crate) fn parse() -> Result<Cli, ExitCode> {
             ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
         ) || !wants_json()
         {
-            // A closed pipe is no reason to fail: nobody reads the help any more.
+            // A closed pipe is not a failure.
             let _ = error.print();
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(1));
         }
@@ -80,7 +80,7 @@ pub(crate) fn parse() -> Result<Cli, ExitCode> {
     })
 }
 
-/// Whether JSON is asked for on a command line that does not parse.
+/// Whether a command line that does not parse requests JSON.
 fn wants_json() -> bool {
     let arguments: Vec<_> = std::env::args()
         .skip(1)

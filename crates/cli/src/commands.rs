@@ -1,4 +1,4 @@
-//! One module per command: its arguments, its help, its work.
+//! One module per command, with its arguments, help and implementation.
 
 pub(crate) mod bench;
 pub(crate) mod broker;
@@ -17,7 +17,6 @@ use crate::arguments::{Addresses, Cli, Command, OutputFormat};
 use crate::failure::{Exit, Failure};
 use crate::session::Session;
 
-/// Runs what the command line asks for.
 pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
     let format = cli.global.format();
     match cli.command {
@@ -29,7 +28,7 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
     }
 }
 
-/// Runs a command that talks to a broker. One thread: what arrives is handled where it arrives.
+/// Runs a command that talks to a broker, on a single-threaded runtime to avoid handoffs between threads.
 fn with_session(server: &Addresses, format: OutputFormat, command: Command) -> Result<(), Failure> {
     let runtime = Builder::new_current_thread()
         .enable_all()
@@ -51,7 +50,7 @@ fn with_session(server: &Addresses, format: OutputFormat, command: Command) -> R
             }
         }
     });
-    // A thread that still waits for stdin must not hold up the end.
+    // A thread blocked on stdin must not delay the exit.
     runtime.shutdown_background();
     outcome
 }

@@ -1,10 +1,10 @@
-//! Asks before what cannot be undone.
+//! Confirmation prompts for irreversible actions.
 
 use std::io;
 
 use crate::failure::{Exit, Failure};
 
-/// Asks on the terminal; whether the answer is yes.
+/// Prompts on the terminal and returns whether the answer is yes.
 pub(crate) fn is_confirmed(question: &str) -> Result<bool, Failure> {
     eprint!("{question} [y/N] ");
     let mut answer = String::new();

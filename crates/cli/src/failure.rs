@@ -1,4 +1,4 @@
-//! How a command ends that did not succeed: its exit code, its one line, its JSON.
+//! A failed command's exit code, message and JSON.
 
 mod of_client;
 
@@ -31,7 +31,7 @@ pub(crate) struct Failure {
     facts: BTreeMap<String, String>,
 }
 
-/// What a program reads on stderr.
+/// A failure as JSON on stderr.
 #[derive(Serialize)]
 struct Report<'a> {
     error: &'a str,
@@ -52,44 +52,41 @@ impl Failure {
         }
     }
 
-    /// Adds a fact for programs.
+    /// Adds a metadata entry.
     #[must_use]
     pub(crate) fn with(mut self, name: &str, value: impl ToString) -> Self {
         self.facts.insert(name.to_owned(), value.to_string());
         self
     }
 
-    /// Adds facts for programs.
+    /// Adds metadata entries.
     #[must_use]
     pub(crate) fn with_all(mut self, facts: BTreeMap<String, String>) -> Self {
         self.facts.extend(facts);
         self
     }
 
-    /// Puts what else is known behind the message.
+    /// Appends to the message.
     #[must_use]
     pub(crate) fn followed_by(mut self, words: &str) -> Self {
         self.message = format!("{}; {words}", self.message);
         self
     }
 
-    /// The exit code's name.
     pub(crate) fn exit(&self) -> Exit {
         self.exit
     }
 
-    /// The reason, for programs.
     #[cfg(test)]
     pub(crate) fn reason(&self) -> &str {
         &self.reason
     }
 
-    /// The message, for people.
     pub(crate) fn message(&self) -> &str {
         &self.message
     }
 
-    /// Writes the failure to stderr and gives the code to exit with.
+    /// Writes the failure to stderr and returns the exit code.
     pub(crate) fn report(&self, format: OutputFormat) -> ExitCode {
         let line = match format {
             OutputFormat::Table => format!("error: {}", self.message),
@@ -101,7 +98,7 @@ impl Failure {
             })
             .unwrap_or_else(|_| self.message.clone()),
         };
-        // Nobody is left to tell where stderr is closed.
+        // A write error on stderr cannot be reported.
         let _ = writeln!(io::stderr(), "{line}");
         ExitCode::from(self.exit as u8)
     }

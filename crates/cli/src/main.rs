@@ -1,7 +1,7 @@
-//! `strand`: the broker and everything one does with it, as one program.
+//! `strand`: the broker and its command-line tools in one program.
 //!
-//! [`arguments`] says what may be asked for, [`commands`] holds one file per command, [`output`] and [`failure`] say
-//! how results and errors reach the terminal or the script that asked.
+//! [`arguments`] defines the command line, [`commands`] has one module per command, and [`output`] and [`failure`]
+//! print results and errors.
 
 mod arguments;
 mod commands;

@@ -1,4 +1,4 @@
-//! Results on stdout. A reader that has gone away ends the output, not the program.
+//! Writes results to stdout. A closed pipe is not an error.
 
 use std::io::{self, ErrorKind, Write};
 
@@ -7,7 +7,6 @@ use serde::Serialize;
 
 use crate::failure::{Exit, Failure};
 
-/// Writes bytes as they are.
 pub(crate) fn write_bytes(bytes: &[u8]) -> Result<(), Failure> {
     let mut stdout = io::stdout().lock();
     match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
@@ -19,7 +18,6 @@ pub(crate) fn write_bytes(bytes: &[u8]) -> Result<(), Failure> {
     }
 }
 
-/// Writes a line.
 pub(crate) fn write_line(line: &str) -> Result<(), Failure> {
     write_bytes(format!("{line}\n").as_bytes())
 }
@@ -52,7 +50,7 @@ pub(crate) fn write_table<const COLUMNS: usize>(
     table.column_iter_mut().for_each(|column| {
         column.set_padding((0, 2));
     });
-    // Padding at the ends of lines would be all that is not a cell.
+    // Strip the trailing padding.
     let lines: Vec<_> = table
         .lines()
         .map(|line| line.trim_end().to_owned())
@@ -62,6 +60,6 @@ pub(crate) fn write_table<const COLUMNS: usize>(
 
 /// Writes a line to stderr, for people.
 pub(crate) fn notice(line: &str) {
-    // Nobody is left to tell where stderr is closed.
+    // A write error on stderr cannot be reported.
     let _ = writeln!(io::stderr(), "{line}");
 }

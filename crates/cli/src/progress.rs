@@ -1,4 +1,4 @@
-//! Progress bars, on a terminal only: in a pipe they draw nothing.
+//! Progress bars, drawn only on a terminal.
 
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ pub(crate) fn records(number: Option<u64>) -> ProgressBar {
     }
 }
 
-/// A bar that counts what is named.
+/// A bar whose unit is labelled `what`.
 pub(crate) fn counting(number: u64, what: &str) -> ProgressBar {
     bar(
         ProgressBar::new(number),
@@ -44,7 +44,7 @@ pub(crate) fn counting(number: u64, what: &str) -> ProgressBar {
 
 fn bar(bar: ProgressBar, template: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(template);
-    // A template that cannot be read is a bug; the bar then looks as it always does.
+    // An invalid template is a bug; fall back to the default style.
     let bar = bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
     if !bar.is_hidden() {
         bar.enable_steady_tick(REDRAW_INTERVAL);

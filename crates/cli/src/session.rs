@@ -1,4 +1,4 @@
-//! What a command that talks to a broker needs: the client and the form of its output.
+//! The client and output format of a command that talks to a broker.
 
 use std::time::Duration;
 
@@ -14,10 +14,9 @@ use crate::output::notice;
 /// How long an address may take to accept a connection before the next one is tried.
 const CONNECT_WAIT: Duration = Duration::from_millis(300);
 
-/// How long the list of brokers is waited for.
+/// Timeout of broker discovery.
 const BROKERS_WAIT: Duration = Duration::from_secs(2);
 
-/// A client, and the form of the output.
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) client: Client,
@@ -25,8 +24,7 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Makes ready to talk to the broker at `server`, where there are several to the first that answers first; nothing
-    /// is sent yet.
+    /// Creates a client that starts with the first reachable address in `server`. Sends no request yet.
     pub(crate) async fn open(server: &Addresses, format: OutputFormat) -> Result<Self, Failure> {
         warn_of_near_misses();
         let mut addresses = server.0.clone();
@@ -37,18 +35,15 @@ impl Session {
         Ok(Self { client, format })
     }
 
-    /// Finds out which brokers there are, so that any of them will do where those that were named go away. Where nobody
-    /// tells, those have to do.
+    /// Discovers the other brokers for failover. If that fails, the client keeps the given addresses.
     pub(crate) async fn know_all(&self) {
         let _ = timeout(BROKERS_WAIT, self.client.learn_brokers()).await;
     }
 
-    /// Calls about topics and the cluster.
     pub(crate) fn admin(&self) -> Admin {
         self.client.admin()
     }
 
-    /// Whether results are for programs.
     pub(crate) fn json(&self) -> bool {
         self.format == OutputFormat::Json
     }
@@ -69,7 +64,7 @@ fn warn_of_near_misses() {
     }
 }
 
-/// The place of the first address where somebody listens; where nobody does, the first: the call to come says why.
+/// Index of the first address that accepts a connection; otherwise 0, and the first call reports the error.
 async fn answering(addresses: &[String]) -> usize {
     if addresses.len() > 1 {
         for (at, address) in addresses.iter().enumerate() {

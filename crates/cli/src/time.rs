@@ -1,4 +1,4 @@
-//! Points in time as people write them: dates with and without a zone, numbers since 1970, `-1h`, `yesterday`.
+//! Parses timestamps: dates with and without a zone, numbers since 1970, `-1h`, `yesterday`.
 
 use std::time::Duration;
 
@@ -11,12 +11,12 @@ use model::vocabulary::{self, WordError};
 const EXAMPLES: &str =
     "write 2026-01-31T08:00:00Z, 2026-01-31 08:00, -1h, or seconds or milliseconds since 1970";
 
-/// Parses a point in time to milliseconds since 1970. One without a zone is in this machine's.
+/// Parses a time to milliseconds since 1970. A time without a zone is local.
 pub(crate) fn parse_millis(text: &str) -> Result<i64, String> {
     parse_at(text, &Local::now()).map_err(|reason| format!("`{text}` {reason}"))
 }
 
-/// A time as RFC 3339, in UTC; as the number, where it is beyond the calendar.
+/// Formats a time as RFC 3339 in UTC, or as the plain number if it is out of range.
 pub(crate) fn format_millis(millis: i64) -> String {
     match DateTime::<Utc>::from_timestamp_millis(millis) {
         Some(time) => time.to_rfc3339_opts(SecondsFormat::Millis, true),
@@ -31,8 +31,8 @@ fn parse_at<Z: TimeZone>(text: &str, now: &DateTime<Z>) -> Result<i64, String> {
     }
     let ago = text.strip_prefix("now").unwrap_or(text).strip_prefix('-');
     if let Some(ago) = ago.or(text.strip_suffix("ago")) {
-        let ago =
-            vocabulary::duration(ago, None).map_err(|error| format!("is no time: {error}"))?;
+        let ago = vocabulary::duration(ago, None)
+            .map_err(|error| format!("is not a valid time: {error}"))?;
         return Ok(now.timestamp_millis().saturating_sub(millis_of(ago)));
     }
     let midnight = |date: NaiveDate| Some(date.and_time(NaiveTime::MIN));
@@ -49,13 +49,11 @@ fn parse_at<Z: TimeZone>(text: &str, now: &DateTime<Z>) -> Result<i64, String> {
     let local = local.ok_or_else(|| why_not(text))?;
     match now.timezone().from_local_datetime(&local) {
         MappedLocalTime::Single(time) => Ok(time.timestamp_millis()),
-        _ => Err(
-            "is skipped or repeated where the clocks change: add a zone, as in +01:00".to_owned(),
-        ),
+        _ => Err("is skipped or repeated by a clock change: add a zone, as in +01:00".to_owned()),
     }
 }
 
-/// A number counts milliseconds, as Kafka's timestamps do, unless its digits are those of the years from 2001 on in another unit.
+/// A number is milliseconds, as in Kafka, unless its magnitude fits a date from 2001 on in another unit.
 fn since_1970(text: &str) -> Option<Result<i64, String>> {
     let text = text.strip_prefix('@').unwrap_or(text);
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
@@ -112,12 +110,12 @@ fn why_not(text: &str) -> String {
     let numbers = text.split([' ', 'T']).next().unwrap_or(text);
     let is_date = numbers.split(['/', '.', '-']).count() == 3;
     match vocabulary::duration(text, None) {
-        Ok(_) => format!("is a duration, not a time: write -{text} for so long ago"),
+        Ok(_) => format!("is a duration, not a time: write -{text} for that long ago"),
         _ if is_date && !begins_with_year(text) => {
             "can have its day or its month first: begin with the year, as in 2026-01-31".to_owned()
         }
-        Err(WordError::Ambiguous(reason)) if !is_date => format!("is no time: {reason}"),
-        Err(_) => format!("is no time: {EXAMPLES}"),
+        Err(WordError::Ambiguous(reason)) if !is_date => format!("is not a valid time: {reason}"),
+        Err(_) => format!("is not a valid time: {EXAMPLES}"),
     }
 }
 
@@ -169,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_single_time_is_refused_with_the_reason() {
+    fn an_invalid_or_ambiguous_time_is_refused_with_the_reason() {
         for (text, reason) in [
             ("01/02/2026", "its day or its month first"),
             ("01-02-03", "its day or its month first"),
@@ -177,10 +175,10 @@ mod tests {
             ("20260131", "a date or milliseconds"),
             ("1h", "write -1h"),
             ("-1M", "minutes or months"),
-            ("", "is no time"),
-            ("2023-02-29", "is no time"),
-            ("2023-11-14T24:00:00Z", "is no time"),
-            ("2023-11-14T22:13:20Zz", "is no time"),
+            ("", "is not a valid time"),
+            ("2023-02-29", "is not a valid time"),
+            ("2023-11-14T24:00:00Z", "is not a valid time"),
+            ("2023-11-14T22:13:20Zz", "is not a valid time"),
         ] {
             let refusal = parsed(text).unwrap_err();
             assert!(refusal.contains(reason), "{text}: {refusal}");

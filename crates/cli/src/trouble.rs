@@ -1,5 +1,5 @@
-//! What producers and consumers get over: brokers that are away for a while, partitions without a leader. It is said on
-//! stderr, once for each trouble, and nothing of those that are over in a moment.
+//! Retries transient failures, such as an unreachable broker or a missing leader, and reports each lasting one once on
+//! stderr.
 
 use std::fmt::Display;
 use std::pin::pin;
@@ -12,19 +12,19 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::failure::{Exit, Failure};
 use crate::output::notice;
 
-/// What is over sooner is not spoken of.
+/// Shorter failures are not reported.
 const SPEAKS_AFTER: Duration = Duration::from_secs(1);
-/// How soon a question is asked again.
+/// Delay between attempts.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 
-/// What was said of the present trouble.
+/// Whether the current failure has been reported.
 #[derive(Debug, Default)]
 struct Notes {
     has_spoken: bool,
 }
 
 impl Notes {
-    /// Notes that something has failed, since then.
+    /// Reports a failure once it has lasted `SPEAKS_AFTER`.
     fn note(&mut self, since: Instant, error: &impl Display, patience: Duration) {
         if since.elapsed() >= SPEAKS_AFTER && !std::mem::replace(&mut self.has_spoken, true) {
             notice(&format!("{error}; trying again for {patience:?}"));
@@ -32,8 +32,8 @@ impl Notes {
     }
 }
 
-/// Asks until there is an answer, or an error that does not pass by itself; no longer than this. A single question may
-/// take long, too: the client goes from broker to broker with it.
+/// Retries until success, a permanent error or the timeout. The timeout also covers a single slow attempt, in which the
+/// client tries several brokers.
 pub(crate) async fn until_answered<T, E: Into<Failure>>(
     patience: Duration,
     is_passing: impl Fn(&E) -> bool,
@@ -68,12 +68,12 @@ pub(crate) async fn until_answered<T, E: Into<Failure>>(
 
 fn unanswered(patience: Duration) -> Failure {
     let message = format!(
-        "no answer within {patience:?}: no broker can answer now, or the cluster is still forming"
+        "no answer within {patience:?}: no broker is available, or the cluster is still forming"
     );
     Failure::new(Exit::Unavailable, "TIMED_OUT", message)
 }
 
-/// Speaks of a consumer's troubles, as long as it runs.
+/// Reports the failures that a consumer is retrying. Never returns.
 pub(crate) async fn tell(mut trouble: watch::Receiver<Option<Trouble>>, patience: Duration) {
     let mut notes = Notes::default();
     loop {
@@ -103,7 +103,7 @@ mod tests {
 
     use super::*;
 
-    /// What is known when the time is over while a question is open: the first of them fails where `fails` says so.
+    /// The failure after a timeout during a pending request. With `fails`, a first attempt fails before that.
     async fn gives_up(fails: bool) -> Failure {
         let is_first = Cell::new(true);
         let ask = async || match is_first.replace(false) && fails {
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_question_that_stays_open_ends_with_the_time() {
+    async fn a_pending_request_times_out() {
         assert_eq!(gives_up(false).await.reason(), "TIMED_OUT");
         assert_eq!(gives_up(true).await.reason(), "NOT_READY");
     }

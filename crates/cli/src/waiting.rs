@@ -1,6 +1,6 @@
-//! Waiting for what the cluster does: a bar on a terminal, a line for each change in a pipe, JSON on request.
+//! Waits for cluster operations and shows progress: a bar on a terminal, a line per change in a pipe, or JSON.
 //!
-//! Any broker will do, and none for a while: the one that was asked may be the one that dies. Who waits is told then.
+//! The wait survives broker failures, including a period with no reachable broker, and reports them.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -17,13 +17,13 @@ use crate::output::{notice, write_json};
 use crate::progress;
 use crate::session::Session;
 
-/// How often the cluster is asked.
+/// Interval between progress polls.
 const ASK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// How often it is asked for its brokers.
+/// Interval between refreshes of the broker list.
 const LEARN_INTERVAL: Duration = Duration::from_secs(5);
 
-/// After so long without an answer it is said that there is none.
+/// Time without a response after which a notice is printed.
 const SILENCE: Duration = Duration::from_secs(3);
 
 const SILENT: &str = "no answer yet: asking one broker after the other";
@@ -31,16 +31,16 @@ const SILENT: &str = "no answer yet: asking one broker after the other";
 /// Whether to wait, and how long.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct WaitArgs {
-    /// Wait until it is done, and show how far it is
+    /// Wait for completion and show progress
     #[arg(long)]
     pub(crate) wait: bool,
-    /// How long to wait; the work goes on all the same [default: as long as it takes]
+    /// How long to wait; the operation continues afterwards [default: no limit]
     #[arg(long, value_name = "TIME", value_parser = duration, requires = "wait")]
     pub(crate) timeout: Option<Duration>,
 }
 
 impl WaitArgs {
-    /// As [`answered`], but for no longer than is to be waited.
+    /// Like [`answered`], limited by `--timeout`.
     pub(crate) async fn answered<T>(
         &self,
         asking: impl Future<Output = Result<T, CallError>>,
@@ -57,7 +57,7 @@ impl WaitArgs {
         Ok(answer?)
     }
 
-    /// The same, when so much of the time is over.
+    /// A copy whose timeout is reduced by `waited`.
     pub(crate) fn after(&self, waited: Duration) -> Self {
         Self {
             timeout: self.timeout.map(|timeout| timeout.saturating_sub(waited)),
@@ -66,22 +66,20 @@ impl WaitArgs {
     }
 }
 
-/// How far it is.
+/// A progress snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Step {
-    /// How much is done.
     pub(crate) done: u64,
-    /// How much there is to do.
     pub(crate) total: u64,
-    /// What else there is to say.
+    /// Additional detail for the user.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) note: String,
-    /// Whether there is nothing left to wait for.
+    /// Whether the wait is over.
     #[serde(skip)]
     pub(crate) is_over: bool,
 }
 
-/// Waits for an answer, and says so where that takes long.
+/// Awaits a response, and prints a notice if it is slow.
 pub(crate) async fn answered<T>(asking: impl Future<Output = T>) -> T {
     let mut asking = pin!(asking);
     tokio::select! {
@@ -91,8 +89,8 @@ pub(crate) async fn answered<T>(asking: impl Future<Output = T>) -> T {
     asking.await
 }
 
-/// Asks again and again until everything is done. A broker that does not answer for a while is asked again: it, or the
-/// one behind it, may be starting.
+/// Polls until the operation is done. Retries an unavailable broker, because it or the broker it forwards to may be
+/// starting.
 pub(crate) async fn until_done(
     args: &WaitArgs,
     session: &Session,
@@ -102,7 +100,7 @@ pub(crate) async fn until_done(
     let began = Instant::now();
     let end = args.timeout.map(|timeout| began + timeout);
     let mut shown = Shown::new(session, what);
-    // Whoever waits has just asked for the brokers, to have it done at all.
+    // The caller has just refreshed the broker list.
     let mut learned = began;
     loop {
         let asked = Instant::now();
@@ -134,7 +132,7 @@ pub(crate) async fn until_done(
     }
 }
 
-/// What was shown so far.
+/// The progress output and its last state.
 struct Shown {
     what: &'static str,
     json: bool,
@@ -156,7 +154,7 @@ impl Shown {
         }
     }
 
-    /// The answer; `None` where there is none before the end. Where it takes long, it is said that nobody answers.
+    /// Awaits a response; `None` if `end` passes first. Shows a note if the response is slow.
     async fn answer<T>(
         &mut self,
         asking: impl Future<Output = T>,
@@ -173,7 +171,7 @@ impl Shown {
         })
     }
 
-    /// Says this beside how far it was when somebody answered last.
+    /// Shows a note with the last known progress.
     fn note(&mut self, note: String) -> Result<(), Failure> {
         let last = self.last.clone().unwrap_or_default();
         self.show(Step { note, ..last })
@@ -202,7 +200,7 @@ impl Shown {
             None => format!("no {} yet", self.what),
         };
         let message = format!(
-            "not done after {:.1} s: {far}; the work goes on, ask again with `strand cluster moves` or `describe`",
+            "not done after {:.1} s: {far}; the operation continues, check it with `strand cluster moves` or `describe`",
             after.as_secs_f64()
         );
         Failure::new(Exit::Unavailable, "NOT_DONE_IN_TIME", message)
@@ -215,7 +213,7 @@ impl Drop for Shown {
     }
 }
 
-/// A step as JSON, told apart from the result behind it.
+/// Wraps a snapshot so that JSON readers can distinguish it from the final result.
 #[derive(Serialize)]
 struct Progress<'a> {
     progress: &'a Step,

@@ -1,12 +1,12 @@
-//! The binary is built and starts. Because of this test `cargo test --workspace` builds `strand` in the same pass as the
-//! tests: those of whole brokers run it.
+//! Checks that the binary starts. This test also makes `cargo test --workspace` build `strand`, which the broker tests
+//! run.
 
 #![allow(clippy::expect_used)]
 
 use std::process::Command;
 
 #[test]
-fn strand_tells_its_version() {
+fn strand_prints_its_version() {
     let ran = Command::new(env!("CARGO_BIN_EXE_strand"))
         .arg("--version")
         .output()

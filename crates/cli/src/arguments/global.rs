@@ -1,21 +1,20 @@
-//! The options that every command takes, wherever they stand.
+//! Options that every command accepts, in any position.
 
 use clap::{Args, ValueEnum};
 
 use super::parsers::{Addresses, addresses};
 
-/// How results are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OutputFormat {
-    /// For people
+    /// Human-readable text
     Table,
-    /// For programs: one JSON value, or one a line
+    /// One JSON value, or one per line
     Json,
 }
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct GlobalArgs {
-    /// The broker to talk to: any of a cluster will do, and of several addresses any that answers
+    /// Any broker of the cluster; with several addresses, the first reachable one is used
     #[arg(
         long,
         visible_alias = "broker",
@@ -28,7 +27,7 @@ pub(crate) struct GlobalArgs {
     )]
     pub(crate) server: Addresses,
 
-    /// How results and errors are shown
+    /// Output format of results and errors
     #[arg(
         long,
         global = true,
@@ -46,7 +45,6 @@ pub(crate) struct GlobalArgs {
 }
 
 impl GlobalArgs {
-    /// How results are shown.
     pub(crate) fn format(&self) -> OutputFormat {
         if self.json {
             OutputFormat::Json

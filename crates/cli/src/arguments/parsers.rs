@@ -1,4 +1,4 @@
-//! Readers of single values: addresses, durations, sizes, `K=V` pairs, separators.
+//! Parsers for addresses, broker ids, durations, `K=V` pairs and separators.
 
 use std::time::Duration;
 
@@ -11,27 +11,26 @@ pub(crate) struct Assignment {
     pub(crate) value: String,
 }
 
-/// Bytes that stand between a key and its value; never empty.
+/// The bytes between a key and its value; never empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Separator(pub(crate) Vec<u8>);
 
-/// One address or several, never none.
+/// One or more addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Addresses(pub(crate) Vec<String>);
 
-/// Reads `HOST:PORT,HOST:PORT`.
+/// Parses `HOST:PORT,HOST:PORT`.
 pub(crate) fn addresses(text: &str) -> Result<Addresses, String> {
     let read = text.split(',').map(|part| address(part.trim()));
     read.collect::<Result<_, _>>().map(Addresses)
 }
 
-/// Reads a broker's number, as in `2`.
 pub(crate) fn broker(text: &str) -> Result<i32, String> {
     let number = text.parse().ok().filter(|number| *number >= 0);
-    number.ok_or_else(|| format!("`{text}` is not a broker's number, as in 2"))
+    number.ok_or_else(|| format!("`{text}` is not a broker id, as in 2"))
 }
 
-/// Reads brokers' numbers, as in `1,2,3`: at least one, none twice.
+/// Parses a non-empty list of distinct broker ids, such as `1,2,3`.
 pub(crate) fn brokers(text: &str) -> Result<Vec<i32>, String> {
     let expected = || format!("`{text}` is not a list of brokers, as in 1,2,3");
     let mut brokers = Vec::new();
@@ -41,14 +40,14 @@ pub(crate) fn brokers(text: &str) -> Result<Vec<i32>, String> {
             return Err(expected());
         }
         if brokers.contains(&broker) {
-            return Err(format!("broker {broker} stands twice in `{text}`"));
+            return Err(format!("broker {broker} appears twice in `{text}`"));
         }
         brokers.push(broker);
     }
     Ok(brokers)
 }
 
-/// Reads `HOST:PORT`; an IPv6 host stands in brackets.
+/// Parses `HOST:PORT`, with an IPv6 host in brackets.
 fn address(text: &str) -> Result<String, String> {
     let expected = || format!("`{text}` is not HOST:PORT, as in 127.0.0.1:7700 or [::1]:7700");
     let (host, port) = text.rsplit_once(':').ok_or_else(expected)?;
@@ -63,7 +62,7 @@ fn address(text: &str) -> Result<String, String> {
     }
 }
 
-/// Reads `K=V`; the value may be empty or hold further `=`.
+/// Parses `K=V`; the value may be empty or contain `=`.
 pub(crate) fn assignment(text: &str) -> Result<Assignment, String> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok(Assignment {
@@ -79,7 +78,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration, WordError> {
     vocabulary::duration(text, Some(Duration::from_secs(1)))
 }
 
-/// Reads a separator; `\t`, `\0` and `\xHH` stand for a tab, a NUL and any byte.
+/// Parses a separator; `\t`, `\0` and `\xHH` are escapes for a tab, a NUL and any byte.
 pub(crate) fn separator(text: &str) -> Result<Separator, String> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
@@ -94,9 +93,9 @@ pub(crate) fn separator(text: &str) -> Result<Separator, String> {
         rest = behind;
     }
     match bytes.as_slice() {
-        [] => Err("a separator has at least one byte".to_owned()),
+        [] => Err("a separator must not be empty".to_owned()),
         bytes if bytes.contains(&b'\n') => {
-            Err("a separator cannot hold a line feed: that ends the record".to_owned())
+            Err("a separator cannot contain a line feed, which ends the record".to_owned())
         }
         _ => Ok(Separator(bytes)),
     }
@@ -106,7 +105,7 @@ fn hex_byte(high: u8, low: u8) -> Result<u8, String> {
     let digit = |byte: u8| char::from(byte).to_digit(16);
     match (digit(high), digit(low)) {
         (Some(high), Some(low)) => Ok((high * 16 + low) as u8),
-        _ => Err("`\\x` is followed by two hexadecimal digits".to_owned()),
+        _ => Err("`\\x` must be followed by two hexadecimal digits".to_owned()),
     }
 }
 

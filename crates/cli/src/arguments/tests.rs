@@ -15,12 +15,12 @@ fn refused(words: &str) -> String {
 }
 
 #[test]
-fn the_command_tree_is_sound() {
+fn the_command_tree_is_valid() {
     Cli::command().debug_assert();
 }
 
 #[test]
-fn the_server_and_the_output_may_stand_behind_any_command() {
+fn the_server_and_the_output_may_follow_any_command() {
     for words in [
         "strand --server h:1 --json topic list",
         "strand topic --server h:1 list --json",
@@ -82,7 +82,7 @@ fn several_brokers_may_be_named_and_both_names_of_the_option_will_do() {
 }
 
 #[test]
-fn a_broker_is_drained_by_its_number_or_as_the_one_that_is_asked() {
+fn a_broker_is_drained_by_id_or_with_self() {
     parse_words("strand cluster drain --self --wait");
     refused("strand cluster drain");
     refused("strand cluster drain 1 --self");
@@ -98,7 +98,7 @@ fn a_reassignment_names_its_brokers() {
 }
 
 #[test]
-fn what_is_no_brokers_number_is_said_to_be_none() {
+fn an_invalid_broker_id_is_reported() {
     for words in [
         "strand cluster drain x",
         "strand cluster undrain 1.5",
@@ -106,6 +106,6 @@ fn what_is_no_brokers_number_is_said_to_be_none() {
         "strand cluster transfer-leader orders 0 --to two",
     ] {
         let text = refused(words);
-        assert!(text.contains("is not a broker's number, as in 2"), "{text}");
+        assert!(text.contains("is not a broker id, as in 2"), "{text}");
     }
 }

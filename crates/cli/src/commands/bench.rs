@@ -1,4 +1,4 @@
-//! `strand bench`: measures a broker from outside.
+//! `strand bench`: measures a broker as a client.
 
 mod consume;
 mod latency;

@@ -9,10 +9,10 @@ const AFTER_HELP: &str = "\
 Examples:
   strand broker                        data in ./strandline-data, loopback only
   strand broker --data /var/lib/strandline --grpc 0.0.0.0:7700
-  strand broker --print-config         show what it would run with
+  strand broker --print-config         print the effective settings
 
-SIGTERM and SIGINT stop it cleanly; a second one ends it at once. Flags are stronger than STRAND_* variables, those
-than the file that --config names.";
+SIGTERM or SIGINT stops the broker cleanly; a second signal ends it at once. Flags override STRAND_* variables,
+which override the --config file.";
 
 /// Run a broker
 #[derive(Debug, Args)]

@@ -1,4 +1,4 @@
-//! `strand cluster`: shows the cluster, and moves leaderships and replicas about in it.
+//! `strand cluster`: describes the cluster and moves leaderships and replicas.
 
 mod brokers;
 mod decommission;

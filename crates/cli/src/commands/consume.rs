@@ -22,9 +22,9 @@ use plan::{Plan, Start, Wanted};
 use run::Copy;
 
 const AFTER_HELP: &str = "\
-Without a start, only records that come from now on are read. Bytes come out as they went in.
-With --group, all that run with the same name share the partitions, and go on where the group has come to, whatever
---from-beginning says; that is for the first time. What was printed is committed; in a pipe, once its reader has taken it.
+Without a start option, only new records are read. Bytes are printed unchanged.
+With --group, members share the partitions and resume at the group's committed offsets; --from-beginning applies only
+if there are none. Printed records are committed; in a pipe, only after its reader has read them.
 
 Examples:
   strand consume greetings --from-beginning --until-end
@@ -32,8 +32,8 @@ Examples:
   strand consume orders --group billing --from-beginning
   strand consume app --from-timestamp 2026-01-31T08:00:00Z --format key-value
 
-Leaders that change and brokers that restart are waited for, until --timeout.
-As JSON, bytes that are not UTF-8 are found as base64 in key_base64 and value_base64.";
+The command retries through leader changes and broker restarts, for up to --timeout.
+In JSON, bytes that are not UTF-8 appear as base64 in key_base64 and value_base64.";
 
 /// Read records
 #[derive(Debug, Args)]
@@ -44,44 +44,44 @@ pub(crate) struct ConsumeArgs {
     /// Read as a member of this consumer group
     #[arg(long, short, value_name = "NAME", conflicts_with_all = ["partition", "offset", "from_timestamp"])]
     group: Option<String>,
-    /// Only this partition [default: every one]
+    /// Only this partition [default: all]
     #[arg(long, short, value_name = "N")]
     partition: Option<u32>,
-    /// The first offset to read, in each partition read
+    /// The first offset to read in each partition
     #[arg(long, short, value_name = "N", group = "start")]
     offset: Option<u64>,
-    /// Read from the first record there is
+    /// Start at the first available record
     #[arg(long, group = "start")]
     from_beginning: bool,
-    /// Read from the first record of this time on: 2026-01-31T08:00:00Z, a date in local time, -1h, seconds or milliseconds since 1970
+    /// Start at the first record at or after this time: 2026-01-31T08:00:00Z, a date in local time, -1h, seconds or
+    /// milliseconds since 1970
     #[arg(long, value_name = "T", group = "start", value_parser = parse_millis, allow_hyphen_values = true)]
     from_timestamp: Option<i64>,
     /// Stop after this many records
     #[arg(long, short = 'n', value_name = "N")]
     max: Option<u64>,
-    /// Stop at the ends as they stand now. In a group each member stops where its own partitions end, and one without any waits
-    /// for the others
+    /// Stop at the current end offsets. In a group, each member stops at the end of its own partitions, and a member
+    /// without partitions waits for the others
     #[arg(long)]
     until_end: bool,
-    /// How long a partition may have no leader, or brokers be away, before it fails
+    /// How long to retry while a partition has no leader or brokers are unreachable
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     timeout: Duration,
-    /// How records are shown [default: value, or json with --json]
+    /// Record format [default: value, or json with --json]
     #[arg(long, value_enum, ignore_case = true)]
     format: Option<RecordFormat>,
-    /// What to write between key and value (\t, \0 and \xHH are understood)
+    /// The separator between key and value (supports \t, \0 and \xHH)
     #[arg(long, value_name = "S", default_value = r"\t", value_parser = separator)]
     key_separator: Separator,
 }
 
-/// How records are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum RecordFormat {
     /// The value and a line feed
     Value,
     /// The key, a separator, the value and a line feed
     KeyValue,
-    /// One JSON object a line
+    /// One JSON object per line
     Json,
 }
 

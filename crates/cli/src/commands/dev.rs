@@ -17,23 +17,23 @@ use supervisor::Supervisor;
 const AFTER_HELP: &str = "\
 Examples:
   strand dev                             three brokers, the first one on the default port
-  strand dev --brokers 5 --data ./cluster        keeps its data: the same command goes on with it
-  strand dev -- --log-level warn --rack here     flags of `strand broker` for all of them
+  strand dev --brokers 5 --data ./cluster        keep the data; the same command reuses it
+  strand dev -- --log-level warn --rack here     pass flags to every `strand broker`
 
-Ctrl-C stops the brokers and removes their data. A broker that is killed or stopped is started again after a few
+Ctrl-C stops the brokers and removes temporary data. A broker that is killed or stopped restarts after a few
 seconds.";
 
 /// Run a throw-away cluster on this machine
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct DevArgs {
-    /// How many brokers
+    /// Number of brokers
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     brokers: u32,
-    /// Where to keep their data [default: a temporary directory that is removed at the end]
+    /// Directory for the brokers' data [default: a temporary directory that is removed on exit]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Flags of `strand broker` for every one of them
+    /// Flags passed to every `strand broker`
     #[arg(last = true, value_name = "FLAGS")]
     flags: Vec<String>,
 }

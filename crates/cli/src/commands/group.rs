@@ -1,4 +1,4 @@
-//! `strand group`: shows consumer groups, has them go on elsewhere, deletes them.
+//! `strand group`: lists, describes and deletes consumer groups, and resets their offsets.
 
 mod delete;
 mod describe;
@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use crate::failure::Failure;
 use crate::session::Session;
 
-/// Show consumer groups, move them, delete them
+/// Show and delete consumer groups, and reset their offsets
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
 pub(crate) struct GroupCommand {

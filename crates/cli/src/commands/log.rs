@@ -1,4 +1,4 @@
-//! `strand log`: looks at a broker's files, offline.
+//! `strand log`: inspects a broker's files offline.
 
 mod dump;
 mod row;
@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use crate::arguments::OutputFormat;
 use crate::failure::Failure;
 
-/// Look at a broker's files, offline
+/// Inspect a broker's files offline
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
 pub(crate) struct LogCommand {

@@ -48,10 +48,10 @@ Examples:
   strand produce orders --file export.csv --strip-bom --crlf       a file from Windows
   echo k1:NULL | strand produce state --key-separator : --null-marker NULL      a tombstone
   tail -F app.log | strand produce app --json        one line for each acknowledged batch
-  strand produce state -p 0 --expect-offset 41 < change      only if nobody wrote since
+  strand produce state -p 0 --expect-offset 41 < change      only if the end offset is still 41
 
-Each record is written once, however often it has to be sent: through changes of leaders and restarts of brokers, until
---timeout. Behind a record that is not written, none of its partition is.
+Each record is written once, even if it is retried through leader changes and broker restarts, for up to
+--timeout. After a record fails, no later record of its partition is written.
 
 Fails unless every record was acknowledged, and then names the first line that was not.";
 
@@ -59,15 +59,15 @@ Fails unless every record was acknowledged, and then names the first line that w
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct ProduceArgs {
-    /// The topic; a missing one is created unless the broker forbids it
+    /// The topic; created if missing, unless the broker forbids it
     topic: String,
-    /// Where to read the lines [default: stdin]
+    /// The input file [default: stdin]
     #[arg(long, short, value_name = "FILE")]
     file: Option<PathBuf>,
-    /// Where to write all records [default: by key, records without one anywhere]
+    /// The partition for all records [default: by key, or any partition for records without one]
     #[arg(long, short, value_name = "N")]
     partition: Option<u32>,
-    /// What stands between key and value in each line (\t, \0 and \xHH are understood)
+    /// The separator between key and value in each line (supports \t, \0 and \xHH)
     #[arg(long, value_name = "S", value_parser = separator)]
     key_separator: Option<Separator>,
     /// A value that is exactly this text is written as null: with a key, a tombstone
@@ -78,19 +78,19 @@ pub(crate) struct ProduceArgs {
     /// A header for every record; may be repeated
     #[arg(long = "header", short = 'H', value_name = "K=V", value_parser = assignment)]
     headers: Vec<Assignment>,
-    /// How batches are compressed
+    /// Compression codec
     #[arg(long, value_enum, ignore_case = true, default_value_t = Compression::None)]
     compression: Compression,
-    /// Write only if the first record gets exactly this offset, else nothing: needs --partition
+    /// Write only if the first record gets exactly this offset; requires --partition
     #[arg(long, value_name = "OFFSET", requires = "partition")]
     expect_offset: Option<u64>,
-    /// What to wait for: a quorum has it, or nothing; then what is under way when a broker goes is lost
+    /// The acknowledgement to wait for; with none, records in flight are lost if a broker fails
     #[arg(long, value_enum, ignore_case = true, default_value_t = AcksChoice::Quorum)]
     acks: AcksChoice,
-    /// How long brokers may be away at the start, and a batch take to be acknowledged
+    /// Timeout for reaching a broker at startup, and for each batch's acknowledgement
     #[arg(long, default_value = "30s", value_parser = duration)]
     timeout: Duration,
-    /// Most bytes of a batch before compression
+    /// Maximum size of a batch before compression
     #[arg(long, value_name = "SIZE", default_value = "128KiB", value_parser = byte_count)]
     batch_bytes: u64,
     /// How long a batch waits for more lines
@@ -98,7 +98,6 @@ pub(crate) struct ProduceArgs {
     linger: Duration,
 }
 
-/// How batches are compressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Compression {
     None,
@@ -120,7 +119,6 @@ impl From<Compression> for Codec {
     }
 }
 
-/// What a producer waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum AcksChoice {
     #[value(alias = "all")]
@@ -129,7 +127,7 @@ enum AcksChoice {
     None,
 }
 
-/// What a message holds beside its batch, at most.
+/// Maximum bytes that a message needs in addition to its batch.
 const MESSAGE_OVERHEAD_BYTES: u64 = 1024;
 
 pub(crate) async fn run(args: ProduceArgs, session: &Session) -> Result<(), Failure> {
@@ -137,7 +135,7 @@ pub(crate) async fn run(args: ProduceArgs, session: &Session) -> Result<(), Fail
         .map_err(|error| Failure::new(Exit::Refused, "INVALID_TOPIC_NAME", error.to_string()))?;
     if args.expect_offset.is_some() && args.acks == AcksChoice::None {
         let message =
-            "--expect-offset needs --acks quorum: nobody would say that nothing was written";
+            "--expect-offset needs --acks quorum: otherwise a refused write would go unnoticed";
         return Err(Failure::new(Exit::Usage, "USAGE", message));
     }
     let input = Input::open(args.file.as_deref(), args.text)?;
@@ -185,7 +183,7 @@ pub(crate) async fn run(args: ProduceArgs, session: &Session) -> Result<(), Fail
     let (tally, is_interrupted) = (writer.tally, writer.is_interrupted);
     progress.finish_and_clear();
     if is_interrupted {
-        // What has no answer by now is not waited for.
+        // Do not wait for batches that still have no result.
         return tally.conclude().map(drop);
     }
     let closed = tokio::select! {
@@ -201,7 +199,7 @@ pub(crate) async fn run(args: ProduceArgs, session: &Session) -> Result<(), Fail
     }
 }
 
-/// The topic, if there is one yet, and what may be sent.
+/// Fetches the topic, if it exists, and the batch size limits.
 async fn look(
     session: &Session,
     name: &str,
@@ -222,10 +220,10 @@ async fn look(
     Ok((topic, limits))
 }
 
-/// The longest line worth reading: one that does not fit a batch, unless it shrinks.
+/// The maximum line length. With compression, a line may exceed the batch limit.
 fn line_bytes_max(codec: Codec, limits: BatchLimits) -> usize {
     match codec {
-        // The batch's own check names the topic's limit, so a line a little longer than that is read too.
+        // Allow slightly longer lines, so that the batch check reports the topic's limit.
         Codec::None => {
             usize::try_from(limits.topic.max(limits.message)).unwrap_or(DECOMPRESSED_BYTES_MAX)
         }

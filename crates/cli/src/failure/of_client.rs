@@ -1,4 +1,4 @@
-//! What the client's errors mean for a command.
+//! Maps client errors to command failures.
 
 use strandline_client::{
     CallError, ConsumeError, DamagedError, ExitClass, OffsetsError, ProduceError, Refusal,

@@ -22,32 +22,32 @@ use crate::session::Session;
 
 const AFTER_HELP: &str = "\
 Examples:
-  strand bench consume                          all that `strand bench produce` has written
+  strand bench consume                          read what `strand bench produce` wrote
   strand bench consume orders --duration 10s";
 
-/// How long is waited where no time is given: longer than anybody will.
+/// An effectively infinite timeout, used without `--duration`.
 const FAR: Duration = Duration::from_secs(365 * 86_400);
 
-/// Measure consuming
+/// Measure consumer performance
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct BenchConsumeArgs {
     /// The topic
     #[arg(default_value = "strand-bench")]
     topic: String,
-    /// How many records [default: all there are]
+    /// Number of records [default: all existing records]
     #[arg(long, value_name = "N")]
     records: Option<u64>,
-    /// How long at most
+    /// Maximum run time
     #[arg(long, value_name = "TIME", value_parser = duration)]
     duration: Option<Duration>,
-    /// Streams at once; the partitions are shared out among them
+    /// Number of concurrent streams, which share the partitions
     #[arg(long, value_name = "N", default_value_t = 1)]
     streams: u32,
 }
 
 pub(crate) async fn run(args: BenchConsumeArgs, session: &Session) -> Result<(), Failure> {
-    // With a number or a time, what comes meanwhile counts too.
+    // With a count or a duration, newly written records are read too.
     let until_end = args.records.is_none() && args.duration.is_none();
     let settings = BatchConsumerSettings::default();
     let wanted = Wanted {

@@ -1,4 +1,4 @@
-//! Latencies, and how a measurement is shown.
+//! Latency histograms and benchmark output.
 
 use std::time::Duration;
 
@@ -9,11 +9,10 @@ use crate::failure::{Exit, Failure};
 use crate::output::{write_json, write_line, write_table};
 use crate::session::Session;
 
-/// Latencies up to an hour, in nanoseconds, three digits exact.
+/// Latencies up to an hour, in nanoseconds, with three significant digits.
 const NANOS_MAX: u64 = 3_600_000_000_000;
 const DIGITS: u8 = 3;
 
-/// Latencies.
 #[derive(Debug)]
 pub(super) struct Latencies(Histogram<u64>);
 
@@ -30,7 +29,7 @@ impl Latencies {
     }
 
     pub(super) fn add(&mut self, other: &Self) {
-        // Both have the same bounds, so there is nothing that does not fit.
+        // Cannot fail, because both histograms have the same bounds.
         let _ = self.0.add(&other.0);
     }
 
@@ -39,7 +38,6 @@ impl Latencies {
     }
 }
 
-/// What was measured.
 #[derive(Debug)]
 pub(super) struct Measured {
     pub(super) records: u64,
@@ -49,7 +47,6 @@ pub(super) struct Measured {
     pub(super) latencies: Latencies,
 }
 
-/// What was measured, as JSON.
 #[derive(Debug, Serialize)]
 struct MeasuredJson<'a> {
     topic: &'a str,
@@ -84,7 +81,7 @@ impl Measured {
         })
     }
 
-    /// Adds what another stream has measured in the same time.
+    /// Merges the results of a concurrent stream.
     pub(super) fn add(&mut self, other: &Self) {
         self.records += other.records;
         self.batches += other.batches;
@@ -92,7 +89,7 @@ impl Measured {
         self.latencies.add(&other.latencies);
     }
 
-    /// Shows it. `of` says whose latency it is.
+    /// Prints the results. `of` is the heading of the latency column.
     pub(super) fn show(&self, topic: &str, of: &str, session: &Session) -> Result<(), Failure> {
         let seconds = self.took.as_secs_f64().max(f64::MIN_POSITIVE);
         let (records_per_second, megabytes_per_second) = (

@@ -1,4 +1,4 @@
-//! The load of a produce benchmark: one batch, encoded once and sent over and over.
+//! The produce benchmark's load: one batch, encoded once and sent repeatedly.
 
 use bytes::Bytes;
 use model::Timestamp;
@@ -6,10 +6,9 @@ use model::batch::{Batch, BatchBuilder, Codec, HEADER_BYTES};
 
 use crate::failure::{Exit, Failure};
 
-/// Bytes of a record beside its value, at most: lengths, deltas, no key, no header.
+/// Maximum encoding overhead of a record without a key or headers.
 const RECORD_OVERHEAD_BYTES: u64 = 14;
 
-/// How large a batch is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct BatchShape {
     pub(super) records: u32,
@@ -27,7 +26,7 @@ impl BatchShape {
         }
     }
 
-    /// A batch of `records` records, each filled with other text that hardly compresses.
+    /// Builds a batch of `records` records, each with different pseudo-random text that compresses poorly.
     pub(super) fn batch(
         &self,
         codec: Codec,
@@ -48,7 +47,7 @@ impl BatchShape {
     }
 }
 
-/// The next of a row of letters (xorshift64, Marsaglia 2003).
+/// Returns a pseudo-random letter (xorshift64, Marsaglia 2003).
 fn letter(random: &mut u64) -> u8 {
     *random ^= *random << 13;
     *random ^= *random >> 7;

@@ -1,4 +1,4 @@
-//! When the batches of a stream are due, and when there are no more.
+//! Record quota and rate limit of a benchmark.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// What all streams together still have to send.
+/// The records and time remaining, shared by all streams.
 #[derive(Clone, Debug)]
 pub(super) struct Quota {
     records: Rc<Cell<u64>>,
@@ -24,7 +24,7 @@ impl Quota {
         }
     }
 
-    /// Takes up to `records` of what is left; 0 where nothing is.
+    /// Takes up to `records` from the quota; 0 once it is exhausted.
     pub(super) fn take(&self, records: u64) -> u64 {
         if self.until.is_some_and(|until| Instant::now() >= until) {
             return 0;
@@ -38,31 +38,30 @@ impl Quota {
         taken
     }
 
-    /// Ends it.
+    /// Exhausts the quota.
     pub(super) fn end(&self) {
         self.records.set(0);
     }
 
-    /// Whether no record is left.
     pub(super) fn is_used_up(&self) -> bool {
         self.records.get() == 0
     }
 
-    /// Waits until no record is left. All that share the quota run on one thread, so the last one is not missed.
+    /// Waits until no record is left. All streams run on one thread, so the notification cannot be missed.
     pub(super) async fn used_up(&self) {
         if !self.is_used_up() {
             self.used_up.notified().await;
         }
     }
 
-    /// When it ends by the clock.
+    /// The deadline, if any.
     pub(super) fn until(&self) -> Option<Instant> {
         self.until
     }
 }
 
-/// When each batch of a stream is due. A batch that goes out late counts from when it was due, so that a broker that
-/// stalls cannot hide the wait of those behind it.
+/// The send schedule of one stream. Latency counts from the scheduled time, so a stalled broker cannot hide the delay
+/// of later batches (coordinated omission).
 #[derive(Debug)]
 pub(super) struct Pace {
     next: Instant,
@@ -74,7 +73,7 @@ impl Pace {
     pub(super) fn new(rate: u64, records: u32, stream: u32, streams: u32) -> Self {
         let interval =
             Duration::from_secs_f64(f64::from(records) * f64::from(streams) / rate.max(1) as f64);
-        // Streams take turns.
+        // Stagger the streams.
         let next = Instant::now() + interval.mul_f64(f64::from(stream) / f64::from(streams.max(1)));
         Self { next, interval }
     }
@@ -84,7 +83,6 @@ impl Pace {
         self.next
     }
 
-    /// The next batch is on its way: the one behind it comes next.
     pub(super) fn advance(&mut self) {
         self.next += self.interval;
     }

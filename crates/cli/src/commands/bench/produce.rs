@@ -32,44 +32,44 @@ Examples:
   strand bench produce --streams 64 --in-flight 1 --batch-records 10 --record-bytes 100
   strand bench produce --rate 50000 --duration 1m        latency counted from when a record was due";
 
-/// Measure producing
+/// Measure producer performance
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct BenchProduceArgs {
-    /// The topic; created where it is missing, and kept
+    /// The topic; created if missing, and not deleted afterwards
     #[arg(default_value = "strand-bench")]
     topic: String,
-    /// How many records [default: 1000000, or unlimited with --duration]
+    /// Number of records [default: 1000000, or unlimited with --duration]
     #[arg(long, value_name = "N")]
     records: Option<u64>,
-    /// How long
+    /// Maximum run time
     #[arg(long, value_name = "TIME", value_parser = duration)]
     duration: Option<Duration>,
-    /// Bytes of each record's value
+    /// Size of each record's value
     #[arg(long, value_name = "SIZE", default_value = "1000", value_parser = byte_count)]
     record_bytes: u64,
-    /// Bytes of each batch
+    /// Size of each batch
     #[arg(long, value_name = "SIZE", default_value = "64KiB", value_parser = byte_count)]
     batch_bytes: u64,
-    /// Records of each batch, instead of --batch-bytes
+    /// Records per batch, instead of --batch-bytes
     #[arg(long, value_name = "N", conflicts_with = "batch_bytes")]
     batch_records: Option<u32>,
-    /// Streams at once
+    /// Number of concurrent streams
     #[arg(long, value_name = "N", default_value_t = 1)]
     streams: u32,
     /// Batches in flight on each stream
     #[arg(long, value_name = "N", default_value_t = 64)]
     in_flight: u32,
-    /// Records a second over all streams [default: as fast as it goes]
+    /// Records per second over all streams [default: unlimited]
     #[arg(long, value_name = "N")]
     rate: Option<u64>,
-    /// Partitions, where the topic is created
+    /// Number of partitions, if the topic is created
     #[arg(long, value_name = "N", default_value_t = 1)]
     partitions: u32,
-    /// Durability, where the topic is created
+    /// Durability, if the topic is created
     #[arg(long, value_enum, ignore_case = true, default_value_t = DurabilityChoice::Fsync)]
     durability: DurabilityChoice,
-    /// How batches are compressed
+    /// Compression codec
     #[arg(long, value_enum, ignore_case = true, default_value_t = Compression::None)]
     compression: Compression,
 }
@@ -90,7 +90,7 @@ impl From<DurabilityChoice> for Durability {
     }
 }
 
-/// Records sent where neither their number nor a time is given.
+/// Record count without `--records` and `--duration`.
 const RECORDS_DEFAULT: u64 = 1_000_000;
 
 pub(crate) async fn run(args: BenchProduceArgs, session: &Session) -> Result<(), Failure> {
@@ -123,7 +123,7 @@ pub(crate) async fn run(args: BenchProduceArgs, session: &Session) -> Result<(),
     let settings = BatchProducerSettings {
         in_flight_batches_max: args.in_flight.max(1) as usize,
         in_flight_bytes_max: u32::MAX as usize,
-        // As many in flight as asked for: with numbers, a partition takes five.
+        // Idempotence would limit each partition to five batches in flight.
         idempotent: false,
         ..BatchProducerSettings::default()
     };
@@ -148,7 +148,7 @@ pub(crate) async fn run(args: BenchProduceArgs, session: &Session) -> Result<(),
     total.show(&args.topic, "BATCH ACKNOWLEDGED AFTER", session)
 }
 
-/// What the streams have in common.
+/// State shared by all streams.
 struct Plan {
     client: Client,
     topic: TopicName,
@@ -168,7 +168,7 @@ struct Sent {
     delivery: BatchDelivery,
 }
 
-/// Sends over one stream until the quota is used up; at the pace, if there is one, else as fast as results come.
+/// Sends over one stream until the quota is exhausted: on schedule with `pace`, otherwise as fast as results arrive.
 async fn stream(
     plan: Rc<Plan>,
     settings: BatchProducerSettings,
@@ -207,7 +207,7 @@ async fn stream(
     Ok(measured)
 }
 
-/// Hands a batch on, once there is room; its size in bytes, and its delivery.
+/// Sends a batch once the window has capacity. Returns its size in bytes and its delivery.
 async fn send(
     plan: &Plan,
     producer: &BatchProducer,
@@ -250,7 +250,7 @@ fn settle(
     Ok(())
 }
 
-/// Creates the topic where it is missing; how many partitions it has.
+/// Creates the topic if it is missing, and returns its partition count.
 async fn open_topic(args: &BenchProduceArgs, session: &Session) -> Result<NonZeroU32, Failure> {
     let durability = Durability::from(args.durability).to_string();
     let new = NewTopic {

@@ -49,7 +49,6 @@ impl<'a> BrokerJson<'a> {
     }
 }
 
-/// Writes the brokers as a table.
 pub(super) fn write_brokers(brokers: &[BrokerDescription]) -> Result<(), Failure> {
     let headings = [
         "BROKER",

@@ -20,18 +20,18 @@ use crate::waiting::{Step, WaitArgs, until_done};
 
 const AFTER_HELP: &str = "\
 Examples:
-  strand cluster decommission 3 --wait       broker 3 may be stopped when this ends with 0
+  strand cluster decommission 3 --wait       broker 3 may be stopped once this exits with 0
 
-It cannot be taken back: the broker holds nothing any more and gets nothing.";
+This cannot be undone: the broker hosts no replicas afterwards and receives no new ones.";
 
-/// Move every replica off a broker, for good
+/// Permanently move all replicas off a broker
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct DecommissionArgs {
-    /// The broker
+    /// The broker id
     #[arg(value_name = "ID", value_parser = broker)]
     broker: i32,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long, short)]
     yes: bool,
     #[command(flatten)]
@@ -40,7 +40,7 @@ pub(crate) struct DecommissionArgs {
 
 pub(crate) async fn run(args: DecommissionArgs, session: &Session) -> Result<(), Failure> {
     let broker = args.broker;
-    let question = format!("Move every replica off broker {broker}, for good?");
+    let question = format!("Permanently move all replicas off broker {broker}?");
     if !args.yes && io::stdin().is_terminal() && !is_confirmed(&question)? {
         let message = format!("broker {broker} was not decommissioned");
         return Err(Failure::new(Exit::Failed, "NOT_CONFIRMED", message));
@@ -76,13 +76,13 @@ pub(crate) async fn run(args: DecommissionArgs, session: &Session) -> Result<(),
     ))
 }
 
-/// What there is of a broker that leaves.
+/// The remaining work of a decommission.
 struct Found {
     id: BrokerId,
     brokers: Vec<BrokerDescription>,
-    /// How many replicas it has of which no move is decided yet.
+    /// Number of the broker's replicas without a committed move.
     undecided: u64,
-    /// The moves from it that are under way.
+    /// The moves off the broker that are in progress.
     moves: Vec<Move>,
     is_gone: bool,
 }
@@ -139,7 +139,6 @@ fn replicas_left(count: u64) -> String {
     }
 }
 
-/// Which broker it was, as JSON.
 #[derive(Serialize)]
 struct Decommissioned {
     broker: i32,

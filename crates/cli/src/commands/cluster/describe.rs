@@ -14,7 +14,7 @@ Examples:
   strand cluster describe
   strand cluster describe --json | jq '.brokers[] | {id, state, leaders}'";
 
-/// Show the cluster: its id, its brokers, how well it is
+/// Show the cluster's id, brokers and health
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct DescribeArgs {}

@@ -21,24 +21,24 @@ const AFTER_HELP: &str = "\
 Examples:
   strand cluster drain 2 --wait            before broker 2 is stopped
   strand cluster drain --self --wait --timeout 1h
-                                           what a container's preStop runs: waits, too, until no
+                                           for a container's preStop hook: also waits until no
                                            partition needs the broker for its quorum
 
-Partitions without another replica stay where they are, and are not waited for; nor is anything where
+Partitions without another replica keep their leader, and --wait ignores them. It ignores all partitions if
 all brokers are drained.
 A drain ends at the broker's next start, or with `strand cluster undrain`.";
 
-/// How long a broker that has just started is given to join. One that has not joined leads nothing and is in no quorum.
+/// How long a newly started broker gets to join. A broker that has not joined leads nothing and is in no quorum.
 const JOIN_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// Move every leadership off a broker and keep new ones away
+/// Transfer all leaderships off a broker and assign it no new ones
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct DrainArgs {
-    /// The broker
+    /// The broker id
     #[arg(value_name = "ID", value_parser = broker, required_unless_present = "itself")]
     broker: Option<i32>,
-    /// The broker that --server names, which is about to stop
+    /// Drain the broker at --server, which is about to stop
     #[arg(long = "self", conflicts_with = "broker")]
     itself: bool,
     #[command(flatten)]
@@ -89,7 +89,7 @@ pub(crate) async fn run(args: DrainArgs, session: &Session) -> Result<(), Failur
     })
 }
 
-/// The number of the broker that answers, or why it has nothing to drain.
+/// Returns the responding broker's id, or why it has nothing to drain.
 async fn asked(waiting: &WaitArgs, session: &Session) -> Result<Result<i32, String>, Failure> {
     let settings = ClientSettings {
         request_timeout: JOIN_WAIT_MAX,
@@ -102,7 +102,7 @@ async fn asked(waiting: &WaitArgs, session: &Session) -> Result<Result<i32, Stri
         return Ok(Err(refusal.message));
     }
     let cluster = waiting.answered(session.admin().describe_cluster()).await?;
-    // The API's numbers are signed, so it came as one.
+    // The id was an `i32` in the API, so it fits.
     let broker = i32::try_from(cluster.broker.get()).unwrap_or(i32::MAX);
     Ok(match drained(&cluster, broker)?.state {
         BrokerState::Decommissioned => Err(format!("broker {broker} is decommissioned")),
@@ -114,14 +114,14 @@ fn drained(cluster: &ClusterDescription, broker: i32) -> Result<&BrokerDescripti
     let mut brokers = cluster.brokers.iter();
     let found = brokers.find(|found| i64::from(found.id.get()) == i64::from(broker));
     found.ok_or_else(|| {
-        let message = format!("there is no broker {broker} any more");
+        let message = format!("broker {broker} no longer exists");
         Failure::new(Exit::NotFound, "UNKNOWN_BROKER", message).with("broker", broker)
     })
 }
 
-/// How far it is. A broker that leads nothing is drained only where the one that answers knows that it is to be, and
-/// hears from it or from all leaders: one that has just started hears from nobody. What has no other replica counts for
-/// nothing: no waiting changes who leads it.
+/// Computes the drain's progress. Zero leaderships count as drained only if the responding broker knows of the drain
+/// and has contact with the drained broker or with all leaders; a newly started broker has neither. Partitions without
+/// another replica are ignored, because waiting cannot change their leader.
 fn progress(
     cluster: &ClusterDescription,
     drained: &BrokerDescription,
@@ -142,7 +142,7 @@ fn progress(
             is_known = false;
             if watch.is_count_stuck("active", 0, now) {
                 let message = format!(
-                    "the drain has ended: broker {broker} was started again, or undrained; drain it again"
+                    "the drain has ended: broker {broker} was restarted or undrained; drain it again"
                 );
                 return Err(Failure::new(Exit::Failed, "DRAIN_ENDED", message));
             }
@@ -162,7 +162,8 @@ fn progress(
     })
 }
 
-/// A broker that is about to stop waits as long as partitions would stop with it: another one is down, or behind.
+/// Keeps waiting while partitions would lose their quorum without this broker, because another replica is down or
+/// lagging.
 fn until_not_needed(step: Step, drained: &BrokerDescription) -> Step {
     let (broker, needed_by) = (drained.id, drained.needed_by);
     if needed_by == 0 || !step.is_over {
@@ -177,7 +178,6 @@ fn until_not_needed(step: Step, drained: &BrokerDescription) -> Step {
     }
 }
 
-/// What is left, as JSON.
 #[derive(Serialize)]
 struct Drained {
     broker: i32,

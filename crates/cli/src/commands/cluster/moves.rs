@@ -15,13 +15,13 @@ use crate::waiting::WaitArgs;
 const AFTER_HELP: &str = "\
 Examples:
   strand cluster moves
-  strand cluster moves --of 3 --wait       until broker 3 gives and gets nothing any more";
+  strand cluster moves --of 3 --wait       wait for all moves from and to broker 3";
 
-/// Show the moves of replicas that are under way
+/// Show the replica moves in progress
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct MovesArgs {
-    /// Only those that come from this broker or go to it
+    /// Only moves from or to this broker
     #[arg(long, value_name = "ID")]
     of: Option<u32>,
     #[command(flatten)]
@@ -51,7 +51,7 @@ pub(crate) async fn run(args: MovesArgs, session: &Session) -> Result<(), Failur
     }
 }
 
-/// Shows moves that were decided and are not waited for.
+/// Prints committed moves without waiting for them.
 pub(crate) fn show_decided(moves: &[Move], session: &Session) -> Result<(), Failure> {
     if session.json() {
         return moves
@@ -66,7 +66,6 @@ pub(crate) fn show_decided(moves: &[Move], session: &Session) -> Result<(), Fail
     write_line("the moves go on by themselves; `strand cluster moves` shows how far they are")
 }
 
-/// Writes moves as a table.
 pub(super) fn write_moves(moves: &[Move]) -> Result<(), Failure> {
     let headings = [
         "TOPIC",

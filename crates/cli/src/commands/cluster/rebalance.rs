@@ -58,10 +58,9 @@ pub(crate) async fn run(args: RebalanceArgs, session: &Session) -> Result<(), Fa
     Ok(())
 }
 
-/// What is moved, or would be.
 async fn plan(admin: Admin, dry_run: bool) -> Result<Rebalance, CallError> {
     match admin.rebalance(dry_run).await {
-        // It may have been decided: then that is under way, and not decided once more.
+        // The first call may have succeeded. A retry does not repeat its moves, so list them too.
         Err(CallError::Disconnected { .. } | CallError::TimedOut { .. }) => {
             let mut plan = admin.rebalance(dry_run).await?;
             plan.moves.extend(admin.list_moves(None).await?);
@@ -85,7 +84,6 @@ fn write_leader_moves(moves: &[LeaderMove]) -> Result<(), Failure> {
     write_table(["TOPIC", "PARTITION", "LEADER", "NEW LEADER"], rows)
 }
 
-/// What is moved, as JSON.
 #[derive(Serialize)]
 struct RebalanceJson<'a> {
     moves: Vec<MoveJson<'a>>,

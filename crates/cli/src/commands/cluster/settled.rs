@@ -1,5 +1,5 @@
-//! Waiting for moves. Whoever answers may not have heard of them yet: they are done where a description says so, not
-//! where nothing is known of them.
+//! Waits for moves. The responding broker may not know of them yet, so a move is done only when the partition's
+//! description says so, not when it is absent from the list of moves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,10 +13,10 @@ use crate::failure::Failure;
 use crate::session::Session;
 use crate::waiting::{Step, WaitArgs, until_done};
 
-/// A topic that is unknown for so long was deleted.
+/// A topic that stays unknown this long counts as deleted.
 const GONE_AFTER: Duration = Duration::from_secs(3);
 
-/// Waits until moves are done that were decided before.
+/// Waits until the given moves are done.
 pub(crate) async fn wait_for_moves(
     args: &WaitArgs,
     session: &Session,
@@ -40,7 +40,7 @@ pub(crate) async fn wait_for_moves(
         let shown: Vec<_> = under_way.iter().filter(is_ours).collect();
         let mut left = shown.len();
         if left == 0 {
-            // All are done, or this broker has not heard of them yet.
+            // Either all are done, or this broker does not know of them yet.
             topics.look(admin.find_topics(names.clone()).await?);
             left = decided
                 .iter()
@@ -56,7 +56,7 @@ pub(crate) async fn wait_for_moves(
     until_done(args, session, "moves done", ask).await
 }
 
-/// Waits until leaderships are where they are to be.
+/// Waits until the given leadership transfers are done.
 pub(super) async fn wait_for_leaders(
     args: &WaitArgs,
     session: &Session,
@@ -95,7 +95,7 @@ fn names<'a>(topics: impl Iterator<Item = &'a String>) -> Vec<String> {
     names
 }
 
-/// How far moves are that get on.
+/// The progress note for moves that are not stuck.
 pub(super) fn how_far(moves: &[&Move]) -> String {
     let catching_up: u64 = moves.iter().filter_map(|under_way| under_way.lag).sum();
     let problem = moves.iter().find(|under_way| !under_way.problem.is_empty());
@@ -115,11 +115,11 @@ fn step(total: usize, left: usize, note: String) -> Step {
     }
 }
 
-/// Topics as they were described last.
+/// The latest topic descriptions.
 #[derive(Default)]
 struct Topics {
     described: Vec<TopicDescription>,
-    /// Since when a topic has been unknown.
+    /// When each missing topic was first unknown.
     unknown: BTreeMap<String, Instant>,
 }
 
@@ -141,7 +141,7 @@ impl Topics {
         }
     }
 
-    /// Whether the one leads that is to, or another is to by now, or the topic was deleted since.
+    /// Whether the target leads, is no longer the preferred leader, or the topic was deleted.
     fn is_led(&mut self, one: &LeaderMove) -> bool {
         match self.partition(&one.topic, one.partition) {
             Some(shown) => {

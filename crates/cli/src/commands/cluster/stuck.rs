@@ -1,4 +1,4 @@
-//! Notices what comes no further, and says why as far as brokers tell. Pure.
+//! Detects moves that make no progress and explains why, as far as brokers report it. Pure.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,10 +7,10 @@ use model::BrokerId;
 use strandline_client::{BrokerDescription, BrokerState, Move, MoveState};
 use tokio::time::Instant;
 
-/// What has come no further for so long is stuck.
+/// Time without progress after which something counts as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(5);
 
-/// How far each thing was, and since when.
+/// The last progress of each tracked item.
 #[derive(Debug, Default)]
 pub(super) struct Watch {
     seen: BTreeMap<String, Mark>,
@@ -19,13 +19,13 @@ pub(super) struct Watch {
 #[derive(Debug)]
 struct Mark {
     state: Option<MoveState>,
-    /// The least that was ever left: more of it, as more is written meanwhile, is no progress.
+    /// The lowest remainder seen so far. New writes can raise the remainder, which is not progress.
     left: Option<u64>,
     since: Instant,
 }
 
 impl Watch {
-    /// The first of the moves that is stuck.
+    /// Returns the first stuck move.
     pub(super) fn stuck_move<'a>(&mut self, moves: &[&'a Move], now: Instant) -> Option<&'a Move> {
         let mut stuck = None;
         for one in moves {
@@ -36,7 +36,7 @@ impl Watch {
         stuck
     }
 
-    /// Whether a count of something left has not sunk for a while.
+    /// Whether a remaining count has not decreased for `STUCK_AFTER`.
     pub(super) fn is_count_stuck(&mut self, what: &str, left: u64, now: Instant) -> bool {
         self.is_stuck(what, None, Some(left), now)
     }
@@ -69,7 +69,7 @@ impl Watch {
     }
 }
 
-/// Why a move does not go on.
+/// Explains why a move is stuck.
 pub(super) fn why(one: &Move, brokers: &[BrokerDescription]) -> String {
     let mut reasons = Vec::new();
     if !one.problem.is_empty() {
@@ -99,7 +99,7 @@ pub(super) fn why(one: &Move, brokers: &[BrokerDescription]) -> String {
     format!("{} comes no further: {}", place(one), reasons.join("; "))
 }
 
-/// That brokers cannot be reached, if that is so of any.
+/// Names the selected brokers that are unreachable, if any.
 pub(super) fn unreachable(
     brokers: &[BrokerDescription],
     counts: impl Fn(BrokerId) -> bool,
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_move_is_stuck_when_its_state_stays_and_its_lag_does_not_sink_though_it_may_grow() {
+    fn a_move_is_stuck_when_its_state_stays_and_its_lag_does_not_decrease() {
         let mut watch = Watch::default();
         let start = Instant::now();
         let mut is_stuck = |after: u64, one: Move| {
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_said_which_replica_is_behind_and_which_broker_is_gone() {
+    fn the_note_names_the_lagging_replica_and_the_unreachable_broker() {
         let brokers = [
             broker(0, BrokerState::Active),
             broker(2, BrokerState::Unreachable),

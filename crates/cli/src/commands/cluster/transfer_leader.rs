@@ -17,15 +17,15 @@ Examples:
   strand cluster transfer-leader orders 0 --to 2 --wait --timeout 60s
                                                    as soon as broker 2 is in sync";
 
-/// Unlike a move, this is not carried on by the cluster.
+/// Unlike a move, a transfer is not continued by the cluster.
 const TIMEOUT_HELP: &str =
-    "How long to try; nobody goes on with it after that [default: as long as it takes]";
+    "How long to retry; the transfer is abandoned after that [default: no limit]";
 
-/// Hand a partition's leadership to another of its replicas
+/// Transfer a partition's leadership to another of its replicas
 ///
-/// When this ends with 0, the other one leads. Leadership drifts back to the preferred replica after half a minute: to change
-/// that one, put it first with `strand topic reassign`. Where it cannot be handed over now, that is said; with --wait it is tried
-/// again until it can.
+/// Exit code 0 means that the new leader is in place. Leadership returns to the preferred replica after half a minute;
+/// to change the preferred replica, list it first in `strand topic reassign`. If the transfer is not possible now, the
+/// command fails; with --wait it retries.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 #[command(mut_arg("timeout", |timeout| timeout.help(TIMEOUT_HELP)))]
@@ -34,7 +34,7 @@ pub(crate) struct TransferLeaderArgs {
     topic: String,
     /// The partition
     partition: i32,
-    /// The broker that is to lead [default: the preferred one of those that can]
+    /// The new leader [default: the most preferred eligible replica]
     #[arg(long, value_name = "ID", value_parser = broker)]
     to: Option<i32>,
     #[command(flatten)]
@@ -76,8 +76,8 @@ pub(crate) async fn run(args: TransferLeaderArgs, session: &Session) -> Result<(
     write_line(&format!("{topic}-{partition} is led by broker {leader}"))
 }
 
-/// Why it is not done. What may be done all the same is not tried again where anybody may lead: a second time would be one
-/// further.
+/// Converts the error. Without a target, an unknown outcome is not retried, because that could transfer the leadership
+/// twice.
 fn failure(error: CallError, to: Option<i32>) -> Failure {
     let may_be_done = match &error {
         CallError::Disconnected { .. } | CallError::TimedOut { .. } => true,
@@ -85,13 +85,12 @@ fn failure(error: CallError, to: Option<i32>) -> Failure {
         CallError::Unreachable { .. } | CallError::Malformed { .. } => false,
     };
     if may_be_done && to.is_none() {
-        let message = format!("{error}; `strand topic describe` says who leads now");
+        let message = format!("{error}; `strand topic describe` shows the current leader");
         return Failure::new(Exit::Failed, "OUTCOME_UNKNOWN", message);
     }
     error.into()
 }
 
-/// Who leads now, as JSON.
 #[derive(Serialize)]
 struct Transferred<'a> {
     topic: &'a str,

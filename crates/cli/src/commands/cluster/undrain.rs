@@ -15,14 +15,14 @@ use crate::waiting::WaitArgs;
 
 const AFTER_HELP: &str = "\
 Examples:
-  strand cluster undrain 2                 leaderships drift back to it
-  strand cluster undrain 2 --wait          until it leads again all that it is preferred to lead";
+  strand cluster undrain 2                 its leaderships return over time
+  strand cluster undrain 2 --wait          wait until it leads all partitions that prefer it";
 
 /// End a drain: the broker may lead again
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct UndrainArgs {
-    /// The broker
+    /// The broker id
     #[arg(value_name = "ID", value_parser = broker)]
     broker: i32,
     #[command(flatten)]
@@ -51,7 +51,7 @@ pub(crate) async fn run(args: UndrainArgs, session: &Session) -> Result<(), Fail
     })
 }
 
-/// The leaderships that are a broker's by preference, and others' now.
+/// The partitions that prefer this broker but are not led by it.
 fn drifting_to(broker: BrokerId, topics: &[TopicDescription]) -> Vec<LeaderMove> {
     let partitions = topics.iter().flat_map(|topic| {
         let partitions = topic.partitions.iter();
@@ -71,7 +71,6 @@ fn drifting_to(broker: BrokerId, topics: &[TopicDescription]) -> Vec<LeaderMove>
         .collect()
 }
 
-/// Which broker it was, as JSON.
 #[derive(Serialize)]
 struct Undrained {
     broker: i32,

@@ -1,4 +1,4 @@
-//! A record as bytes on stdout.
+//! Formats records for stdout.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -31,7 +31,7 @@ struct HeaderJson<'a> {
     value: ValueJson<'a>,
 }
 
-/// A key under its name: text or null, else base64 under another.
+/// Serializes as `key` (text or null) or as `key_base64`.
 #[derive(Serialize)]
 enum KeyJson<'a> {
     #[serde(rename = "key")]
@@ -40,7 +40,7 @@ enum KeyJson<'a> {
     Base64(String),
 }
 
-/// A value under its name: text or null, else base64 under another.
+/// Serializes as `value` (text or null) or as `value_base64`.
 #[derive(Serialize)]
 enum ValueJson<'a> {
     #[serde(rename = "value")]
@@ -61,7 +61,7 @@ impl<'a> ValueJson<'a> {
     }
 }
 
-/// The bytes as text or null; as base64 where they are not UTF-8.
+/// Returns the bytes as text or null, or as base64 in `Err` if they are not UTF-8.
 fn text(bytes: Option<&Bytes>) -> Result<Option<&str>, String> {
     let Some(bytes) = bytes else {
         return Ok(None);

@@ -21,23 +21,21 @@ use crate::failure::{Exit, Failure};
 use crate::session::Session;
 use crate::trouble::{tell, until_answered};
 
-/// Bytes that are written in one piece, about, where they are there already.
+/// Approximate size of one write, if enough records are buffered.
 const PIECE_BYTES: usize = 64 << 10;
-/// How often it is looked whether everything up to the end is read.
+/// Interval between checks for the end offsets.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
-/// How often what was printed is committed.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a commit and a farewell may take at the end, and a reader of stdout before that.
+/// Timeout of each shutdown step: the last write to stdout, then committing and leaving the group.
 const LAST_PATIENCE: Duration = Duration::from_secs(5);
 
-/// What is copied, and how.
 struct Copy {
     args: ConsumeArgs,
     format: RecordFormat,
-    /// Where to stop, where there is an end.
+    /// The end offsets for `--until-end`.
     ends: Option<BTreeMap<TopicPartition, Offset>>,
     wanted: u64,
-    /// Ready once it is to end.
+    /// Resolves on Ctrl-C or SIGTERM.
     stop: Shared<BoxFuture<'static, ()>>,
 }
 
@@ -83,7 +81,7 @@ pub(super) async fn run(
         Ok(closed) => closed?,
         Err(_) => {
             let message =
-                "what was printed last may not be committed: no broker has answered in time";
+                "the last printed records may not be committed: no broker responded in time";
             return Err(Failure::new(Exit::Unavailable, "TIMED_OUT", message));
         }
     }
@@ -96,7 +94,7 @@ pub(super) async fn run(
     })
 }
 
-/// Where the topic's partitions end now; says so where there is no such topic.
+/// Returns the current end offsets for `--until-end`. Fails if the topic does not exist.
 async fn ends(
     args: &ConsumeArgs,
     topic: &TopicName,
@@ -122,7 +120,7 @@ async fn ends(
     until_answered(args.timeout, OffsetsError::is_passing, ask).await
 }
 
-/// Waits for Ctrl-C or SIGTERM: the group is to hear that this member leaves.
+/// Waits for Ctrl-C or SIGTERM, so that the member can leave its group cleanly.
 async fn interrupted() {
     let terminated = async {
         match signal(SignalKind::terminate()) {
@@ -137,7 +135,7 @@ async fn interrupted() {
 }
 
 impl Copy {
-    /// Copies until nothing more is wanted, or nobody reads.
+    /// Copies until a limit is reached, a signal arrives or stdout is closed.
     async fn run(mut self, consumer: &mut Consumer, sink: &Sink) -> Result<(), Failure> {
         while self.wanted > 0 && !self.is_at_the_end(consumer) {
             let next = tokio::select! {
@@ -164,7 +162,7 @@ impl Copy {
                 if self.wanted == 0 || piece.len() >= PIECE_BYTES {
                     break None;
                 }
-                // Those that have come already go out with it.
+                // Add the records that are already buffered.
                 match consumer.next().now_or_never() {
                     Some(another) => next = another,
                     None => break None,
@@ -176,7 +174,7 @@ impl Copy {
             for (partition, offset) in &printed {
                 consumer.processed(partition, *offset);
             }
-            // Whoever comes next begins there.
+            // The next member resumes at the first unprinted record.
             for (partition, first) in &ended {
                 consumer.pause(partition);
                 consumer.seek(partition, *first);
@@ -213,7 +211,7 @@ impl Copy {
         self.wanted -= 1;
     }
 
-    /// Writes what is then committed. Who is to end gives a slow reader some more time.
+    /// Writes records before they are committed. After a signal, a slow reader gets a grace period.
     async fn write(&self, sink: &Sink, piece: Vec<u8>, last: usize) -> bool {
         let is_late = async {
             self.stop.clone().await;
@@ -225,7 +223,7 @@ impl Copy {
         }
     }
 
-    /// Whether everything that this member is to read lies behind it; another member has the rest.
+    /// Whether this member has read all its partitions to their end offsets.
     fn is_at_the_end(&self, consumer: &Consumer) -> bool {
         let is_read = |of: &TopicPartition| {
             let position = consumer.position(of);
@@ -238,7 +236,7 @@ impl Copy {
         self.ends.is_some() && record.offset >= self.end_of(&record.partition)
     }
 
-    /// Where a partition ended when this began; one that is new has nothing to be read.
+    /// A partition's end offset at startup; zero for a partition created since.
     fn end_of(&self, partition: &TopicPartition) -> Offset {
         let ends = self.ends.as_ref();
         let end = ends.and_then(|ends| ends.get(partition));

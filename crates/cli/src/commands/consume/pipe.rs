@@ -1,4 +1,4 @@
-//! Finds out whether the reader of a pipe has read what was written.
+//! Detects whether the reader of a pipe has consumed the output.
 
 use std::io::{self, ErrorKind};
 use std::os::fd::AsFd;
@@ -10,22 +10,21 @@ use rustix::io::{Errno, ioctl_fionread};
 
 use crate::output::notice;
 
-/// In a run that ends by itself, a reader that takes nothing for so long may be waiting for that end: one that has never read,
-/// and one that has.
+/// In a finite run, a reader that is idle this long may be waiting for the process to exit. The first limit applies
+/// until it has read something.
 const FIRST_SILENCE_MAX: Duration = Duration::from_secs(5);
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
-/// No event says that a pipe is empty: it is looked at, ever less often.
+/// No event signals an empty pipe, so it is polled with backoff.
 const PAUSE_NANOS_MIN: i64 = 20_000;
 const PAUSE_NANOS_MAX: i64 = 20_000_000;
 
-/// What is known of the reader of an output.
 #[derive(Debug)]
 pub(super) struct PipeReader {
     is_pipe: bool,
-    /// Whether this program ends by itself.
+    /// Whether the run is finite.
     ends: bool,
-    /// It seems to wait for the end: what is written counts as read, until it has emptied the pipe.
+    /// The reader seems to wait for the exit, so output counts as read until it has emptied the pipe.
     reads_later: bool,
     silence_max: Duration,
 }
@@ -41,10 +40,8 @@ impl PipeReader {
         }
     }
 
-    /// Waits until the pipe is empty, into which so many bytes were written last.
-    ///
-    /// # Errors
-    /// [`ErrorKind::BrokenPipe`] where the reader has closed it and left bytes in it.
+    /// Waits until the pipe is empty; `written` is the size of the last write. Fails with [`ErrorKind::BrokenPipe`] if
+    /// the reader closed the pipe with bytes unread.
     pub(super) fn wait_until_read(&mut self, pipe: impl AsFd, written: usize) -> io::Result<()> {
         let (mut pause, mut is_closed) = (PAUSE_NANOS_MIN, false);
         let mut last_read = (Instant::now(), u64::MAX);
@@ -66,7 +63,7 @@ impl PipeReader {
                 return Err(ErrorKind::BrokenPipe.into());
             } else if self.ends && last_read.0.elapsed() > self.silence_max {
                 notice(
-                    "the reader of the output takes nothing: what is in the pipe is committed unread",
+                    "the output is not being read: the records in the pipe are committed unread",
                 );
                 self.reads_later = true;
                 break;
@@ -75,7 +72,7 @@ impl PipeReader {
                 tv_sec: 0,
                 tv_nsec: pause,
             };
-            // Without events to wait for, only the end of the reader is reported.
+            // With no events requested, `poll` reports only a closed reader.
             is_closed = match poll(
                 &mut [PollFd::new(&pipe, PollFlags::empty())],
                 Some(&timeout),

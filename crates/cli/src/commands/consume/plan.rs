@@ -1,4 +1,4 @@
-//! From where to where each partition is read.
+//! Resolves the start and end offsets of each partition.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,30 +20,29 @@ pub(crate) enum Start {
 }
 
 impl Start {
-    /// Whether anything is to be read from `from`, where this start led to, up to an end that was asked for before.
+    /// Whether there is anything to read between the resolved start `from` and `end`, which was fetched earlier.
     fn leaves_unread(self, from: Offset, end: Offset) -> bool {
         match self {
-            // An offset behind the end is read all the same: the broker says what is wrong with it.
+            // An offset past the end is still requested, so that the broker reports the error.
             Self::At(_) => from != end,
-            // Records may have come, or gone, meanwhile.
+            // Records may have been written or deleted between the two lookups.
             Self::Beginning | Self::End | Self::AtTime(_) => from < end,
         }
     }
 }
 
-/// What is to be read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wanted<'a> {
     pub(crate) topic: &'a str,
-    /// Only this one; `None`: all of them.
+    /// `None` selects all partitions.
     pub(crate) partition: Option<u32>,
     pub(crate) start: Start,
     pub(crate) until_end: bool,
-    /// How long brokers may be away, or a partition have no leader.
+    /// How long to retry unreachable brokers or a partition without a leader.
     pub(crate) patience: Duration,
 }
 
-/// From where each partition is read and, where there is an end, the first offset that is not.
+/// Each partition's start offset and optional end offset (exclusive).
 #[derive(Debug)]
 pub(crate) struct Plan {
     pub(crate) starts: Vec<(TopicPartition, Offset)>,
@@ -51,7 +50,7 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// How many offsets lie between the starts and the ends, where there are ends.
+    /// Total number of offsets to read, if there are end offsets.
     pub(crate) fn records(&self) -> Option<u64> {
         let ends = self.ends.as_ref()?;
         let lengths = self
@@ -61,7 +60,7 @@ impl Plan {
         Some(lengths.sum())
     }
 
-    /// Asks the broker for what it takes. With `until_end`, partitions that are at their end already are left out.
+    /// Fetches the offsets. With `until_end`, omits partitions that have nothing to read.
     pub(crate) async fn make(session: &Session, wanted: Wanted<'_>) -> Result<Self, Failure> {
         let Wanted {
             start, until_end, ..
@@ -73,7 +72,7 @@ impl Plan {
             until_answered(wanted.patience, OffsetsError::is_passing, ask).await
         };
         let (from_end, from_time) = (start == Start::End, matches!(start, Start::AtTime(_)));
-        // A time that no record has reached means the end.
+        // A time after the last record resolves to the end offset.
         let ends = if until_end || from_end || from_time {
             known(offsets(OffsetPosition::Latest).await?)
         } else {
@@ -108,7 +107,7 @@ impl Plan {
     }
 }
 
-/// The first and the last offset always are somewhere.
+/// The earliest and latest offsets always exist.
 fn known(offsets: Vec<Option<Offset>>) -> Vec<Offset> {
     offsets.into_iter().map(Option::unwrap_or_default).collect()
 }
@@ -138,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_start_that_retention_has_moved_behind_the_end_leaves_nothing_to_wait_for() {
+    fn a_start_that_retention_has_moved_past_the_end_leaves_nothing_to_wait_for() {
         let (from, end) = (Offset::new(9), Offset::new(5));
         assert!(!Start::Beginning.leaves_unread(from, end));
         assert!(!Start::AtTime(Timestamp::from_millis(1)).leaves_unread(from, end));

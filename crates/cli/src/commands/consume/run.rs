@@ -16,23 +16,21 @@ use crate::progress;
 use crate::session::Session;
 use crate::trouble::tell;
 
-/// Bytes that are written in one piece, about.
+/// Approximate size of one write.
 const PIECE_BYTES: usize = 256 << 10;
-/// How long a reader that has stopped reading is waited for after an interrupt.
+/// How long to wait for a stalled reader after an interrupt.
 const LAST_PATIENCE: Duration = Duration::from_secs(1);
 
-/// What is copied, and how.
 #[derive(Debug)]
 pub(super) struct Copy {
     args: ConsumeArgs,
     format: RecordFormat,
     plan: Plan,
-    /// How many more records are wanted.
+    /// Remaining number of records.
     wanted: u64,
     progress: ProgressBar,
 }
 
-/// Whether to go on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Next {
     Chunk,
@@ -43,7 +41,7 @@ impl Copy {
     pub(super) fn new(args: ConsumeArgs, format: RecordFormat, plan: Plan) -> Self {
         let wanted = args.max.unwrap_or(u64::MAX);
         let total = plan.records().or(args.max).map(|total| total.min(wanted));
-        // Lines on the terminal would run into the bar.
+        // Records printed to the terminal would garble the bar.
         let shows = !std::io::stdout().is_terminal();
         let progress = if shows {
             progress::records(total)
@@ -59,7 +57,7 @@ impl Copy {
         }
     }
 
-    /// Copies until the end, an interrupt, or the reader's going away.
+    /// Copies until the end, an interrupt, or stdout is closed.
     pub(super) async fn run(mut self, session: &Session) -> Result<(), Failure> {
         let mut consumer = BatchConsumer::subscribe(
             &session.client,

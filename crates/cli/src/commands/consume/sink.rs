@@ -1,4 +1,4 @@
-//! Writes to stdout on a thread of its own, so that a reader who is slow holds up nothing but itself.
+//! Writes to stdout on a separate thread, so that a slow reader does not block the runtime.
 
 use std::io::{self, Write};
 use std::thread::JoinHandle;
@@ -7,13 +7,13 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::pipe::PipeReader;
 
-/// Pieces written ahead.
+/// Capacity of the write queue.
 const PIECES_AHEAD: usize = 4;
 
-/// Bytes to write and, where the caller waits until they are taken, where their last record begins.
+/// Bytes to write. If the caller waits until they are read, also the position of their last record and a notifier.
 type Piece = (Vec<u8>, Option<(usize, oneshot::Sender<()>)>);
 
-/// Stdout, written to by a thread. Everything is flushed at once.
+/// Handle to the thread that writes stdout. It flushes whenever its queue is empty.
 #[derive(Debug)]
 pub(super) struct Sink {
     pieces: mpsc::Sender<Piece>,
@@ -21,33 +21,33 @@ pub(super) struct Sink {
 }
 
 impl Sink {
-    /// `ends`: whether the run ends by itself.
+    /// `ends` is true if the run is finite.
     pub(super) fn open(ends: bool) -> Self {
         let (pieces, queue) = mpsc::channel(PIECES_AHEAD);
         let writer = std::thread::spawn(move || write_all(queue, ends));
         Self { pieces, writer }
     }
 
-    /// Hands bytes on; `false` where nobody reads any more, or they cannot be written.
+    /// Queues bytes; returns `false` if stdout is closed or a write failed.
     pub(super) async fn write(&self, piece: Vec<u8>) -> bool {
         self.pieces.send((piece, None)).await.is_ok()
     }
 
-    /// Writes records, the last of which begins at `last`, and waits until the reader has taken them all; `false` where it has
-    /// ended before, or they cannot be written.
+    /// Writes records, the last of which starts at `last`, and waits until the reader has read them all. Returns
+    /// `false` if the reader exits first or a write fails.
     pub(super) async fn write_through(&self, piece: Vec<u8>, last: usize) -> bool {
         let (done, taken) = oneshot::channel();
         self.pieces.send((piece, Some((last, done)))).await.is_ok() && taken.await.is_ok()
     }
 
-    /// Waits until all is written. A reader that has gone away is no error.
+    /// Waits until everything is written. A closed pipe is not an error.
     pub(super) async fn close(self) -> io::Result<()> {
         drop(self.pieces);
         let joined = tokio::task::spawn_blocking(|| self.writer.join()).await;
         match joined {
             Ok(Ok(Err(error))) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),
             Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) | Err(_) => Err(io::Error::other("the thread that writes has ended")),
+            Ok(Err(_)) | Err(_) => Err(io::Error::other("the output thread ended unexpectedly")),
         }
     }
 }
@@ -58,7 +58,7 @@ fn write_all(mut queue: mpsc::Receiver<Piece>, ends: bool) -> io::Result<()> {
     while let Some((piece, waiting)) = queue.blocking_recv() {
         let Some((last, done)) = waiting else {
             stdout.write_all(&piece)?;
-            // What has come with it is on its way too: one flush for all.
+            // Flush once for all queued writes.
             if queue.is_empty() {
                 stdout.flush()?;
             }

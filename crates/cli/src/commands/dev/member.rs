@@ -1,4 +1,4 @@
-//! One broker of a throw-away cluster, as a process of its own.
+//! One broker process of a throw-away cluster.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::os::unix::process::CommandExt;
@@ -10,33 +10,32 @@ use tokio::sync::mpsc::UnboundedSender;
 
 use crate::output::notice;
 
-/// The beginning of the line that a broker prints once it serves.
+/// Prefix of the broker's ready line.
 const READY: &str = "strand broker ";
 
-/// Settings of one broker that its environment must not give to all.
+/// Per-broker settings that must not be inherited from the environment.
 const NOT_INHERITED: [&str; 3] = [
     "STRAND_ADVERTISE_GRPC",
     "STRAND_ADVERTISE_PEER",
     "STRAND_CLUSTER_PEERS",
 ];
 
-/// What happens to a broker.
 #[derive(Debug)]
 pub(super) enum Event {
-    /// It serves.
+    /// The broker printed its ready line.
     Ready,
-    /// Its process has ended.
+    /// The process exited.
     Ended(io::Result<ExitStatus>),
 }
 
-/// A broker's process. Its output is shown behind its number.
+/// A broker process. Its output is printed with its id as a prefix.
 #[derive(Debug)]
 pub(super) struct Member {
     pid: Pid,
 }
 
 impl Member {
-    /// Starts it; `events` are told what happens to it.
+    /// Starts the broker and reports its events to `events`.
     pub(super) fn spawn(
         id: u32,
         arguments: &[String],
@@ -49,7 +48,7 @@ impl Member {
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            // Ctrl-C is for whoever started it: it tells its brokers, once.
+            // Only the supervisor receives Ctrl-C; it then signals each broker once.
             .process_group(0);
         for name in NOT_INHERITED {
             command.env_remove(name);
@@ -60,7 +59,7 @@ impl Member {
         let ready = events.clone();
         show(id, child.stdout.take(), move |line| {
             if line.starts_with(READY) {
-                // Nobody listens any more where the cluster is at its end.
+                // The supervisor may have exited.
                 let _ = ready.send((id, Event::Ready));
             }
         });
@@ -68,14 +67,12 @@ impl Member {
         Ok(Self { pid })
     }
 
-    /// Its process id.
     pub(super) fn pid(&self) -> i32 {
         self.pid.as_raw_nonzero().get()
     }
 
-    /// Sends it a signal.
     pub(super) fn signal(&self, signal: Signal) {
-        // It may have ended by itself.
+        // The process may already have exited.
         let _ = kill_process(self.pid, signal);
     }
 }
@@ -83,12 +80,12 @@ impl Member {
 fn await_end(id: u32, mut child: Child, events: UnboundedSender<(u32, Event)>) {
     thread::spawn(move || {
         let ended = child.wait();
-        // Nobody listens any more where the cluster is at its end.
+        // The supervisor may have exited.
         let _ = events.send((id, Event::Ended(ended)));
     });
 }
 
-/// Shows each line behind the broker's number, and lets `seen` see it.
+/// Prints each line with the broker's id as a prefix, and passes it to `seen`.
 fn show(id: u32, pipe: Option<impl Read + Send + 'static>, seen: impl Fn(&str) + Send + 'static) {
     let Some(pipe) = pipe else { return };
     thread::spawn(move || {

@@ -1,4 +1,4 @@
-//! Where the brokers of a throw-away cluster are: directories and ports.
+//! Directories and ports of a throw-away cluster.
 
 use std::fs;
 use std::io;
@@ -8,20 +8,20 @@ use std::path::{Path, PathBuf};
 use super::failed;
 use crate::failure::Failure;
 
-/// The ports that `strand broker` has where nobody says: gRPC, peers, HTTP, Kafka.
+/// The default ports of `strand broker`: gRPC, peers, HTTP, Kafka.
 const DEFAULT_PORTS: [u16; 4] = [7700, 7701, 7702, 9092];
 
-/// From the ports of one broker to those of the next.
+/// Port offset between consecutive brokers.
 const STEP: u16 = 10;
 
-/// The directory of all brokers.
+/// The parent of all brokers' data directories.
 pub(super) struct Home {
     path: PathBuf,
     is_temporary: bool,
 }
 
 impl Home {
-    /// The directory that is named, or a temporary one.
+    /// Creates the named directory, or a temporary one.
     pub(super) fn open(named: Option<&Path>) -> Result<Self, Failure> {
         let (path, is_temporary) = match named {
             Some(path) => (path.to_owned(), false),
@@ -31,20 +31,19 @@ impl Home {
             }
         };
         let made = match is_temporary {
-            // It must be new: it is removed at the end.
+            // It must not exist yet, because it is removed on exit.
             true => fs::create_dir(&path),
             false => fs::create_dir_all(&path),
         };
-        made.map_err(|error| failed(format!("cannot make {}: {error}", path.display())))?;
+        made.map_err(|error| failed(format!("cannot create {}: {error}", path.display())))?;
         Ok(Self { path, is_temporary })
     }
 
-    /// The data directory of a broker.
     pub(super) fn data(&self, id: u32) -> PathBuf {
         self.path.join(format!("broker-{id}"))
     }
 
-    /// What becomes of the data.
+    /// Describes where the data is and whether it is kept.
     pub(super) fn fate(&self) -> String {
         let path = self.path.display();
         match self.is_temporary {
@@ -53,7 +52,7 @@ impl Home {
         }
     }
 
-    /// Removes what is temporary.
+    /// Removes the directory if it is temporary.
     pub(super) fn close(self) -> Result<(), Failure> {
         if !self.is_temporary {
             return Ok(());
@@ -73,8 +72,8 @@ pub(super) struct Addresses {
     pub(super) kafka: SocketAddr,
 }
 
-/// Addresses for so many brokers, no two the same: the first broker's are the default ones, each next ten further on,
-/// and any free ones where those are taken.
+/// Chooses distinct addresses for `brokers` brokers: the default ports plus 10 per broker, or any free port if one is
+/// taken.
 pub(super) fn addresses(brokers: u32) -> Result<Vec<Addresses>, Failure> {
     let choose = || {
         // Held until all are chosen, so that none is chosen twice.
@@ -100,7 +99,7 @@ pub(super) fn addresses(brokers: u32) -> Result<Vec<Addresses>, Failure> {
 }
 
 fn out_of_ports() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidInput, "there are not so many")
+    io::Error::new(io::ErrorKind::InvalidInput, "the port range is exhausted")
 }
 
 fn hold(wanted: u16, held: &mut Vec<TcpListener>) -> io::Result<SocketAddr> {
@@ -119,7 +118,7 @@ mod tests {
 
     #[test]
     fn no_two_brokers_share_an_address_also_where_ports_are_taken() {
-        // Whoever holds them, they are taken.
+        // A failed bind also means that the port is taken.
         let _taken: Vec<_> = DEFAULT_PORTS
             .iter()
             .map(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)))

@@ -1,4 +1,4 @@
-//! Starts the brokers of a throw-away cluster, says what to try, starts again what was killed or stopped, ends them all.
+//! Starts, restarts and stops the brokers of a throw-away cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -19,16 +19,15 @@ use crate::output::{notice, write_line};
 
 const CLUSTER_NAME: &str = "--cluster-name";
 
-/// How long a killed broker stays away: long enough to see the others do without it.
+/// Delay before a killed broker restarts, long enough to observe the failover.
 const AWAY: Duration = Duration::from_secs(5);
 
 /// How long brokers may take to stop before they are killed.
 const STOP_WAIT: Duration = Duration::from_secs(30);
 
-/// How long a killed process may take to be gone.
+/// How long to wait for a killed process to exit.
 const KILL_WAIT: Duration = Duration::from_secs(5);
 
-/// The cluster.
 pub(super) struct Supervisor {
     fate: String,
     places: Vec<Addresses>,
@@ -75,7 +74,7 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Runs until a signal comes or a broker cannot go on.
+    /// Runs until a signal arrives or the cluster fails.
     pub(super) async fn run(mut self) -> Result<(), Failure> {
         let outcome = self.serve().await;
         notice("stopping the brokers; another Ctrl-C kills them");
@@ -104,11 +103,11 @@ impl Supervisor {
                 }
                 id = back => {
                     away.remove(&id);
-                    notice(&format!("broker {id} is started again"));
+                    notice(&format!("restarting broker {id}"));
                     self.spawn(id).map_err(|error| failed(format!("cannot start broker {id}: {error}")))?;
                 }
                 event = self.events.recv() => {
-                    // There is always a sender: the one that new brokers get.
+                    // Never `None`, because `self` owns a sender.
                     let Some((id, event)) = event else { return Ok(()) };
                     if let Some(at) = self.happened(id, event)? {
                         away.insert(id, at);
@@ -118,7 +117,7 @@ impl Supervisor {
         }
     }
 
-    /// When to start the broker again, where it was killed or stopped.
+    /// Handles an event. Returns the restart time if the broker was killed or stopped.
     fn happened(&mut self, id: u32, event: Event) -> Result<Option<Instant>, Failure> {
         match event {
             Event::Ready => {
@@ -136,17 +135,19 @@ impl Supervisor {
                     Ok(status) if status.signal().is_some() || status.success() => {
                         let seconds = AWAY.as_secs();
                         notice(&format!(
-                            "broker {id} was stopped ({status}); it is started again in {seconds} s"
+                            "broker {id} was stopped ({status}); restarting in {seconds} s"
                         ));
                         Ok(Some(Instant::now() + AWAY))
                     }
-                    // One that was decommissioned, for one.
+                    // For example, a decommissioned broker.
                     status if self.announced && !self.running.is_empty() => {
                         let shown = shown(status);
-                        notice(&format!("broker {id} has ended: {shown}; the others go on"));
+                        notice(&format!(
+                            "broker {id} exited: {shown}; the others keep running"
+                        ));
                         Ok(None)
                     }
-                    status => Err(failed(format!("broker {id} has ended: {}", shown(status)))),
+                    status => Err(failed(format!("broker {id} exited: {}", shown(status)))),
                 }
             }
         }
@@ -184,7 +185,7 @@ impl Supervisor {
         ))
     }
 
-    /// SIGTERM for all, and SIGKILL for those that take too long or where a second signal comes.
+    /// Sends SIGTERM to all brokers, then SIGKILL after the timeout or a second signal.
     async fn stop(&mut self) {
         for member in self.running.values() {
             member.signal(Signal::TERM);
@@ -201,9 +202,9 @@ impl Supervisor {
             () = again => {}
         }
         self.kill();
-        // What a killed process still writes would be in the way of removing its data.
+        // A process that is still writing would prevent the removal of its data.
         let _ = timeout(KILL_WAIT, self.all_ended()).await;
-        // What they have said last is on its way through the threads that show it.
+        // Let the output threads print the brokers' last lines.
         sleep(Duration::from_millis(50)).await;
     }
 
@@ -217,7 +218,7 @@ impl Supervisor {
 
     fn kill(&self) {
         for (id, member) in &self.running {
-            notice(&format!("broker {id} is killed"));
+            notice(&format!("killing broker {id}"));
             member.signal(Signal::KILL);
         }
     }
@@ -243,7 +244,7 @@ fn arguments(
         let peers: Vec<_> = places.iter().map(|place| place.peer.to_string()).collect();
         arguments.push(format!("--cluster-peers={}", peers.join(",")));
         arguments.push(format!("--initial-brokers={}", places.len()));
-        // Another such cluster may get the ports of a broker that is away: the two must not take each other for theirs.
+        // Another dev cluster may take a stopped broker's ports; distinct names keep the two apart.
         if !flags.iter().any(|flag| flag.starts_with(CLUSTER_NAME)) {
             arguments.push(format!("{CLUSTER_NAME}=dev-{}", std::process::id()));
         }
@@ -252,7 +253,7 @@ fn arguments(
     arguments
 }
 
-/// Waits for the first signal that ends the cluster; its name.
+/// Returns a future that resolves to the name of the first stop signal.
 fn stop_signal() -> Result<impl Future<Output = &'static str>, Failure> {
     let catch =
         |kind| signal(kind).map_err(|error| failed(format!("cannot catch signals: {error}")));
@@ -270,7 +271,7 @@ fn stop_signal() -> Result<impl Future<Output = &'static str>, Failure> {
 
 fn shown(status: io::Result<ExitStatus>) -> String {
     match status {
-        Ok(status) => format!("{status}; its lines above say why"),
+        Ok(status) => format!("{status}; see its output above"),
         Err(error) => error.to_string(),
     }
 }

@@ -15,18 +15,17 @@ Examples:
   strand group delete billing           asks first, on a terminal
   strand group delete billing --yes";
 
-/// Delete a group without members, and what it has committed
+/// Delete a group without members, and its committed offsets
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct DeleteArgs {
     /// The group
     group: String,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long, short)]
     yes: bool,
 }
 
-/// What was deleted, as JSON.
 #[derive(Serialize)]
 struct Deleted<'a> {
     group: &'a str,
@@ -34,7 +33,7 @@ struct Deleted<'a> {
 
 pub(crate) async fn run(args: DeleteArgs, session: &Session) -> Result<(), Failure> {
     let group = args.group.as_str();
-    let question = format!("Delete the group {group}, and how far it has come?");
+    let question = format!("Delete the group {group} and its committed offsets?");
     if !args.yes && io::stdin().is_terminal() && !is_confirmed(&question)? {
         let message = format!("{group} was not deleted");
         return Err(Failure::new(Exit::Failed, "NOT_CONFIRMED", message));

@@ -10,13 +10,13 @@ use crate::session::Session;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
-The lag is told in records, and in time: how long the first record that is to be read has waited.
+Lag is shown in records and in time: the age of the first unread record.
 
 Examples:
   strand group describe billing
   strand group describe billing --json | jq '[.partitions[].lag] | add'";
 
-/// Show a group: its members, and how far it is behind
+/// Show a group's members, offsets and lag
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct DescribeArgs {
@@ -151,7 +151,7 @@ fn json(group: &GroupDescription) -> Group<'_> {
     }
 }
 
-/// What is empty was not said.
+/// Maps an empty string to `None`.
 fn said(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
 }

@@ -12,7 +12,6 @@ use crate::waiting::answered;
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {}
 
-/// A group as JSON.
 #[derive(Serialize)]
 struct Group<'a> {
     group: &'a str,

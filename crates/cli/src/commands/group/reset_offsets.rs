@@ -11,36 +11,37 @@ use crate::session::Session;
 use crate::time::{format_millis, parse_millis};
 
 const AFTER_HELP: &str = "\
-The group must have no members: stop its consumers first. It goes on from there once they are back.
+The group must have no members: stop its consumers first. They resume at the new offsets when restarted.
 
 Examples:
   strand group reset-offsets billing --to-earliest --dry-run
   strand group reset-offsets billing --topic orders --to-time 2026-01-31T08:00:00Z
-  strand group reset-offsets billing --topic orders:0,3 --shift -100      the last hundred again";
+  strand group reset-offsets billing --topic orders:0,3 --shift -100      read the last 100 again";
 
-/// Have a group go on from other offsets
+/// Reset a group's committed offsets
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 #[command(group(ArgGroup::new("to").required(true)))]
 pub(crate) struct ResetOffsetsArgs {
     /// The group
     group: String,
-    /// Only this topic, or some partitions of it; may be repeated [default: wherever the group has committed anything]
+    /// Only this topic, or some of its partitions; may be repeated [default: all partitions with a committed offset]
     #[arg(long = "topic", value_name = "NAME[:N,..]", value_parser = partitions)]
     topics: Vec<Partitions>,
-    /// To the first record there is
+    /// To the first available record
     #[arg(long, group = "to")]
     to_earliest: bool,
-    /// Behind the last record
+    /// To the end of each partition
     #[arg(long, group = "to")]
     to_latest: bool,
-    /// To this offset, or the nearest there is
+    /// To this offset, or the nearest available one
     #[arg(long, group = "to", value_name = "N")]
     to_offset: Option<u64>,
-    /// To the first record of this time or later: 2026-01-31T08:00:00Z, a date in local time, -1h, seconds or milliseconds since 1970
+    /// To the first record at or after this time: 2026-01-31T08:00:00Z, a date in local time, -1h, seconds or
+    /// milliseconds since 1970
     #[arg(long, group = "to", value_name = "T", value_parser = parse_millis, allow_hyphen_values = true)]
     to_time: Option<i64>,
-    /// So many records further on, or back where it is negative
+    /// Move forward by N records, or backward if N is negative
     #[arg(long, group = "to", value_name = "N", allow_negative_numbers = true)]
     shift: Option<i64>,
     /// Only show what would be changed
@@ -48,10 +49,10 @@ pub(crate) struct ResetOffsetsArgs {
     dry_run: bool,
 }
 
-/// Partitions of a topic; none: all of them.
+/// A topic and its partitions; an empty list selects all.
 type Partitions = (String, std::vec::Vec<i32>);
 
-/// Reads `NAME` or `NAME:N,N`.
+/// Parses `NAME` or `NAME:N,N`.
 fn partitions(text: &str) -> Result<Partitions, String> {
     let Some((topic, numbers)) = text.split_once(':') else {
         return Ok((text.to_owned(), Vec::new()));
@@ -63,7 +64,6 @@ fn partitions(text: &str) -> Result<Partitions, String> {
     Ok((topic.to_owned(), numbers))
 }
 
-/// Where a group goes on in a partition, as JSON.
 #[derive(Serialize)]
 struct Reset<'a> {
     topic: &'a str,

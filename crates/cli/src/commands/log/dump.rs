@@ -18,7 +18,7 @@ Examples:
   strand log dump strandline-data/partitions/<topic id>/0/00000000000000000000.0.log
   strand log dump FILE --json | jq -s 'map(.records) | add'
 
-Fails with exit code 7, naming the byte, where the file is damaged.";
+If the file is damaged, reports the byte position and exits with code 7.";
 
 /// Print a segment's batches and verify them
 #[derive(Debug, Args)]

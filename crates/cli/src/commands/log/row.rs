@@ -1,4 +1,4 @@
-//! One batch of a segment, as people and programs see it.
+//! One batch of a segment as a table row or JSON.
 
 use model::TimestampType;
 use model::batch::control;
@@ -7,7 +7,6 @@ use serde::Serialize;
 
 use crate::time::format_millis;
 
-/// One batch of a segment.
 #[derive(Debug, Serialize)]
 pub(super) struct Row {
     position: u64,
@@ -15,10 +14,10 @@ pub(super) struct Row {
     index: u64,
     term: Option<u64>,
     base_offset: u64,
-    /// The offset behind the last record.
+    /// End offset of the batch (exclusive).
     end_offset: u64,
     records: i32,
-    /// `records`, or what kind of internal entry it is.
+    /// `records`, or the kind of internal entry.
     kind: String,
     codec: String,
     timestamp_type: &'static str,
@@ -28,7 +27,7 @@ pub(super) struct Row {
     producer_epoch: Option<i16>,
     base_sequence: Option<i32>,
     crc: String,
-    /// What is wrong with it.
+    /// The verification error, if any.
     problem: Option<String>,
 }
 
@@ -73,7 +72,7 @@ impl Row {
         }
     }
 
-    /// The batch as a line under [`HEADINGS`]; a segment may hold millions, so widths are fixed ahead.
+    /// Formats the batch as a line under [`HEADINGS`]. Widths are fixed because a segment may hold millions of batches.
     pub(super) fn cells(&self) -> String {
         let offsets = match self.end_offset.checked_sub(1) {
             Some(last) if self.records > 0 => format!("{}-{last}", self.base_offset),

@@ -7,10 +7,9 @@ use model::{PartitionIndex, Timestamp};
 
 use super::record::{LineRecord, RecordShape};
 
-/// Most bytes of all open batches together.
+/// Maximum total bytes of all open batches.
 const OPEN_BYTES_MAX: usize = 32 << 20;
 
-/// The open batches.
 #[derive(Debug)]
 pub(super) struct OpenBatches {
     codec: Codec,
@@ -19,7 +18,6 @@ pub(super) struct OpenBatches {
     open_bytes: usize,
 }
 
-/// A batch that takes more records.
 #[derive(Debug)]
 pub(super) struct OpenBatch {
     pub(super) builder: BatchBuilder,
@@ -37,7 +35,7 @@ impl OpenBatches {
         }
     }
 
-    /// Whether another record would make the partition's batch too large: it goes first.
+    /// Whether the partition's batch must be sent before this record is added.
     pub(super) fn is_too_full_for(&self, partition: PartitionIndex, record_bytes: usize) -> bool {
         let grown = |batch: &OpenBatch| batch.builder.plain_bytes() + record_bytes;
         self.open
@@ -45,19 +43,17 @@ impl OpenBatches {
             .is_some_and(|batch| grown(batch) > self.batch_bytes_max)
     }
 
-    /// Whether the partition's batch is as large as it should get.
     pub(super) fn is_full(&self, partition: PartitionIndex) -> bool {
         self.open
             .get(&partition)
             .is_some_and(|batch| batch.builder.plain_bytes() >= self.batch_bytes_max)
     }
 
-    /// Whether all batches together have become too large to be kept any longer.
+    /// Whether the open batches together exceed `OPEN_BYTES_MAX`.
     pub(super) fn are_too_many(&self) -> bool {
         self.open_bytes > OPEN_BYTES_MAX
     }
 
-    /// Adds a line.
     pub(super) fn push(
         &mut self,
         partition: PartitionIndex,
@@ -79,7 +75,6 @@ impl OpenBatches {
         self.open_bytes += batch.builder.plain_bytes() - before;
     }
 
-    /// Takes the partition's batch.
     pub(super) fn take(&mut self, partition: PartitionIndex) -> Option<OpenBatch> {
         let batch = self.open.remove(&partition)?;
         let records_bytes = batch.builder.plain_bytes() - HEADER_BYTES;
@@ -87,7 +82,7 @@ impl OpenBatches {
         Some(batch)
     }
 
-    /// A partition that has an open batch; the one whose first line is the earliest.
+    /// The partition whose open batch has the earliest first line.
     pub(super) fn earliest(&self) -> Option<PartitionIndex> {
         self.open
             .iter()
@@ -95,7 +90,7 @@ impl OpenBatches {
             .map(|(partition, _)| *partition)
     }
 
-    /// The first line that is not sent yet, if any waits.
+    /// The first unsent line, if any.
     pub(super) fn first_line(&self) -> Option<u64> {
         self.open.values().map(|batch| batch.first_line).min()
     }

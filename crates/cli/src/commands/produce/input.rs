@@ -1,4 +1,4 @@
-//! Reads a file or stdin on a thread of its own, as it comes.
+//! Reads a file or stdin on a separate thread.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, IsTerminal, Read};
@@ -15,18 +15,17 @@ const CHUNK_BYTES: usize = 256 << 10;
 /// Chunks read ahead.
 const CHUNKS_AHEAD: usize = 2;
 
-/// Bytes as they come.
 #[derive(Debug)]
 pub(super) struct Input {
     chunks: mpsc::Receiver<io::Result<Bytes>>,
-    /// How many bytes will come, where that is known.
+    /// The input's size in bytes, if known.
     pub(super) length: Option<u64>,
-    /// Whether a person types them.
+    /// Whether the input is a terminal.
     pub(super) is_typed: bool,
 }
 
 impl Input {
-    /// Begins to read `file`, or stdin.
+    /// Starts reading `file`, or stdin.
     pub(super) fn open(file: Option<&Path>, text: TextArgs) -> Result<Self, Failure> {
         let Some(path) = file else {
             let stdin = io::stdin();
@@ -56,7 +55,7 @@ impl Input {
         is_typed: bool,
     ) -> Self {
         let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
-        // Not one of the runtime's threads: it may wait for a person for ever.
+        // Not a runtime thread, because a terminal read can block indefinitely.
         std::thread::spawn(move || read_all(source, Recoder::new(text), &sender));
         Self {
             chunks,
@@ -65,7 +64,7 @@ impl Input {
         }
     }
 
-    /// The next bytes; `None` at the end. May be dropped while it waits.
+    /// The next chunk; `None` at the end. Cancel safe.
     pub(super) async fn next(&mut self) -> Option<io::Result<Bytes>> {
         self.chunks.recv().await
     }

@@ -1,4 +1,4 @@
-//! Cuts bytes into lines, however they come: a line feed ends a line and is no part of it; nothing else does.
+//! Splits chunks of bytes into lines. Only a line feed ends a line, and it is not part of the line.
 
 use bytes::{Bytes, BytesMut};
 use thiserror::Error;
@@ -10,7 +10,7 @@ pub(super) struct LineTooLong {
     pub(super) limit: usize,
 }
 
-/// Cuts bytes into lines; holds at most one unended line.
+/// Buffers at most one incomplete line.
 #[derive(Debug)]
 pub(super) struct LineSplitter {
     unended: BytesMut,
@@ -25,7 +25,7 @@ impl LineSplitter {
         }
     }
 
-    /// Takes the next whole line off `chunk`; `None` where it ends inside a line. An empty line is one.
+    /// Splits the next complete line, possibly empty, off `chunk`; `None` if the chunk ends inside a line.
     pub(super) fn next(&mut self, chunk: &mut Bytes) -> Result<Option<Bytes>, LineTooLong> {
         let end = chunk.iter().position(|byte| *byte == b'\n');
         let part = end.unwrap_or(chunk.len());
@@ -47,7 +47,7 @@ impl LineSplitter {
         Ok(Some(self.unended.split().freeze()))
     }
 
-    /// The last line, where no line feed ended it.
+    /// Returns the last line if it has no line feed.
     pub(super) fn finish(self) -> Option<Bytes> {
         (!self.unended.is_empty()).then(|| self.unended.freeze())
     }
@@ -104,7 +104,7 @@ mod tests {
             cuts in prop::collection::vec(1_usize..50, 1..20),
         ) {
             let mut expected: Vec<Vec<u8>> = input.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect();
-            // What stands behind the last line feed is a line only where it is not empty.
+            // The text after the last line feed is a line only if it is not empty.
             if expected.last().is_some_and(Vec::is_empty) {
                 expected.pop();
             }

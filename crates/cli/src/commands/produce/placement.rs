@@ -1,26 +1,25 @@
-//! Which partition a record goes to.
+//! Chooses a record's partition.
 
 use std::num::NonZeroU32;
 
 use model::PartitionIndex;
 use model::partitioner::partition_for_key;
 
-/// Which partition a record goes to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Placement {
-    /// All to the one that the user named.
+    /// The partition from `--partition`.
     Fixed(PartitionIndex),
-    /// By key as Kafka does; records without a key all to one, another one for each batch.
+    /// By key, as in Kafka. Records without a key go to `sticky`, which advances after each batch.
     Spread {
         partitions: NonZeroU32,
         sticky: PartitionIndex,
     },
-    /// It is not known how many there are.
+    /// The partition count is not known yet.
     Unknown,
 }
 
 impl Placement {
-    /// Spreads over `partitions`; `seed` chooses where records without a key begin.
+    /// `seed` selects the first partition for records without a key.
     pub(super) fn spread(partitions: NonZeroU32, seed: u32) -> Self {
         Self::Spread {
             partitions,
@@ -28,7 +27,7 @@ impl Placement {
         }
     }
 
-    /// Where a record goes, as far as that is known.
+    /// The record's partition, if known.
     pub(super) fn of(&self, key: Option<&[u8]>) -> Option<PartitionIndex> {
         match (self, key) {
             (Self::Fixed(partition), _) => Some(*partition),
@@ -40,7 +39,7 @@ impl Placement {
         }
     }
 
-    /// A batch for `partition` is full: records without a key go on to another one.
+    /// Advances the sticky partition if its batch has ended.
     pub(super) fn batch_ended(&mut self, partition: PartitionIndex) {
         if let Self::Spread { partitions, sticky } = self
             && *sticky == partition

@@ -1,4 +1,4 @@
-//! A line as a record.
+//! Converts lines to records.
 
 use bytes::Bytes;
 use model::batch::{BatchBuilder, Record, RecordHeader};
@@ -6,10 +6,10 @@ use model::{Offset, Timestamp};
 
 use crate::arguments::{Assignment, Separator};
 
-/// Bytes that a record takes beside its key, value and headers, at most.
+/// Maximum encoding overhead of a record.
 const OVERHEAD_BYTES: usize = 40;
 
-/// What lines have in common.
+/// The conversion options that apply to every line.
 #[derive(Debug)]
 pub(super) struct RecordShape {
     separator: Option<Separator>,
@@ -19,7 +19,7 @@ pub(super) struct RecordShape {
     headers_bytes: usize,
 }
 
-/// One line, taken apart.
+/// A line split into key and value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LineRecord {
     pub(super) key: Option<Bytes>,
@@ -49,7 +49,7 @@ impl RecordShape {
         }
     }
 
-    /// Takes a line apart at the first separator; without one, it is all value.
+    /// Splits a line at the first separator; without one, the whole line is the value.
     pub(super) fn take_apart(&self, line: Bytes) -> LineRecord {
         let found = self.separator.as_ref().and_then(|Separator(separator)| {
             let at = line
@@ -69,7 +69,7 @@ impl RecordShape {
         }
     }
 
-    /// Whether lines were to have a key, and this one has none.
+    /// Whether a separator is configured but missing from this line.
     pub(super) fn lacks_key(&self, record: &LineRecord) -> bool {
         self.separator.is_some() && record.key.is_none()
     }
@@ -78,7 +78,7 @@ impl RecordShape {
         self.null_marker.as_deref().map(str::as_bytes) == Some(value)
     }
 
-    /// Bytes that the record takes in a batch, at most.
+    /// Upper bound of the record's encoded size.
     pub(super) fn bytes_max(&self, record: &LineRecord) -> usize {
         OVERHEAD_BYTES
             + self.headers_bytes
@@ -96,7 +96,7 @@ impl RecordShape {
         );
     }
 
-    /// A line as a record on its own.
+    /// Converts a line to a standalone record.
     pub(super) fn record(&self, record: LineRecord, now: Timestamp) -> Record {
         Record {
             offset: Offset::ZERO,

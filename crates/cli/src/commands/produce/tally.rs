@@ -1,4 +1,4 @@
-//! What has become of the lines: waits for the batches' results, tells them, and says at the end what is missing.
+//! Collects and prints batch results, and reports the first unacknowledged line.
 
 use std::collections::VecDeque;
 
@@ -18,7 +18,6 @@ struct AcknowledgedJson {
     durability: &'static str,
 }
 
-/// What has become of the lines.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
     waiting: VecDeque<Waiting>,
@@ -39,7 +38,7 @@ struct Waiting {
 }
 
 impl Tally {
-    /// A tally that tells each acknowledged batch as JSON, or tells nothing.
+    /// With `tells`, prints each acknowledged batch as JSON.
     pub(super) fn new(tells: bool) -> Self {
         Self {
             tells,
@@ -47,7 +46,7 @@ impl Tally {
         }
     }
 
-    /// Notes a batch that was sent.
+    /// Records a sent batch.
     pub(super) fn expect(&mut self, first_line: u64, records: u64, delivery: BatchDelivery) {
         self.waiting.push_back(Waiting {
             first_line,
@@ -56,7 +55,7 @@ impl Tally {
         });
     }
 
-    /// Waits no longer: what has no result may be written or not.
+    /// Stops waiting. Pending batches may or may not be written.
     pub(super) fn abandon(&mut self) {
         if let Some(first) = self.waiting.front() {
             self.leave_out(first.first_line);
@@ -64,17 +63,16 @@ impl Tally {
         self.waiting.clear();
     }
 
-    /// Whether batches wait for their results.
+    /// Whether any batch has no result yet.
     pub(super) fn waits(&self) -> bool {
         !self.waiting.is_empty()
     }
 
-    /// Whether a batch was not acknowledged.
     pub(super) fn has_failed(&self) -> bool {
         self.failure.is_some()
     }
 
-    /// Waits for the result of the first batch that has none. May be dropped while it waits.
+    /// Waits for the oldest pending batch's result. Cancel safe.
     pub(super) async fn settle_next(&mut self) -> Result<(), Failure> {
         let Some(first) = self.waiting.front_mut() else {
             return Ok(());
@@ -108,13 +106,13 @@ impl Tally {
         }
     }
 
-    /// Notes that a line, and perhaps others behind it, was not acknowledged.
+    /// Records that a line, and possibly later ones, was not acknowledged.
     pub(super) fn miss(&mut self, line: u64, failure: Failure) {
         self.failure.get_or_insert(failure);
         self.leave_out(line);
     }
 
-    /// Notes that a line was not sent.
+    /// Records that a line was not sent.
     pub(super) fn leave_out(&mut self, line: u64) {
         self.first_missing = Some(self.first_missing.map_or(line, |first| first.min(line)));
     }
@@ -131,7 +129,7 @@ impl Tally {
         })
     }
 
-    /// What to say where all went well; else the failure, with how many were acknowledged and what is missing.
+    /// Returns the summary, or the failure with the acknowledged count and the first missing line.
     pub(super) fn conclude(self) -> Result<String, Failure> {
         let Some(failure) = self.failure else {
             return Ok(match self.durability {

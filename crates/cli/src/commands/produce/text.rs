@@ -1,4 +1,5 @@
-//! Files from Windows and spreadsheets: byte order marks, `\r` and UTF-16. Each is converted on request, and warned of otherwise.
+//! Handles byte order marks, `\r` and UTF-16 from Windows and spreadsheets. Each is converted on request and otherwise
+//! causes a warning.
 
 use std::io::{self, ErrorKind};
 use std::mem;
@@ -9,28 +10,28 @@ const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
 const LITTLE_ENDIAN_MARK: &[u8] = b"\xff\xfe";
 const BIG_ENDIAN_MARK: &[u8] = b"\xfe\xff";
 
-/// So many bytes tell how a text is encoded.
+/// Bytes needed to detect the encoding.
 const HEAD_BYTES: usize = 4;
 
-/// What is converted.
+/// Input conversions.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(super) struct TextArgs {
-    /// Leave out a UTF-8 byte order mark at the start
+    /// Strip a leading UTF-8 byte order mark
     #[arg(long)]
     strip_bom: bool,
-    /// Take \r\n, and \r alone, as the end of a line
+    /// Treat \r\n, and \r alone, as a line ending
     #[arg(long)]
     crlf: bool,
-    /// The input is UTF-16; write it as UTF-8, without its byte order mark
+    /// Convert UTF-16 input to UTF-8 and strip its byte order mark
     #[arg(long)]
     utf16: bool,
 }
 
-/// Converts input however it is cut into chunks.
+/// Converts input independently of chunk boundaries.
 #[derive(Debug, Default)]
 pub(super) struct Recoder {
     args: TextArgs,
-    /// The head of the input until it is known; then the part of a UTF-16 character that a chunk ended in.
+    /// The first bytes until the encoding is detected; then an incomplete UTF-16 character.
     held: Vec<u8>,
     is_past_head: bool,
     is_big_endian: bool,
@@ -48,12 +49,11 @@ impl Recoder {
         }
     }
 
-    /// The next chunk, converted.
     pub(super) fn recode(&mut self, chunk: &[u8], is_end: bool) -> io::Result<Vec<u8>> {
         let mut bytes = mem::take(&mut self.held);
         bytes.extend_from_slice(chunk);
         if !self.is_past_head {
-            // A short line that is typed goes out at once.
+            // A short typed line is sent at once.
             if bytes.len() < HEAD_BYTES && !is_end && !bytes.contains(&b'\n') {
                 self.held = bytes;
                 return Ok(Vec::new());
@@ -74,12 +74,12 @@ impl Recoder {
         Ok(bytes)
     }
 
-    /// Each is returned once.
+    /// Returns each warning once.
     pub(super) fn take_warnings(&mut self) -> Vec<&'static str> {
         mem::take(&mut self.warnings)
     }
 
-    /// Looks at the first bytes; returns how many of them are left out.
+    /// Detects the encoding and returns the number of leading bytes to strip.
     fn read_head(&mut self, head: &[u8]) -> usize {
         let has_mark = head.starts_with(LITTLE_ENDIAN_MARK) || head.starts_with(BIG_ENDIAN_MARK);
         if self.args.utf16 {
@@ -118,7 +118,7 @@ impl Recoder {
             Ok(text) if !is_end || self.held.is_empty() => Ok(text.into_bytes()),
             _ => Err(io::Error::new(
                 ErrorKind::InvalidData,
-                "it is not UTF-16; leave out --utf16",
+                "it is not UTF-16; omit --utf16",
             )),
         }
     }

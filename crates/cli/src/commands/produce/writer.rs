@@ -1,4 +1,4 @@
-//! Writes lines as records: cuts the input, fills batches, sends them, gathers the results.
+//! Writes lines as records: splits the input, fills and sends batches, and collects the results.
 
 use std::io;
 use std::num::NonZeroU32;
@@ -23,7 +23,7 @@ use crate::failure::{Exit, Failure};
 use crate::output::notice;
 use crate::session::Session;
 
-/// What bounds a batch.
+/// Batch size limits, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BatchLimits {
     /// The topic's `max.message.bytes`.
@@ -32,7 +32,6 @@ pub(super) struct BatchLimits {
     pub(super) message: u64,
 }
 
-/// Writes lines as records.
 #[derive(Debug)]
 pub(super) struct Writer<'a> {
     pub(super) session: &'a Session,
@@ -45,9 +44,9 @@ pub(super) struct Writer<'a> {
     pub(super) linger: Duration,
     pub(super) batches: OpenBatches,
     pub(super) tally: Tally,
-    /// The number of the line that comes next.
+    /// The next line number.
     pub(super) line: u64,
-    /// The first line of the batch that waits for room in the producer's window.
+    /// The first line of the batch that is blocked on the producer's window.
     pub(super) waiting: Option<u64>,
     /// The offset that the next batch must get.
     pub(super) expected: Option<Offset>,
@@ -55,11 +54,11 @@ pub(super) struct Writer<'a> {
     pub(super) is_warned_of_key: bool,
 }
 
-/// How long what is under way is waited for after an interrupt.
+/// How long to wait for in-flight batches after an interrupt.
 const LAST_WAIT: Duration = Duration::from_secs(2);
 
 impl Writer<'_> {
-    /// Writes all that comes, until the end, the first failure or an interrupt; then waits for what is under way.
+    /// Writes the input until its end, the first failure or an interrupt, then waits for in-flight batches.
     pub(super) async fn write(
         &mut self,
         input: Input,
@@ -82,7 +81,7 @@ impl Writer<'_> {
         self.settle_all(interrupt).await
     }
 
-    /// Sends all that comes, until the end or the first failure. May be dropped while it waits, for whatever it is.
+    /// Sends the input until its end or the first failure. Cancel safe at every await point.
     async fn send_all(
         &mut self,
         mut input: Input,
@@ -119,7 +118,7 @@ impl Writer<'_> {
         self.flush().await
     }
 
-    /// Waits for what is under way; after an interrupt, not for long.
+    /// Waits for in-flight batches; after an interrupt, for at most `LAST_WAIT`.
     async fn settle_all(
         &mut self,
         mut interrupt: Pin<&mut impl Future<Output = io::Result<()>>>,
@@ -144,7 +143,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Takes the whole lines of what has come. What came before a line that is too long is sent all the same.
+    /// Processes a chunk's complete lines. Lines before an oversized one are still sent.
     async fn take(&mut self, mut chunk: Bytes, splitter: &mut LineSplitter) -> Result<(), Failure> {
         while !self.tally.has_failed() {
             match splitter.next(&mut chunk) {
@@ -168,7 +167,7 @@ impl Writer<'_> {
             ));
         }
         let key = record.key.as_deref();
-        // Once a batch is sent, records without a key go on to another partition.
+        // Sending a batch moves records without a key to another partition, hence the loop.
         while let Some(partition) = self.placement.of(key)
             && self
                 .batches
@@ -231,7 +230,7 @@ impl Writer<'_> {
         self.hand_on(outgoing, first_line, records).await
     }
 
-    /// Sends one record to a topic of which nothing is known, learns from that how many partitions there are.
+    /// Sends one record while the partition count is unknown, which may create the topic, then fetches the count.
     async fn send_first(&mut self, record: LineRecord) -> Result<(), Failure> {
         let line = self.line;
         self.line += 1;
@@ -248,7 +247,7 @@ impl Writer<'_> {
             return Ok(());
         }
         let topic = match self.session.admin().find_topic(self.topic.as_str()).await {
-            // The next record goes the same way, and is waited for.
+            // The next record takes this path too.
             Err(error) if error.is_passing() => None,
             found => found?,
         };
@@ -276,19 +275,19 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Takes no more lines.
+    /// Records a failure, which stops further input.
     fn give_up(&mut self, failure: Failure) {
         self.tally.miss(self.line, failure);
     }
 }
 
 impl BatchLimits {
-    /// Why a batch of this size may not be sent.
+    /// Returns the error if a batch of this size exceeds a limit.
     fn check(&self, bytes: u64, line: u64) -> Option<Failure> {
         if bytes > self.topic {
             let limit = self.topic;
             let message = format!(
-                "the batch from line {line} on has {bytes} bytes, the topic allows {limit} (max.message.bytes); \
+                "the batch starting at line {line} has {bytes} bytes, the topic allows {limit} (max.message.bytes); \
                  send shorter lines or raise the limit with `strand topic alter`"
             );
             return Some(
@@ -298,7 +297,7 @@ impl BatchLimits {
         (bytes > self.message).then(|| {
             let limit = self.message;
             let message = format!(
-                "the batch from line {line} on has {bytes} bytes, the broker's messages can hold {limit}; \
+                "the batch starting at line {line} has {bytes} bytes, the broker's messages can hold {limit}; \
                  send shorter lines or start the broker with a larger message limit"
             );
             Failure::new(Exit::OverLimit, "MESSAGE_TOO_LARGE", message).with("limit", limit)
@@ -307,8 +306,7 @@ impl BatchLimits {
 }
 
 fn line_failure(line: u64, too_long: &LineTooLong) -> Failure {
-    let message =
-        format!("line {line}: {too_long}; split it, or send it by a client that needs no lines");
+    let message = format!("line {line}: {too_long}; split it, or send it with a client library");
     Failure::new(Exit::OverLimit, "MESSAGE_TOO_LARGE", message)
         .with("line", line)
         .with("limit", too_long.limit)

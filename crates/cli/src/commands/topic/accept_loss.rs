@@ -12,17 +12,17 @@ use crate::output::{write_json, write_line};
 use crate::session::Session;
 
 const AFTER_HELP: &str = "\
-After a power cut, a replica of a topic with durability=page-cache may have forgotten records that it
-acknowledged. It takes no part until a leader has given them back, which needs a quorum of replicas that
-remember. Where none is left, this lets the replicas in doubt start with what is left: of the records that
-were not synced before the power cut, those that no reachable replica holds are lost. Bring back every broker
-that can be brought back first. A later power cut is not covered: it is asked about again.
+After a power cut, a replica of a topic with durability=page-cache may have lost records that it
+acknowledged. The replica stays in doubt until a leader restores them, which needs a quorum of intact
+replicas. Without such a quorum, this command lets the replicas in doubt start with their remaining data:
+records that were not synced before the power cut and that no reachable replica holds are lost. Restart every
+recoverable broker first. A later power cut needs a new acceptance.
 
 Examples:
   strand topic accept-loss metrics                    asks first, on a terminal
   strand topic accept-loss metrics --partition 3 --yes";
 
-/// Let replicas that a power cut has put in doubt start with what is left
+/// Let replicas in doubt after a power cut start with their remaining data
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct AcceptLossArgs {
@@ -31,7 +31,7 @@ pub(crate) struct AcceptLossArgs {
     /// Only this partition
     #[arg(long, short)]
     partition: Option<i32>,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long, short)]
     yes: bool,
 }
@@ -44,7 +44,10 @@ pub(crate) async fn run(args: AcceptLossArgs, session: &Session) -> Result<(), F
             return Err(Failure::new(
                 Exit::Failed,
                 "NOT_CONFIRMED",
-                format!("no loss of {} was accepted; --yes does not ask", args.name),
+                format!(
+                    "no loss of {} was accepted; use --yes to skip the confirmation",
+                    args.name
+                ),
             ));
         }
     }
@@ -59,7 +62,6 @@ pub(crate) async fn run(args: AcceptLossArgs, session: &Session) -> Result<(), F
         .try_for_each(|loss| write_line(&format!("{}: accepted", shown(&args.name, loss))))
 }
 
-/// A loss that was accepted, as JSON.
 #[derive(Serialize)]
 struct LossJson {
     partition: u32,
@@ -95,8 +97,8 @@ fn confirmed(topic: &str, at_stake: &[AcceptedLoss]) -> Result<bool, Failure> {
         eprintln!("  {}", shown(topic, loss));
     }
     eprintln!(
-        "Records that were acknowledged and not yet synced then, and that no replica which can be reached now holds,\n\
-         will be lost for good. Brokers that may still hold them should be started first."
+        "Acknowledged records that were not synced before the power cut, and that no reachable replica holds,\n\
+         will be lost permanently. First start any broker that may still hold them."
     );
     is_confirmed("Accept the loss?")
 }

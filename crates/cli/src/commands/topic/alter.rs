@@ -12,7 +12,7 @@ use crate::session::Session;
 const AFTER_HELP: &str = "\
 Examples:
   strand topic alter orders --config retention.ms=86400000 --unset retention.bytes
-  strand topic alter orders --partitions 24      keys may then be placed elsewhere than before";
+  strand topic alter orders --partitions 24      keys may then map to other partitions";
 
 /// Change a topic's configs, or add partitions
 #[derive(Debug, Args)]
@@ -24,10 +24,10 @@ pub(crate) struct AlterArgs {
     /// A config to set; may be repeated
     #[arg(long = "config", value_name = "K=V", value_parser = assignment, group = "change")]
     configs: Vec<Assignment>,
-    /// A config to return to its default; may be repeated
+    /// A config to reset to its default; may be repeated
     #[arg(long, value_name = "K", group = "change")]
     unset: Vec<String>,
-    /// How many partitions the topic is to have; more than it has
+    /// The new partition count; must exceed the current one
     #[arg(long, value_name = "N", group = "change")]
     partitions: Option<i32>,
 }

@@ -20,16 +20,16 @@ Examples:
 pub(crate) struct CreateArgs {
     /// The topic's name: 1 to 249 characters of a-z A-Z 0-9 . _ -
     name: String,
-    /// How many partitions [default: the broker's]
+    /// Number of partitions [default: the broker's setting]
     #[arg(long, value_name = "N")]
     partitions: Option<i32>,
-    /// Replicas of each partition [default: 3, or as many as there are brokers]
+    /// Replicas per partition [default: 3, or the number of brokers if lower]
     #[arg(long, value_name = "N")]
     replication_factor: Option<i32>,
     /// A config to set; may be repeated
     #[arg(long = "config", value_name = "K=V", value_parser = assignment)]
     configs: Vec<Assignment>,
-    /// Only check, create nothing
+    /// Validate without creating the topic
     #[arg(long)]
     validate_only: bool,
 }

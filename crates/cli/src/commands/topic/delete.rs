@@ -21,7 +21,7 @@ Examples:
 pub(crate) struct DeleteArgs {
     /// The topic
     name: String,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long, short)]
     yes: bool,
 }
@@ -45,7 +45,6 @@ pub(crate) async fn run(args: DeleteArgs, session: &Session) -> Result<(), Failu
     write_line(&format!("{} deleted", args.name))
 }
 
-/// What was deleted, as JSON.
 #[derive(Serialize)]
 struct Deleted<'a> {
     name: &'a str,

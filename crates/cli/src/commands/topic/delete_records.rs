@@ -17,10 +17,10 @@ Examples:
 pub(crate) struct DeleteRecordsArgs {
     /// The topic
     name: String,
-    /// Only this partition [default: every one]
+    /// Only this partition [default: all]
     #[arg(long, value_name = "N")]
     partition: Option<i32>,
-    /// Records below this offset go
+    /// Delete the records below this offset
     #[arg(
         long,
         value_name = "OFFSET",
@@ -28,7 +28,7 @@ pub(crate) struct DeleteRecordsArgs {
         visible_alias = "before-offset"
     )]
     before: Option<i64>,
-    /// All records go, up to the high watermark
+    /// Delete all records, up to the high watermark
     #[arg(long, conflicts_with = "before")]
     all: bool,
 }
@@ -43,7 +43,7 @@ pub(crate) async fn run(args: DeleteRecordsArgs, session: &Session) -> Result<()
                 .partitions
                 .iter()
                 .map(|p| i32::try_from(p.partition.get()));
-            // The API's numbers are signed, so each came as one.
+            // Each index was an `i32` in the API, so it fits.
             numbers.flatten().collect()
         }
     };

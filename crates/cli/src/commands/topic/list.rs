@@ -16,7 +16,7 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct ListArgs {
-    /// Only names that begin with this
+    /// Only topics whose names start with this prefix
     #[arg(long, default_value = "", hide_default_value = true)]
     prefix: String,
 }

@@ -16,29 +16,29 @@ use crate::waiting::WaitArgs;
 const AFTER_HELP: &str = "\
 Examples:
   strand topic reassign orders --replicas 1,2,3 --wait
-  strand topic reassign orders --partition 4 --replicas 3,1,2      broker 3 is preferred to lead";
+  strand topic reassign orders --partition 4 --replicas 3,1,2      broker 3 is the preferred leader";
 
-/// Give partitions of a topic other replicas
+/// Move a topic's replicas to other brokers
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct ReassignArgs {
     /// The topic
     name: String,
-    /// Only this partition [default: every one]
+    /// Only this partition [default: all]
     #[arg(long, value_name = "N")]
     partition: Option<i32>,
-    /// The brokers that are to hold a replica; the first is preferred to lead, as long as no broker leads much more than
-    /// others by that. As many as before, unless every partition is given them
+    /// The brokers to host the replicas. The first is the preferred leader, unless that would unbalance leaderships.
+    /// The number of replicas can change only if all partitions are reassigned
     #[arg(long, value_name = "ID,..", value_parser = brokers, required = true)]
     replicas: Replicas,
-    /// Only check, move nothing
+    /// Validate without moving anything
     #[arg(long, conflicts_with = "wait")]
     validate_only: bool,
     #[command(flatten)]
     waiting: WaitArgs,
 }
 
-/// Brokers that one value of the command line names: clap would take a plain vector for one of several values.
+/// An alias, because clap would treat a plain `Vec` as a repeated option.
 type Replicas = std::vec::Vec<i32>;
 
 pub(crate) async fn run(args: ReassignArgs, session: &Session) -> Result<(), Failure> {
@@ -53,7 +53,7 @@ pub(crate) async fn run(args: ReassignArgs, session: &Session) -> Result<(), Fai
                 .partitions
                 .iter()
                 .map(|p| i32::try_from(p.partition.get()));
-            // The API's numbers are signed, so each came as one.
+            // Each index was an `i32` in the API, so it fits.
             numbers.flatten().collect()
         }
     };
@@ -72,7 +72,7 @@ pub(crate) async fn run(args: ReassignArgs, session: &Session) -> Result<(), Fai
         }
         match result.outcome {
             Ok(decided) => moves.push(decided),
-            // The first refusal is the command's failure; what was decided goes on.
+            // The first refusal fails the command; accepted moves continue.
             Err(refusal) => refused = refused.or(Some(refusal)),
         }
     }

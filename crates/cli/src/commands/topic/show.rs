@@ -1,4 +1,4 @@
-//! A topic, as people and programs see it.
+//! Prints topics as tables or JSON.
 
 use std::collections::BTreeMap;
 
@@ -95,7 +95,7 @@ pub(super) fn topic(topic: &TopicDescription, session: &Session) -> Result<(), F
     write_table(["CONFIG", "VALUE", "SET BY", ""], rows)
 }
 
-/// Lists topics: as JSON one a line.
+/// Lists topics; in JSON, one per line.
 pub(super) fn topics(topics: &[TopicDescription], session: &Session) -> Result<(), Failure> {
     if session.json() {
         return topics
@@ -126,7 +126,7 @@ pub(super) fn topics(topics: &[TopicDescription], session: &Session) -> Result<(
     )
 }
 
-/// Shows where partitions begin now; the first refusal is the command's failure.
+/// Prints the new log starts. The first refusal fails the command.
 pub(super) fn log_starts(starts: Vec<LogStart>, session: &Session) -> Result<(), Failure> {
     if session.json() {
         for start in &starts {
@@ -217,7 +217,7 @@ fn partition_row(partition: &PartitionDescription) -> [String; 9] {
     ]
 }
 
-/// What moves, who may have forgotten what, and what is wrong.
+/// Describes a partition's move, replicas in doubt and error.
 fn remark(partition: &PartitionDescription) -> String {
     let ids = |brokers: &[BrokerId]| {
         let ids: Vec<_> = brokers.iter().map(BrokerId::to_string).collect();
