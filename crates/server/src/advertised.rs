@@ -1,5 +1,5 @@
-//! Sees at start whether the addresses that others are told lead to this broker. Clients and brokers go there, whatever address they
-//! were given first: a wrong one shows only when somebody is sent on.
+//! Checks at startup that the advertised addresses reach this broker. Clients and peers use them whatever address they
+//! bootstrapped from, so a wrong one otherwise shows only on a redirect.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,14 +13,15 @@ use tokio::time::{sleep, timeout};
 
 use crate::settings::table;
 
-/// How often an address is tried, and how long it rests in between: a name may come to be known a little after its broker.
+/// Attempts per address, and the pause between them: a DNS name may appear shortly after its broker starts.
 const ATTEMPTS: u32 = 10;
 const REST: Duration = Duration::from_secs(3);
 
-/// How long a connection and its answer may take.
+/// Timeout for connecting and receiving the response.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 
-/// Tries the addresses that are not simply those listened at, `(gRPC, Kafka)`, and warns of those that do not lead here.
+/// Probes the advertised addresses that differ from the bound ones, `(gRPC, Kafka)`, and warns if one does not reach
+/// this broker.
 pub(crate) async fn check(
     broker: Arc<Broker>,
     kafka: Arc<Listener>,
@@ -36,7 +37,7 @@ pub(crate) async fn check(
     );
 }
 
-/// What an address is to lead to.
+/// The listener that an address must reach.
 enum Port {
     Grpc(Arc<Broker>),
     Kafka(Arc<Listener>),
@@ -70,7 +71,7 @@ async fn at_grpc(broker: &Broker, address: &str) -> Result<(), String> {
     let answer = match timeout(ANSWER_MAX, ask).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(error)) => return Err(not_reached(&*error)),
-        Err(_) => return Err(format!("it gives no answer for {ANSWER_MAX:?}")),
+        Err(_) => return Err(format!("no response within {ANSWER_MAX:?}")),
     };
     let here = broker.settings().identity.broker.get().cast_signed();
     let cluster = broker.cluster_id().map(|id| id.to_string());
@@ -83,7 +84,7 @@ async fn at_grpc(broker: &Broker, address: &str) -> Result<(), String> {
     }
 }
 
-/// The innermost cause says most.
+/// Reports the root cause, which is the most specific.
 fn not_reached(error: &(dyn std::error::Error + 'static)) -> String {
     let mut cause = error;
     while let Some(inner) = cause.source() {
@@ -108,7 +109,7 @@ async fn warn(port: Port, address: String, listened_at: SocketAddr) {
         setting,
         address,
         reason,
-        "others are told to reach this broker at {address}, which does not lead to it: set {setting} to an address that does, \
-         from here as from where they are"
+        "advertised address {address} does not reach this broker: set {setting} to an address that is reachable \
+         both from this host and from clients"
     );
 }

@@ -1,6 +1,6 @@
-//! The flags of `strand broker`, made of the table of settings.
+//! The flags of `strand broker`, generated from the settings table.
 //!
-//! Values are taken as text: the one place that validates them is `settings`, whoever gave them.
+//! Values stay text here: `settings` validates them, whatever their source.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -18,9 +18,9 @@ const PRINT_CONFIG: &str = "print-config";
 /// Every flag of `strand broker`.
 #[derive(Clone, Debug, Default)]
 pub struct BrokerArgs {
-    /// The flags that were given, by the name of their setting.
+    /// The given flags, by setting name.
     pub(crate) flags: BTreeMap<String, OsString>,
-    /// Print the settings in force and exit.
+    /// Print the effective settings and exit.
     pub(crate) print_config: bool,
 }
 
@@ -33,7 +33,7 @@ impl clap::Args for BrokerArgs {
             Arg::new(PRINT_CONFIG)
                 .long(PRINT_CONFIG)
                 .action(ArgAction::SetTrue)
-                .help("Print the settings in force as a config file, with who gave each, and exit"),
+                .help("Print the effective settings as a config file, with the source of each, and exit"),
         )
     }
 
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn the_flags_are_sound() {
+    fn the_flags_are_valid() {
         BrokerArgs::augment_args(Command::new("broker")).debug_assert();
     }
 

@@ -1,4 +1,4 @@
-//! How this broker is among others: what is spoken on the peer port, and the way into the cluster.
+//! Starts the peer network and forms or joins the cluster.
 
 mod joining;
 mod neighbours;
@@ -28,17 +28,14 @@ pub(crate) use joining::announce_until_registered;
 use policy::KnownBrokers;
 use promises::IdentityFile;
 
-/// What a broker is at that waits for others.
+/// Not-ready reason of a broker that waits for its cluster.
 const NOT_IN_A_CLUSTER: &str = "the broker is not in a cluster yet: it waits for the other initial brokers, or for a \
                                 member of the cluster; its log says for which";
 
-/// What is around a client's message when it goes from broker to broker, in bytes.
+/// Allowance for the envelope around a client message on the peer network, in bytes.
 const AROUND_MESSAGE_BYTES: usize = 4 << 20;
 
-/// Starts to listen for other brokers and to look for them.
-///
-/// # Errors
-/// The listener cannot be used.
+/// Starts the peer listener and peer discovery.
 pub(crate) fn start(
     settings: &Settings,
     directory: &DataDirectory,
@@ -84,7 +81,7 @@ pub(crate) fn start(
     )?)
 }
 
-/// What a client may send must fit between brokers, with what is around it.
+/// Raises the peer limits to fit the largest client message plus its envelope.
 fn limits(settings: &Settings) -> PeerLimits {
     let defaults = PeerLimits::default();
     let message = usize::try_from(settings.message_bytes_max).unwrap_or(usize::MAX);
@@ -97,7 +94,7 @@ fn limits(settings: &Settings) -> PeerLimits {
     }
 }
 
-/// What a broker must know of itself before its groups are opened.
+/// The broker's identity and membership, needed before its Raft groups open.
 pub(crate) struct Place {
     pub(crate) identity: BrokerIdentity,
     pub(crate) formation: Formation,
@@ -105,11 +102,8 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Forms the cluster with the other initial brokers, or joins the one that there is, however long that takes. A
-    /// broker alone waits for nobody.
-    ///
-    /// # Errors
-    /// [`RunError::Membership`] or [`RunError::Form`].
+    /// Forms the cluster with the other initial brokers or joins the existing one, without a timeout. A standalone
+    /// broker returns at once.
     pub(crate) async fn find(
         settings: &Settings,
         directory: &DataDirectory,
@@ -132,7 +126,7 @@ impl Place {
         health.at(NOT_IN_A_CLUSTER);
         let member = form(network, &mut promises, fresh, &asking).await?;
         health.at(RECOVERING);
-        tracing::info!(cluster = %member.cluster, replica = %member.replica, "a member of its cluster");
+        tracing::info!(cluster = %member.cluster, replica = %member.replica, "joined the cluster");
         Ok(Self {
             replica: member.replica,
             identity,
@@ -141,7 +135,7 @@ impl Place {
     }
 }
 
-/// How the broker's groups begin.
+/// Whether this broker founded the cluster or joined later.
 fn formation(member: &Membership) -> Formation {
     let cluster = member.cluster;
     match member.initial_brokers {
@@ -153,7 +147,7 @@ fn formation(member: &Membership) -> Formation {
     }
 }
 
-/// From now on peers are judged by what the metadata knows of them.
+/// Starts validating peers against the cluster metadata.
 pub(crate) fn judge_peers(network: &PeerNetwork, broker: &Arc<Broker>) {
     network.set_policy(Arc::new(KnownBrokers::new(broker)));
 }

@@ -1,6 +1,6 @@
-//! The open connections of one port, and which of them has to go when it is full.
+//! Tracks the open connections of one port and picks one to evict when the port is full.
 //!
-//! A full port closes a silent connection, not the new one: silent clients cannot lock others out.
+//! A full port evicts an idle connection instead of refusing the new one, so idle clients cannot lock others out.
 
 use std::collections::HashMap;
 use std::io;
@@ -15,48 +15,48 @@ use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-/// How long to wait when the process or the machine has run out of files or memory: only others can help that.
+/// Backoff after `accept` fails for lack of file descriptors or memory.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// How often [`Connections::sweep`] looks.
+/// Interval of [`Connections::sweep`].
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How many connections a port takes, and how long they may be silent.
+/// Connection limit and timeouts of a port.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ConnectionLimits {
-    /// How many may be open.
+    /// Maximum number of open connections.
     pub(crate) most: usize,
-    /// How long a client has for its first request, or for the protocol's preface.
+    /// Timeout for the first request or the protocol preface.
     pub(crate) greeting_within: Duration,
-    /// How long a client that has greeted must be silent before a full port closes its connection.
+    /// Idle time after which a full port may evict a connection that has completed its handshake.
     pub(crate) silent_after: Duration,
 }
 
-/// The open connections of one port, by the client's address. Clones share them.
+/// The open connections of one port, by client address. Clones share the state.
 #[derive(Clone)]
 pub(crate) struct Connections {
     open: Arc<Mutex<HashMap<SocketAddr, Arc<Activity>>>>,
     limits: ConnectionLimits,
 }
 
-/// What one connection does.
+/// Activity counters of one connection.
 #[derive(Debug)]
 pub(crate) struct Activity {
     opened: Instant,
-    /// When it last received or sent something, in milliseconds after it was opened.
+    /// Time of the last read or write, in milliseconds since `opened`.
     last_millis: AtomicU64,
     has_greeted: AtomicBool,
     is_closed: AtomicBool,
     task: AtomicWaker,
-    /// Its open gRPC calls.
+    /// Open gRPC calls.
     pub(crate) calls: AtomicUsize,
-    /// The responses of which the client has not taken what was handed to the connection.
+    /// Responses that wait for the client to read buffered data.
     pub(crate) blocked_responses: AtomicUsize,
     /// Bytes sent since the counter was last reset.
     pub(crate) sent_bytes: AtomicUsize,
 }
 
-/// A connection's place among those of its port, until this is dropped.
+/// A connection's slot in its port, released on drop.
 pub(crate) struct ConnectionSlot {
     pub(crate) activity: Arc<Activity>,
     pub(crate) client: SocketAddr,
@@ -64,12 +64,12 @@ pub(crate) struct ConnectionSlot {
 }
 
 impl ConnectionLimits {
-    /// Those of a port for clients.
+    /// Limits for a client-facing port.
     pub(crate) fn of_clients(connections_max: u64) -> Self {
         Self {
             most: usize::try_from(connections_max).unwrap_or(usize::MAX),
             greeting_within: Duration::from_secs(10),
-            // Longer than the interval of a consumer's heartbeats.
+            // Longer than a consumer's heartbeat interval.
             silent_after: Duration::from_secs(6),
         }
     }
@@ -83,7 +83,7 @@ impl Connections {
         }
     }
 
-    /// The next connection that gets a slot; others are closed at once. Cancel safe.
+    /// Returns the next connection that gets a slot and closes the others at once. Cancel safe.
     pub(crate) async fn accept(
         &self,
         listener: &TcpListener,
@@ -99,23 +99,22 @@ impl Connections {
                 }
             };
             match self.admit(client) {
-                // A socket that refuses this is closed already.
+                // `set_nodelay` fails only on a closed socket.
                 Some(slot) if stream.set_nodelay(true).is_ok() => return (stream, slot),
                 Some(_) => {}
                 None => {
                     metrics::counter!("strandline_connections_refused_total").increment(1);
-                    tracing::debug!(%client, "refused: there are as many connections as connections_max allows, and none is silent");
+                    tracing::debug!(%client, "connection refused: connections_max is reached and no connection is idle");
                 }
             }
         }
     }
 
-    /// The connection of a client.
     pub(crate) fn of(&self, client: SocketAddr) -> Option<Arc<Activity>> {
         self.open.lock().get(&client).cloned()
     }
 
-    /// Closes connections that have not greeted in time, and those that `is_in_the_way`, for ever.
+    /// Periodically closes connections that miss the handshake timeout or match `is_in_the_way`. Never returns.
     pub(crate) async fn sweep(&self, is_in_the_way: impl Fn(&Activity) -> bool) {
         let mut ticks = interval(SWEEP_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -148,8 +147,9 @@ impl Connections {
         })
     }
 
-    /// The connection that makes room: an idle or mute one of a host with more than a quarter of all, then any idle one, then one
-    /// of such a host; among equals a mute one, then the longest silent. One that is in use goes only for a host with fewer.
+    /// Picks the connection to evict. A host is large if it holds over a quarter of the slots; a connection is mute
+    /// before its handshake. Order: idle or mute on a large host, then any idle, then any on a large host. Ties go to a
+    /// mute one, then the longest idle. An active connection is evicted only for a newcomer from a small host.
     fn victim(
         &self,
         open: &HashMap<SocketAddr, Arc<Activity>>,
@@ -168,7 +168,7 @@ impl Connections {
         let candidates = open.iter().filter_map(|(client, activity)| {
             let (is_large, silent) = (is_large(client.ip()), activity.silent_for(now));
             let is_mute = !activity.has_greeted.load(Relaxed);
-            // One that has just come may be about to greet.
+            // A new connection gets time for its handshake.
             let is_idle =
                 silent >= self.limits.silent_after || (is_mute && silent >= SWEEP_INTERVAL);
             let may_go = is_idle || is_mute || (is_large && is_newcomer_small);
@@ -194,18 +194,18 @@ impl Activity {
         }
     }
 
-    /// Notes that the connection is in use now.
+    /// Records activity at the current time.
     pub(crate) fn touch(&self) {
         let millis = u64::try_from(self.opened.elapsed().as_millis());
         self.last_millis.store(millis.unwrap_or(u64::MAX), Relaxed);
     }
 
-    /// Notes that the client speaks the port's protocol.
+    /// Records that the client has completed the handshake.
     pub(crate) fn greet(&self) {
         self.has_greeted.store(true, Relaxed);
     }
 
-    /// Ready once the connection has lost its slot: the task that serves it has to close it.
+    /// Ready once the connection is evicted; its task must then close it.
     pub(crate) fn poll_closed(&self, context: &Context<'_>) -> Poll<()> {
         self.task.register(context.waker());
         match self.is_closed.load(Relaxed) {
@@ -221,7 +221,7 @@ impl Activity {
 
     fn close(&self, client: SocketAddr) {
         metrics::counter!("strandline_connections_evicted_total").increment(1);
-        tracing::debug!(%client, "closing a silent connection");
+        tracing::debug!(%client, "closing an idle connection");
         self.is_closed.store(true, Relaxed);
         self.task.wake();
     }
@@ -230,7 +230,7 @@ impl Activity {
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let mut open = self.connections.open.lock();
-        // Where it was closed, a new connection may have its address.
+        // After an eviction, a new connection may have the same address.
         let is_own = |known: &Arc<Activity>| Arc::ptr_eq(known, &self.activity);
         if open.get(&self.client).is_some_and(is_own) {
             open.remove(&self.client);
@@ -238,7 +238,7 @@ impl Drop for ConnectionSlot {
     }
 }
 
-/// The client has gone before it was accepted.
+/// Whether the error affects only one connection, such as a disconnect before `accept`.
 fn is_of_one_connection(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -266,7 +266,8 @@ mod tests {
         closed.map(|slot| slot.client.port()).collect()
     }
 
-    /// A full port with eight connections of one host, opened 0.1 s apart; all but the last have greeted.
+    /// A full port with eight connections from one host, opened 0.1 s apart. All but the last have completed the
+    /// handshake.
     async fn full() -> (Connections, Vec<ConnectionSlot>) {
         let connections = Connections::new(ConnectionLimits::of_clients(8));
         let mut slots = Vec::new();

@@ -1,11 +1,11 @@
-//! The data directory as the process sees it: whose it is, who uses it now, how often it was started on.
+//! The data directory's identity, lock and start counter.
 //!
 //! ```text
 //! <data>/strandline        the identity: format, disk id, broker, start counter, cluster, replica, epoch
-//! <data>/strandline.lock   locked by the broker that runs, holds its process id
+//! <data>/strandline.lock   locked by the running broker, holds its process id
 //! <data>/…                 votes, logs, journals: replication's and segment-log's
 //! ```
-//! It knows no logs. A directory that is not ours is left as it is.
+//! This module does not open logs and never modifies a foreign directory.
 
 mod error;
 mod identity;
@@ -29,21 +29,19 @@ pub(crate) use stored::Stored;
 const IDENTITY_FILE: &str = "strandline";
 const LOCK_FILE: &str = "strandline.lock";
 
-/// A data directory that this process alone uses, until it is dropped.
+/// A data directory, locked exclusively until dropped.
 pub(crate) struct DataDirectory {
     path: PathBuf,
     disk: Arc<RealDisk>,
     stored: Arc<Stored>,
     stopped_cleanly_before: bool,
-    // Last: what is above must be gone before another process may come.
+    // Declared last: the fields above must drop before another process can take the lock.
     _lock: DirectoryLock,
 }
 
 impl DataDirectory {
-    /// Opens the directory for a broker, makes it where it is missing, and counts the start, durably.
-    ///
-    /// # Errors
-    /// [`DirectoryError`]; nothing but an unlocked lock file is left behind then.
+    /// Opens or creates the directory and durably increments the start counter. A failure leaves at most an unlocked
+    /// lock file.
     pub(crate) fn open(
         path: &Path,
         broker: u32,
@@ -56,7 +54,7 @@ impl DataDirectory {
         refuse_foreign(path)?;
         let lock = DirectoryLock::take(path, LOCK_FILE)?;
         let read = read_small_file(&*disk, Path::new(IDENTITY_FILE), identity::BYTES_MAX);
-        let stored = read.map_err(io("read who it belongs to"))?;
+        let stored = read.map_err(io("read its identity file"))?;
         let stored = stored.map(|bytes| Identity::decode(&bytes)).transpose();
         let stored = stored.map_err(|unsound| match unsound {
             Unsound::Newer { format } => DirectoryError::Newer {
@@ -98,30 +96,25 @@ impl DataDirectory {
         })
     }
 
-    /// The disk below.
     pub(crate) fn disk(&self) -> Arc<dyn Disk> {
         self.disk.clone()
     }
 
-    /// Drawn at random when the directory was made.
+    /// Random id, generated when the directory was created.
     pub(crate) fn disk_id(&self) -> DiskId {
         self.stored.read().disk
     }
 
-    /// What binds it to a cluster.
+    /// The directory's cluster membership.
     pub(crate) fn bond(&self) -> Bond {
         self.stored.bond()
     }
 
-    /// What is stored of its identity, shared.
     pub(crate) fn stored(&self) -> &Arc<Stored> {
         &self.stored
     }
 
-    /// Notes, durably, which cluster it belongs to, and as what.
-    ///
-    /// # Errors
-    /// [`DirectoryError::OtherCluster`], or [`DirectoryError::Io`].
+    /// Durably records the cluster membership. Fails if the directory belongs to another cluster.
     pub(crate) fn join(&self, bond: Bond) -> Result<(), DirectoryError> {
         if let (Some(stored), Some(wanted)) = (self.bond().cluster(), bond.cluster())
             && stored != wanted
@@ -134,37 +127,35 @@ impl DataDirectory {
         }
         self.stored
             .bind(bond)
-            .map_err(DirectoryError::io(&self.path, "note its cluster"))
+            .map_err(DirectoryError::io(&self.path, "record its cluster"))
     }
 
-    /// How often a broker has started on it, this time included.
+    /// Number of starts on this directory, including this one.
     pub(crate) fn start_counter(&self) -> u64 {
         self.stored.read().starts
     }
 
-    /// Which start the cluster is to register.
+    /// The epoch that this start registers with the cluster.
     pub(crate) fn epoch(&self) -> DiskEpoch {
         self.stored.read().epoch.presented
     }
 
-    /// Whether the broker before said that it had stopped.
+    /// Whether the previous process recorded a clean shutdown.
     pub(crate) fn stopped_cleanly_before(&self) -> bool {
         self.stopped_cleanly_before
     }
 
-    /// Notes, durably, that everything is closed, and lets others in.
-    ///
-    /// # Errors
-    /// [`DirectoryError::Io`]: the next start counts this stop as unclean, which loses nothing.
+    /// Durably records a clean shutdown and releases the lock. On failure the next start treats the shutdown as
+    /// unclean, which loses no data.
     pub(crate) fn close(self) -> Result<(), DirectoryError> {
         self.stored
             .stopped_cleanly()
-            .map_err(DirectoryError::io(&self.path, "note the clean stop"))
+            .map_err(DirectoryError::io(&self.path, "record the clean shutdown"))
     }
 }
 
-/// A directory without an identity is ours only while it is empty. What a filesystem puts into a new mount, and
-/// what a start that was killed leaves, count as nothing.
+/// Rejects a non-empty directory without an identity file. Ignores `lost+found` and the leftovers of a killed first
+/// start.
 fn refuse_foreign(path: &Path) -> Result<(), DirectoryError> {
     let io = |doing| DirectoryError::io(path, doing);
     let mut strangers = Vec::new();
@@ -177,7 +168,7 @@ fn refuse_foreign(path: &Path) -> Result<(), DirectoryError> {
             _ => strangers.push(name),
         }
     }
-    // The smallest name: the same answer each time.
+    // Report the smallest name, so that the error is deterministic.
     match strangers.into_iter().min() {
         None => Ok(()),
         Some(found) => Err(DirectoryError::Foreign {

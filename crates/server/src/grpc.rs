@@ -1,10 +1,10 @@
-//! The gRPC port: one thread accepts, every core serves its share of the connections.
+//! The gRPC port: one thread accepts connections and distributes them over the cores.
 //!
-//! A connection stays on the core that it was given to, on that core's current-thread runtime, together with
-//! the partitions that live there: nothing steals work.
+//! A connection stays on its core's current-thread runtime, together with that core's partitions.
+//! There is no work stealing.
 //!
 //! ```text
-//! accept ── a slot and a window for the connection ──▶ one tonic server per core and width of window
+//! accept ── a slot and a window for the connection ──▶ one tonic server per core and window size
 //!   └─ admission: a slot for each call ── arriving: memory for each message ──▶ grpc-api
 //! ```
 
@@ -36,31 +36,28 @@ use crate::connections::{ConnectionLimits, ConnectionSlot, Connections};
 use crate::held::Held;
 use crate::settings::Settings;
 
-/// Connections that one core may have been given and not yet taken.
+/// Capacity of each queue of accepted connections.
 const HANDED_OVER_MAX: usize = 256;
 
-/// A connection on its way from the thread that accepted it to its core.
+/// An accepted connection, queued for its core.
 struct Accepted {
     stream: std::net::TcpStream,
     slot: ConnectionSlot,
     window: Window,
 }
 
-/// Where the connections of one core go, by the width of their windows.
+/// One core's connection queues, indexed by window size.
 type CoreQueues = Vec<mpsc::Sender<Accepted>>;
 
 /// A running gRPC port. Dropping it closes every connection.
 pub(crate) struct GrpcServer {
     stop: watch::Sender<bool>,
-    /// One for each core, and the one that accepts.
+    /// One server per core and window size, plus the accept loop.
     tasks: JoinSet<Result<(), tonic::transport::Error>>,
 }
 
 impl GrpcServer {
-    /// Starts to accept on the caller's runtime, and to serve on the cores.
-    ///
-    /// # Errors
-    /// The listener cannot be used by the runtime.
+    /// Accepts on the caller's runtime and serves on the cores.
     pub(crate) fn start(
         listener: TcpListener,
         cores: &Cores,
@@ -69,7 +66,7 @@ impl GrpcServer {
         settings: &Settings,
     ) -> io::Result<Self> {
         let (stop, stopped) = watch::channel(false);
-        // Half for messages, half for what is sent ahead of them.
+        // Half for messages, half for HTTP/2 flow-control windows.
         let half = settings.request_bytes_max / 2;
         let connections = Connections::new(ConnectionLimits::of_clients(settings.connections_max));
         let admission = Admission::new(settings, half, connections.clone());
@@ -102,16 +99,16 @@ impl GrpcServer {
         Ok(Self { stop, tasks })
     }
 
-    /// Waits until something that serves has ended, which nothing may before it is told to. Returns why.
+    /// Waits until a task exits, which is a bug before `stop`. Returns the reason.
     pub(crate) async fn failed(&mut self) -> String {
         match self.tasks.join_next().await {
             Some(Ok(Err(error))) => error.to_string(),
             Some(Err(error)) => error.to_string(),
-            Some(Ok(Ok(()))) | None => "it has ended without being told to".to_owned(),
+            Some(Ok(Ok(()))) | None => "it exited unexpectedly".to_owned(),
         }
     }
 
-    /// Accepts nothing more, and asks every client to finish and go.
+    /// Stops accepting and starts a graceful shutdown of every connection.
     pub(crate) fn stop(&self) {
         self.stop.send_replace(true);
     }
@@ -120,7 +117,7 @@ impl GrpcServer {
     pub(crate) async fn closed(&mut self) {
         while let Some(ended) = self.tasks.join_next().await {
             if let Err(error) = ended {
-                tracing::error!(%error, "a core has ended badly while stopping");
+                tracing::error!(%error, "gRPC server task failed during shutdown");
             }
         }
     }
@@ -137,7 +134,7 @@ async fn serve(
         Ok::<_, io::Error>(Held::new(stream, accepted.slot, accepted.window))
     });
     let stop = async move {
-        // An error means that the sender is gone: stop as well.
+        // A dropped sender also means stop.
         let _ = stopped.wait_for(|stop| *stop).await;
     };
     server

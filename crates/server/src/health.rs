@@ -1,4 +1,4 @@
-//! Whether the broker is ready, for `/readyz` and for gRPC's health service.
+//! Broker readiness, for `/readyz` and the gRPC health service.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -11,83 +11,79 @@ use peers::PeerNetwork;
 use serde::Serialize;
 use tonic_health::server::HealthReporter;
 
-/// How often a broker that is not ready is asked again, and one that is.
+/// Poll intervals while the broker is unready and ready.
 const ASK_UNREADY: Duration = Duration::from_millis(50);
 const ASK_READY: Duration = Duration::from_secs(1);
 
-/// How often a starting broker is asked.
+/// Poll interval during startup.
 const ASK_STARTING: Duration = Duration::from_millis(2);
 
-/// How long whoever asks for metrics waits for what other brokers know.
+/// How long a metrics scrape waits for other brokers.
 const LAGS_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// An answer looks at every partition: with thousands of them the pause behind it is at least this many times as long
-/// as it took, so that asking stays a small part of a busy processor.
+/// A readiness check visits every partition. The pause after it is at least this multiple of its duration, which bounds
+/// its CPU share with thousands of partitions.
 const PAUSE_FACTOR: u32 = 50;
 
-/// What a starting broker is at, unless it says something else.
-pub(crate) const RECOVERING: &str = "the broker is starting: it recovers its data";
+/// Default not-ready reason during startup.
+pub(crate) const RECOVERING: &str = "the broker is starting: recovering its data";
 
-/// How ready the process is. Shared by whoever asks.
+/// Shared readiness state of the process.
 #[derive(Default)]
 pub(crate) struct Health {
     broker: OnceLock<Arc<Broker>>,
     network: OnceLock<Arc<PeerNetwork>>,
     lags: OnceLock<GroupLags>,
-    /// What a broker that has not started is at.
+    /// Not-ready reason until the broker has started.
     stage: Mutex<Option<String>>,
     stopping: AtomicBool,
 }
 
-/// Whether everything is served, and what is not.
+/// The body of `/readyz`.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Report {
-    /// Whether nothing is missing.
     pub(crate) ready: bool,
-    /// How many partitions this broker has.
+    /// Number of partitions on this broker.
     pub(crate) partitions: usize,
-    /// What is missing.
     pub(crate) not_ready: Vec<Missing>,
 }
 
-/// What is not served, and why.
+/// An unavailable partition or component, with the reason.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Missing {
-    /// The topic, where it is a partition that is missing.
+    /// `None` unless a partition is affected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) topic: Option<String>,
-    /// The partition.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) partition: Option<u32>,
-    /// Why.
     pub(crate) reason: String,
 }
 
 impl Health {
-    /// What the broker is at, before it has started.
+    /// Sets the not-ready reason shown during startup.
     pub(crate) fn at(&self, stage: impl Into<String>) {
         *self.stage.lock() = Some(stage.into());
     }
 
-    /// The broker has started; from now on it is asked.
+    /// Delegates readiness to the started broker.
     pub(crate) fn started(&self, broker: Arc<Broker>) {
-        // Set once, by the one start.
+        // Only startup sets this, once.
         let _ = self.broker.set(broker);
     }
 
-    /// The broker listens for others: that can be looked at from now on.
+    /// Makes the peer network available to metrics.
     pub(crate) fn listens(&self, network: Arc<PeerNetwork>) {
-        // Set once, by the one start.
+        // Only startup sets this, once.
         let _ = self.network.set(network);
     }
 
-    /// How far consumer groups are behind can be asked from now on.
+    /// Makes consumer group lag available to metrics.
     pub(crate) fn knows_groups(&self, lags: GroupLags) {
-        // Set once, by the one start.
+        // Only startup sets this, once.
         let _ = self.lags.set(lags);
     }
 
-    /// How far the groups that this broker coordinates are behind; partitions whose leaders take too long are left out.
+    /// Lag of the groups that this broker coordinates. Omits partitions whose leaders time out.
     pub(crate) async fn group_lags(&self) -> Vec<GroupLag> {
         let Some(lags) = self.lags.get() else {
             return Vec::new();
@@ -95,7 +91,7 @@ impl Health {
         lags.collect(LAGS_WAIT_MAX).await
     }
 
-    /// What goes on between brokers; `None` where this one is alone.
+    /// The peer network; `None` for a standalone broker.
     pub(crate) fn network(&self) -> Option<Arc<PeerNetwork>> {
         self.network.get().cloned()
     }
@@ -105,12 +101,11 @@ impl Health {
         self.broker.get().cloned()
     }
 
-    /// The broker stops: it is not ready any more.
+    /// Reports the broker as not ready from now on.
     pub(crate) fn stopping(&self) {
         self.stopping.store(true, Ordering::Relaxed);
     }
 
-    /// How ready the broker is now.
     pub(crate) fn report(&self) -> Report {
         let Some(broker) = self.broker.get() else {
             let stage = self.stage.lock().clone();
@@ -136,7 +131,7 @@ impl Health {
         }
     }
 
-    /// Waits until the broker is ready, but no longer than `at_most`: a damaged partition never will be.
+    /// Waits up to `at_most` for readiness: a damaged partition never becomes ready.
     pub(crate) async fn wait_until_ready(&self, at_most: Duration) -> Report {
         let ready = async {
             loop {
@@ -147,12 +142,12 @@ impl Health {
                 tokio::time::sleep(pause_behind(asked.elapsed(), ASK_STARTING)).await;
             }
         };
-        // Ready or not: the report says it.
+        // The report below covers a timeout too.
         let _ = tokio::time::timeout(at_most, ready).await;
         self.report()
     }
 
-    /// Tells gRPC's health service whenever the answer changes. Never ends.
+    /// Publishes readiness changes to the gRPC health service. Never returns.
     pub(crate) async fn tell(&self, reporter: HealthReporter) {
         let mut told = None;
         loop {
@@ -172,7 +167,7 @@ impl Health {
     }
 }
 
-/// How long not to ask again behind an answer that took so long.
+/// The pause after a readiness check that lasted `took`.
 fn pause_behind(took: Duration, at_least: Duration) -> Duration {
     at_least.max(took * PAUSE_FACTOR).min(ASK_READY)
 }
@@ -223,12 +218,12 @@ mod tests {
         let json = serde_json::to_string(&report).unwrap();
         assert_eq!(
             json,
-            "{\"ready\":false,\"partitions\":0,\"not_ready\":[{\"reason\":\"the broker is starting: it recovers its data\"}]}"
+            "{\"ready\":false,\"partitions\":0,\"not_ready\":[{\"reason\":\"the broker is starting: recovering its data\"}]}"
         );
     }
 
     #[test]
-    fn the_longer_an_answer_takes_the_less_often_it_is_asked_for() {
+    fn a_slower_check_runs_less_often() {
         let of = |took| pause_behind(Duration::from_millis(took), ASK_UNREADY);
         assert_eq!(of(0), ASK_UNREADY);
         assert_eq!(of(4), Duration::from_millis(200));

@@ -1,4 +1,4 @@
-//! A connection of an HTTP server that holds its slot, notes what it does, and fails once it has lost the slot.
+//! An HTTP server connection that holds a slot, records its activity and fails once evicted.
 
 use std::io;
 use std::pin::Pin;
@@ -14,11 +14,11 @@ use crate::connections::ConnectionSlot;
 /// The empty line that ends the head of an HTTP/1 request, and the preface of HTTP/2.
 const END_OF_HEAD: &[u8] = b"\r\n\r\n";
 
-/// A connection, its slot, and what else is given back with it.
+/// A connection, its slot, and a guard `P` that is released with it.
 pub(crate) struct Held<P> {
     stream: TcpStream,
     slot: ConnectionSlot,
-    /// How many bytes of [`END_OF_HEAD`] have come in a row.
+    /// Number of consecutive [`END_OF_HEAD`] bytes matched.
     greeting: usize,
     _with: P,
 }

@@ -1,4 +1,4 @@
-//! The HTTP port: `/metrics`, `/metrics/partitions`, `/healthz`, `/readyz`. It changes nothing.
+//! The read-only HTTP port: `/metrics`, `/metrics/partitions`, `/healthz`, `/readyz`.
 
 use std::io;
 use std::net::SocketAddr;
@@ -20,14 +20,14 @@ use crate::health::Health;
 use crate::held::Held;
 use crate::metrics::{self, Metrics};
 
-/// A new connection always gets in: a probe that is not answered has the broker killed.
+/// Always admits a new connection: a failed liveness probe gets the broker killed.
 const LIMITS: ConnectionLimits = ConnectionLimits {
     most: 64,
     greeting_within: Duration::from_secs(5),
     silent_after: Duration::ZERO,
 };
 
-/// What the handlers ask.
+/// State shared by the handlers.
 #[derive(Clone)]
 pub(crate) struct Shown {
     pub(crate) health: Arc<Health>,
@@ -36,10 +36,7 @@ pub(crate) struct Shown {
     pub(crate) data: Arc<Path>,
 }
 
-/// Serves until it is dropped.
-///
-/// # Errors
-/// The listener cannot be used by the runtime.
+/// Serves until dropped.
 pub(crate) async fn serve(listener: std::net::TcpListener, shown: Shown) -> io::Result<()> {
     let connections = Connections::new(LIMITS);
     let listener = Limited {
@@ -88,12 +85,12 @@ async fn partitions(State(shown): State<Shown>) -> Response {
     .await
 }
 
-/// With thousands of partitions this takes milliseconds, which no partition should wait for.
+/// Renders on a blocking thread: with thousands of partitions this takes milliseconds.
 async fn text(render: impl FnOnce() -> String + Send + 'static) -> Response {
     let format = [(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
     match tokio::task::spawn_blocking(render).await {
         Ok(text) => (format, text).into_response(),
-        // The process is stopping, or a bug was logged.
+        // The process is stopping, or rendering panicked.
         Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
 }
@@ -104,14 +101,14 @@ async fn ready(State(shown): State<Shown>) -> Response {
         true => StatusCode::OK,
         false => StatusCode::SERVICE_UNAVAILABLE,
     };
-    // A report of texts and numbers can always be written.
+    // Serializing strings and numbers cannot fail.
     let json = serde_json::to_string(&report).unwrap_or_default() + "\n";
     (status, [(CONTENT_TYPE, "application/json")], json).into_response()
 }
 
 async fn not_found(uri: Uri) -> Response {
     let text = format!(
-        "{} is not here; /metrics, /metrics/partitions, /healthz and /readyz are\n",
+        "{} not found; try /metrics, /metrics/partitions, /healthz or /readyz\n",
         uri.path()
     );
     (StatusCode::NOT_FOUND, text).into_response()
@@ -128,7 +125,7 @@ impl Listener for Limited {
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Self::Io, SocketAddr) {
-        // The connection before this one reads its request first: in a burst it would be the next to go.
+        // Let the previous connection read its request first; in a burst it would be evicted next.
         tokio::task::yield_now().await;
         let (stream, slot) = self.connections.accept(&self.listener).await;
         let client = slot.client;

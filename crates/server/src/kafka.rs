@@ -1,4 +1,4 @@
-//! The Kafka ports: one thread accepts, every core serves its share of the connections.
+//! The Kafka ports: one thread accepts connections and distributes them over the cores.
 
 use std::future::poll_fn;
 use std::io;
@@ -21,15 +21,12 @@ use crate::settings::Settings;
 pub(crate) struct KafkaServer {
     stop: watch::Sender<bool>,
     kafka: Arc<Listener>,
-    /// One task, which holds those of the connections.
+    /// The accept task, which owns the connection tasks.
     serving: JoinSet<()>,
 }
 
 impl KafkaServer {
-    /// Starts to accept on the caller's runtime, and to serve on the cores. All ports but the first have a name.
-    ///
-    /// # Errors
-    /// The listener cannot be used by the runtime.
+    /// Accepts on the caller's runtime and serves on the cores. All ports but the first have a name.
     pub(crate) fn start(
         ports: Vec<(Option<Arc<str>>, TcpListener)>,
         cores: &Cores,
@@ -57,20 +54,19 @@ impl KafkaServer {
         })
     }
 
-    /// Waits until it serves no more, which may not be before it is told to stop. Returns why.
+    /// Waits until the accept task exits, which is a bug before `stop`. Returns the reason.
     pub(crate) async fn failed(&mut self) -> String {
         match self.serving.join_next().await {
             Some(Err(error)) => error.to_string(),
-            Some(Ok(())) | None => "the Kafka port has ended without being told to".to_owned(),
+            Some(Ok(())) | None => "the Kafka port exited unexpectedly".to_owned(),
         }
     }
 
-    /// What serves the connections.
     pub(crate) fn listener(&self) -> &Arc<Listener> {
         &self.kafka
     }
 
-    /// Accepts nothing more, and answers what has come.
+    /// Stops accepting and finishes the requests already received.
     pub(crate) fn stop(&self) {
         self.stop.send_replace(true);
     }
@@ -78,7 +74,7 @@ impl KafkaServer {
     /// Waits until the last connection is closed.
     pub(crate) async fn closed(&mut self) {
         if let Some(Err(error)) = self.serving.join_next().await {
-            tracing::error!(%error, "the Kafka port has ended badly while stopping");
+            tracing::error!(%error, "Kafka server task failed during shutdown");
         }
     }
 }
@@ -104,11 +100,11 @@ impl Acceptor {
                 (accepted, at, _) = accepted => (accepted, at),
                 Some(_) = tasks.join_next() => continue,
                 () = &mut sweep => continue,
-                // An error means that the sender is gone: stop as well.
+                // A dropped sender also means stop.
                 _ = stopped.wait_for(|stop| *stop) => break,
             };
             let name = self.ports.get(at).and_then(|(name, _)| name.clone());
-            // The port that has accepted comes last next time: a flood on one does not starve the others.
+            // Poll this port last next time, so a flood on one port cannot starve the others.
             self.ports.rotate_left(at + 1);
             if let (Some(core), Ok(stream)) = (cores.next(), stream.into_std()) {
                 tasks.spawn_on(
@@ -144,7 +140,6 @@ async fn serve(
     }
 }
 
-/// The listener's settings.
 fn listener_settings(settings: &Settings) -> kafka_listener::Settings {
     let bytes = usize::try_from(settings.kafka_request_bytes_max).unwrap_or(usize::MAX);
     let memory = usize::try_from(settings.request_bytes_max).unwrap_or(usize::MAX);

@@ -1,7 +1,7 @@
-//! The process: settings, data directory, listeners, telemetry, health, shutdown.
+//! The broker process: settings, data directory, listeners, telemetry, health, shutdown.
 //!
-//! It wires the crates together and is the only place that reads flags, the environment and the config
-//! file. It knows no use case: what a request means is `broker`'s, how it is spoken is `grpc-api`'s.
+//! This crate wires the others together and alone reads flags, the environment and the config file. Request semantics
+//! belong to `broker`, protocols to `grpc-api` and `kafka-listener`.
 
 mod advertised;
 mod args;

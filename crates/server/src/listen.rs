@@ -1,4 +1,4 @@
-//! Binds a listener so that a refusal tells what to do.
+//! Binds listeners, with errors that say how to fix the address.
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener};
@@ -9,22 +9,23 @@ use tokio::task::JoinSet;
 
 use crate::settings::ListenAddress;
 
-/// Connections that may wait to be accepted.
+/// Length of the accept queue.
 const BACKLOG: i32 = 4096;
 
-/// A client that comes so soon after the start waits for it.
+/// Clients that connect within this time of startup wait in the accept queue.
 const QUICK_START: Duration = Duration::from_secs(3);
 
-/// A listener that is bound.
+/// A bound listener.
 #[derive(Debug)]
 pub(crate) struct Bound {
     /// Non-blocking.
     pub(crate) listener: TcpListener,
-    /// Where it listens, with the port that the system chose.
+    /// The local address, with the port that the system chose.
     pub(crate) address: SocketAddr,
 }
 
-/// Why nothing can listen at an address.
+/// A listener could not be bound.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 #[error(
     "{}: {address} (setting {setting}); {}choose another with --{}",
@@ -33,22 +34,16 @@ pub(crate) struct Bound {
     setting.replace('_', "-")
 )]
 pub struct BindError {
-    /// The setting.
     pub setting: &'static str,
-    /// The address it has.
     pub address: ListenAddress,
-    /// What the operating system said.
     pub source: io::Error,
 }
 
-/// Binds the address of a setting.
-///
-/// # Errors
-/// [`BindError`], which names both.
+/// Binds the address of a setting. Warns if it is not loopback.
 pub(crate) fn bind(setting: &'static str, address: &ListenAddress) -> Result<Bound, BindError> {
     let bind = || {
         let listener = TcpListener::bind((address.host.as_str(), address.port))?;
-        // Once more: std asks for 128, which is few when many clients come back at once.
+        // Listen again: std's backlog of 128 is too small when many clients reconnect at once.
         rustix::net::listen(&listener, BACKLOG)?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
@@ -64,17 +59,17 @@ pub(crate) fn bind(setting: &'static str, address: &ListenAddress) -> Result<Bou
             setting,
             address = %bound.address,
             "the {setting} listener is reachable from other machines, and there is no authentication yet: \
-             whoever reaches it may read and delete everything"
+             any client that connects can read and delete everything"
         );
     }
     Ok(bound)
 }
 
-/// Closes the connections that come to these ports once a start has taken [`QUICK_START`], until the result is dropped: while a
-/// broker recovers or waits for its cluster, clients are to try another one.
+/// Once startup has taken [`QUICK_START`], closes new connections to these ports until the result is dropped. Clients
+/// then try another broker while this one recovers or waits for its cluster.
 ///
 /// # Errors
-/// No file handle is left.
+/// The process is out of file descriptors.
 pub(crate) fn turn_away_clients<'a>(
     ports: impl Iterator<Item = &'a Bound>,
 ) -> io::Result<JoinSet<()>> {

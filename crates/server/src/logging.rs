@@ -1,4 +1,4 @@
-//! Log lines on stderr, by `tracing`: for people or as JSON. Panics are logged too.
+//! Logs to stderr through `tracing`, as text or JSON. Panics are logged too.
 
 use std::io::IsTerminal;
 use std::sync::Once;
@@ -15,12 +15,12 @@ const MOVED_TARGETS: [(&str, &str); 4] = [
     ("replication::stand_in", "replication::recovery::stand_in"),
 ];
 
-/// Starts logging. A second start in one process (a test) keeps the first one's.
+/// Starts logging. A second call in one process (a test) keeps the first configuration.
 pub(crate) fn start(directives: &str, format: LogFormat) {
     let logging = tracing_subscriber::fmt()
         .with_env_filter(filter(directives))
         .with_writer(std::io::stderr);
-    // An error means that logging has started already.
+    // An error means that a subscriber is already installed.
     let _ = match format {
         LogFormat::Text => logging
             .with_ansi(std::io::stderr().is_terminal())
@@ -30,14 +30,14 @@ pub(crate) fn start(directives: &str, format: LogFormat) {
     log_panics();
 }
 
-/// openraft logs an error when a heartbeat is answered after its instance was shut down, which any partition does that hibernates.
-/// A directive that names the module turns it on again.
+/// Builds the filter. openraft logs an error when a heartbeat response arrives after its instance shut down, which
+/// happens whenever a partition hibernates, so that module is off unless a directive names it.
 fn filter(directives: &str) -> EnvFilter {
     // Of two directives for one target the later wins, so `peers` overrides what it inherits.
     let mut all = vec!["openraft::core::heartbeat::worker=off".to_owned()];
     all.extend(directives.split(',').filter_map(inherited_by_peers));
     all.extend(directives.split(',').map(with_current_target));
-    // The settings have checked the directives.
+    // `settings` has validated the directives.
     EnvFilter::builder().parse_lossy(all.join(","))
 }
 
@@ -63,7 +63,7 @@ fn strip_target<'a>(directive: &'a str, module: &str) -> Option<&'a str> {
     (rest.is_empty() || rest.starts_with([':', '=', '['])).then_some(rest)
 }
 
-/// A panic in a task is caught by its runtime and would else be a bare line between structured ones.
+/// Logs panics as events; they would otherwise be bare lines among structured ones.
 fn log_panics() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -74,10 +74,10 @@ fn log_panics() {
             tracing::error!(
                 thread = thread.name().unwrap_or("unnamed"),
                 location = location.as_deref().unwrap_or("unknown"),
-                message = panic.payload_as_str().unwrap_or("not a text"),
+                message = panic.payload_as_str().unwrap_or("non-string payload"),
                 "a task has panicked; this is a bug"
             );
-            // It honours RUST_BACKTRACE.
+            // The default hook honours RUST_BACKTRACE.
             default(panic);
         }));
     });

@@ -1,9 +1,9 @@
-//! What the machine, or the container, lets this process have. Unknown where Linux's files are not there.
+//! Resource limits of the machine or container; `None` where Linux's files are missing.
 
 use std::fs::read_to_string;
 use std::path::Path;
 
-/// The memory: the machine's, or less by the limit of a control group.
+/// Physical memory, capped by the cgroup limit.
 pub(crate) fn memory_bytes() -> Option<u64> {
     let info = read_to_string("/proc/meminfo").ok()?;
     let line = info
@@ -14,12 +14,12 @@ pub(crate) fn memory_bytes() -> Option<u64> {
     Some(limit.unwrap_or(u64::MAX).min(kibibytes << 10))
 }
 
-/// How many threads the process and those in its control group may have.
+/// The cgroup's limit on threads (`pids.max`).
 pub(crate) fn threads_max() -> Option<u64> {
     own_limit("pids", ["pids.max"; 2])
 }
 
-/// How many ranges a process may map.
+/// The limit on memory mappings per process.
 pub(crate) fn maps_max() -> Option<u64> {
     number_in(Path::new("/proc/sys/vm/max_map_count"))
 }
@@ -29,8 +29,8 @@ fn own_limit(controller: &str, files: [&str; 2]) -> Option<u64> {
     lowest_limit(Path::new("/sys/fs/cgroup"), &groups, controller, files)
 }
 
-/// The lowest limit of the groups that `/proc/self/cgroup` lists and of those above them, under version 2 or 1 of control groups.
-/// A container sees its own group as the root.
+/// The lowest limit among the cgroups (v1 or v2) in `/proc/self/cgroup` and their ancestors. A container sees its own
+/// cgroup as the root.
 fn lowest_limit(
     root: &Path,
     groups: &str,

@@ -1,4 +1,4 @@
-//! Which cluster a data directory belongs to, and as which replica: known before its groups are opened.
+//! Determines a data directory's cluster and replica id before its Raft groups open.
 
 use model::{ClusterId, ReplicaId};
 use thiserror::Error;
@@ -6,33 +6,28 @@ use thiserror::Error;
 use crate::data_directory::{Bond, DataDirectory, DirectoryError};
 use crate::settings::Settings;
 
-/// How many brokers form the cluster of a broker alone.
+/// Number of initial brokers of a standalone broker's cluster.
 const ALONE: u32 = 1;
 
-/// Why a broker cannot be what its settings say.
+/// The settings conflict with the data directory's membership.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum MembershipError {
-    /// The cluster has other brokers, and no way to them is given.
+    /// The cluster has other brokers, but `cluster_peers` is not set.
     #[error(
-        "the data directory belongs to cluster {cluster}, which has other brokers, but cluster_peers is not set; say \
-         where they are with --cluster-peers, or choose an empty directory with --data"
+        "the data directory belongs to cluster {cluster}, which has other brokers, but cluster_peers is not set; list \
+         them with --cluster-peers, or choose an empty directory with --data"
     )]
-    NeedsPeers {
-        /// The cluster.
-        cluster: ClusterId,
-    },
-    /// It may hold a cluster of one.
+    NeedsPeers { cluster: ClusterId },
+    /// The directory may hold an unrecorded single-broker cluster.
     #[error(
-        "the data directory was written by a broker alone, of a version that did not note its cluster; start it once \
+        "the data directory was written by a standalone broker of a version that did not record its cluster; start it once \
          without cluster_peers, then with them"
     )]
     Unnoted,
 }
 
-/// Refuses a directory that does not know whether it holds a cluster already.
-///
-/// # Errors
-/// [`MembershipError::Unnoted`].
+/// Rejects a directory that may already hold an unrecorded cluster.
 pub(crate) fn among_others(directory: &DataDirectory) -> Result<(), MembershipError> {
     match directory.bond() {
         Bond::Unnoted => Err(MembershipError::Unnoted),
@@ -40,11 +35,8 @@ pub(crate) fn among_others(directory: &DataDirectory) -> Result<(), MembershipEr
     }
 }
 
-/// The replica that a broker alone is. Its cluster issues the same, once there is one: a broker that forms one bears
-/// its own number, and any other alone is the first to come after those.
-///
-/// # Errors
-/// [`MembershipError`].
+/// The replica id of a standalone broker. It matches the id that its cluster issues later: broker 0 is the initial
+/// broker and gets 0, any other is the first to join and gets 1.
 pub(crate) fn alone(
     settings: &Settings,
     directory: &DataDirectory,
@@ -66,10 +58,7 @@ pub(crate) fn alone(
     }
 }
 
-/// Notes the cluster that a broker alone has formed.
-///
-/// # Errors
-/// [`DirectoryError`].
+/// Records the cluster that a standalone broker has formed.
 pub(crate) fn note_alone(
     directory: &DataDirectory,
     cluster: Option<ClusterId>,

@@ -1,6 +1,5 @@
-//! What `/metrics` shows: the counters of all crates, what the broker holds, its disk, and the process itself, in
-//! Prometheus' text format. How many series there are depends on how many topics there are, not on how many partitions:
-//! those stand at `/metrics/partitions`.
+//! Renders `/metrics` in Prometheus text format: the counters of all crates, and broker, disk and process gauges. The
+//! number of series grows with topics only; per-partition series are at `/metrics/partitions`.
 
 mod broker;
 mod disk;
@@ -21,43 +20,37 @@ use peers::PeerStats;
 use histograms::{Histograms, Recording};
 use text::Series;
 
-/// The metrics of this process. Clones show the same ones.
+/// The metrics of this process. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Metrics {
     counters: PrometheusHandle,
     histograms: Histograms,
 }
 
-/// What is shown beside the counters.
+/// The state that is rendered along with the counters.
 pub(crate) struct Shown<'a> {
     /// The broker, once it has started.
     pub(crate) broker: Option<&'a Broker>,
-    /// The traffic with other brokers.
     pub(crate) peers: Vec<PeerStats>,
-    /// How far consumer groups are behind.
     pub(crate) lags: Vec<GroupLag>,
-    /// Whether it is ready.
     pub(crate) is_ready: bool,
     /// The data directory.
     pub(crate) data: &'a Path,
 }
 
 impl Metrics {
-    /// Starts counting: must come before whoever keeps a counter. The counters of a process are one set, so a
-    /// second start (a test) shows the first one's.
-    ///
-    /// # Errors
-    /// What the exporter says.
+    /// Installs the global recorder. Call it before any counter is created. A second call (a test) returns the same
+    /// metrics.
     pub(crate) fn start() -> Result<Self, String> {
         static STARTED: OnceLock<Result<Metrics, String>> = OnceLock::new();
         STARTED.get_or_init(install).clone()
     }
 
-    /// Everything but single partitions, in Prometheus' text format. Blocks for a moment on the file system.
+    /// Renders all but the per-partition series. Blocks briefly on the file system.
     pub(crate) fn render(&self, shown: &Shown<'_>) -> String {
         let mut text = String::new();
         if let Some(broker) = shown.broker {
-            // First: it counts what has happened since it was looked at last.
+            // First, because it updates counters that are rendered below.
             broker::render(&mut text, &broker.figures());
         }
         let help = "1 once everything is served and all replicas have caught up.";
@@ -73,7 +66,7 @@ impl Metrics {
     }
 }
 
-/// Every partition of a broker, in Prometheus' text format.
+/// Renders the per-partition series.
 pub(crate) fn render_partitions(broker: &Broker, lags: &[GroupLag]) -> String {
     let mut text = String::new();
     broker::render_partitions(&mut text, &broker.figures());
@@ -92,7 +85,7 @@ fn install() -> Result<Metrics, String> {
         others: recorder,
     };
     metrics::set_global_recorder(recording).map_err(|error| error.to_string())?;
-    // What is counted where it is seldom met stands at 0 until then, rather than nowhere.
+    // Export rarely incremented counters as 0 from the start.
     metrics::counter!("strandline_connections_refused_total").increment(0);
     metrics::counter!("strandline_connections_evicted_total").increment(0);
     metrics::counter!("strandline_calls_refused_total").increment(0);

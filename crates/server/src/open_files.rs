@@ -1,8 +1,8 @@
-//! The limit of open files: the soft one is raised to the hard one, as the Go and Java runtimes do.
+//! Raises the soft limit of open files to the hard limit, as the Go and Java runtimes do.
 //!
-//! The soft limit is 1,024 in login shells and in many containers, for programs that pass descriptors to `select`. A
-//! broker has no such calls, is fastest with a file or two per partition, needs a socket per connection, and starts no
-//! programs that would inherit the limit.
+//! Login shells and many containers set it to 1,024 for programs that use `select`. A broker does not use `select`, is
+//! fastest with a file or two per partition, needs a socket per connection, and starts no child process that would
+//! inherit the limit.
 
 use std::num::NonZeroUsize;
 
@@ -11,10 +11,10 @@ use segment_log::LogDirectorySettings;
 
 use crate::machine;
 
-/// `OPEN_MAX` of macOS, which refuses more where the hard limit is "unlimited".
+/// `OPEN_MAX` of macOS, which rejects more even if the hard limit is "unlimited".
 const OPEN_MAX: u64 = 10_240;
 
-/// Raises the soft limit of open files as far as the system allows. Call it before anything is opened that counts.
+/// Raises the soft limit of open files as far as the system allows. Call it before opening logs or sockets.
 pub fn raise_open_files_limit() {
     let before = getrlimit(Resource::Nofile);
     let Some(soft) = before.current else { return };
@@ -34,13 +34,13 @@ pub fn raise_open_files_limit() {
                 return;
             }
             Err(error) => {
-                tracing::debug!(soft, wanted = limit, %error, "the limit of open files stays");
+                tracing::debug!(soft, wanted = limit, %error, "cannot raise the limit of open files");
             }
         }
     }
 }
 
-/// Lowers the bounds on open segment files to what the process may open and map.
+/// Caps the number of open segment files by the process's file and mapping limits.
 pub(crate) fn fit_open_files_limit(wanted: LogDirectorySettings) -> LogDirectorySettings {
     let limit = getrlimit(Resource::Nofile).current;
     let limit = limit.map_or(usize::MAX, |limit| limit.try_into().unwrap_or(usize::MAX));

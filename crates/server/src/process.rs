@@ -1,10 +1,10 @@
-//! A broker's life: start, serve, stop, each in the order that loses nothing.
+//! Broker startup and shutdown, ordered so that no data is lost.
 //!
 //! ```text
 //! start   lock and count the start ─ bind ─ serve HTTP ─ form or join the cluster ─ open logs, votes, groups
 //!         ─ serve gRPC and Kafka ─ ready
-//! stop    not ready ─ hand leaderships on ─ accept nothing ─ finish what is in flight ─ groups ─ other brokers ─ logs
-//!         ─ note the clean stop ─ unlock
+//! stop    not ready ─ transfer leaderships ─ stop accepting ─ drain requests ─ groups ─ peers ─ logs
+//!         ─ record the clean shutdown ─ unlock
 //! ```
 
 use std::collections::BTreeMap;
@@ -36,21 +36,17 @@ use crate::settings::{Settings, table};
 use crate::storage::{Storage, count};
 use crate::wiring::{api_settings, broker_settings};
 
-/// How long the ready line waits for partitions: a damaged one is never ready, the others serve all the same.
+/// How long the ready line waits for partitions. A damaged one never becomes ready, but the others still serve.
 const READY_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// Where a broker serves.
+/// The id, bound addresses and data directory of a running broker.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ready {
-    /// The broker's number.
     pub id: u32,
-    /// The public gRPC port.
     pub grpc: SocketAddr,
-    /// The Kafka port.
     pub kafka: SocketAddr,
-    /// The HTTP port.
     pub http: SocketAddr,
-    /// The data directory.
     pub data: PathBuf,
 }
 
@@ -66,11 +62,8 @@ impl Ready {
     }
 }
 
-/// Serves until `stop` ends; calls `ready` once everything serves. Needs a current-thread runtime; starts threads
-/// of its own for connections and partitions.
-///
-/// # Errors
-/// [`RunError`].
+/// Runs a broker until `stop` completes, and calls `ready` once it serves. Needs a current-thread runtime; starts its
+/// own threads for connections and partitions.
 pub async fn serve(
     settings: Settings,
     stop: impl Future<Output = ()>,
@@ -167,7 +160,7 @@ impl Sockets {
     }
 }
 
-/// What serves clients.
+/// The components that serve clients.
 struct Running {
     broker: Arc<Broker>,
     grpc: GrpcServer,
@@ -208,7 +201,7 @@ async fn start(
     health.started(broker.clone());
     let api = grpc_api::routes(broker.clone(), clock.clone(), api_settings(settings));
     let api = api.await.map_err(RunError::Descriptors)?;
-    // What is recovered was opened by the start above; what catches up makes it ready.
+    // Recovery is complete here; readiness also waits for replicas to catch up.
     health.knows_groups(api.lags.clone());
     grpc_api::set_started(&api.health).await;
     let cores = storage.cores();
@@ -266,7 +259,7 @@ impl Running {
         }
     }
 
-    /// Waits until something that serves has ended, which nothing may.
+    /// Waits until a server exits unexpectedly or the cluster rejects this broker.
     async fn failed(&mut self) -> RunError {
         tokio::select! {
             reason = self.grpc.failed() => RunError::Ended { reason },
@@ -275,20 +268,20 @@ impl Running {
         }
     }
 
-    /// Finishes what is in flight, within the time that is set for it; cuts off the rest.
+    /// Drains requests for up to `shutdown_timeout`, then aborts the rest.
     async fn stop(mut self, settings: &Settings) {
-        // For all of it: whoever stops brokers counts on it.
+        // One deadline covers all steps: supervisors rely on it.
         let waited = settings.shutdown_timeout;
         let deadline = Instant::now() + waited;
         self.health.stopping();
         grpc_api::set_serving(&self.reporter, false).await;
-        // What comes meanwhile is still answered, or sent on to those that lead now.
+        // Requests that arrive meanwhile are served or forwarded to the new leaders.
         self.broker.leave(deadline).await;
         self.grpc.stop();
         self.kafka.stop();
         self.streams.stop();
         for service in grpc_api::SERVICES {
-            // Who watches it has now been told, and its stream ends.
+            // Watchers have been notified; this ends their streams.
             self.reporter.clear_service_status(service).await;
         }
         let all_closed = async { tokio::join!(self.grpc.closed(), self.kafka.closed()) };
@@ -297,13 +290,13 @@ impl Running {
         if closed.is_err() {
             tracing::warn!(
                 ?waited,
-                "calls are still in flight and are cut off; shutdown_timeout says how long to wait"
+                "shutdown_timeout expired, aborting the calls in flight"
             );
         }
     }
 }
 
-/// Serves HTTP beside everything else, until it is dropped.
+/// Serves HTTP in a background task until the result is dropped.
 fn serve_aside(http: Bound, health: Arc<Health>, metrics: Metrics, data: &Path) -> JoinSet<()> {
     let mut aside = JoinSet::new();
     let shown = Shown {
@@ -313,7 +306,7 @@ fn serve_aside(http: Bound, health: Arc<Health>, metrics: Metrics, data: &Path) 
     };
     aside.spawn(async move {
         if let Err(error) = http::serve(http.listener, shown).await {
-            tracing::error!(%error, "metrics and health are served no more");
+            tracing::error!(%error, "HTTP server failed, metrics and health are unavailable");
         }
     });
     aside
@@ -323,20 +316,20 @@ async fn tell(health: Arc<Health>, reporter: HealthReporter) {
     health.tell(reporter).await;
 }
 
-/// Notes on the disk that the cluster has taken this start: the next one is another.
+/// Records that the cluster has registered this start, so that the next one begins a new epoch.
 async fn note_registered(broker: Arc<Broker>, stored: Arc<Stored>) {
     broker.registered().await;
     let noted = tokio::task::spawn_blocking(move || stored.registered()).await;
     if let Err(error) = noted.map_err(io::Error::other).flatten() {
         tracing::warn!(
             %error,
-            "the data directory could not note that the cluster has registered this start: the next start passes for the \
-             same one, and a copy of the disk that is taken until then for the disk"
+            "cannot record the registration of this start in the data directory: the next start reuses its epoch, and a \
+             copy of the disk taken before then is not detected as a copy"
         );
     }
 }
 
-/// Says that everything serves, or what does not.
+/// Waits for readiness, logs what is still unavailable, and calls `ready`.
 async fn announce(
     health: &Health,
     reporter: &HealthReporter,
@@ -344,7 +337,7 @@ async fn announce(
     ready: impl FnOnce(&Ready),
 ) {
     let report = health.wait_until_ready(READY_WAIT_MAX).await;
-    // Whoever reads that it is ready and asks is told the same.
+    // First, so that a health check that follows the ready line agrees with it.
     grpc_api::set_serving(reporter, report.ready).await;
     for missing in &report.not_ready {
         tracing::error!(
@@ -368,8 +361,6 @@ fn log_start(settings: &Settings, directory: &DataDirectory) {
         "starting"
     );
     if !directory.stopped_cleanly_before() {
-        tracing::warn!(
-            "the broker before did not come to its end: its logs are checked and recovered"
-        );
+        tracing::warn!("previous shutdown was unclean, checking and recovering the logs");
     }
 }

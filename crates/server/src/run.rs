@@ -1,4 +1,4 @@
-//! Runs a broker from its flags to its end.
+//! The entry point of `strand broker`.
 
 use std::io::Write;
 
@@ -13,10 +13,10 @@ use crate::settings::{Settings, variables};
 use crate::signals::Signals;
 use crate::{BrokerArgs, RunError, logging};
 
-/// Runs a broker until SIGTERM or SIGINT; prints the ready line once everything serves.
+/// Runs a broker until SIGTERM or SIGINT. Prints the ready line once it serves.
 ///
 /// # Errors
-/// [`RunError`], whose [`exit_code`](RunError::exit_code) is the process's.
+/// [`RunError::exit_code`] gives the process's exit code.
 pub fn run(args: BrokerArgs) -> Result<(), RunError> {
     let environment = |name: &str| std::env::var_os(name);
     let sources = Sources::gather(&args.flags, &environment)?;
@@ -36,7 +36,7 @@ pub fn run(args: BrokerArgs) -> Result<(), RunError> {
     }
     raise_open_files_limit();
     install_bus_error_handler()?;
-    // Signals, HTTP and what is done now and then; connections and partitions live on the cores' threads.
+    // This runtime handles signals, HTTP and periodic tasks. Connections and partitions run on the core threads.
     let runtime = Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let signals = Signals::catch()?;
@@ -56,7 +56,7 @@ fn print_ready(ready: &Ready) {
         ready.data.display()
     );
     if let Err(error) = printed.and_then(|()| stdout.flush()) {
-        // Whoever started it may have closed the pipe; the broker serves all the same.
+        // The parent may have closed the pipe; keep serving.
         tracing::warn!(%error, "the ready line cannot be printed");
     }
 }

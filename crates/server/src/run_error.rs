@@ -1,4 +1,4 @@
-//! Why a broker did not run to a clean end, and the exit code that says so.
+//! Fatal broker errors and their exit codes.
 
 use std::sync::Arc;
 
@@ -14,50 +14,42 @@ use crate::membership::MembershipError;
 use crate::settings::SettingsError;
 
 /// Why a broker did not start, or did not stop cleanly.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum RunError {
-    /// A setting is refused.
     #[error(transparent)]
     Settings(#[from] SettingsError),
-    /// The data directory cannot be used.
     #[error(transparent)]
     Directory(#[from] DirectoryError),
-    /// The broker cannot be what its settings say.
     #[error(transparent)]
     Membership(#[from] MembershipError),
-    /// Its membership in the cluster cannot be kept.
+    /// The cluster membership cannot be stored.
     #[error(transparent)]
     Form(#[from] FormError),
-    /// The cluster has refused the broker for good.
+    /// The cluster has permanently rejected the broker.
     #[error("the cluster does not take this broker: {0}")]
     CastOut(Arc<StartError>),
-    /// A listener cannot be bound.
     #[error(transparent)]
     Bind(#[from] BindError),
-    /// The logs of the data directory cannot be opened.
     #[error(transparent)]
     Logs(#[from] OpenError),
-    /// The groups of the data directory cannot be opened.
+    /// The Raft groups cannot be opened.
     #[error(transparent)]
     Replication(#[from] OpenReplicationError),
-    /// The broker does not start.
     #[error(transparent)]
     Start(#[from] StartError),
-    /// A log could not be synced when it was closed.
+    /// A log could not be synced on close.
     #[error("a log was not closed cleanly: {0}")]
     NotSynced(#[from] SyncFailed),
-    /// Metrics cannot be gathered.
+    /// The metrics recorder cannot be installed.
     #[error("metrics cannot be gathered: {0}")]
     Metrics(String),
-    /// The descriptors that reflection serves are broken.
+    /// The descriptors for gRPC reflection are invalid.
     #[error("the API's descriptors are broken: {0}")]
     Descriptors(tonic_reflection::server::Error),
-    /// What serves clients has ended while it should run.
+    /// A server task exited unexpectedly.
     #[error("the gRPC server has ended: {reason}; this is a bug, the log above says more")]
-    Ended {
-        /// What is known of it.
-        reason: String,
-    },
+    Ended { reason: String },
     /// The operating system refused a thread, a signal handler or an event queue.
     #[error("the process cannot be set up: {0}")]
     Process(#[from] std::io::Error),

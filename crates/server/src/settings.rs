@@ -1,6 +1,6 @@
-//! What an operator can set: read once from flags, environment and file, validated once, typed from then on.
+//! Operator settings: read once from flags, environment and file, then validated into typed values.
 //!
-//! [`table`] holds every setting with its default and bounds. Nobody else reads the environment.
+//! [`table`] defines every setting with its default and bounds. No other module interprets the environment.
 
 mod by_machine;
 mod cluster;
@@ -34,116 +34,77 @@ use crate::{BrokerArgs, machine};
 /// Kafka's `socket.request.max.bytes`.
 const KAFKA_REQUEST_BYTES_DEFAULT: u64 = 100 << 20;
 
-/// `request_bytes_max` where memory is not small.
+/// Default of `request_bytes_max` on a machine with enough memory.
 const REQUEST_BYTES_DEFAULT: u64 = 512 << 20;
 
 /// How log lines are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
-/// The settings of a broker, validated.
+/// The validated settings of a broker. `strand broker --help` describes each one.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// The data directory.
     pub data: PathBuf,
-    /// The broker's number.
     pub id: u32,
-    /// The public gRPC listener.
     pub grpc: ListenAddress,
-    /// The listener for other brokers; not opened by a broker alone.
+    /// Not opened by a standalone broker.
     pub peer: ListenAddress,
-    /// The listener for metrics and health.
     pub http: ListenAddress,
-    /// The listener for Kafka's clients.
     pub kafka: ListenAddress,
-    /// What clients are told to connect to, where it was set.
     pub advertise_grpc: Option<ListenAddress>,
-    /// What other brokers are told to connect to, where it was set.
     pub advertise_peer: Option<ListenAddress>,
-    /// What Kafka's clients are told to connect to, where it was set.
     pub advertise_kafka: Option<ListenAddress>,
-    /// Further listeners for Kafka's clients, by name.
+    /// Additional Kafka listeners, by name.
     pub kafka_listeners: BTreeMap<String, ListenAddress>,
-    /// What their clients are told to connect to, where it was set.
     pub advertise_kafka_listeners: BTreeMap<String, ListenAddress>,
-    /// Where the other brokers are found; empty for a broker alone.
+    /// Seed addresses; empty for a standalone broker.
     pub cluster_peers: Vec<ListenAddress>,
-    /// How many brokers form the cluster: those of the numbers below.
+    /// The brokers with ids below this number form the cluster.
     pub initial_brokers: u32,
-    /// Guards against mixing clusters.
     pub cluster_name: String,
-    /// The failure domain, where it was set.
     pub rack: Option<String>,
-    /// How long a replica waits for its leader before it wants to lead.
     pub election_timeout: Duration,
-    /// How often a leader tells that it lives.
     pub heartbeat_interval: Duration,
-    /// How fast replicas far behind are sent what they lack, in bytes.
     pub catch_up_bytes_per_second: u64,
-    /// How long a partition is idle before it hibernates.
     pub hibernate_after: Duration,
-    /// Whether producing creates a missing topic.
     pub auto_create_topics: bool,
-    /// Partitions of a topic whose creator does not say.
     pub default_partitions: u32,
-    /// How often retention runs.
     pub retention_check_interval: Duration,
-    /// How long a silent idempotent producer is remembered.
     pub producer_expiry: Duration,
-    /// How long a consumer group that nobody uses is remembered.
     pub offsets_retention: Duration,
-    /// How often each sealed segment is checked.
     pub scrub_interval: Duration,
-    /// How fast segments are checked, in bytes.
     pub scrub_bytes_per_second: u64,
-    /// The largest gRPC message, in bytes.
     pub message_bytes_max: u64,
-    /// The largest Kafka request, in bytes.
     pub kafka_request_bytes_max: u64,
-    /// What arriving requests may hold in memory, in bytes.
     pub request_bytes_max: u64,
-    /// What the batches of all producers may hold in memory, in bytes.
     pub produce_bytes_in_flight_max: u64,
-    /// What one fetch answers at most, in bytes.
     pub fetch_bytes_max: u64,
-    /// What all fetches may be sending, in bytes.
     pub fetch_bytes_in_flight_max: u64,
-    /// How long a fetch may wait.
     pub fetch_wait_max: Duration,
-    /// What one partition may hold uncommitted, in bytes.
     pub uncommitted_bytes_max: u64,
-    /// Most replicas that new partitions may bring this broker to.
     pub replicas_max: u64,
-    /// Most open connections of a port.
     pub connections_max: u64,
-    /// Most open calls of all connections.
     pub calls_max: u64,
-    /// Most open calls of one connection.
     pub streams_per_connection_max: u32,
-    /// Threads that run connections and partitions.
     pub cores: u64,
-    /// Threads that write and sync.
     pub sync_threads: u64,
-    /// Most sealed segments kept open.
     pub open_segments_max: u64,
-    /// How long a stop waits for calls in flight.
     pub shutdown_timeout: Duration,
-    /// Log directives.
     pub log_level: String,
-    /// How log lines are written.
     pub log_format: LogFormat,
 }
 
 impl Settings {
-    /// The settings of a broker with these flags, in this environment, and with the config file that either names.
+    /// Reads the settings from flags, the environment and the config file that either names.
     ///
     /// # Errors
-    /// The first thing that is refused, with its value, its bounds and who gave it.
+    /// The first invalid setting, with its value, bounds and source.
     pub fn of(
         args: &BrokerArgs,
         environment: &dyn Fn(&str) -> Option<OsString>,
@@ -151,10 +112,7 @@ impl Settings {
         Self::resolve(&Sources::gather(&args.flags, environment)?)
     }
 
-    /// Reads and validates all settings.
-    ///
-    /// # Errors
-    /// The first setting that is refused, with its value, its bounds and who gave it.
+    /// Reads and validates all settings. Stops at the first invalid one.
     pub(crate) fn resolve(sources: &Sources<'_>) -> Result<Self, SettingsError> {
         let own = Own::of(sources)?;
         let cluster_peers = sources.optional(&table::CLUSTER_PEERS)?.unwrap_or_default();
@@ -216,12 +174,12 @@ impl Settings {
         Ok(settings)
     }
 
-    /// Whether the cluster is this broker: it opens no peer port and waits for nobody.
+    /// Whether the broker is standalone: it opens no peer port and waits for no other broker.
     pub fn is_alone(&self) -> bool {
         self.cluster_peers.is_empty()
     }
 
-    /// What no single setting's bounds can say.
+    /// Checks the constraints between settings.
     fn check_together(&self) -> Result<(), SettingsError> {
         let mut listeners = vec![
             (table::GRPC.name, &self.grpc),
@@ -269,9 +227,9 @@ impl Settings {
     }
 }
 
-/// The largest Kafka request where nobody says: Kafka's own default, as far as there is memory for it. Half of
-/// `request_bytes_max` is for requests that arrive, and two of the largest may arrive at once: one in the reserve.
-/// `message_bytes_max` was once the limit of both ports: who has changed it means both.
+/// The default limit of a Kafka request: Kafka's own default, as far as memory allows. Half of `request_bytes_max` is
+/// for incoming requests, and two of the largest may arrive at once, one in the reserve. `message_bytes_max` used to
+/// limit both ports, so a changed value still applies to both.
 fn kafka_request_bytes(message_bytes_max: u64, request_bytes_max: u64) -> u64 {
     match message_bytes_max {
         GRPC_MESSAGE_BYTES_DEFAULT => KAFKA_REQUEST_BYTES_DEFAULT.min(request_bytes_max / 4),
@@ -284,7 +242,7 @@ fn narrow(value: u64) -> u32 {
     u32::try_from(value).unwrap_or(u32::MAX)
 }
 
-/// Where its default is fitted to a small machine, it still holds two of the largest requests that were asked for.
+/// Raises a default that was scaled down for a small machine to fit two of the largest configured requests.
 fn request_bytes_max(sources: &Sources<'_>) -> Result<u64, SettingsError> {
     let bytes = sources.value(&table::REQUEST_BYTES_MAX)?;
     let given = sources.given(&table::REQUEST_BYTES_MAX)?;

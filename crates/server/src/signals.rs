@@ -4,20 +4,17 @@ use std::io;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// The exit code of a process that was told twice.
+/// Exit code after a second signal.
 const AT_ONCE_EXIT_CODE: i32 = 1;
 
-/// The signals that stop a broker, caught from now on.
+/// Handlers for the signals that stop a broker.
 pub(crate) struct Signals {
     terminate: Signal,
     interrupt: Signal,
 }
 
 impl Signals {
-    /// Catches them. Needs a runtime.
-    ///
-    /// # Errors
-    /// What the operating system says.
+    /// Installs the handlers. Needs a runtime.
     pub(crate) fn catch() -> io::Result<Self> {
         Ok(Self {
             terminate: signal(SignalKind::terminate())?,
@@ -25,7 +22,7 @@ impl Signals {
         })
     }
 
-    /// Waits for the first; from then on the second ends the process at once. Nothing acknowledged is lost by that.
+    /// Waits for the first signal. A second one then exits the process at once, which loses no acknowledged data.
     pub(crate) async fn first(mut self) {
         let name = self.next().await;
         tracing::info!(
@@ -34,7 +31,7 @@ impl Signals {
         );
         tokio::spawn(async move {
             let name = self.next().await;
-            tracing::warn!(signal = name, "ending at once");
+            tracing::warn!(signal = name, "second signal, exiting at once");
             std::process::exit(AT_ONCE_EXIT_CODE);
         });
     }

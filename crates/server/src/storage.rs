@@ -1,4 +1,4 @@
-//! What lies below the broker: the cores' threads, the way to other brokers, the logs, the groups.
+//! The layers below the broker: core threads, peer network, logs and Raft groups.
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
@@ -22,10 +22,7 @@ pub(crate) struct Storage {
 }
 
 impl Storage {
-    /// Opens the journals. Blocks for as long as it takes to read them. The threads that it is given end with it.
-    ///
-    /// # Errors
-    /// [`RunError::Logs`] or [`RunError::Replication`].
+    /// Opens the journals and blocks while reading them. `close` also stops `cores` and `network`.
     pub(crate) fn open(
         settings: &Settings,
         replica: ReplicaId,
@@ -73,7 +70,7 @@ impl Storage {
         &self.cores
     }
 
-    /// The way to other brokers, where there are such.
+    /// The peer network; `None` for a standalone broker.
     pub(crate) fn network(&self) -> Option<&Arc<PeerNetwork>> {
         self.network.as_ref()
     }
@@ -82,10 +79,10 @@ impl Storage {
         &self.replication
     }
 
-    /// Stops the groups, takes leave of the other brokers, syncs and closes the logs, ends the threads.
+    /// Stops the groups, disconnects from peers, syncs and closes the logs, and stops the threads.
     ///
     /// # Errors
-    /// [`RunError::NotSynced`]: what was not acknowledged may be lost, everything else is on disk.
+    /// [`RunError::NotSynced`]: unacknowledged writes may be lost, everything else is on disk.
     pub(crate) async fn close(self) -> Result<(), RunError> {
         self.replication.shutdown().await;
         if let Some(network) = &self.network {
@@ -106,7 +103,7 @@ impl Storage {
     }
 }
 
-/// The settings' bounds allow no 0.
+/// Converts a setting whose bounds exclude 0.
 pub(crate) fn count(setting: u64) -> NonZeroUsize {
     let count = usize::try_from(setting).unwrap_or(usize::MAX);
     NonZeroUsize::new(count).unwrap_or(NonZeroUsize::MIN)

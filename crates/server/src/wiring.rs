@@ -1,4 +1,4 @@
-//! Settings of the process turned into those of the crates it wires.
+//! Converts the process's settings to those of the crates it wires.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,7 +10,7 @@ use crate::data_directory::DataDirectory;
 use crate::listen::Bound;
 use crate::settings::{ListenAddress, Settings, host_name};
 
-/// Who this broker is; `peer_address` is where others reach it.
+/// This broker's identity; `peer_address` is its advertised peer address.
 pub(crate) fn broker_identity(
     settings: &Settings,
     directory: &DataDirectory,
@@ -32,7 +32,6 @@ pub(crate) fn broker_identity(
     }
 }
 
-/// The broker's settings, with what the data directory says about who it is.
 pub(crate) fn broker_settings(
     settings: &Settings,
     identity: BrokerIdentity,
@@ -68,7 +67,6 @@ pub(crate) fn broker_settings(
     }
 }
 
-/// The API's settings.
 pub(crate) fn api_settings(settings: &Settings) -> grpc_api::Settings {
     grpc_api::Settings {
         message_bytes_max: usize::try_from(settings.message_bytes_max).unwrap_or(usize::MAX),
@@ -76,8 +74,8 @@ pub(crate) fn api_settings(settings: &Settings) -> grpc_api::Settings {
     }
 }
 
-/// What others are told to connect to: what is set, or what is listened on, with the port that the system chose. An
-/// address that stands for every one of this host's reaches nobody: the host's name takes its place.
+/// The advertised address: the configured one, or else the listener's with its bound port. A wildcard address is
+/// unreachable, so the host name replaces it.
 pub(crate) fn advertised(
     set: Option<&ListenAddress>,
     listener: &ListenAddress,

@@ -1,4 +1,4 @@
-//! A broker's life in this process: start, ready, health, metrics, stop, start again, refusals.
+//! In-process tests of a broker's lifecycle: startup, health, metrics, shutdown, restart, startup errors.
 
 #![allow(clippy::unwrap_used)]
 
@@ -15,7 +15,7 @@ use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
-/// Settings as the flags say, for a directory of the test's own and ports that are free.
+/// Settings from `flags`, with the test's directory and free ports.
 fn settings(data: &Path, flags: &[&str]) -> Settings {
     let command = <BrokerArgs as clap::Args>::augment_args(
         clap::Command::new("broker").args_override_self(true),
@@ -38,7 +38,7 @@ fn settings(data: &Path, flags: &[&str]) -> Settings {
     Settings::of(&args.unwrap(), &|_| None).unwrap()
 }
 
-/// A broker on a thread of its own.
+/// A broker on its own thread.
 struct Running {
     ready: Ready,
     stop: oneshot::Sender<()>,
@@ -80,7 +80,7 @@ fn serve(
     runtime.block_on(server::serve(settings, stop, ready))
 }
 
-/// What an HTTP port answers, head and body.
+/// The HTTP response, head and body.
 fn get(address: SocketAddr, path: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
     let request = format!("GET {path} HTTP/1.1\r\nHost: strand\r\nConnection: close\r\n\r\n");
@@ -90,7 +90,7 @@ fn get(address: SocketAddr, path: &str) -> String {
     answer
 }
 
-/// Waits until gRPC's health service says that a name serves; one that it does not know never will.
+/// Waits until the gRPC health service reports `service` as serving. An unknown service never is.
 fn serves(address: SocketAddr, service: &str) {
     let asking = async {
         let channel = Endpoint::from_shared(format!("http://{address}")).unwrap();
@@ -116,7 +116,7 @@ fn serves(address: SocketAddr, service: &str) {
     asked.unwrap_or_else(|_| panic!("{service:?} does not serve"));
 }
 
-/// Why a broker does not start.
+/// The error of a broker that fails to start.
 fn refusal(settings: Settings) -> RunError {
     serve(settings, std::future::pending(), |_| {}).unwrap_err()
 }
@@ -157,7 +157,7 @@ fn a_broker_starts_is_ready_shows_its_metrics_and_stops_cleanly_again_and_again(
 }
 
 #[test]
-fn the_health_that_the_manifests_probe_is_told() {
+fn the_health_services_that_the_manifests_probe_are_served() {
     let manifest = "/../../deploy/kubernetes/base/stateful-set.yaml";
     let manifest = std::fs::read_to_string(env!("CARGO_MANIFEST_DIR").to_owned() + manifest);
     let manifest = manifest.unwrap();
@@ -176,7 +176,7 @@ fn the_health_that_the_manifests_probe_is_told() {
 }
 
 #[test]
-fn a_broker_alone_may_have_any_number_and_keeps_it() {
+fn a_standalone_broker_may_have_any_number_and_keeps_it() {
     let directory = TempDir::new().unwrap();
     for _ in 0..2 {
         let broker = Running::start(settings(directory.path(), &["--id", "5"]));

@@ -1,5 +1,4 @@
-//! What a broker says that joins a cluster late, or comes back to it: its registration, which is answered with its
-//! replica id.
+//! The registration request of a broker that joins late or rejoins. The response carries its replica id.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,10 +8,10 @@ use bytes::Bytes;
 use model::ReplicaId;
 use peers::{Joining, PeerNetwork, announce};
 
-/// How long the metadata's leader has to find a broker that comes back, before others are asked.
+/// Time for the metadata leader to find a returning broker before the broker asks other members.
 const FOUND_WITHIN: Duration = Duration::from_secs(2);
 
-/// Asks the metadata for a replica id.
+/// Requests a replica id from the metadata group.
 pub(super) struct AskForReplica {
     identity: BrokerIdentity,
     bears: Option<ReplicaId>,
@@ -27,9 +26,9 @@ impl AskForReplica {
     }
 }
 
-/// Has any member register where this broker is now, until the cluster's metadata has come here. The metadata's leader
-/// looks for a broker under its registered address and the seeds; one that has moved, and whose own seeds lead to
-/// others only, would find the leader no more than it is found.
+/// Asks any member to register this broker's current address, until the local metadata shows the registration. The
+/// metadata leader dials only registered addresses and seeds. Without this, a broker that has moved and whose seeds do
+/// not include the leader would never connect to it.
 pub(crate) async fn announce_until_registered(
     network: Arc<PeerNetwork>,
     broker: Arc<Broker>,
@@ -45,14 +44,14 @@ pub(crate) async fn announce_until_registered(
             return;
         }
         if let Err(reason) = announce(&network, &asking).await {
-            tracing::info!(reason, "nobody has registered this start yet");
+            tracing::info!(reason, "this start is not registered yet, retrying");
         }
     }
 }
 
 impl Joining for AskForReplica {
     fn command(&self) -> Bytes {
-        // Only an address that is too long cannot be said; the settings' bounds allow none.
+        // Encoding fails only for an overlong address, which the settings reject.
         registration(&self.identity, self.bears).unwrap_or_default()
     }
 

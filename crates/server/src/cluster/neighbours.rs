@@ -1,4 +1,4 @@
-//! What is heard over the network between brokers.
+//! Exchanges leadership, load and reachability with other brokers over the peer network.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -12,22 +12,21 @@ use tokio::time::Instant;
 
 use super::policy::metadata_format;
 
-/// How old the answer may be to who is there.
+/// Maximum age of the cached set of reachable brokers.
 const REACHABLE_AGE_MAX: Duration = Duration::from_millis(100);
 
-/// How long a word of a topic that is not known here is kept: the topic may have to become known yet.
+/// How long gossip about an unknown topic is kept: the local metadata may lag.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 
-/// The others, over the network between brokers.
+/// Implements [`Neighbours`] on the peer network.
 pub(crate) struct PeerNeighbours {
     network: Arc<PeerNetwork>,
-    /// What was told last of each group that this broker leads.
+    /// The last published term of each group that this broker leads.
     told: Mutex<BTreeMap<GroupId, Term>>,
     reachable: Mutex<Option<(Instant, HashSet<BrokerId>)>>,
 }
 
 impl PeerNeighbours {
-    /// Those that this network reaches.
     pub(crate) fn new(network: Arc<PeerNetwork>) -> Self {
         Self {
             network,

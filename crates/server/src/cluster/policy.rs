@@ -1,5 +1,5 @@
-//! Judges peers by what the metadata knows of them: no disk that was replaced or is another broker's, no older copy of a
-//! disk, no broker that has left and comes back on its old disk, none that cannot read the metadata.
+//! Validates peers against the metadata. Rejects a replaced disk, another broker's disk, an older copy of a disk, a
+//! removed broker on its old disk, and a broker that cannot read the metadata format.
 
 use std::sync::{Arc, Weak};
 
@@ -7,7 +7,7 @@ use broker::Broker;
 use metadata::format::FORMAT_VERSION_RELEASED;
 use peers::{Hello, PeerPolicy};
 
-/// The brokers that the metadata knows, for as long as this one runs.
+/// A peer policy backed by the broker's metadata. Accepts every peer once the broker is dropped.
 pub(super) struct KnownBrokers {
     broker: Weak<Broker>,
 }
@@ -42,7 +42,7 @@ impl PeerPolicy for KnownBrokers {
     }
 }
 
-/// The newest version of the metadata's format that a peer reads.
+/// The newest metadata format version that a peer reads.
 pub(super) fn metadata_format(peer: &Hello) -> u8 {
     let said = u8::try_from(peer.metadata_format).unwrap_or(u8::MAX);
     said.max(FORMAT_VERSION_RELEASED)

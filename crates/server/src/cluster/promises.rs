@@ -1,4 +1,4 @@
-//! The identity file as the store of promises.
+//! Stores cluster bootstrap promises in the identity file.
 
 use std::io;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use peers::{Membership, Promise, PromiseStore, Standing};
 
 use crate::data_directory::{Bond, Stored};
 
-/// Keeps a broker's standing in the identity file.
+/// Persists the broker's membership status.
 pub(super) struct IdentityFile {
     stored: Arc<Stored>,
 }
@@ -28,7 +28,7 @@ impl PromiseStore for IdentityFile {
     }
 }
 
-/// What a directory's bond means among brokers. One that is not noted was refused before anybody asks.
+/// Converts the stored binding to a membership status. Startup rejects `Unnoted` before this is called.
 pub(super) fn standing(bond: Bond) -> Standing {
     match bond {
         Bond::None | Bond::Unnoted => Standing::Empty,

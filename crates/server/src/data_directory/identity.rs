@@ -1,44 +1,44 @@
-//! The identity file: text, so that a person can look at it.
+//! The identity file: human-readable text.
 //!
 //! ```text
-//! strandline-data 3                        the format; this line is the same in every format to come
-//! disk 000102030405060708090a0b0c0d0e0f    drawn at random when the directory was made
+//! strandline-data 3                        format version; every future format keeps this line
+//! disk 000102030405060708090a0b0c0d0e0f    random, generated when the directory was created
 //! broker 0                                 the broker it belongs to
-//! starts 17                                how often a broker has started on it
-//! stopped cleanly                          or `stopped unclean`: a broker runs, or did not come to its end
+//! starts 17                                number of starts on this directory
+//! stopped cleanly                          or `stopped unclean`: a broker is running or has crashed
 //! created 1790000000000                    milliseconds since 1970
 //! bond member                              to its cluster: `none`, `promised`, `member`, or `unnoted`
 //! cluster 000102030405060708090a0b0c0d0e0f the cluster, or `none`
 //! replica 0                                the id that the cluster has issued to this disk, or `none`
-//! formed 3                                 how many brokers form it, where this disk is among theirs, or `none`
+//! formed 3                                 number of initial brokers if this disk is one of them, or `none`
 //! epoch 16                                 counts the starts that the cluster has registered, this one included
-//! nonce 0123456789abcdef                   drawn at random with it
+//! nonce 0123456789abcdef                   random, generated with the epoch
 //! registered yes                           or `no`: the next start presents the same epoch again
 //! crc 89abcdef                             CRC-32 of all lines above, in hexadecimal
 //! ```
-//! Every line ends with LF. It is replaced as a whole. Format 2 lacks the three lines before the last: it counted
-//! no epochs. Format 1 lacks four more: it was written by brokers alone, which did not note their cluster (`unnoted`).
+//! Every line ends with LF. The file is replaced atomically. Format 2 lacks the three epoch lines.
+//! Format 1 also lacks the four cluster lines: its standalone brokers did not record their cluster (`unnoted`).
 
 use std::fmt::Display;
 use std::str::{FromStr, Lines};
 
 use model::{ClusterId, DiskEpoch, DiskId, ReplicaId, Timestamp};
 
-/// The newest format that this version knows.
+/// The newest supported format.
 pub(super) const FORMAT: u64 = 3;
 
-/// The format of brokers alone.
+/// The format of releases that only ran standalone.
 const FORMAT_ALONE: u64 = 1;
 
-/// The last format that counted no epochs.
+/// The last format without epochs.
 const FORMAT_WITHOUT_EPOCHS: u64 = 2;
 
-/// No identity is longer, in bytes.
+/// Maximum size of the file.
 pub(super) const BYTES_MAX: usize = 4096;
 
 const MAGIC: &str = "strandline-data";
 
-/// Whose a data directory is.
+/// The contents of the identity file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Identity {
     pub(super) disk: DiskId,
@@ -50,16 +50,17 @@ pub(super) struct Identity {
     pub(super) epoch: Epoch,
 }
 
-/// Which registered start of the disk this is.
+/// Identifies a registered start of the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Epoch {
     pub(super) presented: DiskEpoch,
-    /// Whether the cluster is known to have taken it. What is not may still have been taken: it is presented again.
+    /// Whether the cluster confirmed the registration. An unconfirmed one may still have succeeded, so the next start
+    /// presents the same epoch.
     pub(super) is_registered: bool,
 }
 
 impl Epoch {
-    /// Before the first start.
+    /// The epoch before the first start.
     pub(super) const NONE: Self = Self {
         presented: DiskEpoch {
             number: 0,
@@ -90,33 +91,30 @@ impl Epoch {
     }
 }
 
-/// What binds a data directory to a cluster.
+/// A data directory's cluster membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bond {
-    /// Nothing: it belongs to none.
+    /// Belongs to no cluster.
     None,
-    /// It may come to belong to this cluster, which so many brokers form, and to no other.
+    /// Has promised to form this cluster and no other.
     Promised {
-        /// The cluster.
         cluster: ClusterId,
-        /// How many brokers form it.
         initial_brokers: u32,
     },
-    /// It belongs to this one, which has formed.
+    /// Belongs to a cluster that has formed.
     Member {
-        /// The cluster.
         cluster: ClusterId,
-        /// The id that the cluster has issued to this disk.
+        /// The id that the cluster issued to this disk.
         replica: ReplicaId,
-        /// How many brokers formed it, where this disk was among theirs.
+        /// Number of initial brokers, if this disk was one of them.
         initial_brokers: Option<u32>,
     },
-    /// It may hold a cluster of one, of a version that did not note it.
+    /// May hold a single-broker cluster from a version that did not record it.
     Unnoted,
 }
 
 impl Bond {
-    /// The cluster that is promised or joined.
+    /// The promised or joined cluster.
     pub(crate) fn cluster(self) -> Option<ClusterId> {
         match self {
             Self::Promised { cluster, .. } | Self::Member { cluster, .. } => Some(cluster),
@@ -124,7 +122,6 @@ impl Bond {
         }
     }
 
-    /// The id that the cluster has issued.
     pub(crate) fn replica(self) -> Option<ReplicaId> {
         match self {
             Self::Member { replica, .. } => Some(replica),
@@ -181,12 +178,10 @@ impl Bond {
     }
 }
 
-/// Why a text is not an identity.
+/// Why an identity file cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Unsound {
-    /// Of a later format.
     Newer { format: u64 },
-    /// Not what was written.
     Damaged { reason: String },
 }
 
@@ -267,13 +262,13 @@ impl Identity {
     }
 }
 
-/// The value of the next line, if that has this name.
+/// Parses the next line's value if the line has this name.
 fn field<T: FromStr>(lines: &mut Lines<'_>, name: &str) -> Option<T> {
     let (found, value) = lines.next()?.split_once(' ')?;
     (found == name).then(|| value.parse().ok())?
 }
 
-/// The value of the next line, if that has this name; `Some(None)` where it says that there is none.
+/// Like [`field`], but returns `Some(None)` for the value `none`.
 fn optional<T: FromStr>(lines: &mut Lines<'_>, name: &str) -> Option<Option<T>> {
     let text: String = field(lines, name)?;
     match text.as_str() {
@@ -312,7 +307,7 @@ mod tests {
         }
     }
 
-    /// A text with the checksum that belongs to it.
+    /// Appends the checksum line.
     fn summed(text: &str) -> Vec<u8> {
         let crc = crc32fast::hash(text.as_bytes());
         format!("{text}crc {crc:08x}\n").into_bytes()
@@ -354,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn the_format_of_brokers_alone_is_still_read() {
+    fn the_standalone_format_is_still_read() {
         let text = "strandline-data 1\ndisk abababababababababababababababab\nbroker 3\nstarts 17\n\
                     stopped unclean\ncreated 1790000000000\n";
         let alone = Identity {
@@ -402,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_format_is_told_from_damage() {
+    fn a_later_format_is_not_reported_as_damage() {
         let later = b"strandline-data 4\nwhatever comes\n";
         assert_eq!(Identity::decode(later), Err(Unsound::Newer { format: 4 }));
         for older in [

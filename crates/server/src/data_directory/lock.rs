@@ -1,6 +1,6 @@
-//! The lock that keeps a second broker off: `flock` on a file that holds the process id of the first.
+//! Excludes a second broker: `flock` on a file that holds the owner's process id.
 //!
-//! The kernel frees it when the process ends, however that is. The file itself stays.
+//! The kernel releases the lock however the process exits. The file stays.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{Read, Seek, Write};
@@ -8,12 +8,12 @@ use std::path::Path;
 
 use super::error::DirectoryError;
 
-/// Held until it is dropped.
+/// Released on drop.
 pub(super) struct DirectoryLock {
     _file: File,
 }
 
-/// No process id has more digits.
+/// Upper bound on the digits of a process id.
 const PID_BYTES_MAX: u64 = 20;
 
 impl DirectoryLock {
@@ -38,12 +38,12 @@ impl DirectoryLock {
             file.rewind()?;
             writeln!(file, "{}", std::process::id())
         };
-        write().map_err(io("note the process id in its lock file"))?;
+        write().map_err(io("write the process id to its lock file"))?;
         Ok(Self { _file: file })
     }
 }
 
-/// `None` while the holder has not written it yet.
+/// The holder's process id; `None` until the holder has written it.
 fn holder(file: &mut File) -> Option<u32> {
     let mut text = String::new();
     file.take(PID_BYTES_MAX).read_to_string(&mut text).ok()?;

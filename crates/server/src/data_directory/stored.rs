@@ -1,4 +1,4 @@
-//! The identity on disk and in memory: memory follows the disk, never the other way.
+//! The identity file and its in-memory copy.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use segment_log::disk::{Disk, replace_file_durably};
 
 use super::identity::{Bond, Epoch, Identity};
 
-/// An identity that changes only once the change is durable.
+/// An identity whose in-memory copy changes only after the change is durable.
 pub(crate) struct Stored {
     disk: Arc<dyn Disk>,
     file: PathBuf,
@@ -30,8 +30,7 @@ impl Stored {
         self.identity.lock().clone()
     }
 
-    /// A broker runs on it from now on. Where the cluster has taken the epoch before, another one begins; `nonce` is drawn
-    /// at random.
+    /// Records a start. Begins a new epoch with the random `nonce` if the cluster has registered the previous one.
     pub(super) fn count_start(&self, nonce: u64) -> io::Result<()> {
         self.change(|identity| {
             identity.starts += 1;
@@ -46,11 +45,11 @@ impl Stored {
         })
     }
 
-    /// Notes, durably, that the cluster has taken the epoch that was presented; nothing once the broker has come to its
-    /// end, when the directory may be another's. Blocks.
+    /// Durably records that the cluster has registered the presented epoch. Does nothing after a clean shutdown, when
+    /// another process may own the directory. Blocks.
     ///
     /// # Errors
-    /// What the operating system says: the next start may present this epoch again.
+    /// After an I/O error the next start may present this epoch again.
     pub(crate) fn registered(&self) -> io::Result<()> {
         self.change(|identity| identity.epoch.is_registered |= !identity.stopped_cleanly)
     }
@@ -59,15 +58,14 @@ impl Stored {
         self.change(|identity| identity.stopped_cleanly = true)
     }
 
-    /// What binds it to a cluster.
     pub(crate) fn bond(&self) -> Bond {
         self.identity.lock().bond
     }
 
-    /// Binds it, durably. Blocks.
+    /// Durably records the cluster membership. Blocks.
     ///
     /// # Errors
-    /// What the operating system says: it is bound as before, or as it was to be.
+    /// After an I/O error the file holds either the old or the new membership.
     pub(crate) fn bind(&self, bond: Bond) -> io::Result<()> {
         self.change(|identity| identity.bond = bond)
     }

@@ -1,4 +1,4 @@
-//! Directories that are made, counted, refused.
+//! Tests of directory creation, start counting and rejection.
 
 use model::{ClusterId, ReplicaId, SystemClock};
 use tempfile::TempDir;
@@ -26,12 +26,12 @@ fn a_missing_directory_is_made_and_its_starts_are_counted() {
     assert_eq!(third.start_counter(), 3);
     assert!(
         !third.stopped_cleanly_before(),
-        "the second one did not say that it had stopped"
+        "the second one did not record a clean shutdown"
     );
 }
 
 #[test]
-fn a_start_that_the_cluster_has_not_taken_is_presented_again_and_another_one_behind_it() {
+fn an_epoch_is_presented_again_until_the_cluster_registers_it() {
     let temporary = TempDir::new().unwrap();
     let first = open(temporary.path()).unwrap();
     let epoch = first.epoch();
@@ -44,7 +44,7 @@ fn a_start_that_the_cluster_has_not_taken_is_presented_again_and_another_one_beh
     let second = open(temporary.path()).unwrap();
     assert_eq!(second.epoch().number, 2);
     assert_ne!(second.epoch().nonce, epoch.nonce);
-    // Once the broker has come to its end, the file is the next one's.
+    // After a clean shutdown the file belongs to the next process.
     let stored = second.stored().clone();
     let presented = second.epoch();
     second.close().unwrap();

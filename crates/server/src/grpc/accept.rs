@@ -1,4 +1,4 @@
-//! Accepts connections and hands them to the cores in turn, so that each has its share.
+//! Accepts connections and assigns them to the cores round-robin.
 
 use std::io;
 use std::sync::Arc;
@@ -12,13 +12,10 @@ use super::windows::Windows;
 use super::{Accepted, CoreQueues};
 use crate::connections::{Activity, Connections};
 
-/// What a client must take of its responses between two sweeps, a second, while fetches wait for memory.
+/// Bytes that a client must read per sweep (one second) while fetches wait for memory.
 const SENT_BYTES_MIN: usize = 64 << 10;
 
-/// The loop that accepts. It ends, and closes the listener, once it is told to stop.
-///
-/// # Errors
-/// The listener cannot be watched by the caller's runtime.
+/// Returns the accept loop, which closes the listener and exits on the stop signal.
 pub(super) fn accept(
     listener: std::net::TcpListener,
     queues: Vec<CoreQueues>,
@@ -34,7 +31,7 @@ pub(super) fn accept(
                 let (stream, slot) = connections.accept(&listener).await;
                 let window = windows.take();
                 if let (Some(queue), Ok(stream)) = (core.get(window.width), stream.into_std()) {
-                    // The core is gone only when the process ends, and then the connection may go too.
+                    // The queue closes only at shutdown, when the connection may be dropped.
                     let _ = queue
                         .send(Accepted {
                             stream,
@@ -50,17 +47,17 @@ pub(super) fn accept(
         tokio::select! {
             () = accept_all => {}
             () = connections.sweep(is_in_the_way) => {}
-            // An error means that the sender is gone: stop as well.
+            // A dropped sender also means stop.
             _ = stopped.wait_for(|stop| *stop) => {}
         }
     })
 }
 
-/// Whether a response was blocked at the last sweep and now, and hardly anything was sent in between. Only closing the connection
-/// frees what HTTP/2 has buffered of it.
+/// Whether a response was blocked at this sweep and the last, with little sent in between. Only closing the connection
+/// frees the data that HTTP/2 has buffered.
 fn is_slow(activity: &Activity) -> bool {
     let is_blocked = activity.blocked_responses.load(Ordering::Relaxed) > 0;
-    // Where none is blocked the next interval counts as fast: a response may begin at its very end.
+    // With no blocked response the next interval counts as fast, because a response may start at its very end.
     let begins_at = if is_blocked { 0 } else { SENT_BYTES_MIN };
     activity.sent_bytes.swap(begins_at, Ordering::Relaxed) < SENT_BYTES_MIN && is_blocked
 }

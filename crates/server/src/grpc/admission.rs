@@ -1,4 +1,4 @@
-//! Lets calls in: so many at a time, with so much memory for what arrives.
+//! Admission control: limits concurrent calls and the memory of incoming messages.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -19,14 +19,13 @@ use super::calls::{CallSlot, Calls};
 use crate::connections::Connections;
 use crate::settings::Settings;
 
-/// Calls to which a client sends one message after the other. Each message of all others is kept in mind until the
-/// call is answered.
+/// Client-streaming methods. All other methods hold their message's memory until they respond.
 const STREAMS: [&str; 2] = ["/ProduceStream", "/Subscribe"];
 
-/// Questions of who decides whether the broker lives: they need hardly anything, and are let in however full it is.
+/// Health checks are cheap and exempt from `calls_max`.
 const PROBES: &str = "/grpc.health.v1.Health/Check";
 
-/// What all connections share.
+/// Limits shared by all connections.
 #[derive(Clone)]
 pub(super) struct Admission {
     calls: Arc<Calls>,
@@ -36,7 +35,7 @@ pub(super) struct Admission {
 }
 
 impl Admission {
-    /// Messages that arrive may hold `memory_bytes` together.
+    /// `memory_bytes` is the total budget for incoming messages.
     pub(super) fn new(settings: &Settings, memory_bytes: u64, connections: Connections) -> Self {
         let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
         let message_bytes_max = size(settings.message_bytes_max);
@@ -68,7 +67,7 @@ impl<S> Layer<S> for Admission {
     }
 }
 
-/// A service behind the admission.
+/// A service wrapped in admission control.
 #[derive(Clone)]
 pub(super) struct Admitting<S> {
     service: S,
@@ -129,17 +128,18 @@ fn refusal(calls_max: usize) -> Status {
     v1::Error::new(Reason::Overloaded, message).into()
 }
 
-/// A piece of a response is large from this size on; so much of it is held back.
+/// From a response chunk of at least this size, the last `TAIL_BYTES` are held back.
 const LARGE_PIECE_BYTES: usize = 512 << 10;
 const TAIL_BYTES: usize = 1 << 10;
 
-/// The body of a response: the call counts until it is sent.
+/// A response body that holds the call's slot until it is sent.
 struct Answering {
     body: Body,
     call: Option<CallSlot>,
-    /// Whether the connection has taken data and not asked for more: it does once the client has room.
+    /// Whether the connection took data and has not polled again, which it does once the client's window opens.
     is_blocked: bool,
-    /// The end of a large piece. HTTP/2 buffers a piece whole: with this held back, the response counts until most of it is sent.
+    /// The tail of a large chunk. HTTP/2 buffers a chunk whole; holding this back keeps the response counted until most
+    /// of it is sent.
     tail: Option<bytes::Bytes>,
 }
 

@@ -1,8 +1,8 @@
-//! The body of a request, handed on only as far as there is memory for its messages.
+//! A request body that yields messages only as memory for them is reserved.
 //!
-//! A large message is gathered here, in memory that is taken in steps as its bytes come, and goes on to the decoder whole: the
-//! decoder allocates by the prefix. A stream gives the memory back when the decoder asks for what follows (by then the message
-//! counts in the broker's own budget); a call that has one message keeps it until it is answered.
+//! The decoder allocates by the length prefix, so a large message is buffered here, reserving memory in steps as bytes
+//! arrive, and forwarded whole. A stream releases the memory when the decoder polls again; by then the broker's own
+//! budget counts the message. A unary call holds it until the response.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -21,52 +21,51 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use tonic::Status;
 use tonic::body::Body;
 
-/// Messages up to this length are not counted: their number is bounded by that of the calls.
+/// Messages up to this length are not counted: the call limit bounds their number.
 const SMALL_BYTES: usize = 16 << 10;
 
-/// A message takes memory for up to so many times what has come of it.
+/// A message reserves at most this multiple of the bytes received.
 const GROWTH: usize = 4;
 
-/// A message must come at this rate, and has so much more time.
+/// Minimum receive rate of a message, averaged, with `GRACE` added to the deadline.
 const BYTES_PER_SECOND_MIN: usize = 64 << 10;
 const GRACE: Duration = Duration::from_secs(30);
 
-/// While others wait for memory it must keep that rate in each such interval.
+/// While other calls wait for memory, the minimum rate applies to each such interval.
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The memory of a call's message, where that is kept until the call is answered.
+/// The reservation of a unary call's message, held until the response.
 pub(super) type Kept = Arc<Mutex<Option<Arrival>>>;
 
-/// A request's body.
 pub(super) struct Arriving {
     body: Body,
     memory: ArrivalMemory,
     message_bytes_max: usize,
     bounds: MessageBounds,
-    /// Received, and not looked at.
+    /// Received bytes, not yet parsed.
     rest: Bytes,
-    /// The length of the data that `rest` is the end of.
+    /// Length of the frame that `rest` is the tail of.
     received_bytes: usize,
     large: Option<LargeMessage>,
-    /// Parts that go on before anything else is looked at.
+    /// Chunks to yield before parsing continues.
     ready: VecDeque<Bytes>,
-    /// The memory of the last large message.
+    /// The reservation of the last large message.
     handed_on: Option<Arrival>,
     until_answered: Option<Kept>,
 }
 
-/// A large message that has begun.
+/// A partly received large message.
 struct LargeMessage {
-    /// What came before it and its prefix; held back, too.
+    /// The preceding bytes and the length prefix, also held back.
     head: Bytes,
     length: usize,
     gathered: Vec<u8>,
-    /// `None` while `growing` has it.
+    /// `None` while `growing` owns it.
     arrival: Option<Arrival>,
     growing: Option<BoxFuture<'static, Arrival>>,
-    /// When it began, or last had to wait for memory; and how much of it had come then.
+    /// When the message began or last waited for memory, and the bytes received by then.
     since: (Instant, usize),
-    /// The same for the interval that is looked at.
+    /// Start of the current rate-check interval, and the bytes received by then.
     looked: (Instant, usize),
     deadline: Option<Pin<Box<Sleep>>>,
 }
@@ -92,8 +91,8 @@ impl Arriving {
         }
     }
 
-    /// Takes small messages off `rest`, up to the end of the prefix of a large one. One above the limit passes as if it were
-    /// small: the decoder refuses it by its prefix.
+    /// Takes small messages off `rest`, through the prefix of the first large one. An oversized message passes like a
+    /// small one: the decoder rejects it by its prefix.
     fn take_small(&mut self) {
         let (mut bytes, mut large) = (0, None);
         while let Some(rest) = self
@@ -125,14 +124,14 @@ impl Arriving {
 
     fn take(&mut self, bytes: usize) -> Bytes {
         let part = self.rest.split_to(bytes);
-        // A small part would keep all that it came with in memory for as long as it is kept itself.
+        // Copy a small slice, which would otherwise pin the whole frame in memory.
         match part.len() < self.received_bytes / 2 {
             true => Bytes::copy_from_slice(&part),
             false => part,
         }
     }
 
-    /// Adds what `rest` has of the large message, once there is memory for it.
+    /// Moves the large message's bytes from `rest` to its buffer, once memory is reserved.
     fn poll_gather(&mut self, context: &mut Context<'_>) -> Poll<()> {
         let Some(large) = &mut self.large else {
             self.take_small();
@@ -185,7 +184,7 @@ impl LargeMessage {
         Poll::Ready(())
     }
 
-    /// Ready once the message comes too slowly.
+    /// Ready once the message arrives too slowly.
     fn poll_deadline(&mut self, memory: &ArrivalMemory, context: &mut Context<'_>) -> Poll<Status> {
         let ((since, had), come) = (self.since, self.gathered.len());
         let earned = (come - had) / BYTES_PER_SECOND_MIN;
@@ -208,7 +207,7 @@ impl LargeMessage {
             self.looked = (Instant::now(), come);
         };
         let message = format!(
-            "only {come} of a message's {} bytes have come in {:.0?}; send at least 64 KiB/s, or smaller messages",
+            "received only {come} of a message's {} bytes in {:.0?}; send at least 64 KiB/s, or smaller messages",
             self.length,
             since.elapsed()
         );
@@ -239,7 +238,7 @@ impl HttpBody for Arriving {
                     Ok(data) => (this.received_bytes, this.rest) = (data.len(), data),
                     Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
                 },
-                // By the prefix the decoder sees that the stream ends inside a message.
+                // The prefix shows the decoder that the stream ends inside a message.
                 Poll::Ready(None) => {
                     return Poll::Ready(this.large.take().map(|large| Ok(Frame::data(large.head))));
                 }

@@ -1,4 +1,4 @@
-//! Counts the open calls, and keeps the last ones for clients that have few.
+//! Counts open calls and reserves the last slots for clients with few.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use crate::connections::Activity;
 
-/// A connection with fewer open calls than this may take from the last quarter.
+/// A connection with fewer open calls than this may use the last quarter of the slots.
 const FEW_CALLS: usize = 16;
 
 /// The open calls of all connections.
@@ -25,7 +25,7 @@ struct OpenCalls {
     of_host: HashMap<IpAddr, usize>,
 }
 
-/// An open call, until this is dropped.
+/// A call's slot, released on drop.
 #[derive(Debug)]
 pub(super) struct CallSlot {
     calls: Arc<Calls>,
@@ -39,8 +39,9 @@ impl Calls {
         Arc::new(Self { most, open })
     }
 
-    /// Opens a call. The last quarter is for connections with few calls, the last eighth for such of hosts with less than a
-    /// quarter: one client that takes all it can leaves enough to the others, and a client alone is not held to a quarter.
+    /// Takes a slot. The last quarter is reserved for connections with few calls, and the last eighth for those whose
+    /// host also holds under a quarter. A greedy client thus leaves slots for others, while a sole client is not capped
+    /// at a quarter.
     pub(super) fn open(
         self: &Arc<Self>,
         host: IpAddr,

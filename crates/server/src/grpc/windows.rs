@@ -1,24 +1,22 @@
-//! How far a connection may send ahead of being read: HTTP/2 windows, of which all connections share a budget.
+//! HTTP/2 flow-control windows, drawn from a budget that all connections share.
 //!
-//! A wide window makes bulk on one connection fast (measured: 17 to 100 %), but is also what a client can make
-//! the broker hold. So the first connections get wide ones, later ones what is left, and at least the 64 KiB that
-//! HTTP/2 gives to everybody.
+//! A large window speeds up bulk transfer on one connection (measured: 17 to 100 %), but a client can make the broker
+//! buffer that much. The first connections get large windows, later ones what remains, and every one at least HTTP/2's
+//! default of 64 KiB.
 
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::transport::Server;
 
-/// A size of windows.
+/// Connection and stream window sizes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Width {
-    /// All streams of the connection together, in bytes.
     connection_bytes: u32,
-    /// One stream, in bytes.
     stream_bytes: u32,
 }
 
-/// From the widest to the one that everybody gets.
+/// From the largest to the unbudgeted minimum.
 pub(super) const WIDTHS: [Width; 3] = [
     Width {
         connection_bytes: 16 << 20,
@@ -34,22 +32,21 @@ pub(super) const WIDTHS: [Width; 3] = [
     },
 ];
 
-/// What the windows of all connections may hold together.
+/// The budget for the windows of all connections.
 pub(super) struct Windows {
     /// A permit is 1 KiB.
     left: Arc<Semaphore>,
     kibibytes: usize,
 }
 
-/// A connection's share; it is given back when this is dropped.
+/// A connection's share of the budget, released on drop.
 pub(super) struct Window {
-    /// Which of [`WIDTHS`] it is.
+    /// Index into [`WIDTHS`].
     pub(super) width: usize,
     _share: Option<OwnedSemaphorePermit>,
 }
 
 impl Windows {
-    /// A budget of so many bytes.
     pub(super) fn new(bytes: u64) -> Self {
         let kibibytes = usize::try_from(bytes / 1024).unwrap_or(Semaphore::MAX_PERMITS);
         let kibibytes = kibibytes.min(Semaphore::MAX_PERMITS);
@@ -59,7 +56,7 @@ impl Windows {
         }
     }
 
-    /// The widest window that is to be had: the widest of all only from the first half of the budget.
+    /// Takes the largest available window. Only the first half of the budget grants the top size.
     pub(super) fn take(&self) -> Window {
         let from_first_half = self.left.available_permits() * 2 > self.kibibytes;
         let last = WIDTHS.len() - 1;
@@ -81,7 +78,7 @@ impl Windows {
 }
 
 impl Width {
-    /// A server whose connections have these windows.
+    /// Applies these window sizes to `server`.
     pub(super) fn of(self, server: Server) -> Server {
         server
             .initial_connection_window_size(self.connection_bytes)
@@ -113,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_budget_too_small_for_any_leaves_what_everybody_gets() {
+    fn a_budget_too_small_for_any_grants_the_minimum() {
         assert_eq!(Windows::new(1 << 20).take().width, 2);
     }
 }

@@ -1,5 +1,5 @@
-//! What the broker holds: as a whole and topic by topic for `/metrics`, partition by partition for
-//! `/metrics/partitions`. Counted when asked for, so that a topic that is gone leaves nothing behind.
+//! Broker and topic series for `/metrics`, partition series for `/metrics/partitions`. They are computed per scrape, so
+//! a deleted topic leaves no stale series.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,10 @@ use broker::{BrokerFigures, PartitionFigures, Sums};
 
 use super::text::{Series, label};
 
-/// A figure that is added up: its name, type, help, and where it is.
+/// A summed metric: name, type, help and accessor.
 type OfSums = (&'static str, &'static str, &'static str, fn(&Sums) -> u64);
 
-/// A figure of one partition alone; `None` where there is none.
+/// A per-partition metric; the accessor returns `None` to omit the series.
 type OfPartition = (
     &'static str,
     &'static str,
@@ -85,7 +85,7 @@ const BY_TOPIC: [OfSums; 9] = [
     (
         "strandline_topic_leaderless_partitions",
         "gauge",
-        "Partitions of the topic with a replica on this broker that knows no leader.",
+        "Partitions of the topic with a replica on this broker that has no known leader.",
         |sums| sums.leaderless,
     ),
     (
@@ -115,13 +115,13 @@ const PRODUCED_RECORDS: OfSums = (
 const FETCHED_BYTES: OfSums = (
     "strandline_topic_fetched_bytes_total",
     "counter",
-    "Bytes of batches handed out.",
+    "Bytes of fetched batches.",
     |sums| sums.fetched_bytes,
 );
 const FETCHED_RECORDS: OfSums = (
     "strandline_topic_fetched_records_total",
     "counter",
-    "Records handed out.",
+    "Fetched records.",
     |sums| sums.fetched_records,
 );
 
@@ -129,19 +129,19 @@ const OF_PARTITION: [OfPartition; 13] = [
     (
         "strandline_partition_log_start_offset",
         "gauge",
-        "The first offset there is.",
+        "The first offset in the log.",
         |figures| Some(figures.log_start.get()),
     ),
     (
         "strandline_partition_high_watermark_offset",
         "gauge",
-        "Behind the last record that may be read.",
+        "End offset of the readable records (exclusive).",
         |figures| Some(figures.high_watermark.get()),
     ),
     (
         "strandline_partition_log_end_offset",
         "gauge",
-        "Behind the last record that was written on this broker.",
+        "End offset of the log on this broker (exclusive).",
         |figures| Some(figures.log_end.get()),
     ),
     (
@@ -195,25 +195,26 @@ const OF_PARTITION: [OfPartition; 13] = [
     (
         "strandline_partition_fetched_bytes_total",
         "counter",
-        "Bytes of batches handed out.",
+        "Bytes of fetched batches.",
         |figures| Some(figures.sums.fetched_bytes),
     ),
     (
         "strandline_partition_fetched_records_total",
         "counter",
-        "Records handed out.",
+        "Fetched records.",
         |figures| Some(figures.sums.fetched_records),
     ),
 ];
 
-/// Adds the broker as a whole, and its topics.
+/// Renders the broker and topic series.
 pub(super) fn render(text: &mut String, figures: &BrokerFigures) {
     let help =
         "Brokers that belong to the cluster, whether they run or not; 0 until this one has joined.";
     Series::begin(text, "strandline_brokers", "gauge", help).add("", figures.brokers);
     let help = "Topics that this broker knows.";
     Series::begin(text, "strandline_topics", "gauge", help).add("", figures.topics);
-    let help = "Partitions of the whole cluster without a leader that is there, as far as this broker knows.";
+    let help =
+        "Partitions of the whole cluster without a reachable leader, as far as this broker knows.";
     Series::begin(text, "strandline_leaderless_partitions", "gauge", help)
         .add("", figures.leaderless);
     let mut whole = figures.sums();
@@ -221,7 +222,7 @@ pub(super) fn render(text: &mut String, figures: &BrokerFigures) {
     for (name, kind, help, of) in WHOLE {
         Series::begin(text, name, kind, help).add("", of(&whole));
     }
-    let help = "Replicas on this broker that may have forgotten acknowledged records in a power cut, and take no part.";
+    let help = "Replicas on this broker that may have lost acknowledged records in a power cut and do not take part in replication.";
     Series::begin(text, "strandline_replicas_in_doubt", "gauge", help).add("", figures.in_doubt);
     let topics: BTreeMap<_, _> = figures.by_topic();
     for (name, kind, help, of) in BY_TOPIC {
@@ -230,14 +231,14 @@ pub(super) fn render(text: &mut String, figures: &BrokerFigures) {
             series.add(&label("topic", &topic.to_string()), of(sums));
         }
     }
-    let help = "How far each broker's worst follower of a leader here is behind, in batches.";
+    let help = "Largest follower lag of each broker over the partitions that this broker leads, in batches.";
     let mut lags = Series::begin(text, "strandline_follower_lag_entries", "gauge", help);
     for (broker, lag) in figures.follower_lags() {
         lags.add(&label("follower", &broker.to_string()), lag);
     }
 }
 
-/// Adds every partition by itself.
+/// Renders the per-partition series.
 pub(super) fn render_partitions(text: &mut String, figures: &BrokerFigures) {
     let place = |figures: &PartitionFigures| {
         let topic = label("topic", &figures.topic.to_string());
@@ -252,7 +253,7 @@ pub(super) fn render_partitions(text: &mut String, figures: &BrokerFigures) {
             }
         }
     }
-    let help = "How far a follower is behind, in batches, as the leader here sees it.";
+    let help = "Follower lag in batches, as seen by the leader on this broker.";
     let mut lags = Series::begin(
         text,
         "strandline_partition_follower_lag_entries",

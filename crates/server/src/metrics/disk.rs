@@ -1,18 +1,18 @@
-//! The file system that the data lies on.
+//! Metrics of the data directory's file system.
 
 use std::path::Path;
 
 use super::text::Series;
 
-/// Adds its size and what is left of it; nothing where the system does not tell.
+/// Renders its size and free space, or nothing if `statvfs` fails.
 pub(super) fn render(text: &mut String, data: &Path) {
     let Ok(of) = rustix::fs::statvfs(data) else {
         return;
     };
-    let help = "Bytes of the file system that the data lies on.";
+    let help = "Size of the data directory's file system in bytes.";
     let bytes = of.f_blocks.saturating_mul(of.f_frsize);
     Series::begin(text, "strandline_data_size_bytes", "gauge", help).add("", bytes);
-    let help = "Bytes that are left on the file system that the data lies on.";
+    let help = "Free bytes on the data directory's file system.";
     let bytes = of.f_bavail.saturating_mul(of.f_frsize);
     Series::begin(text, "strandline_data_free_bytes", "gauge", help).add("", bytes);
 }

@@ -1,4 +1,4 @@
-//! How far consumer groups are behind: topic by topic, and partition by partition.
+//! Consumer group lag by topic and by partition.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use grpc_api::GroupLag;
 
 use super::text::{Series, label};
 
-/// Adds each group's topics: the records of all partitions, and the longest wait.
+/// Renders, per group and topic, the total lag in records and the largest lag in seconds.
 pub(super) fn render(text: &mut String, lags: &[GroupLag]) {
     let mut topics: BTreeMap<(&str, &str), (i64, f64)> = BTreeMap::new();
     for lag in lags {
@@ -30,7 +30,7 @@ pub(super) fn render(text: &mut String, lags: &[GroupLag]) {
     }
 }
 
-/// Adds each partition by itself.
+/// Renders the lag per partition.
 pub(super) fn render_partitions(text: &mut String, lags: &[GroupLag]) {
     let place = |lag: &GroupLag| {
         let (group, topic) = (
@@ -50,7 +50,7 @@ pub(super) fn render_partitions(text: &mut String, lags: &[GroupLag]) {
         records.add(&place(lag), lag.records);
     }
     drop(records);
-    let help = "How long the first of them has waited.";
+    let help = "How long the partition's first unprocessed record has waited.";
     let mut seconds = Series::begin(
         text,
         "strandline_partition_group_lag_seconds",

@@ -1,5 +1,5 @@
-//! Histograms that are counted where they are recorded: three atomic additions, no allocation, nothing to gather up
-//! later. Counters and gauges go on to the Prometheus exporter.
+//! Histograms that update their buckets when recording: atomic additions, no allocation, no later aggregation. Counters
+//! and gauges go to the Prometheus exporter.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -17,17 +17,17 @@ const BOUNDS: [f64; 17] = [
     1.0, 2.5, 5.0, 10.0,
 ];
 
-/// Of one second.
+/// Nanoseconds per second.
 const NANOSECONDS: f64 = 1e9;
 
-/// One histogram's series, by their labels as they stand in the text.
+/// One histogram's series, by rendered labels.
 type Series = BTreeMap<String, Arc<Buckets>>;
 
 /// All histograms, by name.
 #[derive(Clone, Default)]
 pub(super) struct Histograms(Arc<Mutex<BTreeMap<String, Series>>>);
 
-/// What was recorded: how many values lie between a bound and the one before it.
+/// Non-cumulative count per bucket, and the sum.
 #[derive(Default)]
 struct Buckets {
     counts: [AtomicU64; BOUNDS.len() + 1],
@@ -52,7 +52,7 @@ impl Histograms {
         by_labels.entry(labels(key)).or_default().clone()
     }
 
-    /// Adds them in Prometheus' text format.
+    /// Renders all histograms in Prometheus text format.
     pub(super) fn render(&self, text: &mut String) {
         for (name, by_labels) in &*self.0.lock() {
             // Writing to a string does not fail.
@@ -88,7 +88,7 @@ impl Buckets {
     }
 }
 
-/// A key's labels as they stand in the text.
+/// Renders a key's labels.
 fn labels(key: &Key) -> String {
     let labels = key.labels();
     let labels = labels.map(|label| super::text::label(label.key(), label.value()));

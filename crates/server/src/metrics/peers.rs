@@ -1,10 +1,10 @@
-//! What goes from broker to broker.
+//! Metrics of the peer network.
 
 use peers::PeerStats;
 
 use super::text::{Series, label};
 
-/// A figure of one peer: its name, type, help, and where it is.
+/// A per-peer metric: name, type, help and accessor.
 type OfPeer = (
     &'static str,
     &'static str,
@@ -63,7 +63,6 @@ const OF_PEER: [OfPeer; 8] = [
     ),
 ];
 
-/// Adds the traffic with each peer.
 pub(super) fn render(text: &mut String, peers: &[PeerStats]) {
     for (name, kind, help, of) in OF_PEER {
         let mut series = Series::begin(text, name, kind, help);

@@ -1,8 +1,8 @@
-//! The process by the names that Prometheus' own client libraries use: memory, CPU, files, start.
+//! Process metrics under the standard names of the Prometheus client libraries.
 
 use std::fmt::Write as _;
 
-/// Adds the process's metrics; those that the system does not tell are left out.
+/// Renders the process metrics that the system provides.
 pub(super) fn render(text: &mut String) {
     let mut metric = |name: &str, kind: &str, help: &str, value: Option<f64>| {
         if let Some(value) = value {
@@ -54,12 +54,11 @@ pub(super) fn render(text: &mut String) {
     let version = env!("CARGO_PKG_VERSION");
     let _ = writeln!(
         text,
-        "# HELP strandline_build_info What runs.\n# TYPE strandline_build_info gauge\n\
+        "# HELP strandline_build_info Version of the running broker.\n# TYPE strandline_build_info gauge\n\
          strandline_build_info{{version=\"{version}\"}} 1"
     );
 }
 
-/// What the system tells of this process.
 #[derive(Debug, Default)]
 struct Process {
     resident_bytes: Option<f64>,
@@ -110,7 +109,7 @@ fn read() -> Process {
     }
 }
 
-/// Elsewhere only what needs no call of its own: nothing.
+/// Other systems provide no process metrics.
 #[cfg(not(target_os = "linux"))]
 fn read() -> Process {
     Process::default()

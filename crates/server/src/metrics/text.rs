@@ -2,21 +2,21 @@
 
 use std::fmt::{Display, Write as _};
 
-/// `name="value"`, with what would end the value taken care of.
+/// Formats `name="value"`, escaping the value.
 pub(super) fn label(name: &str, value: &str) -> String {
     let value = value.replace('\\', "\\\\");
     let value = value.replace('"', "\\\"").replace('\n', "\\n");
     format!("{name}=\"{value}\"")
 }
 
-/// A metric of several series that is being written.
+/// Writes the series of one metric.
 pub(super) struct Series<'a> {
     text: &'a mut String,
     name: &'static str,
 }
 
 impl<'a> Series<'a> {
-    /// Begins a metric: its help and its type.
+    /// Writes the `HELP` and `TYPE` lines.
     pub(super) fn begin(
         text: &'a mut String,
         name: &'static str,
@@ -28,7 +28,7 @@ impl<'a> Series<'a> {
         Series { text, name }
     }
 
-    /// Adds a series; `labels` as [`label`] writes them, with commas between.
+    /// Adds a series. `labels` is comma-separated output of [`label`].
     pub(super) fn add(&mut self, labels: &str, value: impl Display) {
         let name = self.name;
         let _ = match labels {

@@ -1,4 +1,4 @@
-//! Defaults that depend on the machine, and the check of what it cannot give.
+//! Defaults that depend on the machine, and checks against its limits.
 
 use super::error::SettingsError;
 use crate::machine;
@@ -9,10 +9,10 @@ const MEMORY_FOR_FULL_BUDGETS: u64 = 2 << 30;
 /// No budget shrinks below the largest batch.
 const BUDGET_MIN: u64 = model::limits::BATCH_BYTES_LIMIT;
 
-/// What a replica takes while it is awake and written to a little.
+/// Memory of an awake replica under light writes.
 const REPLICA_BYTES: u64 = 256 << 10;
 
-/// Threads beside those of the settings: the main one, the one that deletes, and some that read from the disk.
+/// Threads besides the configured ones: main, file deletion and some disk readers.
 const OTHER_THREADS: u64 = 8;
 
 pub(super) fn cores() -> String {
@@ -20,7 +20,7 @@ pub(super) fn cores() -> String {
     cores.map_or(1, std::num::NonZero::get).to_string()
 }
 
-/// A budget of `MEBIBYTES`, or less where memory is small.
+/// A budget of `MEBIBYTES`, scaled down on a small machine.
 pub(super) fn budget<const MEBIBYTES: u64>() -> String {
     fitted(MEBIBYTES, machine::memory_bytes()).to_string()
 }
@@ -38,7 +38,7 @@ fn fitted(mebibytes: u64, memory: Option<u64>) -> u64 {
     ((mebibytes * memory / MEMORY_FOR_FULL_BUDGETS) << 20).max(BUDGET_MIN)
 }
 
-/// Refuses threads that could not be started.
+/// Fails if the thread limit is too low for the configured threads.
 pub(super) fn check_threads(threads: u64, limit: Option<u64>) -> Result<(), SettingsError> {
     let needed = threads + OTHER_THREADS;
     match limit.filter(|limit| needed > *limit) {

@@ -1,4 +1,4 @@
-//! Settings of a cluster that depend on each other, or on the host.
+//! Cluster settings that depend on each other or on the host.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,17 +10,17 @@ use super::setting::Setting;
 use super::sources::Sources;
 use super::table;
 
-/// A leader may miss so many heartbeats.
+/// Minimum election timeout, in heartbeat intervals.
 const HEARTBEATS_OF_ELECTION: u32 = 4;
 
-/// What this broker is: templates are filled in with it.
+/// The broker id and host name that fill in address templates.
 pub(super) struct Own {
     pub(super) id: u32,
     host_name: String,
 }
 
 impl Own {
-    /// The broker's number, taken from the host's name where that is asked for.
+    /// Resolves the broker id, from the host name if so configured.
     pub(super) fn of(sources: &Sources<'_>) -> Result<Self, SettingsError> {
         let chosen = sources.value(&table::ID)?;
         Self::on(host_name(), chosen)
@@ -37,7 +37,7 @@ impl Own {
         Ok(Self { id, host_name })
     }
 
-    /// The address that a template makes here.
+    /// Expands an address template setting.
     pub(super) fn address(
         &self,
         sources: &Sources<'_>,
@@ -49,7 +49,7 @@ impl Own {
             .transpose()
     }
 
-    /// The addresses that are advertised for some of these listeners.
+    /// The advertised addresses configured for `listeners`.
     pub(super) fn listener_addresses(
         &self,
         sources: &Sources<'_>,
@@ -78,7 +78,8 @@ impl Own {
     }
 }
 
-/// How many brokers form the cluster: what was said, or as many as are listed. One name may stand for any number.
+/// The number of initial brokers: as configured, or else the number of listed peers. A single DNS name may stand for
+/// any number.
 pub(super) fn initial_brokers(
     peers: &[ListenAddress],
     said: Option<u32>,
@@ -99,7 +100,7 @@ pub(super) fn initial_brokers(
     }
 }
 
-/// A leader that lives is heard in time, though a heartbeat or two come late.
+/// Requires an election timeout that tolerates a few late heartbeats.
 pub(super) fn check_election(
     election_timeout: Duration,
     heartbeat_interval: Duration,

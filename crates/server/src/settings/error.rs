@@ -1,4 +1,4 @@
-//! Why settings are refused: setting, value, bounds, and who said so.
+//! Settings errors, which name the setting, value, bounds and source.
 
 use std::io;
 use std::path::PathBuf;
@@ -8,170 +8,117 @@ use thiserror::Error;
 use super::sources::{Given, Source};
 
 /// Why the settings cannot be used.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum SettingsError {
-    /// A value is out of bounds or makes no sense.
+    /// A value is out of bounds or malformed.
     #[error("{setting} = {value:?} ({source_name}): {expected}")]
     Invalid {
-        /// The setting.
         setting: &'static str,
-        /// What it was given.
         value: String,
-        /// Who gave it.
         source_name: Source,
-        /// What is expected, bounds included.
+        /// The expected form, including bounds.
         expected: String,
     },
     /// A setting without a default was not given.
     #[error("{setting} must be given")]
-    Missing {
-        /// The setting.
-        setting: &'static str,
-    },
-    /// A flag or variable is not text.
+    Missing { setting: &'static str },
+    /// A flag or variable is not UTF-8.
     #[error("{value:?} ({source_name}) is not UTF-8")]
     NotUtf8 {
-        /// What it was given, as far as it can be shown.
+        /// Lossily converted.
         value: String,
-        /// Who gave it.
         source_name: Source,
     },
-    /// The file has a key that is no setting.
+    /// The file has an unknown key.
     #[error("{}: {key} is not a setting{}; `strand broker --print-config` lists them", path.display(), suggestion(*closest))]
     UnknownKey {
-        /// The config file.
         path: PathBuf,
-        /// The key.
         key: String,
-        /// The setting that may have been meant.
+        /// The most similar setting name.
         closest: Option<&'static str>,
     },
-    /// The file gives a setting something that is not a single value.
+    /// The file gives a setting a value of an unsupported type.
     #[error("{}: {key} is a TOML {found}; a string, an integer or a boolean is expected", path.display())]
     NotAValue {
-        /// The config file.
         path: PathBuf,
-        /// The key.
         key: String,
-        /// What TOML calls it.
+        /// The TOML type name.
         found: &'static str,
     },
     /// The file cannot be read.
     #[error("the config file {} cannot be read: {source}", path.display())]
-    Unreadable {
-        /// The config file.
-        path: PathBuf,
-        /// What the operating system said.
-        source: io::Error,
-    },
+    Unreadable { path: PathBuf, source: io::Error },
     /// The file is not TOML.
     #[error("the config file {} is not TOML: {error}", path.display())]
     Syntax {
-        /// The config file.
         path: PathBuf,
-        /// Where and why.
         error: Box<toml::de::Error>,
     },
-    /// Two listeners want one address.
+    /// Two listeners have the same address.
     #[error("{first} and {second} are both {address}; give each a port of its own")]
     SameAddress {
-        /// One setting.
         first: &'static str,
-        /// The other setting.
         second: &'static str,
-        /// What both say.
         address: String,
     },
-    /// The host's name has no number to take.
+    /// The host name has no ordinal.
     #[error(
-        "id = \"hostname\" takes the number behind the last `-` of the host's name, but that is {host_name:?}; \
+        "id = \"hostname\" takes the number after the last `-` of the host name, but that is {host_name:?}; \
          give the number itself with --id"
     )]
-    NoOrdinal {
-        /// The host's name.
-        host_name: String,
-    },
-    /// A template makes no address on this host.
-    #[error("{setting} makes no address with the host's name {host_name:?}: {expected}")]
+    NoOrdinal { host_name: String },
+    /// A template expands to an invalid address on this host.
+    #[error("{setting} is not a valid address with the host name {host_name:?}: {expected}")]
     BadTemplate {
-        /// The setting.
         setting: &'static str,
-        /// The host's name.
         host_name: String,
-        /// What is expected.
         expected: String,
     },
-    /// One name stands for an unknown number of brokers.
+    /// A single DNS name is given without `initial_brokers`.
     #[error(
         "cluster_peers = {address} is one name for all brokers: initial_brokers must say how many form the cluster, \
          the same number for all of them"
     )]
-    HowManyBrokers {
-        /// The name.
-        address: String,
-    },
-    /// Some brokers could never be found.
+    HowManyBrokers { address: String },
+    /// Fewer peers are listed than `initial_brokers`.
     #[error(
         "initial_brokers = {wanted}, but cluster_peers lists {listed} addresses; list one for each of the brokers, or \
          one DNS name for all of them"
     )]
-    TooFewPeers {
-        /// How many brokers are to form the cluster.
-        wanted: u32,
-        /// How many addresses are listed.
-        listed: usize,
-    },
-    /// Several brokers cannot find each other.
+    TooFewPeers { wanted: u32, listed: usize },
+    /// `initial_brokers` is above 1 without `cluster_peers`.
     #[error("initial_brokers = {wanted} needs cluster_peers: where the other brokers are found")]
-    NoPeers {
-        /// How many brokers are to form the cluster.
-        wanted: u32,
-    },
-    /// A follower would want to lead between two heartbeats.
+    NoPeers { wanted: u32 },
+    /// The election timeout is under four heartbeat intervals.
     #[error(
         "election_timeout = {election_ms} ms is too short for heartbeat_interval = {heartbeat_ms} ms; it must be at \
          least four times that, {least_ms} ms"
     )]
     ElectionTooShort {
-        /// The election timeout, in milliseconds.
         election_ms: u128,
-        /// The heartbeat interval, in milliseconds.
         heartbeat_ms: u128,
-        /// What the first must be at least, in milliseconds.
         least_ms: u128,
     },
-    /// The process may not have its threads.
+    /// The cgroup allows too few threads.
     #[error(
         "the broker needs {needed} threads, and its control group allows {limit} (pids.max); raise that, or lower cores and sync_threads"
     )]
-    TooManyThreads {
-        /// How many are needed.
-        needed: u64,
-        /// How many are allowed.
-        limit: u64,
-    },
+    TooManyThreads { needed: u64, limit: u64 },
     /// An address is advertised for a listener that does not exist.
     #[error(
         "advertise_kafka_listeners names `{name}`, and kafka_listeners does not; add {name}=HOST:PORT there"
     )]
-    UnknownListener {
-        /// The listener's name.
-        name: String,
-    },
-    /// A limit leaves no room for another.
+    UnknownListener { name: String },
+    /// One byte limit is too small for another.
     #[error(
         "{setting} = {value} bytes is too small for {other} = {other_value} bytes; it must be at least {least}"
     )]
     TooSmallFor {
-        /// The setting that is too small.
         setting: &'static str,
-        /// Its value, in bytes.
         value: u64,
-        /// The setting that needs room.
         other: &'static str,
-        /// Its value, in bytes.
         other_value: u64,
-        /// What the first must be at least, in bytes.
         least: u64,
     },
 }

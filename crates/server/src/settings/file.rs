@@ -10,10 +10,10 @@ use super::error::SettingsError;
 use super::sources::{Given, Source};
 use super::table::ALL;
 
-/// No config file is larger, in bytes.
+/// Maximum size of a config file.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// What a config file says.
+/// The values of a config file, as text.
 #[derive(Default)]
 pub(super) struct ConfigFile {
     path: PathBuf,
@@ -21,7 +21,7 @@ pub(super) struct ConfigFile {
 }
 
 impl ConfigFile {
-    /// Reads a file and refuses what is no setting.
+    /// Reads a file and rejects unknown keys.
     pub(super) fn read(path: &Path) -> Result<Self, SettingsError> {
         let content = read_bounded(path).map_err(|source| SettingsError::Unreadable {
             path: path.to_owned(),
@@ -65,7 +65,7 @@ impl ConfigFile {
         Ok(Self { path, texts })
     }
 
-    /// What the file says about a setting.
+    /// The file's value for a setting.
     pub(super) fn given(&self, name: &str) -> Option<Given> {
         let text = self.texts.get(name)?.clone();
         let source = Source::File(self.path.clone());
@@ -73,7 +73,7 @@ impl ConfigFile {
     }
 }
 
-/// Reads a text in UTF-8, or in UTF-16 with a byte order mark, as PowerShell and Notepad save it.
+/// Reads UTF-8, or UTF-16 with a byte order mark as PowerShell and Notepad write it.
 fn read_bounded(path: &Path) -> io::Result<String> {
     let mut content = Vec::new();
     let file = std::fs::File::open(path)?;

@@ -1,6 +1,6 @@
-//! The name of this host, as the system has it.
+//! The system's host name.
 
-/// The host's name; empty where it has none in UTF-8.
+/// The host name; empty if it is not UTF-8.
 pub(crate) fn host_name() -> String {
     let name = rustix::system::uname();
     name.nodename().to_str().unwrap_or_default().to_owned()

@@ -1,6 +1,6 @@
-//! What a setting's value may be: how its text is read, bounded, and written back as TOML.
+//! Value types of settings: parsing, bounds and TOML output.
 //!
-//! A kind knows no setting and no source; it refuses with words that fit behind `setting = value: `.
+//! A kind knows neither the setting nor the source. Its error text follows `setting = value: `.
 
 mod address;
 mod amount;
@@ -17,25 +17,25 @@ pub(crate) use named::Named;
 pub(crate) use template::{AddressTemplate, Template};
 pub(crate) use words::{Directives, Directory, LOG_LEVEL_DEFAULT, Name, Switch, Words};
 
-/// A kind of value.
+/// A value type.
 pub(crate) trait Kind: Sync {
-    /// What the text means.
+    /// The parsed value.
     type Value;
 
-    /// Reads a text.
+    /// Parses a value.
     ///
     /// # Errors
-    /// What is expected instead, bounds included.
+    /// A description of the expected form, including bounds.
     fn parse(&self, text: &str) -> Result<Self::Value, String>;
 
-    /// The value as TOML writes it; [`parse`](Self::parse) reads it back (without its quotes).
+    /// Formats the value as TOML. [`parse`](Self::parse) reads it back, without the quotes.
     fn toml(&self, value: &Self::Value) -> String;
 
-    /// The bounds, for a person: `1 to 1024`.
+    /// Human-readable bounds: `1 to 1024`.
     fn bounds(&self) -> String;
 }
 
-/// A text as a basic string of TOML.
+/// Quotes a TOML string.
 fn quoted(text: &str) -> String {
     toml::Value::String(text.to_owned()).to_string()
 }

@@ -1,4 +1,4 @@
-//! `--print-config`: the settings in force as a config file, each with what it means and who gave it.
+//! `--print-config`: the effective settings as a config file, each with its help and source.
 
 use std::fmt::Write as _;
 
@@ -7,10 +7,7 @@ use super::setting::{AnySetting, Default};
 use super::sources::Sources;
 use super::table::{ALL, REQUEST_BYTES_MAX};
 
-/// The settings in force as TOML that [`Sources`] reads back to the same settings.
-///
-/// # Errors
-/// A setting that is refused.
+/// The effective settings as TOML that [`Sources`] reads back to the same values.
 pub(crate) fn print_config(sources: &Sources<'_>) -> Result<String, SettingsError> {
     let mut text = String::from(
         "# The settings in force, strongest source first: flags, STRAND_* variables, file.\n",
@@ -40,7 +37,7 @@ pub(crate) fn print_config(sources: &Sources<'_>) -> Result<String, SettingsErro
     Ok(text)
 }
 
-/// The default, for a person.
+/// The default as shown in help.
 pub(crate) fn shown_default(setting: &dyn AnySetting) -> &'static str {
     match setting.default() {
         Default::Is(text) => text,

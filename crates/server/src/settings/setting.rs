@@ -1,6 +1,6 @@
-//! One setting: its name, what it may be, what it is when nobody says, and what it does.
+//! The definition of one setting: name, kind, default and help.
 //!
-//! Flag, environment variable and TOML key are made of the name, so they cannot drift apart.
+//! Flag, environment variable and TOML key derive from the name, so they cannot diverge.
 
 use super::kind::Kind;
 
@@ -8,51 +8,43 @@ use super::kind::Kind;
 pub(crate) struct Setting<K> {
     /// The key in the TOML file; `_` becomes `-` in the flag.
     pub(crate) name: &'static str,
-    /// What stands for the value in the help: `HOST:PORT`.
+    /// The value's placeholder in help: `HOST:PORT`.
     pub(crate) placeholder: &'static str,
-    /// What the value may be.
     pub(crate) kind: K,
-    /// What it is when no flag, variable or file says.
     pub(crate) default: Default,
-    /// A foreign environment variable that is honoured too, weaker than our own.
+    /// A third-party environment variable that also applies, with lower precedence than ours.
     pub(crate) variable_too: Option<&'static str>,
-    /// What it does, in a sentence or two.
+    /// A sentence or two.
     pub(crate) help: &'static str,
 }
 
-/// What a setting is when nobody says.
+/// A setting's value when no source gives one.
 pub(crate) enum Default {
-    /// This text.
+    /// A fixed value.
     Is(&'static str),
-    /// What the machine suggests.
+    /// A value computed from the machine.
     Computed {
-        /// In words.
+        /// The description in help.
         shown: &'static str,
-        /// The text.
         text: fn() -> String,
     },
-    /// Nothing; what follows from that, in words.
+    /// No value; the text describes the resulting behaviour.
     Unset(&'static str),
 }
 
-/// A setting of whichever kind, seen by what handles all of them alike.
+/// A [`Setting`] with its kind erased.
 pub(crate) trait AnySetting: Sync {
-    /// The key in the TOML file.
     fn name(&self) -> &'static str;
-    /// What stands for the value in the help.
     fn placeholder(&self) -> &'static str;
-    /// What it does.
     fn help(&self) -> &'static str;
-    /// What it is when nobody says.
     fn default(&self) -> &Default;
-    /// What the value may be, for a person.
+    /// Human-readable bounds.
     fn bounds(&self) -> String;
-    /// A foreign environment variable that is honoured too.
     fn variable_too(&self) -> Option<&'static str>;
-    /// Reads a value and writes it as TOML does.
+    /// Parses a value and formats it as TOML.
     ///
     /// # Errors
-    /// What is expected instead.
+    /// A description of the expected form.
     fn to_toml(&self, text: &str) -> Result<String, String>;
 
     /// The flag, without its dashes.
@@ -65,18 +57,18 @@ pub(crate) trait AnySetting: Sync {
         format!("STRAND_{}", self.name().to_ascii_uppercase())
     }
 
-    /// Whether the value is true or false, so that a flag alone means true.
+    /// Whether the value is boolean, so that a bare flag means true.
     fn is_switch(&self) -> bool {
         self.placeholder() == SWITCH
     }
 
-    /// Whether the value is a list with commas, so that a TOML array will do, too.
+    /// Whether the value is a comma-separated list, which may also be a TOML array.
     fn is_list(&self) -> bool {
         self.placeholder().ends_with(",..")
     }
 }
 
-/// The placeholder of settings that are on or off.
+/// The placeholder of boolean settings.
 pub(crate) const SWITCH: &str = "true|false";
 
 impl<K: Kind> AnySetting for Setting<K> {

@@ -1,4 +1,4 @@
-//! Where values come from: flags, environment, file, defaults. The strongest that says something wins.
+//! Sources of values, in order of precedence: flags, environment, file, defaults.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -19,7 +19,7 @@ pub enum Source {
     Variable(String),
     /// The config file.
     File(PathBuf),
-    /// Nobody said.
+    /// The built-in default.
     Default,
 }
 
@@ -34,12 +34,10 @@ impl fmt::Display for Source {
     }
 }
 
-/// A setting's text and where it came from.
+/// A setting's text and its source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Given {
-    /// The text.
     pub(crate) text: String,
-    /// Where it came from.
     pub(crate) source: Source,
 }
 
@@ -50,15 +48,12 @@ pub(crate) struct Sources<'a> {
     file: ConfigFile,
 }
 
-/// The setting that names the file; it cannot stand in it.
+/// The flag that names the config file. It is not valid as a key in the file.
 pub(crate) const CONFIG_FLAG: &str = "config";
 pub(crate) const CONFIG_VARIABLE: &str = "STRAND_CONFIG";
 
 impl<'a> Sources<'a> {
     /// Reads the config file that the flags or the environment name.
-    ///
-    /// # Errors
-    /// The file cannot be read, is not TOML, or has a key that is no setting.
     pub(crate) fn gather(
         flags: &'a BTreeMap<String, OsString>,
         environment: &'a dyn Fn(&str) -> Option<OsString>,
@@ -76,22 +71,19 @@ impl<'a> Sources<'a> {
         })
     }
 
-    /// The strongest text for a setting; `None` if nobody says and it has no default.
-    ///
-    /// # Errors
-    /// A flag or variable that is not UTF-8.
+    /// The setting's text from the source of highest precedence; `None` if unset and without a default.
     pub(crate) fn given(&self, setting: &dyn AnySetting) -> Result<Option<Given>, SettingsError> {
         if let Some(value) = self.flags.get(setting.name()) {
             return utf8(value, Source::Flag(setting.flag())).map(Some);
         }
-        // A foreign variable that makes no sense here is meant for another program.
+        // An invalid third-party variable is meant for another program.
         let foreign = setting.variable_too().filter(|name| {
             let value = (self.environment)(name).and_then(|value| value.into_string().ok());
             value.is_some_and(|value| setting.to_toml(&value).is_ok())
         });
         let foreign = foreign.map(str::to_owned);
         for variable in std::iter::once(setting.variable()).chain(foreign) {
-            // An empty variable is how a shell or a manifest unsets one.
+            // Shells and manifests unset a variable by leaving it empty.
             let value = (self.environment)(&variable).filter(|value| !value.is_empty());
             if let Some(value) = value {
                 return utf8(&value, Source::Variable(variable)).map(Some);
@@ -109,10 +101,7 @@ impl<'a> Sources<'a> {
         Ok(Some(Given { text, source }))
     }
 
-    /// The value of a setting that has none by default.
-    ///
-    /// # Errors
-    /// [`SettingsError::Invalid`] with setting, value, bounds and source.
+    /// Parses a setting that may be unset.
     pub(crate) fn optional<K: Kind>(
         &self,
         setting: &Setting<K>,
@@ -126,10 +115,7 @@ impl<'a> Sources<'a> {
         }
     }
 
-    /// The value of a setting.
-    ///
-    /// # Errors
-    /// [`SettingsError::Invalid`] with setting, value, bounds and source.
+    /// Parses a required setting.
     pub(crate) fn value<K: Kind>(&self, setting: &Setting<K>) -> Result<K::Value, SettingsError> {
         self.optional(setting)?.ok_or(SettingsError::Missing {
             setting: setting.name,

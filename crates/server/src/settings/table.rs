@@ -1,5 +1,5 @@
-//! Every setting: name, bounds, default, what it does. The help, the flags, the environment variables, the
-//! config file and `--print-config` are all made of this table.
+//! Every setting with its name, bounds, default and help. Flags, environment variables, the config file and
+//! `--print-config` all derive from this table.
 
 mod limits;
 
@@ -16,10 +16,10 @@ use super::kind::{
 };
 use super::setting::{AnySetting, Default, SWITCH, Setting};
 
-/// Every initial broker is known to all by its number.
+/// Every broker tracks each initial broker by id.
 const INITIAL_BROKERS_MAX: u64 = 1000;
 
-/// All of them, in the order of the help.
+/// All settings, in help order.
 pub(crate) static ALL: &[&dyn AnySetting] = &[
     &DATA,
     &ID,
@@ -73,7 +73,7 @@ pub(crate) static DATA: Setting<Directory> = Setting {
     kind: Directory,
     default: Default::Is("./strandline-data"),
     variable_too: None,
-    help: "The data directory. It is made if it is missing; one broker at a time uses it.",
+    help: "The data directory. It is created if missing; one broker at a time uses it.",
 };
 
 pub(crate) static ID: Setting<BrokerNumber> = Setting {
@@ -83,7 +83,7 @@ pub(crate) static ID: Setting<BrokerNumber> = Setting {
     default: Default::Is("0"),
     variable_too: None,
     help: "This broker's number in its cluster: it stays with the data directory. `hostname` takes the number \
-           behind the last `-` of the host's name, as a StatefulSet gives it.",
+           after the last `-` of the host name, as a StatefulSet assigns it.",
 };
 
 pub(crate) static GRPC: Setting<Address> = Setting {
@@ -101,7 +101,7 @@ pub(crate) static PEER: Setting<Address> = Setting {
     kind: Address { least_port: 0 },
     default: Default::Is("127.0.0.1:7701"),
     variable_too: None,
-    help: "Where other brokers connect; it never serves a client. A broker alone has no peers and does not \
+    help: "Where other brokers connect; it never serves a client. A standalone broker does not \
            open it.",
 };
 
@@ -129,7 +129,7 @@ pub(crate) static ADVERTISE_GRPC: Setting<Template> = Setting {
     kind: Template,
     default: Default::Unset("the gRPC address; the host's name where that is 0.0.0.0 or [::]"),
     variable_too: None,
-    help: "The address that clients and other brokers are told for the gRPC listener, where it is not the one \
+    help: "The gRPC address advertised to clients and other brokers, if it differs from the one \
            listened on: {hostname}.strand.svc:7700.",
 };
 
@@ -139,7 +139,7 @@ pub(crate) static ADVERTISE_PEER: Setting<Template> = Setting {
     kind: Template,
     default: Default::Unset("the peer address; the host's name where that is 0.0.0.0 or [::]"),
     variable_too: None,
-    help: "The address that other brokers are told for the peer listener, where it is not the one listened on: \
+    help: "The peer address advertised to other brokers, if it differs from the one listened on: \
            {hostname}.strand-peers.svc:7701. Its name is looked up again at every reconnect.",
 };
 
@@ -149,8 +149,8 @@ pub(crate) static ADVERTISE_KAFKA: Setting<Template> = Setting {
     kind: Template,
     default: Default::Unset("the Kafka address; the host's name where that is 0.0.0.0 or [::]"),
     variable_too: None,
-    help: "The address that Kafka's clients are told, where it is not the one listened on: {hostname}.strand.svc:9092. \
-           They connect to it whatever address they were given: it must reach this very broker from where they are.",
+    help: "The address advertised to Kafka clients, if it differs from the one listened on: {hostname}.strand.svc:9092. \
+           Clients connect to it after bootstrap, so it must reach this broker from their network.",
 };
 
 pub(crate) static KAFKA_LISTENERS: Setting<Named<Address>> = Setting {
@@ -159,8 +159,8 @@ pub(crate) static KAFKA_LISTENERS: Setting<Named<Address>> = Setting {
     kind: Named(Address { least_port: 0 }),
     default: Default::Unset("none"),
     variable_too: None,
-    help: "Further listeners for Kafka's clients, such as one inside a container network and one outside. A client is told \
-           the addresses of the listener that it came through: give all brokers the same names.",
+    help: "Additional Kafka listeners, such as one inside a container network and one outside. A client receives \
+           the addresses of the listener that it connected to: give all brokers the same names.",
 };
 
 pub(crate) static ADVERTISE_KAFKA_LISTENERS: Setting<Named<Template>> = Setting {
@@ -178,7 +178,7 @@ pub(crate) static CLUSTER_PEERS: Setting<Addresses> = Setting {
     kind: Addresses,
     default: Default::Unset("none: a cluster of one"),
     variable_too: None,
-    help: "The peer addresses of the brokers that form the cluster, this one's among them or not; or one DNS \
+    help: "The peer addresses of the brokers that form the cluster, with or without this one; or one DNS \
            name that stands for all of them, with initial_brokers.",
 };
 
@@ -201,7 +201,7 @@ pub(crate) static CLUSTER_NAME: Setting<Name> = Setting {
     kind: Name { bytes_max: 255 },
     default: Default::Is("strandline"),
     variable_too: None,
-    help: "Guards against mixing clusters: brokers of another name are refused.",
+    help: "Guards against mixing clusters: brokers with another cluster name are refused.",
 };
 
 pub(crate) static RACK: Setting<Name> = Setting {
@@ -222,7 +222,7 @@ pub(crate) static ELECTION_TIMEOUT: Setting<Interval> = Setting {
     },
     default: Default::Is("600ms"),
     variable_too: None,
-    help: "A replica that has heard nothing of its leader for this long, and up to a third longer, wants to lead: at \
+    help: "A replica without contact to its leader for this long, and up to a third longer, starts an election: at \
            least four times heartbeat_interval. The same for all brokers. Both are twice as long for \
            partitions that are created once a broker has over 256 replicas, four times over 512, eight times over 1,024; \
            but not where the leader's broker has also lost its connections, as a killed one has.",
@@ -237,7 +237,7 @@ pub(crate) static HEARTBEAT_INTERVAL: Setting<Interval> = Setting {
     },
     default: Default::Is("100ms"),
     variable_too: None,
-    help: "How often a leader tells its followers that it lives.",
+    help: "How often a leader sends heartbeats to its followers.",
 };
 
 pub(crate) static HIBERNATE_AFTER: Setting<Interval> = Setting {
@@ -262,7 +262,7 @@ pub(crate) static CATCH_UP_BYTES_PER_SECOND: Setting<Bytes> = Setting {
     },
     default: Default::Is("128MiB"),
     variable_too: None,
-    help: "How fast this broker sends what replicas far behind lack, all of them together.",
+    help: "The total rate at which this broker sends data to replicas that are far behind.",
 };
 
 pub(crate) static AUTO_CREATE_TOPICS: Setting<Switch> = Setting {
@@ -283,7 +283,7 @@ pub(crate) static DEFAULT_PARTITIONS: Setting<Count> = Setting {
     },
     default: Default::Is("1"),
     variable_too: None,
-    help: "How many partitions a topic gets when its creator does not say.",
+    help: "The number of partitions of a topic that is created without one.",
 };
 
 pub(crate) static RETENTION_CHECK_INTERVAL: Setting<Interval> = Setting {
@@ -292,7 +292,7 @@ pub(crate) static RETENTION_CHECK_INTERVAL: Setting<Interval> = Setting {
     kind: Interval::within(BrokerSettings::INTERVAL),
     default: Default::Is("30s"),
     variable_too: None,
-    help: "How often partitions are looked at: segments rolled by age, old ones deleted.",
+    help: "How often segments are rolled by age and expired ones deleted.",
 };
 
 pub(crate) static PRODUCER_EXPIRY: Setting<Interval> = Setting {
@@ -301,8 +301,8 @@ pub(crate) static PRODUCER_EXPIRY: Setting<Interval> = Setting {
     kind: Interval::within(BrokerSettings::PRODUCER_EXPIRY),
     default: Default::Is("1d"),
     variable_too: None,
-    help: "How long an idempotent producer that is silent is remembered, at least: it is forgotten with whole segments. A \
-           partition remembers 10,000; of more, those that have been silent the longest are forgotten sooner.",
+    help: "The minimum time for which an idle idempotent producer's state is kept; it expires with whole segments. A \
+           partition keeps 10,000 producers; beyond that, the longest idle ones expire sooner.",
 };
 
 pub(crate) static OFFSETS_RETENTION: Setting<Interval> = Setting {
@@ -311,8 +311,8 @@ pub(crate) static OFFSETS_RETENTION: Setting<Interval> = Setting {
     kind: Interval::within(BrokerSettings::OFFSETS_RETENTION),
     default: Default::Is("7d"),
     variable_too: None,
-    help: "How long a consumer group that nobody uses is remembered, with the offsets it has committed; and offsets of topics \
-           that its members want no more.",
+    help: "How long an unused consumer group and its committed offsets are kept. Also applies to offsets of topics \
+           that its members no longer subscribe to.",
 };
 
 pub(crate) static SCRUB_INTERVAL: Setting<Interval> = Setting {
@@ -321,7 +321,7 @@ pub(crate) static SCRUB_INTERVAL: Setting<Interval> = Setting {
     kind: Interval::within(BrokerSettings::INTERVAL),
     default: Default::Is("1d"),
     variable_too: None,
-    help: "How often each finished segment file is read and checked.",
+    help: "How often each sealed segment file is read and checked.",
 };
 
 pub(crate) static SCRUB_BYTES_PER_SECOND: Setting<Bytes> = Setting {
@@ -360,5 +360,5 @@ pub(crate) static LOG_FORMAT: Setting<Words<LogFormat>> = Setting {
     kind: Words(&[("text", LogFormat::Text), ("json", LogFormat::Json)]),
     default: Default::Is("text"),
     variable_too: None,
-    help: "How log lines are written: for people, or one JSON object each.",
+    help: "The log format: human-readable text, or one JSON object per line.",
 };

@@ -1,4 +1,4 @@
-//! Precedence, bounds and refusals of settings, and that what is printed is read back.
+//! Tests of precedence, bounds, errors and the `--print-config` round trip.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -6,7 +6,7 @@ use std::io::Write as _;
 
 use super::*;
 
-/// What one start is given.
+/// The flags, variables and file of one start.
 #[derive(Default)]
 struct Given {
     flags: BTreeMap<String, OsString>,
@@ -271,7 +271,7 @@ fn the_bounds_themselves_are_allowed() {
 }
 
 #[test]
-fn a_refusal_names_who_gave_the_value() {
+fn a_refusal_names_the_source_of_the_value() {
     let refusal = Given::default().variable("STRAND_CORES", "many").refusal();
     assert_eq!(
         refusal,
@@ -334,7 +334,7 @@ fn two_listeners_cannot_have_one_address_but_any_number_may_have_port_0() {
 }
 
 #[test]
-fn arriving_requests_have_room_for_two_messages() {
+fn request_memory_must_fit_two_messages() {
     let given = Given::default()
         .flag("message_bytes_max", "2MiB")
         .flag("request_bytes_max", "3MiB");
@@ -346,15 +346,15 @@ fn arriving_requests_have_room_for_two_messages() {
 }
 
 #[test]
-fn a_kafka_request_may_have_what_kafka_allows_unless_somebody_says_otherwise() {
+fn the_kafka_request_limit_defaults_to_that_of_kafka() {
     let limit = |given: Given| given.settings().unwrap().kafka_request_bytes_max;
     assert_eq!(limit(Given::default()), 100 << 20);
-    // As it was before it had a setting of its own.
+    // The behaviour from before `kafka_request_bytes_max` existed.
     let changed = Given::default().flag("message_bytes_max", "2MiB");
     assert_eq!(limit(changed), 2 << 20);
     let little_memory = Given::default().flag("request_bytes_max", "32MiB");
     assert_eq!(limit(little_memory), 8 << 20);
-    // What was accepted before the default was lowered still is.
+    // Values that were valid before the default was lowered remain valid.
     let half = Given::default()
         .flag("request_bytes_max", "32MiB")
         .flag("kafka_request_bytes_max", "16MiB");
@@ -423,5 +423,5 @@ fn a_peer_that_is_listed_twice_is_refused_by_name() {
     let refusal = Given::default()
         .flag("cluster_peers", "a:1,b:1,a:1")
         .refusal();
-    assert!(refusal.contains("a:1 stands in it twice"), "{refusal}");
+    assert!(refusal.contains("a:1 is listed twice"), "{refusal}");
 }

@@ -1,13 +1,13 @@
-//! Finds environment variables that look like settings and are none.
+//! Finds environment variables that look like misspelled settings.
 //!
-//! They are warned of and not refused: an environment also holds what other programs put there.
+//! They cause a warning, not an error: other programs also set variables.
 
 use model::spelling::closest;
 
 use super::sources::CONFIG_FLAG;
 use super::table::ALL;
 
-/// A warning for each of the variables that may have been meant as a setting.
+/// One warning per variable that may have been meant as a setting.
 pub(crate) fn warnings(names: impl Iterator<Item = String>) -> Vec<String> {
     names.filter_map(|name| warning(&name)).collect()
 }
@@ -17,7 +17,7 @@ fn warning(name: &str) -> Option<String> {
     let prefixes = ["strand_", "strandline_", "strand-", "strand."];
     let rest = prefixes.iter().find_map(|one| lower.strip_prefix(one))?;
     let known = ALL.iter().map(|setting| setting.name());
-    // `server` is the command line's.
+    // `server` is a setting of the CLI.
     let meant = closest(rest, known.chain([CONFIG_FLAG, "server"]));
     match meant.map(|meant| format!("STRAND_{}", meant.to_ascii_uppercase())) {
         Some(meant) if meant == name => None,
@@ -31,7 +31,7 @@ fn warning(name: &str) -> Option<String> {
     }
 }
 
-/// Kubernetes makes such variables for every service of a namespace: `STRAND_PORT`, `STRANDLINE_SERVICE_HOST`.
+/// Kubernetes sets such variables for every service of a namespace: `STRAND_PORT`, `STRANDLINE_SERVICE_HOST`.
 fn is_of_a_service(name: &str) -> bool {
     name.ends_with("service_host")
         || name.contains("service_port")

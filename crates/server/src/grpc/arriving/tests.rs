@@ -1,10 +1,10 @@
-//! Bodies that share little room.
+//! Tests of request bodies that share a small memory budget.
 
 use super::*;
 
 const LARGE: usize = 64 << 10;
 
-/// A body of these frames; it then waits for ever, or ends.
+/// A body that yields these frames, then ends or stays pending.
 struct Frames {
     frames: VecDeque<Vec<u8>>,
     ends: bool,
@@ -51,7 +51,7 @@ fn stream(room: &ArrivalMemory, frames: impl IntoIterator<Item = Vec<u8>>) -> Ar
     Arriving::new(body(frames, false), room.clone(), 10 * LARGE, None)
 }
 
-/// The bytes that go on now.
+/// Number of bytes that the body yields without waiting.
 fn ready(arriving: &mut Arriving) -> usize {
     let mut context = Context::from_waker(std::task::Waker::noop());
     let mut bytes = 0;
@@ -62,7 +62,7 @@ fn ready(arriving: &mut Arriving) -> usize {
 }
 
 #[tokio::test]
-async fn all_bytes_go_on_in_order_however_they_come() {
+async fn all_bytes_are_forwarded_in_order_however_they_are_split() {
     let bytes: Vec<u8> = [10, LARGE, 3, LARGE, LARGE]
         .into_iter()
         .flat_map(message)
@@ -81,7 +81,7 @@ async fn all_bytes_go_on_in_order_however_they_come() {
 }
 
 #[tokio::test]
-async fn small_messages_go_on_together_and_large_ones_alone() {
+async fn small_messages_are_forwarded_together_and_large_ones_alone() {
     let small = SMALL_BYTES;
     let frame = [0, small, LARGE, LARGE, 3].map(message).concat();
     let mut arriving = Arriving::new(body([frame], true), room(), LARGE, None);
@@ -105,13 +105,13 @@ async fn announcing_a_message_takes_no_memory() {
 }
 
 #[tokio::test]
-async fn a_message_waits_while_others_that_have_come_half_way_hold_the_memory() {
+async fn a_message_waits_while_half_received_ones_hold_the_memory() {
     let room = room();
     let half = || stream(&room, [message(LARGE)[..LARGE / 2].to_vec()]);
     let mut holders = [half(), half(), half()];
     assert_eq!(holders.each_mut().map(ready), [0; 3]);
     let mut last = stream(&room, [message(10), message(LARGE)]);
-    assert_eq!(ready(&mut last), 15, "only the small message goes on");
+    assert_eq!(ready(&mut last), 15, "only the small message is forwarded");
     drop(holders);
     assert_eq!(ready(&mut last), 5 + LARGE);
     assert!(
@@ -133,14 +133,14 @@ async fn a_call_keeps_its_memory_until_it_is_answered() {
 }
 
 #[tokio::test]
-async fn the_prefix_of_a_message_above_the_limit_goes_on_at_once() {
+async fn the_prefix_of_a_message_above_the_limit_is_forwarded_at_once() {
     let mut lie = vec![0];
     lie.extend(u32::MAX.to_be_bytes());
     assert_eq!(ready(&mut stream(&room(), [lie])), 5);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_message_of_which_a_byte_comes_now_and_then_is_given_up() {
+async fn a_trickling_message_times_out() {
     let mut slow = stream(&room(), [message(LARGE)[..100].to_vec()]);
     let mut context = Context::from_waker(std::task::Waker::noop());
     let began = Instant::now();
@@ -156,7 +156,7 @@ async fn a_message_of_which_a_byte_comes_now_and_then_is_given_up() {
 }
 
 #[test]
-fn a_message_does_not_keep_the_others_that_came_with_it() {
+fn a_message_does_not_pin_the_rest_of_its_frame() {
     let room = ArrivalMemory::new(LARGE, 100 * LARGE);
     let frame = [message(LARGE), message(9 * LARGE)].concat();
     let received = frame.as_ptr_range();

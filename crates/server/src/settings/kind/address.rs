@@ -1,4 +1,4 @@
-//! Where something listens, or is reached: a host and a port.
+//! Listen and advertised addresses.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -15,12 +15,12 @@ pub struct ListenAddress {
 }
 
 impl ListenAddress {
-    /// The host as an address, where it is one and not a name.
+    /// The host as an IP address; `None` for a name.
     pub fn ip(&self) -> Option<IpAddr> {
         self.host.parse().ok()
     }
 
-    /// Whether nobody but this machine reaches it.
+    /// Whether only this machine can reach the address.
     pub fn is_loopback(&self) -> bool {
         self.host == "localhost" || self.ip().is_some_and(|ip| ip.is_loopback())
     }
@@ -38,7 +38,7 @@ impl fmt::Display for ListenAddress {
 
 /// The kind `HOST:PORT`.
 pub(crate) struct Address {
-    /// The least port: 0 where the operating system may choose one.
+    /// The lowest valid port: 0 if the operating system may choose.
     pub(crate) least_port: u16,
 }
 
@@ -48,7 +48,6 @@ const HOST_BYTES_MAX: usize = 253;
 /// The kind `HOST:PORT,HOST:PORT`.
 pub(crate) struct Addresses;
 
-/// The most addresses of a list.
 const ADDRESSES_MAX: usize = 1000;
 
 impl Kind for Addresses {
@@ -62,7 +61,7 @@ impl Kind for Addresses {
         for address in text.split(',').map(read) {
             let address = address?;
             if addresses.contains(&address) {
-                return Err(format!("{address} stands in it twice"));
+                return Err(format!("{address} is listed twice"));
             }
             addresses.push(address);
         }

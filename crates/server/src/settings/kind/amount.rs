@@ -8,32 +8,26 @@ use model::vocabulary::{self, WordError};
 
 use super::{Kind, quoted};
 
-/// A plain number.
+/// A plain number. All bounds in this module are inclusive.
 pub(crate) struct Count {
-    /// The least that is allowed.
     pub(crate) least: u64,
-    /// The most that is allowed.
     pub(crate) most: u64,
 }
 
 /// A size in bytes: `1048576`, `512KiB`, `16 MB`.
 pub(crate) struct Bytes {
-    /// The least that is allowed.
     pub(crate) least: u64,
-    /// The most that is allowed.
     pub(crate) most: u64,
 }
 
 /// A duration: `250ms`, `30s`, `90min`, `7 days`.
 pub(crate) struct Interval {
-    /// The least that is allowed.
     pub(crate) least: Duration,
-    /// The most that is allowed.
     pub(crate) most: Duration,
 }
 
 impl Bytes {
-    /// A size within bounds that its owner has.
+    /// Takes the bounds from the crate that owns the setting.
     pub(crate) const fn within(bounds: RangeInclusive<u64>) -> Self {
         Self {
             least: *bounds.start(),
@@ -43,7 +37,7 @@ impl Bytes {
 }
 
 impl Interval {
-    /// A duration within bounds that its owner has.
+    /// Takes the bounds from the crate that owns the setting.
     pub(crate) const fn within(bounds: RangeInclusive<Duration>) -> Self {
         Self {
             least: *bounds.start(),
@@ -109,7 +103,7 @@ impl Kind for Interval {
     type Value = Duration;
 
     fn parse(&self, text: &str) -> Result<Duration, String> {
-        // `5M` is minutes where a month is out of bounds.
+        // `5M` means minutes if a month is out of bounds.
         let months = text
             .trim()
             .strip_suffix('M')
@@ -151,7 +145,7 @@ fn shown(duration: Duration) -> String {
     in_units(millis, MILLISECOND_UNITS)
 }
 
-/// The number in the largest unit that divides it.
+/// Formats the number in the largest unit that divides it.
 fn in_units(number: u64, units: &[(&str, u64)]) -> String {
     let fitting = units
         .iter()

@@ -1,16 +1,15 @@
-//! A broker's number: given, or taken from the name of the host.
+//! The broker id: explicit, or taken from the host name.
 
 use super::{Kind, quoted};
 
 /// A number, or the word `hostname`.
 pub(crate) struct BrokerNumber;
 
-/// How a broker's number is chosen.
+/// The value of the `id` setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ChosenNumber {
-    /// It is this one.
     Is(u32),
-    /// It stands behind the last `-` of the host's name.
+    /// The number after the last `-` of the host name.
     OfHostName,
 }
 
@@ -41,7 +40,7 @@ impl Kind for BrokerNumber {
     }
 }
 
-/// The ordinal that a StatefulSet puts at the end of a host's name: 2 of `strand-2`, and of `strand-2.strand.svc`.
+/// The ordinal that a StatefulSet appends to a host name: 2 for `strand-2` and `strand-2.strand.svc`.
 pub(crate) fn ordinal(host_name: &str) -> Option<u32> {
     let label = host_name.split('.').next()?;
     let (_, ordinal) = label.rsplit_once('-')?;
@@ -59,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_ordinal_stands_behind_the_last_dash_of_the_first_label() {
+    fn the_ordinal_follows_the_last_dash_of_the_first_label() {
         assert_eq!(ordinal("strand-2"), Some(2));
         assert_eq!(ordinal("strand-a-17.strand-peers.default.svc"), Some(17));
         for name in [

@@ -1,4 +1,4 @@
-//! A list of values, each under a name: `inside=0.0.0.0:29092,outside=0.0.0.0:39092`.
+//! A list of named values: `inside=0.0.0.0:29092,outside=0.0.0.0:39092`.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use super::{Kind, quoted};
 const ENTRIES_MAX: usize = 16;
 const NAME_BYTES_MAX: usize = 64;
 
-/// The kind `NAME=VALUE,NAME=VALUE`, for values that TOML writes as strings. Case does not count in names.
+/// The kind `NAME=VALUE,NAME=VALUE`, for values that TOML writes as strings. Names are case-insensitive.
 pub(crate) struct Named<K>(pub(crate) K);
 
 impl<K: Kind> Kind for Named<K> {

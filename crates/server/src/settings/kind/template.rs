@@ -1,27 +1,27 @@
-//! An address that a broker fills in with what it is: `{hostname}.strand-peers.svc:7701`.
+//! Address templates that each broker expands for itself: `{hostname}.strand-peers.svc:7701`.
 
 use super::{Address, Kind, ListenAddress, quoted};
 
 /// The kind `HOST:PORT` with `{hostname}` and `{id}` in the host.
 pub(crate) struct Template;
 
-/// An address that is complete once the host's name and the broker's number are known.
+/// An address with placeholders for the host name and broker id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AddressTemplate(String);
 
 const HOST_NAME: &str = "{hostname}";
 const ID: &str = "{id}";
 
-/// What is listened at elsewhere has a port.
+/// An advertised address cannot have port 0.
 const ADDRESS: Address = Address { least_port: 1 };
 
 impl AddressTemplate {
-    /// The address of the broker `id` on the host of this name.
+    /// Expands the template.
     ///
     /// # Errors
-    /// What is expected instead: the host's name makes no address of it.
+    /// The expected form, if the result is not a valid address.
     pub(crate) fn filled_in(&self, host_name: &str, id: u32) -> Result<ListenAddress, String> {
-        // Many cloud images set the full name. It stays whole only where the template adds no domain.
+        // Many cloud images set a fully qualified name. Keep it whole only if the template adds no domain.
         let label = host_name.split('.').next().unwrap_or(host_name);
         let text = self
             .0

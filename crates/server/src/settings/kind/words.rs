@@ -1,4 +1,4 @@
-//! Texts: a directory, yes or no, one of a few words, log directives.
+//! Textual kinds: directory, boolean, choice, name, log directives.
 
 use std::path::{Path, PathBuf};
 
@@ -9,25 +9,24 @@ use tracing_subscriber::filter::LevelFilter;
 
 use super::{Kind, quoted};
 
-/// A path. Whether it can be used is seen when it is opened.
+/// A path. Access is checked when it is opened.
 pub(crate) struct Directory;
 
 /// `true` or `false`.
 pub(crate) struct Switch;
 
-/// One of a few words, each with what it means.
+/// One of a fixed set of words, each mapped to a value.
 pub(crate) struct Words<T: 'static>(pub(crate) &'static [(&'static str, T)]);
 
-/// A name of some bytes, in printable ASCII.
+/// A name of bounded length in printable ASCII.
 pub(crate) struct Name {
-    /// The longest, in bytes.
     pub(crate) bytes_max: usize,
 }
 
-/// A level, or directives as `tracing` has them: `info,broker=debug`.
+/// A level or `tracing` directives: `info,broker=debug`.
 pub(crate) struct Directives;
 
-/// openraft warns of every heartbeat that every partition misses, hundreds of times a second while a broker is down.
+/// openraft warns of every missed heartbeat of every partition, hundreds of times a second while a broker is down.
 pub(crate) const LOG_LEVEL_DEFAULT: &str = "info,openraft=error";
 
 /// The crates that log and whose names are a single word.
@@ -49,7 +48,7 @@ impl Kind for Directory {
         if text.is_empty() || text.contains('\0') {
             return Err(format!("it must be {}", self.bounds()));
         }
-        // A shell would have dealt with these; a config file or an env file does not.
+        // A shell expands these; a config file or an env file does not.
         let is_odd = text.starts_with(['~', '"', '\'', '$']) || text != text.trim();
         if is_odd && !Path::new(text).exists() {
             let reason = "`~`, `$`, quotes and blanks around it would become part of the name";
@@ -148,21 +147,21 @@ impl Kind for Directives {
         let is_level = |directive: &str| directive.parse::<LevelFilter>().is_ok();
         let has_level = directives.iter().copied().any(is_level);
         for &directive in &directives {
-            // `tracing` would take it for a module, and log nothing but that.
+            // `tracing` would treat a misspelled level as a module and log nothing else.
             if !is_level(directive)
                 && (!has_level || closest(directive, LEVELS).is_some())
                 && !directive.contains(['=', ':', '_', '['])
                 && !CRATES.contains(&directive)
             {
                 let bounds = self.bounds();
-                return Err(format!("`{directive}` is no level; it must be {bounds}"));
+                return Err(format!("`{directive}` is not a level; it must be {bounds}"));
             }
         }
         if directives.is_empty() {
             return Err(format!("it must be {}", self.bounds()));
         }
         if !has_level {
-            // Naming a module does not silence the errors of the others. Of two directives for a module the later one counts.
+            // Naming one module must not silence the others. The later of two directives for a module wins.
             directives.insert(0, LOG_LEVEL_DEFAULT);
         }
         let text = directives.join(",");

@@ -47,9 +47,9 @@ pub(crate) static REQUEST_BYTES_MAX: Setting<Bytes> = Setting {
         text: by_machine::budget::<512>,
     },
     variable_too: None,
-    help: "How much memory requests may hold that arrive, all connections of a port together; more wait. Half of it is for \
-           messages, and must hold two; half for what gRPC connections may send ahead, and for Kafka requests that are \
-           answered or wait and responses that are not taken yet.",
+    help: "The memory for incoming requests over all connections of a port; further requests wait. Half of it is for \
+           messages, and must hold two; half for gRPC flow-control windows, and for Kafka requests in \
+           progress and unsent responses.",
 };
 
 pub(crate) static PRODUCE_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
@@ -70,7 +70,7 @@ pub(crate) static FETCH_BYTES_MAX: Setting<Bytes> = Setting {
     kind: Bytes::within(BrokerSettings::FETCH_BYTES),
     default: Default::Is("50MiB"),
     variable_too: None,
-    help: "How much one fetch answers at most, its first batch apart.",
+    help: "The largest fetch response; the first batch may exceed it.",
 };
 
 pub(crate) static FETCH_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
@@ -82,7 +82,7 @@ pub(crate) static FETCH_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
         text: by_machine::budget::<256>,
     },
     variable_too: None,
-    help: "How much all fetches together may be sending; more wait.",
+    help: "The total size of fetch responses being sent; further fetches wait.",
 };
 
 pub(crate) static FETCH_WAIT_MAX: Setting<Interval> = Setting {
@@ -118,7 +118,7 @@ pub(crate) static REPLICAS_MAX: Setting<Count> = Setting {
         text: by_machine::replicas,
     },
     variable_too: None,
-    help: "A topic or partition that would give this broker more replicas is refused. Those that exist are opened all the same.",
+    help: "A topic or partition that would give this broker more replicas is refused. Those that exist are still opened.",
 };
 
 pub(crate) static CONNECTIONS_MAX: Setting<Count> = Setting {
@@ -130,8 +130,8 @@ pub(crate) static CONNECTIONS_MAX: Setting<Count> = Setting {
     },
     default: Default::Is("4096"),
     variable_too: None,
-    help: "How many connections may be open at a time, as many on the gRPC port as on the Kafka ports. For one more a \
-           silent one is closed, or one of a host with over a quarter of them; where there is none, the new one is.",
+    help: "How many connections may be open at a time, on the gRPC port and on the Kafka ports each. At the limit an \
+           idle one is closed, or one of a host with over a quarter of them; otherwise the new one is refused.",
 };
 
 pub(crate) static CALLS_MAX: Setting<Count> = Setting {
@@ -167,7 +167,7 @@ pub(crate) static CORES: Setting<Count> = Setting {
         most: 1024,
     },
     default: Default::Computed {
-        shown: "what the process may use of the machine",
+        shown: "the CPUs available to the process",
         text: by_machine::cores,
     },
     variable_too: None,
@@ -183,7 +183,7 @@ pub(crate) static SYNC_THREADS: Setting<Count> = Setting {
     },
     default: Default::Is("8"),
     variable_too: None,
-    help: "How many threads write and sync files: so many partitions are synced at the same time.",
+    help: "How many threads write and sync files: this many partitions can sync at the same time.",
 };
 
 pub(crate) static OPEN_SEGMENTS_MAX: Setting<Count> = Setting {
@@ -195,5 +195,5 @@ pub(crate) static OPEN_SEGMENTS_MAX: Setting<Count> = Setting {
     },
     default: Default::Is("1024"),
     variable_too: None,
-    help: "How many finished segment files are kept open; each costs a file handle and a map. At most a quarter of the limit of open files.",
+    help: "How many sealed segment files are kept open; each costs a file handle and a map. At most a quarter of the limit of open files.",
 };
