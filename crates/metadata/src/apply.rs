@@ -1,5 +1,4 @@
-//! Applies a command: one verb per file. Each checks everything before it changes anything, so that a
-//! refused command leaves no trace.
+//! Applies commands, one per file. Each validates before it mutates, so a refused command changes nothing.
 
 mod add_partitions;
 mod allocate_producer_ids;
@@ -23,10 +22,8 @@ use crate::refusal::Refusal;
 use crate::state::{ClusterState, Formed};
 
 impl ClusterState {
-    /// Changes the state as the command says. Deterministic: depends on the state and the command only.
-    ///
-    /// # Errors
-    /// A [`Refusal`]; the state is then unchanged.
+    /// Applies a command. The result depends only on the state and the command. A [`Refusal`] leaves the state
+    /// unchanged.
     pub fn apply(&mut self, command: &Command) -> Result<Outcome, Refusal> {
         let result = match command {
             Command::FormCluster(command) => self.form_cluster(command),
@@ -58,7 +55,7 @@ impl ClusterState {
 }
 
 impl Outcome {
-    /// The command had been applied before.
+    /// An outcome without effects.
     fn unchanged(answer: Answer) -> Self {
         Self {
             answer,

@@ -4,55 +4,55 @@ use std::fmt;
 
 use model::{BrokerId, DiskEpoch, DiskId, ReplicaId};
 
-/// What the cluster knows of one broker.
+/// A broker's registration and state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broker {
-    /// The broker, as the operator numbers it.
+    /// The id assigned by the operator.
     pub id: BrokerId,
-    /// The data directory it presented last.
+    /// The data directory it last registered with.
     pub disk: DiskId,
     /// The Raft node id issued for that (broker, disk).
     pub replica: ReplicaId,
-    /// How often the broker has started on this disk, as presented last; never goes back.
+    /// Number of starts on this disk at the last registration. Never decreases.
     pub start_counter: u64,
-    /// The start of the disk that was registered last.
+    /// The disk's last registered epoch.
     pub epoch: DiskEpoch,
-    /// Where clients reach its gRPC API: `host:port`.
+    /// `host:port` of the gRPC listener.
     pub grpc_address: String,
-    /// Where brokers reach it: `host:port`.
+    /// `host:port` of the peer listener.
     pub peer_address: String,
-    /// Where Kafka clients reach it: `host:port`; `None`: nowhere, as far as is known.
+    /// `host:port` of the Kafka listener, if one is registered.
     pub kafka_address: Option<String>,
-    /// Its failure domain, where the operator names one.
+    /// The failure domain, if configured.
     pub rack: Option<String>,
-    /// What the operator wants of it.
+    /// The administrative state.
     pub state: BrokerState,
 }
 
-/// What the operator wants of a broker. Whether it is alive is not known here.
+/// A broker's administrative state. Says nothing about liveness.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum BrokerState {
-    /// It bears what it is given.
+    /// Hosts and leads replicas.
     #[default]
     Active,
-    /// Its leaderships go elsewhere until it starts again.
+    /// Transfers its leaderships away until it restarts.
     Draining {
-        /// The start at which this was asked; a later start ends it.
+        /// The start counter when the drain was requested. A later start ends the drain.
         start_counter: u64,
     },
-    /// Its replicas go elsewhere, for good.
+    /// Its replicas are moving to other brokers permanently.
     Decommissioning,
-    /// It bears nothing any more, and does not come back on its disk.
+    /// Hosts no replicas and cannot rejoin with the same disk.
     Decommissioned,
 }
 
 impl BrokerState {
-    /// Whether the broker leaves for good, or has left.
+    /// Whether the broker is decommissioning or decommissioned.
     pub const fn is_leaving(self) -> bool {
         matches!(self, Self::Decommissioning | Self::Decommissioned)
     }
 
-    /// Whether the broker should lead what it bears.
+    /// Whether the broker is eligible for leadership.
     pub const fn may_lead(self) -> bool {
         matches!(self, Self::Active)
     }

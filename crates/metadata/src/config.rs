@@ -1,8 +1,8 @@
-//! Topic configs: which there are, what their values may be, and what they do here.
+//! Topic configs: names, valid values and effects.
 //!
-//! One row of [`TOPIC_CONFIGS`] per Kafka 4.x topic config and per config of our own. A topic stores the texts a
-//! user set (its *overrides*); [`TopicConfig`] is what they mean, without sentinels. This module does
-//! not know topics, replicas or the broker's own settings.
+//! [`TOPIC_CONFIGS`] has one row per Kafka 4.x or Strandline topic config. A topic stores the strings that a user set
+//! (its *overrides*); [`TopicConfig`] is their typed form, without sentinels. This module does not depend on topics,
+//! replicas or broker settings.
 
 mod describe;
 mod error;

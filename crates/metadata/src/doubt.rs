@@ -1,31 +1,30 @@
-//! A replica that may have forgotten what it acknowledged, as its own broker has told.
+//! Replicas that may have lost acknowledged records, as reported by their own brokers.
 //!
-//! It is an account for people, and the place where an operator's acceptance of a loss reaches the replica it is meant
-//! for: what a replica may do after a power cut is decided by itself, on its own disk.
+//! This state informs operators and carries their acceptance of a loss to the replica. The replica itself decides, from
+//! its own disk, what it may do after a power cut.
 
 use std::fmt;
 
 use model::ReplicaId;
 
-/// A replica of a partition whose durability was `page-cache` in a power cut.
+/// A replica whose partition had `page-cache` durability during a power cut.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Doubt {
-    /// The replica.
     pub replica: ReplicaId,
-    /// The run of its data directory at which the doubt arose: a later power cut is a doubt of its own.
+    /// The run of the data directory in which the doubt arose. A later power cut creates a new doubt.
     pub since: u64,
-    /// What has become of it.
     pub state: DoubtState,
 }
 
-/// What has become of a doubt. One that ends by itself is forgotten.
+/// The state of a doubt. A doubt that ends without loss is removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DoubtState {
-    /// The replica takes no part until a leader has given back what it may have forgotten.
+    /// The replica does not participate until a leader restores the records it may have lost.
     Open,
-    /// The operator has accepted the loss: it may start with what is left.
+    /// The operator accepted the loss: the replica may start with its remaining records.
     Accepted,
-    /// It has started after that: records may be lost. Kept, so that it can be seen, until the replica's next doubt.
+    /// The replica started after an accepted loss, so records may be lost. Shown until the replica's next doubt.
     Lost,
 }
 

@@ -1,4 +1,4 @@
-//! The bytes of commands, answers and snapshots.
+//! The encoding of commands, answers and snapshots.
 //!
 //! Self-describing and made to be read in a hex dump: every item begins with a letter for its type.
 //! Numbers are little-endian.
@@ -12,20 +12,20 @@
 //!           'b'  length (4)  bytes             ids of 16 bytes
 //!           't'  length (4)  UTF-8 text        names, addresses, config values
 //!           'l'  count (4)   items             lists, and all below
-//!           '-'                                nothing: an absent option
+//!           '-'                                an absent option
 //!
 //! record    'l'  fields in the order of the struct
-//! variant   'l'  'n' code, then its fields     the codes stand in `variants`
+//! variant   'l'  'n' code, then its fields     the codes are in `variants`
 //! map       'l'  one record (key, value) each, keys ascending without repetition
 //! ```
 //!
-//! A value has one encoding only. A reader takes nothing it does not know: a field or variant of a newer
-//! version skipped by one replica and applied by another would set them apart. So each message is
-//! written in the oldest version that can say it, and a command of a newer one is proposed only once
+//! Each value has exactly one encoding. A reader rejects anything unknown: a field or variant of a newer
+//! version skipped by one replica and applied by another would make them diverge. So each message is
+//! written in the oldest version that can express it, and a command of a newer one is proposed only once
 //! every broker reads it. Version 7 adds the configs of brokers.
 //!
-//! No count is believed: a list is read item by item, each of at least one byte, so what is allocated is
-//! bounded by the bytes at hand. There is no checksum here; whoever stores the bytes has one.
+//! Counts are not trusted: a list is read item by item, each of at least one byte, so what is allocated is
+//! bounded by the input size. The format has no checksum; the storage layer adds one.
 
 mod decode_error;
 mod reader;
@@ -53,10 +53,10 @@ pub const FORMAT_VERSION: u8 = 7;
 /// The version of the first release: every broker reads it, and no older one is written.
 pub const FORMAT_VERSION_RELEASED: u8 = 6;
 
-/// The version since which brokers have configs.
+/// The version that added broker configs.
 const BROKER_CONFIGS_SINCE: u8 = 7;
 
-/// The oldest version read: brokers without states, partitions that have never moved.
+/// The oldest version read. It has no broker states or partition moves.
 pub const FORMAT_VERSION_OLDEST: u8 = 1;
 
 const COMMAND: u8 = b'C';
@@ -69,7 +69,7 @@ const SNAPSHOT: u8 = b'S';
 pub struct EncodeError(#[from] DecodeError);
 
 impl Command {
-    /// The oldest version that can say it, and its answer.
+    /// The oldest format version that can encode this command and its answer.
     pub const fn least_version(&self) -> u8 {
         match self {
             Self::UpdateBrokerConfigs(_) => BROKER_CONFIGS_SINCE,
@@ -77,31 +77,30 @@ impl Command {
         }
     }
 
-    /// The command's bytes.
+    /// Encodes the command.
     ///
     /// # Errors
-    /// Where it holds more than a reader accepts (a text above 64 KiB, say): such a command must not be
-    /// proposed, since no replica could apply it.
+    /// It exceeds a decoder limit (such as 64 KiB per string). No replica could apply it, so it must not be proposed.
     pub fn encode(&self) -> Result<Bytes, EncodeError> {
         let bytes = encode(COMMAND, self.least_version(), self);
         Self::decode(&bytes)?;
         Ok(bytes)
     }
 
-    /// Reads a command.
+    /// Decodes a command.
     ///
     /// # Errors
-    /// Where the bytes are not a command of this version, whole and nothing more. A replica that meets
-    /// this in a committed entry must stop, not skip it.
+    /// The bytes are not exactly one command of a supported version. For a committed entry, the replica must stop
+    /// rather than skip it.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let command: Self = decode(COMMAND, bytes)?;
-        // An older broker could not read it under that version.
+        // An older broker would accept the version byte but not the command.
         let version = bytes
             .get(3)
             .map_or(0, |version| FORMAT_VERSION_RELEASED.max(*version));
         match command.least_version() > version {
             true => Err(DecodeError::Inconsistent {
-                invariant: "a command is as new as its version at most",
+                invariant: "a command exists in its format version",
             }),
             false => Ok(command),
         }
@@ -109,7 +108,7 @@ impl Command {
 }
 
 impl ClusterState {
-    /// The oldest version that a broker must read to take part. It never goes down: the log holds the commands that raised it.
+    /// The format version that every broker must support. Never decreases: the log holds the commands that raised it.
     pub const fn least_version(&self) -> u8 {
         match self.broker_configs {
             Some(_) => BROKER_CONFIGS_SINCE,
@@ -122,10 +121,7 @@ impl ClusterState {
         encode(SNAPSHOT, self.least_version(), self)
     }
 
-    /// Reads a snapshot, and checks what must be true of it.
-    ///
-    /// # Errors
-    /// Where the bytes are not a snapshot of this version, or contradict themselves.
+    /// Decodes a snapshot and checks its invariants.
     pub fn decode_snapshot(bytes: &[u8]) -> Result<Self, DecodeError> {
         let state: Self = decode(SNAPSHOT, bytes)?;
         match state.broken_invariant() {
@@ -135,7 +131,7 @@ impl ClusterState {
     }
 }
 
-/// The bytes of what a proposer is told.
+/// Encodes the result of a command for its proposer.
 pub fn encode_answer(answer: &Result<Answer, Refusal>) -> Bytes {
     let version = match answer {
         Ok(Answer::BrokerConfigsUpdated) => BROKER_CONFIGS_SINCE,
@@ -144,10 +140,7 @@ pub fn encode_answer(answer: &Result<Answer, Refusal>) -> Bytes {
     encode(ANSWER, version, answer)
 }
 
-/// Reads what a proposer is told.
-///
-/// # Errors
-/// Where the bytes are not an answer of this version.
+/// Decodes the result of a command.
 pub fn decode_answer(bytes: &[u8]) -> Result<Result<Answer, Refusal>, DecodeError> {
     decode(ANSWER, bytes)
 }

@@ -1,11 +1,10 @@
 //! The cluster's state as a pure state machine: brokers, replica ids, topics, configs, producer ids.
 //!
-//! A [`Command`] goes in, an [`Outcome`] or a [`Refusal`] comes out. It runs replicated: every replica
-//! applies the same commands in the same order, so [`ClusterState::apply`] reads nothing but the state
-//! and the command. What needs chance or a choice (a topic's id, where its replicas go) is decided by
-//! the proposer and carried in the command; [`plan`] builds such commands.
+//! [`ClusterState::apply`] takes a [`Command`] and returns an [`Outcome`] or a [`Refusal`]. Every replica applies the
+//! same commands in the same order, so it reads only the state and the command. The proposer makes every random or
+//! heuristic choice (a topic's id, its placement) and puts it in the command; [`plan`] builds such commands.
 //!
-//! This crate knows no I/O, no async, no clock and no Raft.
+//! This crate has no I/O, async, clock or Raft.
 
 mod apply;
 pub mod broker;

@@ -3,21 +3,19 @@
 //! The limits are part of the replicated state (settings of one broker would let replicas disagree about
 //! a command). Each has a ceiling that no setting exceeds.
 
-/// Most partitions of one topic, brokers and so on, in force in a cluster.
+/// The cluster's maximum counts of partitions, topics and brokers.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Most partitions of one topic.
     pub partitions_per_topic: u32,
-    /// Most partitions of all topics together.
+    /// Across all topics.
     pub partitions: u32,
-    /// Most topics.
     pub topics: u32,
-    /// Most registered brokers.
     pub brokers: u32,
 }
 
 impl Limits {
-    /// What no setting exceeds.
+    /// The upper bound of each limit.
     pub const CEILING: Self = Self {
         partitions_per_topic: 100_000,
         partitions: 1_000_000,
@@ -57,14 +55,14 @@ impl Default for Limits {
 /// The longest address or rack of a broker, in bytes.
 pub const ADDRESS_BYTES_MAX: usize = 512;
 
-/// Most disks remembered as replaced.
+/// Maximum number of replaced disks remembered.
 pub const RETIRED_DISKS_MAX: usize = 10_000;
 
 /// How many deleted topics are remembered, so that a late retry does not create one of them again.
 pub const DELETED_TOPICS_REMEMBERED: usize = 1_024;
 
-/// Most producer ids allocated by one command.
+/// Maximum number of producer ids allocated by one command.
 pub const PRODUCER_IDS_PER_BLOCK_MAX: u64 = 1_000_000;
 
-/// The first producer id that Kafka's signed 64-bit field cannot hold.
+/// The exclusive upper bound of producer ids, which must fit Kafka's signed 64-bit field.
 pub const PRODUCER_ID_END: u64 = i64::MAX as u64;

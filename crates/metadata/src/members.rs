@@ -1,8 +1,8 @@
-//! Who votes on the cluster's metadata, and who only learns it.
+//! Chooses the voters and learners of the metadata group.
 //!
-//! Three brokers vote, five where there are five, all where there are fewer than three: those with the lowest numbers
-//! that do not leave. Every other broker learns. A broker that has not come yet, but is one of the first, counts: the
-//! group was founded with it.
+//! There are five voters with five or more brokers, three with three or four; otherwise every broker votes. The voters
+//! are the lowest-numbered brokers that are not being decommissioned, and the rest are learners. An initial broker
+//! counts before it registers, because the group was founded with it.
 
 use std::collections::BTreeSet;
 
@@ -11,16 +11,14 @@ use model::{BrokerId, ReplicaId};
 use crate::broker::BrokerState;
 use crate::state::ClusterState;
 
-/// The members that the groups of the cluster's state shall have.
+/// The target membership of the cluster's state groups.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataMembers {
-    /// Those that vote.
     pub voters: BTreeSet<ReplicaId>,
-    /// Those that only learn.
     pub learners: BTreeSet<ReplicaId>,
 }
 
-/// How many of so many brokers vote.
 const fn voters_of(brokers: usize) -> usize {
     match brokers {
         0..3 => brokers,
@@ -36,18 +34,19 @@ pub fn founding_voters(initial_brokers: u32) -> Vec<ReplicaId> {
 }
 
 impl ClusterState {
-    /// The members that the metadata group shall have now; nobody before the cluster has formed. Those of `barred` do not
-    /// vote, and count for nothing: who does not vote yet and cannot be reached would be waited for.
+    /// The metadata group's target membership; empty before the cluster has formed. Replicas in `barred` neither vote
+    /// nor count towards the number of voters: promoting an unreachable learner would block.
     pub fn metadata_members(&self, barred: &BTreeSet<ReplicaId>) -> MetadataMembers {
         let founders = founding_voters(self.formed.map_or(0, |formed| formed.initial_brokers));
         let absent = self.absent_brokers().map(|broker| {
             let replica = ReplicaId::new(u64::from(broker.get()));
-            // It succeeds nobody: who waited for it would wait until it comes.
+            // An unregistered non-founder never replaces a voter: the change would block until it starts.
             (broker, replica, founders.contains(&replica))
         });
         let known = self.brokers().filter_map(|broker| {
             let may_vote = !broker.state.is_leaving() && !barred.contains(&broker.replica);
-            // One that has left and still runs hears of that in no other way, and is asked how far it is.
+            // A decommissioned broker stays a learner while reachable: only so does it learn its state, which it is
+            // queried for.
             let is_gone =
                 broker.state == BrokerState::Decommissioned && barred.contains(&broker.replica);
             (!is_gone).then_some((broker.id, broker.replica, may_vote))
@@ -62,11 +61,11 @@ impl ClusterState {
         }
     }
 
-    /// Those of the first brokers that have yet to register.
+    /// Initial brokers that have not registered yet.
     pub(crate) fn absent_brokers(&self) -> impl Iterator<Item = BrokerId> {
         let mut initial = self.formed.map_or(0, |formed| formed.initial_brokers);
         if initial == 1 && !self.brokers.is_empty() {
-            // A broker that forms a cluster alone may have any number: it comes first of all.
+            // A single-broker cluster may use any broker id; that broker registers first.
             initial = 0;
         }
         let initial = (0..initial).map(BrokerId::new);
@@ -107,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn brokers_that_have_not_come_yet_count() {
+    fn unregistered_initial_brokers_count() {
         let mut state = ClusterState::new();
         assert_eq!(members(&state), (vec![], vec![]));
         state.apply(&form(3, Limits::default())).unwrap();
@@ -117,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broker_that_has_never_come_succeeds_no_voter() {
+    fn an_unregistered_broker_never_replaces_a_voter() {
         let mut state = ClusterState::new();
         state.apply(&form(4, Limits::default())).unwrap();
         for broker in 0..3 {
@@ -130,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_barred_learns_and_leaves_no_even_number_of_voters_behind() {
+    fn barred_replicas_become_learners_and_the_voter_count_stays_odd() {
         let mut state = cluster_of(5);
         assert_eq!(members_without(&state, &[1]), (vec![0, 2, 3], vec![1, 4]));
         let leave = Command::DecommissionBroker(BrokerId::new(0));
@@ -149,13 +148,13 @@ mod tests {
     }
 
     #[test]
-    fn a_replaced_disk_votes_under_its_new_id_and_who_leaves_votes_no_more() {
+    fn a_replaced_disk_votes_under_its_new_id_and_a_decommissioned_broker_stops_voting() {
         let mut state = cluster_of(4);
         state.apply(&register(1, 10, 1)).unwrap();
         assert_eq!(members(&state), (vec![0, 2, 4], vec![3]));
         let leave = Command::DecommissionBroker(BrokerId::new(0));
         state.apply(&leave).unwrap();
-        // It bore nothing: it has left at once. As long as it runs it is told so.
+        // It hosted no replicas, so it is decommissioned at once. It stays a learner while it runs.
         assert_eq!(members(&state), (vec![2, 3, 4], vec![0]));
         assert_eq!(members_without(&state, &[0]), (vec![2, 3, 4], vec![]));
     }

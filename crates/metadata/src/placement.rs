@@ -1,11 +1,9 @@
-//! Where the replicas of new partitions go: spread over racks, then over the least loaded brokers.
+//! Places the replicas of new partitions: across racks, then on the least loaded brokers.
 //!
-//! A greedy choice: each partition's first replica, the preferred leader, goes to the broker with the
-//! fewest preferred leaders; each further one to a rack that does not hold the partition yet, where
-//! there is one, and there to the broker with the fewest replicas. Brokers to be avoided (they drain, or
-//! whoever calls cannot reach them) come last of all. Among equals each topic draws lots of its own: topics that
-//! several brokers create at the same time do not all go to the same ones. Pure: the same input gives the same
-//! placement.
+//! The algorithm is greedy and deterministic. The first replica, the preferred leader, goes to the broker with the
+//! fewest preferred leaderships. Each further one goes to a rack that lacks the partition, if any, and there to the
+//! broker with the fewest replicas. Avoided brokers (draining, or unreachable from the caller) come last. A hash of the
+//! topic id breaks ties, so topics created concurrently on several brokers do not all pick the same ones.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -16,32 +14,32 @@ use crate::replication_factor::ReplicationFactor;
 use crate::state::ClusterState;
 use crate::topic::Placement;
 
-/// A broker that may receive replicas, with what it already bears.
+/// A broker that may receive replicas, with its current load.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidate {
-    /// Its replica id.
     pub replica: ReplicaId,
-    /// Whether it is taken only where there are not enough others.
+    /// Chosen only if there are too few other candidates.
     pub is_avoided: bool,
-    /// Its rack; brokers without one are each a rack of their own.
+    /// A broker without a rack counts as its own rack.
     pub rack: Option<String>,
-    /// How many partitions prefer it as their leader.
+    /// Number of partitions with this preferred leader.
     pub leaders: u64,
-    /// How many replicas it bears.
     pub replicas: u64,
 }
 
-/// What a proposer knows beside the state.
+/// Placement inputs that are not in the replicated state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Circumstances {
-    /// Brokers that are taken only where there are not enough others.
+    /// Brokers to choose only if there are too few others.
     pub avoid: BTreeSet<BrokerId>,
-    /// What was placed and proposed, and does not show in the state yet.
+    /// Placements that are proposed but not yet applied.
     pub coming: Vec<Placement>,
 }
 
 impl ClusterState {
-    /// Every broker that stays, with what it bears. Those that drain, or are in `avoid`, are to be avoided.
+    /// Lists the brokers that are not being decommissioned, with their load. Marks those draining or in `avoid` as
+    /// avoided.
     pub fn placement_candidates(&self, avoid: &BTreeSet<BrokerId>) -> Vec<Candidate> {
         let mut candidates: Vec<Candidate> = self
             .brokers()
@@ -62,7 +60,7 @@ impl ClusterState {
     }
 }
 
-/// Adds a partition to what the candidates, which are sorted by replica, bear.
+/// Adds a partition to the load of `candidates`, which must be sorted by replica id.
 pub(crate) fn bear(candidates: &mut [Candidate], replicas: &[ReplicaId]) {
     for (place, replica) in replicas.iter().enumerate() {
         let found = candidates.binary_search_by_key(replica, |c| c.replica);
@@ -104,7 +102,7 @@ fn place_one(topic: TopicId, candidates: &mut [Candidate], wanted: usize) -> Pla
                     .filter(|other| other.rack.is_some() && other.rack == candidate.rack)
                     .count();
                 let leaders = if leads { candidate.leaders } else { 0 };
-                // Among equals a follower goes where most leaders are: the next leader goes elsewhere.
+                // On a tie, put the follower on the broker with the most leaders, since the next leader goes elsewhere.
                 let follows = Reverse(if leads { 0 } else { candidate.leaders });
                 (
                     candidate.is_avoided,

@@ -1,6 +1,5 @@
-//! Builds commands from what a user asks for, on the proposer's own copy of the state: names become
-//! ids, partitions are placed, and most mistakes are refused before anything is proposed. The state may
-//! change before the command is applied, so `apply` checks again.
+//! Builds commands from user requests, using the proposer's copy of the state: resolves names, places partitions and
+//! refuses most errors early. The state may change before the command is applied, so `apply` validates again.
 
 mod accept_loss;
 mod reassignment;
@@ -20,36 +19,32 @@ use crate::replication_factor::ReplicationFactor;
 use crate::state::ClusterState;
 use crate::topic::Placement;
 
-/// The replicas of a topic that does not say how many, where there are brokers enough.
+/// The default replication factor, given enough brokers.
 pub const REPLICATION_FACTOR_DEFAULT: u16 = 3;
 
-/// A topic as a user asks for it.
+/// A request to create a topic.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewTopic {
-    /// Its name.
     pub name: TopicName,
-    /// How many partitions it has.
     pub partitions: u32,
-    /// How many replicas each has; `None` = 3, or the number of brokers if that is smaller, those of the first that have
-    /// yet to register included.
+    /// Defaults to the smaller of 3 and the number of brokers, including unregistered initial brokers.
     pub replication_factor: Option<u16>,
-    /// Which brokers hold each partition, the one that is preferred to lead first; `None`: as spreads them best. It says how
-    /// many partitions and replicas there are, too.
+    /// Explicit brokers for each partition, preferred leader first. Overrides `partitions` and `replication_factor`.
+    /// `None` places automatically.
     pub placement: Option<Vec<Vec<BrokerId>>>,
-    /// The configs it overrides.
     pub configs: BTreeMap<String, String>,
 }
 
-/// The command that creates a topic, and what its user should know.
+/// The command that creates a topic, and a warning for the user.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicPlan {
-    /// Propose this.
     pub command: Command,
-    /// Tell the user this.
     pub warning: Option<TopicWarning>,
 }
 
-/// What a user may not expect of a topic.
+/// A property of a topic that may surprise the user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TopicWarning {
     /// Two replicas: both are needed, so the topic survives no failure.
@@ -57,7 +52,7 @@ pub enum TopicWarning {
 }
 
 impl TopicWarning {
-    /// What is to be said of so many replicas. One is a choice that everybody understands; two look safer than they are.
+    /// The warning for a replica count. One replica is an obvious risk; two look safer than they are.
     pub const fn of_replicas(replicas: usize) -> Option<Self> {
         match replicas {
             2 => Some(Self::SurvivesNoFailure),
@@ -77,10 +72,7 @@ impl fmt::Display for TopicWarning {
 }
 
 impl ClusterState {
-    /// Places a new topic under the id drawn for it, by what else is known.
-    ///
-    /// # Errors
-    /// The [`Refusal`] that the command would meet.
+    /// Validates and places a new topic. Fails with the refusal that applying the command would return.
     pub fn plan_topic(
         &self,
         known: &Circumstances,
@@ -111,10 +103,7 @@ impl ClusterState {
         })
     }
 
-    /// Places the partitions that a topic lacks to have `total` of them, by what else is known, or by hand.
-    ///
-    /// # Errors
-    /// The [`Refusal`] that the command would meet.
+    /// Places the partitions that grow a topic to `total`, automatically or as given in `by_hand`.
     pub fn plan_partitions(
         &self,
         known: &Circumstances,
@@ -152,19 +141,13 @@ impl ClusterState {
         }))
     }
 
-    /// Deletes the topic that has this name now.
-    ///
-    /// # Errors
-    /// [`Refusal::UnknownTopic`].
+    /// Builds the command that deletes the current topic of this name.
     pub fn plan_deletion(&self, name: &TopicName) -> Result<Command, Refusal> {
         Ok(Command::DeleteTopic(self.require_topic(name)?.id()))
     }
 
-    /// The first brokers register one after the other once the cluster has formed. Those that have yet to count: a topic
-    /// keeps the number of replicas that it is created with.
-    ///
-    /// # Errors
-    /// [`Refusal`], where a topic cannot have so many.
+    /// Validates the replication factor or picks the default. Initial brokers count before they register, because a
+    /// topic keeps the factor it is created with.
     pub fn resolve_replication_factor(
         &self,
         wanted: Option<u16>,
@@ -189,7 +172,7 @@ impl ClusterState {
         Ok(factor)
     }
 
-    /// Takes the replicas of the brokers that a user has named.
+    /// Resolves and validates an explicit placement.
     fn place_by_hand(
         &self,
         first: u32,

@@ -1,4 +1,4 @@
-//! What may be asked of the cluster's state.
+//! Queries on the cluster state.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ impl ClusterState {
         self.formed.map(|formed| formed.cluster)
     }
 
-    /// How many brokers have formed the cluster; 0 before that.
+    /// The number of initial brokers; 0 before the cluster is formed.
     pub fn initial_brokers(&self) -> u32 {
         self.formed.map_or(0, |formed| formed.initial_brokers)
     }
@@ -36,7 +36,7 @@ impl ClusterState {
         self.brokers.get(&id)
     }
 
-    /// The broker that bears a replica id; `None` once its disk has been replaced.
+    /// The broker with this replica id; `None` once its disk has been replaced.
     pub fn broker_of_replica(&self, replica: ReplicaId) -> Option<&Broker> {
         self.brokers().find(|broker| broker.replica == replica)
     }
@@ -46,7 +46,7 @@ impl ClusterState {
         self.topics.get(&id)
     }
 
-    /// Whether a topic existed and was deleted, as far as that is remembered.
+    /// Whether the topic is among the recently deleted ones.
     pub fn was_deleted(&self, id: TopicId) -> bool {
         self.deleted_topics.contains(&id)
     }
@@ -56,10 +56,7 @@ impl ClusterState {
         self.topics.get(self.topics_by_name.get(name)?)
     }
 
-    /// The topic of this name, or the refusal that says there is none.
-    ///
-    /// # Errors
-    /// [`Refusal::UnknownTopic`].
+    /// Looks up a topic by name, or returns [`Refusal::UnknownTopic`].
     pub fn require_topic(&self, name: &TopicName) -> Result<&Arc<Topic>, Refusal> {
         self.topic_named(name)
             .ok_or_else(|| Refusal::UnknownTopic { name: name.clone() })
@@ -82,7 +79,7 @@ impl ClusterState {
         self.partitions_total
     }
 
-    /// The partitions that `replica` belongs to, for good or until a move is completed, by topic name.
+    /// The partitions that `replica` belongs to, including those it is being removed from, sorted by topic name.
     pub fn partitions_on(
         &self,
         replica: ReplicaId,

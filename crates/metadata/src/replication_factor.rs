@@ -1,4 +1,4 @@
-//! How many replicas a partition has, and what their quorum is.
+//! The replication factor and its quorum.
 
 use std::fmt;
 use std::num::NonZeroU16;

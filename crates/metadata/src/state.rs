@@ -1,4 +1,4 @@
-//! The cluster's state and what must stay true of it.
+//! The cluster state and its invariants.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -10,25 +10,23 @@ use crate::limits::Limits;
 use crate::topic::Topic;
 
 /// The identity and limits of a formed cluster.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Formed {
-    /// The cluster's id.
     pub cluster: ClusterId,
-    /// N: brokers 0..N-1 formed the cluster; their first disks bear the replica ids 0..N-1.
+    /// N: brokers 0..N-1 formed the cluster; their first disks have the replica ids 0..N-1.
     pub initial_brokers: u32,
-    /// The limits in force.
     pub limits: Limits,
 }
 
-/// What every broker knows of the cluster. Changed by [`ClusterState::apply`] alone; cheap to clone per
-/// topic (topics are shared).
+/// The replicated cluster metadata. Only [`ClusterState::apply`] changes it. Clones share their topics.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterState {
     pub(crate) formed: Option<Formed>,
     pub(crate) brokers: BTreeMap<BrokerId, Broker>,
-    /// Disks that another one has taken the place of, with the broker whose they were.
+    /// Replaced disks and the brokers they belonged to.
     pub(crate) replaced_disks: BTreeMap<DiskId, BrokerId>,
-    /// The next replica id that is neither issued nor set aside for an initial broker's first disk.
+    /// The next replica id that is neither issued nor reserved for an initial broker's first disk.
     pub(crate) next_replica: u64,
     pub(crate) topics: BTreeMap<TopicId, Arc<Topic>>,
     /// Derived from `topics`.
@@ -38,7 +36,7 @@ pub struct ClusterState {
     /// The topics deleted last, oldest first.
     pub(crate) deleted_topics: VecDeque<TopicId>,
     pub(crate) next_producer: u64,
-    /// By broker, the defaults of all under `None`. Absent until the first is set.
+    /// Configs by broker, with the cluster-wide defaults under `None`. Absent until the first update.
     pub(crate) broker_configs: Option<BTreeMap<Option<BrokerId>, BTreeMap<String, String>>>,
 }
 
@@ -61,17 +59,17 @@ impl ClusterState {
         Some(topic)
     }
 
-    /// The first invariant that does not hold, named; `None` for a sound state. Checked after every
-    /// command in debug builds, and on every snapshot that is read.
+    /// Describes the first violated invariant, if any. Runs after every command in debug builds and on every decoded
+    /// snapshot.
     pub fn broken_invariant(&self) -> Option<&'static str> {
         let Some(formed) = self.formed else {
             let untouched = *self == Self::default();
-            return (!untouched).then_some("a cluster that is not formed knows nothing");
+            return (!untouched).then_some("the state is empty before the cluster is formed");
         };
         let checks = [
             (
                 self.replicas_issued_once(formed),
-                "each broker bears a replica id of its own that has been issued",
+                "each broker has a unique, issued replica id",
             ),
             (
                 self.disks_belong_to_one_broker(),
@@ -95,7 +93,7 @@ impl ClusterState {
             ),
             (
                 self.leavers_are_empty(),
-                "a decommissioned broker bears nothing",
+                "a decommissioned broker hosts no replicas",
             ),
             (
                 !self

@@ -1,4 +1,4 @@
-//! Random tests that can be had again: the seed is printed, and may be given as STRAND_TEST_SEED.
+//! Reproducible random tests: the seed is printed and can be set with STRAND_TEST_SEED.
 
 use proptest::test_runner::{Config, RngSeed};
 use rand::rngs::StdRng;
@@ -9,7 +9,7 @@ pub(crate) fn seeded() -> StdRng {
     StdRng::seed_from_u64(seed())
 }
 
-/// The same for property tests; the seed stands in for a file of failures.
+/// A seeded proptest config. The seed replaces the regression file.
 pub(crate) fn seeded_properties() -> Config {
     Config {
         rng_seed: RngSeed::Fixed(seed()),

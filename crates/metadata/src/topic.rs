@@ -1,4 +1,4 @@
-//! A topic: its identity, where its partitions are, its configs.
+//! A topic: its identity, partition assignments and configs.
 
 use std::collections::BTreeMap;
 
@@ -9,30 +9,30 @@ use crate::doubt::Doubt;
 use crate::refusal::Refusal;
 use crate::replication_factor::ReplicationFactor;
 
-/// Where a proposer wants a partition's replicas. The first is the one preferred to lead.
+/// The proposed replicas of a partition. The first is the preferred leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Placement {
     /// The partition's replicas, each once.
     pub replicas: Vec<ReplicaId>,
 }
 
-/// Where one partition's replicas are.
+/// A partition's replica assignment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Partition {
-    /// Where they shall be, each once; the first is the one preferred to lead.
+    /// The distinct target replicas. The first is the preferred leader.
     pub replicas: Vec<ReplicaId>,
-    /// Those that shall go, and stay until the move to `replicas` is completed.
+    /// Replicas that remain members only until the move to `replicas` completes.
     pub removing: Vec<ReplicaId>,
     /// Counts the changes of `replicas` since the topic was created.
     pub epoch: u64,
-    /// The epoch whose move was completed last.
+    /// The epoch of the last completed move.
     pub settled_epoch: u64,
-    /// Where they were at the settled epoch; empty unless they move.
+    /// The replicas at the settled epoch; empty unless a move is in progress.
     pub moved_from: Vec<ReplicaId>,
-    /// About how many replicas a broker had when the partition was created. All replicas beat at the pace that follows
-    /// from it: they must agree on how long a silence means that a leader is gone.
+    /// Approximate replicas per broker when the partition was created. It determines the heartbeat interval, so that
+    /// all replicas agree on the election timeout.
     pub neighbours: u64,
-    /// The replicas that may have forgotten what they acknowledged, ascending.
+    /// The replicas that may have lost acknowledged records, sorted by replica id.
     pub doubts: Vec<Doubt>,
 }
 
@@ -46,24 +46,24 @@ impl Partition {
         }
     }
 
-    /// Whether its replicas are not yet where they shall be.
+    /// Whether a move is in progress.
     pub fn is_moving(&self) -> bool {
         self.settled_epoch < self.epoch
     }
 
-    /// Whether a replica belongs to it, for good or until the move is completed. Files of any other are deleted.
+    /// Whether `replica` is a target or still being removed. Any other replica deletes its files.
     pub fn holds(&self, replica: ReplicaId) -> bool {
         self.replicas.contains(&replica) || self.removing.contains(&replica)
     }
 
-    /// The replicas that come in a move that is under way.
+    /// The replicas that the current move adds.
     pub fn adding(&self) -> impl Iterator<Item = ReplicaId> {
         let new = |replica: &ReplicaId| self.is_moving() && !self.moved_from.contains(replica);
         self.replicas.iter().copied().filter(new)
     }
 
-    /// The first members of its group; empty once a move was completed. A replica among them without files has never
-    /// had any, and founds the group with them; any other waits until the group's leader comes to it.
+    /// The group's initial members; empty once a move has completed. A listed replica without files never had any and
+    /// founds the group with the others. Any other replica waits for the leader to contact it.
     pub fn founders(&self) -> &[ReplicaId] {
         match (self.epoch, self.settled_epoch) {
             (0, _) => &self.replicas,
@@ -90,7 +90,7 @@ impl Partition {
         self.forget_doubts_of_others();
     }
 
-    /// Ends the move, whose members the group has.
+    /// Completes the move once the group has its target membership.
     pub(crate) fn settle(&mut self) {
         self.removing.clear();
         self.moved_from.clear();
@@ -118,12 +118,12 @@ pub struct Topic {
     replication_factor: ReplicationFactor,
     partitions: Vec<Partition>,
     overrides: BTreeMap<String, String>,
-    /// What `overrides` mean: derived, never stored.
+    /// Parsed from `overrides`; never stored.
     config: TopicConfig,
 }
 
 impl Topic {
-    /// A topic whose overrides have been read and compared with its quorum.
+    /// Creates a topic, validating its overrides against its quorum.
     pub(crate) fn new(
         id: TopicId,
         name: TopicName,
@@ -158,19 +158,16 @@ impl Topic {
         )
     }
 
-    /// Adds partitions behind the last one.
     pub(crate) fn add_partitions(&mut self, added: &[Placement], neighbours: u64) {
         let added = added.iter();
         self.partitions
             .extend(added.map(|placement| Partition::new(placement, neighbours)));
     }
 
-    /// All partitions, to be changed.
     pub(crate) fn partitions_mut(&mut self) -> impl Iterator<Item = &mut Partition> {
         self.partitions.iter_mut()
     }
 
-    /// One partition, to be changed.
     pub(crate) fn partition_mut(&mut self, index: PartitionIndex) -> Option<&mut Partition> {
         self.partitions.get_mut(usize::try_from(index.get()).ok()?)
     }
@@ -217,10 +214,6 @@ impl Topic {
         self.partitions.get(usize::try_from(index.get()).ok()?)
     }
 
-    /// One partition.
-    ///
-    /// # Errors
-    /// [`Refusal::UnknownPartition`].
     pub(crate) fn require_partition(&self, index: PartitionIndex) -> Result<&Partition, Refusal> {
         self.partition(index)
             .ok_or_else(|| Refusal::UnknownPartition {
@@ -235,7 +228,7 @@ impl Topic {
         &self.overrides
     }
 
-    /// What the configs mean.
+    /// The parsed configs.
     pub fn config(&self) -> &TopicConfig {
         &self.config
     }

@@ -1,4 +1,4 @@
-//! Hands out a block of producer ids.
+//! Allocates a block of producer ids.
 
 use model::ProducerId;
 
@@ -33,7 +33,7 @@ impl ClusterState {
         }
         let first = ProducerId::new(self.next_producer);
         self.next_producer += count;
-        // Nobody but the proposer acts upon it.
+        // No effects: only the proposer uses the block.
         Ok(Outcome::unchanged(Answer::ProducerIds { first, count }))
     }
 }

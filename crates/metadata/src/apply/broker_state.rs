@@ -1,4 +1,4 @@
-//! Drains brokers, takes that back, and lets brokers go for good.
+//! Drains, undrains and decommissions brokers.
 
 use model::{BrokerId, ReplicaId};
 
@@ -9,7 +9,7 @@ use crate::refusal::Refusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
-    /// A drain asked for at a start that is over by now is over, too: the broker is left as it is.
+    /// Ignores the command if the broker has restarted since the drain was requested.
     pub(super) fn drain_broker(&mut self, command: DrainBroker) -> Result<Outcome, Refusal> {
         self.formed()?;
         let DrainBroker {
@@ -22,7 +22,7 @@ impl ClusterState {
                 state: known.state,
             }));
         }
-        // A counter ahead of the known one would outlast the next start.
+        // A counter above the registered one would keep the drain past the next restart.
         let start_counter = known.start_counter;
         Ok(self.set_broker_state(broker, BrokerState::Draining { start_counter }))
     }
@@ -73,7 +73,7 @@ impl ClusterState {
         }
     }
 
-    /// Marks the leaving brokers that bear nothing any more as gone.
+    /// Marks decommissioning brokers that host no replicas as decommissioned.
     pub(super) fn release_empty_brokers(&mut self) {
         let leaving = |broker: &&Broker| broker.state == BrokerState::Decommissioning;
         let leaving: Vec<(BrokerId, ReplicaId)> = self
@@ -99,7 +99,6 @@ impl ClusterState {
         }
     }
 
-    /// The broker, or the refusal that says there is none.
     pub(crate) fn require_broker(&self, broker: BrokerId) -> Result<&Broker, Refusal> {
         self.broker(broker).ok_or(Refusal::UnknownBroker { broker })
     }

@@ -1,4 +1,4 @@
-//! Checks what a proposer has placed: counts against the limits, replicas against the brokers.
+//! Validates a proposed placement: counts against the limits, replicas against the brokers.
 
 use model::ReplicaId;
 
@@ -34,7 +34,6 @@ impl ClusterState {
         Ok(())
     }
 
-    /// Checks that there are brokers enough for so many replicas.
     pub(crate) fn check_replication_factor(
         &self,
         wanted: ReplicationFactor,
@@ -48,8 +47,7 @@ impl ClusterState {
         Ok(())
     }
 
-    /// Checks that each partition, counted from `first`, has `wanted` different replicas that brokers
-    /// bear.
+    /// Checks that each partition, numbered from `first`, has `wanted` distinct replicas on registered brokers.
     pub(crate) fn check_placement(
         &self,
         first: u32,
@@ -62,7 +60,7 @@ impl ClusterState {
         Ok(())
     }
 
-    /// Checks the replicas of one partition, which has `current` ones: those may stay where they are.
+    /// Checks one partition's replicas. Those in `current` may remain on a decommissioning broker.
     pub(super) fn check_replicas(
         &self,
         partition: u32,

@@ -1,4 +1,4 @@
-//! Notes that groups have the members that their partitions shall have.
+//! Records that Raft groups have reached their target membership.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::refusal::Refusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
-    /// A move that was superseded, or whose topic is gone, is no error: its leader goes on with what is wanted now.
+    /// Skips moves that are superseded or whose topic is deleted: the leader continues with the current target.
     pub(super) fn complete_moves(&mut self, command: &CompleteMoves) -> Result<Outcome, Refusal> {
         self.formed()?;
         let mut by_topic: BTreeMap<TopicId, Vec<&CompletedMove>> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Tells which partitions a replica has nothing to do with any more.
+//! Reports which partitions a replica no longer belongs to.
 
 use crate::command::{ConfirmRemoved, PartitionPlace};
 use crate::outcome::{Answer, Outcome};
@@ -6,8 +6,7 @@ use crate::refusal::Refusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
-    /// A question that goes through the log, so that its answer is as new as the question: whoever is about to delete
-    /// files must not act upon what was true a while ago.
+    /// A read that goes through the log to be linearizable: the caller deletes files and must not act on stale state.
     pub(super) fn confirm_removed(&self, command: &ConfirmRemoved) -> Result<Outcome, Refusal> {
         self.formed()?;
         let is_gone = |place: &&PartitionPlace| {

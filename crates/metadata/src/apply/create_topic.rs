@@ -46,14 +46,14 @@ impl ClusterState {
         ))
     }
 
-    /// About how many replicas each broker will have with so many partitions more, as if all had this many replicas.
+    /// Estimates the replicas per broker after adding `added` partitions, assuming all have this replication factor.
     pub(super) fn neighbours(&self, added: usize, replication_factor: ReplicationFactor) -> u64 {
         let partitions = self.partitions_total.saturating_add(added as u64);
         let replicas = partitions.saturating_mul(u64::from(replication_factor.get()));
         replicas.div_ceil(self.brokers.len().max(1) as u64)
     }
 
-    /// Checks that a topic of this name and size fits.
+    /// Checks that the name is free and the topic is within the limits.
     pub(crate) fn check_new_topic(
         &self,
         formed: Formed,
@@ -73,7 +73,6 @@ impl ClusterState {
         self.check_partition_count(formed, 0, partitions)
     }
 
-    /// The topic of this id, or the refusal that says there is none.
     pub(super) fn require_topic_id(&self, id: TopicId) -> Result<&Topic, Refusal> {
         let topic = self.topics.get(&id);
         topic

@@ -8,8 +8,8 @@ use crate::refusal::Refusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
-    /// A topic that does not exist is no error: a retry cannot be told from a mistake, and whoever names
-    /// a topic has looked up its id before ([`ClusterState::plan_deletion`]).
+    /// A missing topic is not an error: a retry looks the same as a wrong id, and the proposer has already resolved the
+    /// name ([`ClusterState::plan_deletion`]).
     pub(super) fn delete_topic(&mut self, id: TopicId) -> Result<Outcome, Refusal> {
         self.formed()?;
         let Some(topic) = self.remove_topic(id) else {

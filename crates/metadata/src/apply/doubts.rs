@@ -1,4 +1,4 @@
-//! Notes which replicas may have forgotten what they acknowledged, and whose loss is accepted.
+//! Records which replicas may have lost acknowledged records, and which losses are accepted.
 
 use std::collections::BTreeMap;
 
@@ -11,17 +11,17 @@ use crate::refusal::Refusal;
 use crate::state::ClusterState;
 use crate::topic::Partition;
 
-/// What happens to the doubt of one replica about one partition.
+/// A transition of one replica's doubt for one partition.
 #[derive(Clone, Copy, Debug)]
 enum Change {
     Arisen(u64),
-    /// Whether with a loss, where that was accepted.
+    /// `true` if records were lost. Counts only if the loss was accepted.
     Ended(bool),
     Accepted(u64),
 }
 
 impl ClusterState {
-    /// What is told of partitions that are gone, or that the replica does not hold, is passed over.
+    /// Skips partitions that are deleted or that the replica does not belong to.
     pub(super) fn note_doubts(&mut self, command: &NoteDoubts) -> Result<Outcome, Refusal> {
         self.formed()?;
         let replica = command.replica;
@@ -50,7 +50,7 @@ impl ClusterState {
         Ok(Outcome { answer, effects })
     }
 
-    /// Doubts that have ended since, or that are others by now, stay as they are.
+    /// Skips doubts that have ended or been superseded.
     pub(super) fn accept_loss(&mut self, command: &AcceptLoss) -> Result<Outcome, Refusal> {
         self.formed()?;
         let topic = self.require_topic_id(command.topic)?.id();
@@ -89,7 +89,7 @@ impl ClusterState {
     }
 }
 
-/// Whether anything has changed.
+/// Returns whether the partition changed.
 fn change_doubt(partition: &mut Partition, replica: ReplicaId, change: Change) -> bool {
     let known = partition.doubt_of(replica);
     let known = known.map(|known| (known.since, known.state));

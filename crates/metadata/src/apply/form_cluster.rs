@@ -1,4 +1,4 @@
-//! Gives the cluster its identity, and changes its limits.
+//! Sets the cluster's identity and limits.
 
 use crate::command::FormCluster;
 use crate::limits::Limits;
@@ -32,12 +32,12 @@ impl ClusterState {
             initial_brokers: command.initial_brokers,
             limits: command.limits,
         });
-        // 0..N-1 are set aside for the first disks, whichever of them comes first.
+        // Ids 0..N-1 are reserved for the initial disks, in whatever order they register.
         self.next_replica = u64::from(command.initial_brokers);
         Ok(Outcome::changed(answer, Effect::ClusterFormed))
     }
 
-    /// Limits may fall below what exists: then nothing more fits, and nothing is taken away.
+    /// A limit may drop below current usage: that blocks additions and removes nothing.
     pub(super) fn set_limits(&mut self, limits: Limits) -> Result<Outcome, Refusal> {
         let formed = self.formed()?;
         check_limits(&limits)?;

@@ -1,4 +1,4 @@
-//! Wants partitions elsewhere.
+//! Sets the target replicas of partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -48,7 +48,7 @@ impl ClusterState {
         Ok(outcome)
     }
 
-    /// The topic after its moves, and how many of them change anything.
+    /// Returns the reassigned topic and the number of partitions that changed.
     fn reassigned(&self, topic: &Topic, moves: &[&Reassignment]) -> Result<(Topic, u64), Refusal> {
         let factor = factor_after(topic, moves);
         self.check_replication_factor(factor)?;
@@ -91,12 +91,12 @@ impl ClusterState {
     }
 }
 
-/// Whether the partition is where the command wants it, one epoch behind the one it was built upon.
+/// Whether the partition has the command's replicas, at the epoch after the command's.
 fn was_applied(current: &Partition, wanted: &Reassignment) -> bool {
     current.replicas == wanted.replicas && wanted.epoch.checked_add(1) == Some(current.epoch)
 }
 
-/// The replication factor after the moves: another one only where they give all partitions the same.
+/// The replication factor changes only if the moves give every partition the same replica count.
 fn factor_after(topic: &Topic, moves: &[&Reassignment]) -> ReplicationFactor {
     let counts: BTreeSet<usize> = moves.iter().map(|wanted| wanted.replicas.len()).collect();
     let only = match counts.first() {

@@ -1,8 +1,7 @@
-//! Registers a broker that has started, and issues its replica id.
+//! Registers a started broker and issues its replica id.
 //!
-//! The first disk of an initial broker bears the broker's own number as its replica id. Every other disk
-//! gets the next one, never issued before: a disk that has lost its log must not vote as the one that
-//! had it.
+//! The first disk of an initial broker uses the broker id as its replica id. Every other disk gets a fresh id: a disk
+//! without the log must not vote under the id of the disk that had it.
 
 use model::{BrokerId, DiskEpoch, DiskId, ReplicaId};
 
@@ -69,10 +68,10 @@ impl ClusterState {
         Ok(outcome)
     }
 
-    /// Whether a broker may take part on this disk, at this start of it: the start counter and the epoch.
+    /// Checks that a broker may run on this disk with this start counter and epoch.
     ///
     /// # Errors
-    /// [`Refusal`]: the disk was replaced, is another broker's, is an older copy of itself, or its broker has left.
+    /// The disk was replaced, belongs to another broker or is an older copy, or the broker is decommissioned.
     pub fn judge_disk(
         &self,
         broker: BrokerId,
@@ -111,10 +110,10 @@ impl ClusterState {
         }
     }
 
-    /// Whether another broker may speak as a replica, as far as is known here, which may be old.
+    /// Checks that a peer may act as `replica`, against the local state, which may be stale.
     ///
     /// # Errors
-    /// [`Refusal`], as of [`ClusterState::judge_disk`].
+    /// As for [`ClusterState::judge_disk`].
     pub fn judge_peer(
         &self,
         broker: BrokerId,
@@ -124,14 +123,14 @@ impl ClusterState {
     ) -> Result<(), Refusal> {
         let judged = self.judge_disk(broker, disk, start);
         match (judged, self.brokers.get(&broker)) {
-            // It has left and runs on: it may hear of that.
+            // Decommissioned but still running: it stays connected so that it learns its state.
             (Err(Refusal::IsLeaving { .. }), Some(known))
                 if (known.start_counter, known.epoch) == start =>
             {
                 Ok(())
             }
-            // A disk that comes after the known one is registered before it speaks as a replica, and has a newer one;
-            // perhaps that is not known here yet.
+            // A replacement disk registers before it acts as a replica and gets a higher replica id. The local state
+            // may not show that registration yet.
             (Ok(()), Some(known)) if known.disk != disk && replica <= known.replica => {
                 Err(Refusal::DiskWasReplaced { disk, broker })
             }
@@ -141,7 +140,7 @@ impl ClusterState {
 
     fn check_room_for_broker(&self, broker: BrokerId, formed: Formed) -> Result<(), Refusal> {
         let limit = formed.limits.brokers;
-        // Room is kept for the initial brokers that have not come yet.
+        // Slots are reserved for initial brokers that have not registered yet.
         let initial = |id: BrokerId| id.get() < formed.initial_brokers;
         let others = self.brokers.keys().filter(|id| !initial(**id)).count() as u64;
         let taken = others + u64::from(formed.initial_brokers);
@@ -160,8 +159,7 @@ impl ClusterState {
         Ok(())
     }
 
-    /// An empty disk of an initial broker is another one than that with which the cluster has formed, which may have
-    /// voted.
+    /// An initial broker with an empty disk gets a fresh id: the disk that formed the cluster may have voted.
     fn first_replica(&mut self, command: &RegisterBroker, formed: Formed) -> ReplicaId {
         let initial = ReplicaId::new(u64::from(command.broker.get()));
         if command.broker.get() < formed.initial_brokers && command.bears == Some(initial) {
@@ -178,7 +176,7 @@ impl ClusterState {
     }
 }
 
-/// A start ends a drain that was asked for before it; a new disk makes a broker that had left a new one.
+/// A restart ends an earlier drain. A new disk makes a decommissioned broker active again.
 fn state_after(known: Option<&Broker>, command: &RegisterBroker) -> BrokerState {
     match known.map(|known| (known.state, known.disk == command.disk)) {
         None => BrokerState::Active,

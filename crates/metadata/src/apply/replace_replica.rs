@@ -1,4 +1,4 @@
-//! Puts a new disk's replica in the place of the one that is lost, wherever that was.
+//! Replaces a lost disk's replica with the new disk's in every partition.
 
 use model::{ReplicaId, TopicId};
 
@@ -7,8 +7,8 @@ use crate::state::ClusterState;
 use crate::topic::Topic;
 
 impl ClusterState {
-    /// Each partition that shall have `old` shall have `new` in its place; `old` is removed like any other. Where `old`
-    /// was to go anyway, it still is.
+    /// Substitutes `new` for `old` in each partition's target replicas; an ordinary move then removes `old`. Partitions
+    /// that are already removing `old` do not change.
     pub(super) fn replace_replica(&mut self, old: ReplicaId, new: ReplicaId) -> Vec<Effect> {
         let holds = |topic: &Topic| {
             let mut partitions = topic.partitions().iter();

@@ -66,7 +66,7 @@ pub(crate) fn register_as(broker: u32, disk: u8, start_counter: u64, epoch: Disk
     })
 }
 
-/// A formed cluster whose initial brokers are all there, each on the disk of its own number.
+/// A formed cluster with all initial brokers registered, each on the disk with its number.
 pub(crate) fn cluster_with(brokers: u8, limits: Limits) -> ClusterState {
     let mut state = ClusterState::new();
     state.apply(&form(u32::from(brokers), limits)).unwrap();
@@ -115,7 +115,7 @@ fn refused(state: &mut ClusterState, command: &Command) -> Refusal {
     refusal
 }
 
-/// Applies a command that must be known already, and checks that nothing has changed.
+/// Repeats a command and checks that the state is unchanged.
 fn repeated(state: &mut ClusterState, command: &Command) -> Answer {
     let before = state.clone();
     let outcome = state.apply(command).unwrap();

@@ -1,4 +1,4 @@
-//! Sets and removes the configs that brokers have while they run.
+//! Sets and removes dynamic broker configs.
 
 use model::BrokerId;
 
@@ -8,7 +8,7 @@ use crate::refusal::Refusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
-    /// A config as it is set for one broker, or with `None` as the default of all.
+    /// The value set for one broker, or the cluster-wide default if `broker` is `None`.
     pub fn broker_config(&self, broker: Option<BrokerId>, name: &str) -> Option<&str> {
         Some(self.broker_configs.as_ref()?.get(&broker)?.get(name)?)
     }
@@ -43,7 +43,7 @@ mod tests {
     use crate::{Command, Limits};
 
     #[test]
-    fn version_7_is_written_from_the_first_config_on_and_for_good() {
+    fn version_7_is_written_permanently_once_a_config_is_set() {
         let update = |set: &[(&str, &str)], remove: &[&str]| {
             Command::UpdateBrokerConfigs(UpdateBrokerConfigs {
                 broker: None,

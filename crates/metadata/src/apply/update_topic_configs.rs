@@ -24,7 +24,7 @@ impl ClusterState {
             overrides.remove(name);
         }
         let set = command.set.clone();
-        // Before they are merged, so that one broken override does not hide which one was asked for.
+        // Validate before merging, so that the error names a config from this command.
         TopicConfig::from_overrides(&set)?;
         overrides.extend(set);
         let answer = Answer::ConfigsUpdated {

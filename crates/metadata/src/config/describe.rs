@@ -1,4 +1,4 @@
-//! Tells users every config of a topic: its value, where it comes from, what it does.
+//! Describes a topic's configs for users: value, source and effect.
 
 use std::collections::BTreeMap;
 
@@ -6,21 +6,17 @@ use super::table::{ConfigKind, ConfigRow, TOPIC_CONFIGS};
 use crate::ReplicationFactor;
 
 /// One config of one topic, for users.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigDescription {
-    /// The config's name.
     pub name: &'static str,
-    /// The value in force (or stored, where `note` says that it has no effect).
+    /// The effective value, or the stored one if `note` says that it has no effect.
     pub value: String,
-    /// The value it would have if it were not set.
     pub default: String,
-    /// Where `value` comes from.
     pub source: ConfigSource,
-    /// Why the value does not do what Kafka's would, where that is so.
+    /// How the behaviour differs from Kafka's, if it does.
     pub note: Option<String>,
-    /// The type of its value.
     pub kind: ConfigKind,
-    /// What the config means.
     pub documentation: &'static str,
 }
 
@@ -50,7 +46,7 @@ fn describe_one(
     let quorum = || replicas.quorum().to_string();
     let default = row.default.map_or_else(quorum, str::to_owned);
     let (value, note) = match (row.default, set) {
-        // What is in force is the quorum, whatever smaller number is stored.
+        // The quorum applies even if a smaller number is stored.
         (None, Some(stored)) if *stored != default => (
             default.clone(),
             Some(format!(

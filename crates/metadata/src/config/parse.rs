@@ -8,7 +8,7 @@ use super::table::{ConfigEffect, ConfigKind, ConfigRow, TOPIC_CONFIGS, row};
 /// The longest value of a config, in bytes.
 pub(crate) const CONFIG_VALUE_BYTES_MAX: usize = 4096;
 
-/// How much of a client's text an error repeats, in bytes.
+/// Maximum bytes of client input quoted in an error.
 const QUOTED_BYTES_MAX: usize = 128;
 
 /// A config's value, of the type its row names.
@@ -20,7 +20,6 @@ pub(super) enum ConfigValue {
     Words(Vec<String>),
 }
 
-/// The row of the config `name`, or the error that says there is none.
 pub(crate) fn require_row(name: &str) -> Result<&'static ConfigRow, ConfigError> {
     row(name).ok_or_else(|| ConfigError::Unknown {
         name: clipped(name),
@@ -28,7 +27,7 @@ pub(crate) fn require_row(name: &str) -> Result<&'static ConfigRow, ConfigError>
     })
 }
 
-/// Finds the row of `name` and checks `value` against it. Blanks around a value do not count.
+/// Finds the row of `name` and validates `value`, ignoring surrounding whitespace.
 pub(super) fn parse(
     name: &str,
     value: &str,
@@ -116,7 +115,7 @@ fn refuse(row: &ConfigRow, value: &str) -> Result<(), ConfigError> {
     }
 }
 
-/// A client's text, cut to a length fit for an error.
+/// Truncates client input for an error message.
 pub(crate) fn clipped(text: &str) -> String {
     if text.len() <= QUOTED_BYTES_MAX {
         return text.to_owned();

@@ -1,6 +1,6 @@
-//! Turns configs as people write them (`7 days`, `1GB`, `Yes`, `PageCache`) into the form that Kafka has and topics store.
+//! Normalizes human-friendly values (`7 days`, `1GB`, `Yes`, `PageCache`) to Kafka's form, which topics store.
 //!
-//! It runs before a command is proposed: replicas, those of earlier versions too, see the stored form only.
+//! This runs before a command is proposed, so replicas, including older versions, see only the stored form.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,14 +11,14 @@ use super::error::ConfigError;
 use super::parse::{CONFIG_VALUE_BYTES_MAX, clipped, parse};
 use super::table::{ConfigKind, ConfigRow, row};
 
-/// What `retention.ms` and `retention.bytes` take for -1.
+/// Aliases for -1 in `retention.ms` and `retention.bytes`.
 const NO_LIMIT: [&str; 4] = ["forever", "infinite", "unlimited", "none"];
 
-/// The configs in their stored form. Values that have it already, and those that mean nothing, stay as they are: applying the
-/// command refuses the latter, with the config's bounds.
+/// Converts configs to their stored form. Valid and unparsable values pass through unchanged; applying the command
+/// refuses the latter and reports the bounds.
 ///
 /// # Errors
-/// [`ConfigError::Refused`] for a value with more than one meaning.
+/// [`ConfigError::Refused`] for an ambiguous value.
 pub fn in_stored_form(
     mut configs: BTreeMap<String, String>,
 ) -> Result<BTreeMap<String, String>, ConfigError> {
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn stored_forms_and_nonsense_stay_as_they_are() {
+    fn stored_and_unparsable_values_are_unchanged() {
         for (name, value) in [
             ("retention.ms", "-1"),
             ("retention.ms", "86.400"),

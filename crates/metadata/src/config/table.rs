@@ -14,32 +14,26 @@ mod tests;
 pub use rows::TOPIC_CONFIGS;
 
 /// One topic config.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug)]
 pub struct ConfigRow {
-    /// The config's name, as Kafka spells it.
     pub name: &'static str,
-    /// Its type and bounds.
     pub kind: ConfigKind,
-    /// Its value where a topic does not override it; `None` where that depends on the topic
-    /// (`min.insync.replicas`).
+    /// `None` if the default depends on the topic (`min.insync.replicas`).
     pub default: Option<&'static str>,
-    /// What setting it does.
     pub effect: ConfigEffect,
-    /// What it means, for users.
+    /// Help text for users.
     pub documentation: &'static str,
 }
 
 /// The type of a config's value, with its bounds (both inclusive).
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfigKind {
-    /// A whole number.
     Integer {
-        /// The smallest value.
         min: i64,
-        /// The largest value.
         max: i64,
     },
-    /// `true` or `false`.
     Boolean,
     /// A number from 0 to 1.
     Ratio,
@@ -52,24 +46,20 @@ pub enum ConfigKind {
 }
 
 /// What a config does in Strandline.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfigEffect {
-    /// The broker does what the config says.
     Honoured,
-    /// The broker does what this one value says; others are stored without effect, for this reason.
+    /// Only `value` takes effect. Other values are stored, and `otherwise` explains why they have no effect.
     HonouredFor {
-        /// The value that is honoured.
         value: &'static str,
-        /// Why others have no effect.
         otherwise: &'static str,
     },
-    /// The value is stored and reported, and changes nothing, for this reason.
+    /// The value is stored and reported but has no effect, for the given reason.
     StoredWithoutEffect(&'static str),
-    /// This value is refused, for this reason; others are accepted.
+    /// `value` is refused; other values are accepted.
     Refused {
-        /// The value that is refused.
         value: &'static str,
-        /// Why, and what to do instead.
         reason: &'static str,
     },
 }
@@ -98,7 +88,7 @@ impl ConfigKind {
 }
 
 impl ConfigEffect {
-    /// A note for users on what `value` does; `None` where it simply does what it says.
+    /// A caveat for users about `value`; `None` if it takes effect as documented.
     pub fn note(self, value: &str) -> Option<&'static str> {
         match self {
             Self::Honoured | Self::Refused { .. } => None,

@@ -1,4 +1,4 @@
-//! What a topic's configs mean: typed, with units, without sentinels.
+//! The typed form of a topic's configs.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,14 +11,14 @@ use super::parse::{ConfigValue, parse};
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-/// The configs of a topic that the broker acts upon.
+/// The topic configs that affect the broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicConfig {
     /// `durability`: what an acknowledgement promises.
     pub durability: Durability,
     /// `cleanup.policy`: whether retention may delete old segments.
     pub cleanup: CleanupPolicy,
-    /// `retention.ms`: how long records are kept; `None` = for ever.
+    /// `retention.ms`: how long records are kept; `None` = forever.
     pub retention: Option<Duration>,
     /// `retention.bytes`: how much of a partition is kept; `None` = all.
     pub retention_bytes: Option<u64>,
@@ -34,9 +34,9 @@ pub struct TopicConfig {
     pub timestamp_before_max: Option<Duration>,
     /// `message.timestamp.after.max.ms`: how far ahead a timestamp may be; `None` = any.
     pub timestamp_after_max: Option<Duration>,
-    /// `min.insync.replicas` where set; what is in force is always the quorum.
+    /// `min.insync.replicas`, if set. The quorum always applies.
     pub min_insync_replicas: Option<u64>,
-    /// `index.interval.bytes`: how far apart the entries of a segment's index stand.
+    /// `index.interval.bytes`: bytes between index entries.
     pub index_interval_bytes: u64,
 }
 
@@ -80,14 +80,12 @@ impl Default for TopicConfig {
 }
 
 impl TopicConfig {
-    /// The meaning of what a user has set; what is not set keeps its default.
+    /// Parses the overrides; other configs keep their defaults.
     ///
-    /// `min.insync.replicas` is not compared with the quorum here, which depends on the topic: see
-    /// [`TopicConfig::check_quorum`].
+    /// The caller must also call [`TopicConfig::check_quorum`], which needs the replication factor.
     ///
     /// # Errors
-    /// The first override, by name, that does not exist, is out of bounds, is refused, or contradicts
-    /// another.
+    /// The first override, by name, that is unknown, out of bounds, refused or in conflict with another.
     pub fn from_overrides(overrides: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         let mut config = Self::default();
         let mut compaction_lag_min = 0;
@@ -114,9 +112,6 @@ impl TopicConfig {
     }
 
     /// Refuses a `min.insync.replicas` above the quorum of `replicas`.
-    ///
-    /// # Errors
-    /// [`ConfigError::AboveQuorum`] with both numbers.
     pub fn check_quorum(&self, replicas: crate::ReplicationFactor) -> Result<(), ConfigError> {
         let quorum = u64::from(replicas.quorum());
         match self.min_insync_replicas {
@@ -129,12 +124,12 @@ impl TopicConfig {
         }
     }
 
-    /// Sets what a number means; numbers that have no effect are passed over.
+    /// Applies a numeric config, ignoring those without effect.
     fn set_number(&mut self, name: &str, number: i64) {
         // The table's bounds leave -1 as the only negative number of these configs.
         let count = u64::try_from(number).ok();
         let millis = count.map(Duration::from_millis);
-        // Kafka says "no limit" with the largest number.
+        // Kafka uses `i64::MAX` for "no limit".
         let limit = millis.filter(|_| number != i64::MAX);
         match (name, count) {
             ("retention.ms", _) => self.retention = millis,
@@ -150,7 +145,7 @@ impl TopicConfig {
         }
     }
 
-    /// Sets what words mean; words that have no effect are passed over.
+    /// Applies a choice or list config, ignoring those without effect.
     fn set_words(&mut self, name: &str, words: &[String]) {
         let has = |wanted: &str| words.iter().any(|word| word == wanted);
         match name {

@@ -1,4 +1,4 @@
-//! Reads items, believing nothing.
+//! Reads items from untrusted bytes.
 
 use super::decode_error::DecodeError;
 
@@ -8,7 +8,7 @@ pub(super) const TEXT_BYTES_MAX: u64 = 64 << 10;
 /// The longest list.
 pub(super) const LIST_ITEMS_MAX: u64 = 1_000_000;
 
-/// What of a message is still to be read.
+/// A cursor over an encoded message.
 pub(super) struct Reader<'a> {
     rest: &'a [u8],
     total: usize,
@@ -24,14 +24,13 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The first bytes, the last of which is the version.
+    /// Reads the header, whose last byte is the version.
     pub(super) fn header(&mut self) -> Result<[u8; 4], DecodeError> {
         let header: [u8; 4] = self.take()?;
         self.version = header[3];
         Ok(header)
     }
 
-    /// The version that the header names.
     pub(super) fn version(&self) -> u8 {
         self.version
     }
@@ -41,7 +40,7 @@ impl<'a> Reader<'a> {
         Ok(u64::from_le_bytes(self.take()?))
     }
 
-    /// 16 bytes, as ids have them.
+    /// Reads a 16-byte id.
     pub(super) fn id(&mut self) -> Result<[u8; 16], DecodeError> {
         let at = self.at();
         let found = self.length(b'b')?;
@@ -101,7 +100,7 @@ impl<'a> Reader<'a> {
         Ok((self.number()?, fields))
     }
 
-    /// Checks how many fields a variant was said to have.
+    /// Checks a variant's field count.
     pub(super) fn fields(&self, found: u64, wanted: usize) -> Result<(), DecodeError> {
         let wanted = wanted as u64;
         if found != wanted {
@@ -114,7 +113,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Passes over the sign of absence, if it is what comes next.
+    /// Consumes the absence marker, if it is next.
     pub(super) fn is_absent(&mut self) -> bool {
         match self.rest.split_first() {
             Some((b'-', rest)) => {
@@ -125,7 +124,6 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The error that `found` is not a `what`.
     pub(super) fn bad_number(&self, what: &'static str, found: u64) -> DecodeError {
         DecodeError::BadNumber {
             at: self.at(),
@@ -134,7 +132,6 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The error that a text is not `what`.
     pub(super) fn bad_text(&self, what: &'static str) -> DecodeError {
         DecodeError::BadText {
             at: self.at(),

@@ -1,4 +1,4 @@
-//! What can be stored, and how single words, lists and maps are.
+//! The [`Stored`] trait and its implementations for scalars, lists and maps.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -11,7 +11,7 @@ use super::reader::Reader;
 use super::writer::Writer;
 use crate::replication_factor::ReplicationFactor;
 
-/// Has one encoding.
+/// A type with exactly one encoding.
 pub(super) trait Stored: Sized {
     fn write(&self, writer: &mut Writer);
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError>;
@@ -149,7 +149,7 @@ impl<T: Stored> Stored for Vec<T> {
         self.iter().for_each(|item| item.write(writer));
     }
 
-    /// Grows with what is read, never by the count.
+    /// Does not preallocate: the count is untrusted.
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let mut items = Self::new();
         for _ in 0..reader.list()? {

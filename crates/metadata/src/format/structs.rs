@@ -22,15 +22,15 @@ use crate::limits::Limits;
 use crate::state::{ClusterState, Formed};
 use crate::topic::{Partition, Placement, Topic};
 
-/// The version since which brokers have states and partitions move.
+/// The version that added broker states and partition moves.
 const MOVES_SINCE: u8 = 2;
-/// The version since which partitions know how many neighbours they were created among.
+/// The version that added `Partition::neighbours`.
 const NEIGHBOURS_SINCE: u8 = 3;
-/// The version since which replicas may be in doubt.
+/// The version that added doubts.
 const DOUBTS_SINCE: u8 = 4;
-/// The version since which the starts of disks are told apart.
+/// The version that added disk epochs.
 const EPOCHS_SINCE: u8 = 5;
-/// The version since which brokers have an address for Kafka clients.
+/// The version that added brokers' Kafka addresses.
 const KAFKA_SINCE: u8 = 6;
 
 macro_rules! records {
@@ -78,7 +78,7 @@ records! {
 
 const REGISTER_BROKER_FIELDS: usize = 9;
 
-/// (broker, disk, start counter, gRPC address, peer address, rack or absent, the replica id it bears or absent, epoch, Kafka
+/// (broker, disk, start counter, gRPC address, peer address, rack or absent, replica id or absent, epoch, Kafka
 /// address or absent); version 1 has no such id: brokers formed their clusters alone, with their own numbers. Version 4 has no
 /// epoch, version 5 no Kafka address.
 impl Stored for RegisterBroker {
@@ -163,7 +163,7 @@ impl Stored for Broker {
     }
 }
 
-/// What newer versions say, or nothing.
+/// Reads a field added by a later version, or returns its default.
 fn if_there<T: Stored + Default>(
     reader: &mut Reader<'_>,
     is_there: bool,
@@ -177,7 +177,7 @@ fn if_there<T: Stored + Default>(
 const PARTITION_FIELDS: usize = 7;
 
 /// (replicas, those to be removed, epoch, settled epoch, where it moves from, neighbours, doubts); version 1 has the replicas
-/// only: nothing has ever moved. Version 2 has no neighbours: all partitions beat at the full pace. Version 3 has no doubts.
+/// only: nothing has ever moved. Version 2 has no neighbours: all partitions heartbeat at the full rate. Version 3 has no doubts.
 impl Stored for Partition {
     fn write(&self, writer: &mut Writer) {
         writer.list(PARTITION_FIELDS);
@@ -290,7 +290,7 @@ impl Stored for ClusterState {
             let name = topic.name().clone();
             if state.topics_by_name.insert(name, topic.id()).is_some() {
                 return Err(DecodeError::Inconsistent {
-                    invariant: "each topic has a name of its own",
+                    invariant: "topic names are unique",
                 });
             }
         }

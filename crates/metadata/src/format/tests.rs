@@ -57,10 +57,10 @@ proptest! {
     ) {
         let mut bytes = command.encode().unwrap().to_vec();
         let at = at.index(bytes.len());
-        // The version is looked at elsewhere: an older one has other encodings.
+        // The version byte is tested elsewhere: older versions have other encodings.
         prop_assume!(at != 3);
         bytes[at] ^= flipped;
-        // A value has one encoding: what is read from changed bytes is written as those bytes again.
+        // Encodings are unique: whatever decodes from changed bytes encodes to the same bytes.
         if let Ok(other) = Command::decode(&bytes) {
             prop_assert_eq!(other.encode().unwrap(), bytes);
         }
@@ -68,7 +68,7 @@ proptest! {
 }
 
 #[test]
-fn a_snapshot_of_any_reached_state_reads_back_and_goes_on_alike() {
+fn a_snapshot_of_any_reached_state_round_trips_and_behaves_the_same() {
     let mut rng = seeded();
     for _ in 0..RUNS {
         let mut state = run(&mut rng, 60);

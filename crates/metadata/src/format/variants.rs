@@ -160,7 +160,7 @@ variants! { ConfigError
     }
 }
 
-/// Code 0 says done, 1 says refused.
+/// Code 0 is success, 1 is a refusal.
 impl Stored for Result<Answer, Refusal> {
     fn write(&self, writer: &mut Writer) {
         writer.list(2);

@@ -34,7 +34,7 @@ impl Writer {
         self.0.push(b'-');
     }
 
-    /// A length above `u32::MAX` is written as that, which every reader refuses.
+    /// Saturates at `u32::MAX`, which every reader rejects.
     fn length(&mut self, letter: u8, length: usize) {
         self.0.push(letter);
         let length = u32::try_from(length).unwrap_or(u32::MAX);

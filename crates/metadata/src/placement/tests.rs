@@ -38,7 +38,7 @@ fn load(placed: &[Placement]) -> BTreeMap<ReplicaId, (u64, u64)> {
 }
 
 #[test]
-fn one_broker_bears_everything() {
+fn one_broker_hosts_everything() {
     let placed = place(TOPIC, candidates(&[None]), 3, ReplicationFactor::ONE).unwrap();
     assert_eq!(placed.len(), 3);
     assert!(placed.iter().all(|p| p.replicas == [ReplicaId::new(0)]));
@@ -85,7 +85,7 @@ fn a_loaded_broker_is_spared() {
 }
 
 #[test]
-fn topics_that_know_nothing_of_each_other_are_spread_too() {
+fn concurrently_placed_topics_are_spread_too() {
     let mut leaders = BTreeMap::new();
     for id in 0..=255 {
         let topic = TopicId::from_bytes([id; 16]);

@@ -1,4 +1,4 @@
-//! Accepts the loss of what replicas in doubt may have forgotten.
+//! Plans the acceptance of data loss on replicas in doubt.
 
 use model::{PartitionIndex, TopicName};
 
@@ -8,10 +8,7 @@ use crate::refusal::Refusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
-    /// Accepts the doubts that are open now of one partition of a topic, or of all of them.
-    ///
-    /// # Errors
-    /// [`Refusal::NothingInDoubt`], or there is no such topic or partition.
+    /// Builds a command that accepts the currently open doubts of one partition, or of the whole topic.
     pub fn plan_accept_loss(
         &self,
         name: &TopicName,

@@ -1,4 +1,4 @@
-//! What a user wants of one partition, and what a broker that leaves makes necessary.
+//! Plans explicit reassignments and the moves that decommission a broker.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +11,8 @@ use crate::state::ClusterState;
 use crate::topic::Partition;
 
 impl ClusterState {
-    /// Brings one partition to these brokers; the first is the one preferred to lead.
-    ///
-    /// # Errors
-    /// [`Refusal`], where the topic, the partition or a broker is not known. The rest is checked when it is applied.
+    /// Plans a move to `brokers`, preferred leader first. Checks only that the topic, partition and brokers exist;
+    /// `apply` checks the rest.
     pub fn plan_reassignment(
         &self,
         name: &TopicName,
@@ -34,8 +32,8 @@ impl ClusterState {
         })
     }
 
-    /// At most `at_most` moves that take replicas off a broker, each to the broker that spreads them best; never to
-    /// those of `avoid`. Fewer than there are to be made where no broker can take them.
+    /// Plans up to `at_most` moves off a broker, each to the best candidate not in `avoid`. Omits replicas that no
+    /// broker can take.
     pub fn plan_decommission(
         &self,
         broker: BrokerId,
@@ -68,8 +66,8 @@ impl ClusterState {
         moves
     }
 
-    /// The partition's replicas with the best of the candidates in the place of one; `None` where that one is on its
-    /// way out already, or nobody can take it.
+    /// The partition's replicas with `leaving` replaced by the best candidate. `None` if `leaving` is already being
+    /// removed or no candidate fits.
     fn without(
         &self,
         partition: &Partition,

@@ -1,8 +1,8 @@
-//! Spreads what there is evenly: first over racks, then replicas over brokers, then preferred leaderships over
-//! replicas. Each step moves no more than it must.
+//! Rebalances in three steps, each with minimal movement: replicas across racks, replicas across brokers, then
+//! preferred leaders.
 //!
-//! Only brokers that are meant to bear and that can be reached take part: what lies on a broker that drains stays
-//! there. Partitions that move already are counted where they go, and left alone.
+//! Only active, reachable brokers participate; replicas on a draining broker stay. Moving partitions count at their
+//! target and are not changed.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -14,10 +14,7 @@ use crate::refusal::Refusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
-    /// The moves that make the cluster even; none where it is. Never to or from the brokers of `avoid`.
-    ///
-    /// # Errors
-    /// [`Refusal::NotFormed`].
+    /// Plans the moves that balance the cluster, never to or from the brokers in `avoid`.
     pub fn plan_rebalance(&self, avoid: &BTreeSet<BrokerId>) -> Result<Vec<Reassignment>, Refusal> {
         self.formed()?;
         let mut balance = Balance::of(self, avoid);
@@ -27,9 +24,9 @@ impl ClusterState {
         Ok(balance.changes())
     }
 
-    /// Steps, at most `at_most` of them, that make preferred leaderships even where the replicas are; no replica moves. As
-    /// [`ClusterState::plan_rebalance`], without the brokers of `avoid`, nor partitions that have a replica there: one that
-    /// has yet to found the group with the others could not vote any more once a change was completed.
+    /// Balances preferred leaders in up to `at_most` steps without moving replicas. Skips the brokers in `avoid` and
+    /// partitions with a replica on one: a founder that has not opened the group yet could no longer vote after a
+    /// completed change.
     pub fn plan_even_leaders(
         &self,
         avoid: &BTreeSet<BrokerId>,
@@ -53,10 +50,10 @@ struct Movable {
     replicas: Vec<ReplicaId>,
 }
 
-/// The replicas that take part, and all partitions that may be moved.
+/// The participating brokers and the movable partitions.
 struct Balance {
     bearers: Vec<Candidate>,
-    /// All brokers' racks, also of those that take no part.
+    /// The racks of all brokers, participating or not.
     racks: Vec<(ReplicaId, String)>,
     partitions: Vec<Movable>,
 }
@@ -87,7 +84,6 @@ impl Balance {
         }
     }
 
-    /// What is to be proposed.
     fn changes(self) -> Vec<Reassignment> {
         let changed = self.partitions.into_iter();
         let changed = changed.filter(|partition| partition.replicas != partition.before);
@@ -101,7 +97,7 @@ impl Balance {
             .collect()
     }
 
-    /// Brings replicas that share a rack to racks that have none.
+    /// Moves replicas that share a rack to racks that lack the partition.
     fn spread_over_racks(&mut self) {
         for at in 0..self.partitions.len() {
             while let Some((place, to)) = self.better_rack(at) {
@@ -110,7 +106,7 @@ impl Balance {
         }
     }
 
-    /// A replica that shares its rack, and the least loaded bearer of a rack that the partition is not on.
+    /// Finds a replica that shares its rack, and the least loaded broker on a rack that lacks the partition.
     fn better_rack(&self, at: usize) -> Option<(usize, usize)> {
         let replicas = &self.partitions.get(at)?.replicas;
         let shares = |replica: &ReplicaId| {
@@ -118,7 +114,7 @@ impl Balance {
             let same = |other: &&ReplicaId| rack.is_some() && self.rack_of(**other) == rack;
             replicas.iter().filter(same).count() > 1
         };
-        // The last one: the preferred leader stays where it can.
+        // Pick the last one, to keep the preferred leader if possible.
         let takes_part = |replica: &ReplicaId| self.bearer(*replica).is_some();
         let place = replicas
             .iter()
@@ -136,7 +132,7 @@ impl Balance {
         Some((place, to))
     }
 
-    /// Brings replicas from the most to the least loaded bearers, as long as two differ by more than one.
+    /// Moves replicas from the most to the least loaded brokers while two differ by more than one.
     fn even_replicas(&mut self) {
         while let Some((at, place, to)) = self.next_replica_move() {
             self.move_replica(at, place, to);
@@ -160,7 +156,7 @@ impl Balance {
         None
     }
 
-    /// A partition that may go from one bearer to another; rather one that does not prefer the first to lead it.
+    /// Finds a partition that can move between two brokers, preferably one whose preferred leader is not `from`.
     fn movable_between(&self, from: &Candidate, to: &Candidate) -> Option<(usize, usize)> {
         let mut leading = None;
         for (at, partition) in self.partitions.iter().enumerate() {
@@ -178,7 +174,7 @@ impl Balance {
         leading
     }
 
-    /// Whether the partition is on as many racks after the move as before.
+    /// Whether the move keeps the partition on at least as many racks.
     fn racks_allow(&self, replicas: &[ReplicaId], place: usize, to: &Candidate) -> bool {
         let others = || {
             let others = replicas.iter().enumerate().filter(|(at, _)| *at != place);
@@ -189,7 +185,7 @@ impl Balance {
         is_taken(left) || !is_taken(to.rack.as_deref())
     }
 
-    /// Lets other replicas be preferred, along chains where need be, as long as two differ by more than one.
+    /// Shifts preferred leaderships, along chains if needed, while two brokers differ by more than one.
     fn even_leaders(&mut self, at_most: usize) {
         let mut by_lead: Vec<usize> = (0..self.bearers.len()).collect();
         for _ in 0..at_most {
@@ -209,8 +205,8 @@ impl Balance {
         }
     }
 
-    /// The shortest chain of partitions by which one bearer may lose a preferred leadership to one that has at least
-    /// two fewer.
+    /// The shortest chain of partitions that shifts one preferred leadership from `from` to a broker with at least two
+    /// fewer.
     fn chain_from(
         &self,
         from: usize,
@@ -234,7 +230,7 @@ impl Balance {
         None
     }
 
-    /// For each bearer, whom it could give the preference of which partition: one partition for each other bearer.
+    /// For each broker, the (partition, broker) pairs it can shift a preferred leadership to, one per target broker.
     fn edges(&self) -> Vec<Vec<(usize, usize)>> {
         let mut seen = BTreeSet::new();
         let mut edges = vec![Vec::new(); self.bearers.len()];
@@ -296,7 +292,7 @@ impl Balance {
         }
     }
 
-    /// Which of the bearers a replica is; they are sorted by replica.
+    /// The index of a replica in `bearers`, which is sorted by replica id.
     fn bearer(&self, replica: ReplicaId) -> Option<usize> {
         let by_replica = |bearer: &Candidate| bearer.replica;
         self.bearers.binary_search_by_key(&replica, by_replica).ok()
@@ -308,7 +304,7 @@ impl Balance {
     }
 }
 
-/// The steps of a chain, from its beginning: which partition goes to whom.
+/// Reconstructs a chain as (partition, target broker) steps, in order.
 fn trace(
     came_by: &[Option<(usize, usize)>],
     from: usize,

@@ -21,7 +21,7 @@ fn replicas_planned(brokers: u8, wanted: Option<u16>) -> Result<(u16, bool), Ref
 }
 
 #[test]
-fn a_topic_that_does_not_say_gets_three_replicas_where_it_can() {
+fn the_default_is_three_replicas_given_enough_brokers() {
     for (brokers, replicas) in [(1, 1), (3, 3), (5, 3)] {
         assert_eq!(replicas_planned(brokers, None), Ok((replicas, false)));
     }
@@ -47,7 +47,7 @@ fn the_first_brokers_count_before_they_have_registered() {
         }
         let broker = registered as u32;
         state.apply(&register(broker, broker as u8, 1)).unwrap();
-        // Who can do with fewer need not wait.
+        // A topic with fewer replicas need not wait.
         topic.replication_factor = Some(1);
         state
             .plan_topic(&Circumstances::default(), topic_id(1), &topic)
@@ -60,7 +60,7 @@ fn the_first_brokers_count_before_they_have_registered() {
 }
 
 #[test]
-fn what_is_on_its_way_counts_and_partitions_go_elsewhere() {
+fn pending_placements_count_as_load() {
     let state = cluster_of(3);
     let mut known = Circumstances::default();
     let mut topic = new_topic("a", 1);

@@ -85,10 +85,10 @@ fn a_start_counter_that_goes_back_is_an_older_copy_of_the_disk() {
 fn an_older_copy_of_a_disk_is_refused_however_often_it_is_started() {
     let mut state = cluster_of(1);
     let epoch = |number, nonce| DiskEpoch { number, nonce };
-    // A copy is taken while start 2 runs; the disk goes on with start 3.
+    // The copy is taken during start 2; the original continues with start 3.
     state.apply(&register_as(0, 0, 2, epoch(2, 20))).unwrap();
     state.apply(&register_as(0, 0, 3, epoch(3, 30))).unwrap();
-    // The copy is started in its place, again and again: its start counter goes past the one that is known.
+    // The copy is started repeatedly, until its start counter exceeds the registered one.
     for start in 3..6 {
         assert_eq!(
             refused(&mut state, &register_as(0, 0, start, epoch(3, 31))),
@@ -100,7 +100,7 @@ fn an_older_copy_of_a_disk_is_refused_however_often_it_is_started() {
             }
         );
     }
-    // The disk itself, whose start died before it heard that it was taken; and the start behind it.
+    // The original disk, which crashed before learning that it was registered; then its next start.
     state.apply(&register_as(0, 0, 4, epoch(3, 30))).unwrap();
     state.apply(&register_as(0, 0, 5, epoch(4, 40))).unwrap();
     let old = refused(&mut state, &register_as(0, 0, 9, epoch(3, 30)));
@@ -121,7 +121,7 @@ fn a_disk_of_another_broker_is_refused() {
 }
 
 #[test]
-fn late_brokers_leave_room_for_initial_ones() {
+fn late_brokers_leave_slots_for_initial_ones() {
     let limits = Limits {
         brokers: 3,
         ..Limits::default()
@@ -142,7 +142,7 @@ fn late_brokers_leave_room_for_initial_ones() {
 }
 
 #[test]
-fn an_endless_address_is_refused() {
+fn an_overlong_address_is_refused() {
     let mut state = cluster_of(1);
     let Command::RegisterBroker(mut command) = register(0, 0, 2) else {
         panic!("register builds another command");

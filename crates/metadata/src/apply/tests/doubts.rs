@@ -64,13 +64,13 @@ fn a_doubt_is_known_until_it_ends() {
     );
     state.apply(&note(1, None)).unwrap();
     assert_eq!(doubts(&state), [(0, 2, DoubtState::Open)]);
-    // Of a replica that holds nothing of it.
+    // A replica that does not belong to the partition.
     state.apply(&note(7, Some(2))).unwrap();
     assert_eq!(doubts(&state).len(), 1);
 }
 
 #[test]
-fn a_loss_is_accepted_of_the_doubts_that_were_known_and_of_no_later_one() {
+fn accepting_a_loss_does_not_cover_later_doubts() {
     let mut state = cluster();
     state.apply(&note(0, Some(2))).unwrap();
     state.apply(&note(1, Some(4))).unwrap();
@@ -85,7 +85,7 @@ fn a_loss_is_accepted_of_the_doubts_that_were_known_and_of_no_later_one() {
     let again = state.apply(&command).unwrap().answer;
     assert_eq!(again, Answer::LossAccepted { accepted: 0 });
     assert_eq!(doubts(&state), after);
-    // The one that has started is shown, until it is in doubt again.
+    // The lost state stays visible until the replica's next doubt.
     state.apply(&note(0, None)).unwrap();
     assert_eq!(doubts(&state)[0], (0, 2, DoubtState::Lost));
     state.apply(&note(0, None)).unwrap();

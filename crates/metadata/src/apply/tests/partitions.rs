@@ -103,7 +103,7 @@ fn partitions_may_only_grow() {
 }
 
 #[test]
-fn the_slower_of_two_who_add_partitions_is_told() {
+fn the_second_of_two_concurrent_additions_is_refused() {
     let mut state = cluster_of(1);
     create(&mut state, 1, "a", 1).unwrap();
     let slower = state
@@ -123,7 +123,7 @@ fn the_slower_of_two_who_add_partitions_is_told() {
 }
 
 #[test]
-fn a_placement_that_cannot_be_is_refused() {
+fn an_invalid_placement_is_refused() {
     let mut state = cluster_of(2);
     for (command, refusal) in [
         (
@@ -198,7 +198,7 @@ fn the_partitions_of_a_replica_are_listed() {
 }
 
 #[test]
-fn a_partition_knows_among_how_many_it_was_created_wherever_it_moves() {
+fn a_move_keeps_the_replicas_per_broker_estimate() {
     let mut state = cluster_of(3);
     create(&mut state, 1, "a", 6).unwrap();
     create(&mut state, 2, "b", 3).unwrap();
@@ -234,13 +234,13 @@ fn reassigned(epoch: u64, to: &[u64]) -> Command {
 }
 
 #[test]
-fn a_partition_is_founded_by_those_it_was_placed_on_wherever_it_is_moved_before() {
+fn founders_do_not_change_until_a_move_completes() {
     let mut state = cluster_of(5);
     state.apply(&placed(3, vec![replicas(&[0, 1, 2])])).unwrap();
     let founders = |state: &ClusterState| state.topic(topic_id(1)).unwrap().partitions()[0].clone();
     let all = replicas(&[0, 1, 2]).replicas;
     assert_eq!(founders(&state).founders(), all);
-    // Nobody has opened it yet, and it moves on and on; then the disk of a founder is replaced.
+    // It moves several times before any broker opens it; then a founder's disk is replaced.
     state.apply(&reassigned(0, &[3, 4, 2])).unwrap();
     assert_eq!(founders(&state).founders(), all);
     state.apply(&reassigned(1, &[1, 3, 4])).unwrap();
@@ -248,7 +248,7 @@ fn a_partition_is_founded_by_those_it_was_placed_on_wherever_it_is_moved_before(
     state.apply(&register(1, 11, 1)).unwrap();
     let moving = founders(&state);
     assert_eq!((moving.epoch, moving.founders()), (3, &all[..]));
-    // Two of three are there until the group has the members that it shall have: enough to found it.
+    // Two of three founders remain until the move completes: enough to found the group.
     for founder in [0, 2] {
         assert!(moving.holds(ReplicaId::new(founder)), "{founder}");
     }

@@ -62,7 +62,7 @@ fn a_taken_name_or_id_is_refused() {
 }
 
 #[test]
-fn a_deleted_topic_is_gone_and_a_late_retry_does_not_bring_it_back() {
+fn a_late_retry_does_not_recreate_a_deleted_topic() {
     let mut state = cluster_of(1);
     let creation = state
         .plan_topic(&Circumstances::default(), topic_id(1), &new_topic("a", 2))

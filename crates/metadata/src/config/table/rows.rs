@@ -1,4 +1,4 @@
-//! The rows of the table. Sorted by name: [`super::row`] searches by halves.
+//! The table's rows, sorted by name for the binary search in [`super::row`].
 
 use model::limits::BATCH_BYTES_LIMIT;
 
@@ -7,7 +7,7 @@ use super::{ConfigEffect, ConfigKind, ConfigRow};
 const NO_RECOMPRESSION: &str = "the broker never recompresses";
 const NO_COMPACTION: &str = "compaction does not exist yet";
 const NO_TIERS: &str = "tiered storage does not exist yet";
-const NO_THROTTLE: &str = "a broker's replication throttle holds for all partitions that move";
+const NO_THROTTLE: &str = "a broker's replication throttle applies to all moving partitions";
 const FLUSH: &str =
     "syncs are governed by `durability`: with `fsync` every acknowledged record is synced";
 
@@ -21,7 +21,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
             value: "delete",
             otherwise: "stored; compaction does not exist yet, and such a topic is never trimmed by time or size",
         },
-        documentation: "What becomes of old segments: `delete` removes them by time and size; `compact` keeps the last record of each key. An empty list keeps everything.",
+        documentation: "How old segments are cleaned up: `delete` removes them by time and size; `compact` keeps the last record of each key. An empty list keeps everything.",
     },
     ConfigRow {
         name: "compression.gzip.level",
@@ -82,7 +82,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
         },
         default: Some("60000"),
         effect: ConfigEffect::StoredWithoutEffect(
-            "segments are unlinked at once; a reader that holds one goes on reading it",
+            "segments are unlinked at once; a reader that has one open can finish reading it",
         ),
         documentation: "How long a deleted segment's file stays, in milliseconds.",
     },
@@ -121,7 +121,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
         },
         default: Some("4096"),
         effect: ConfigEffect::Honoured,
-        documentation: "How many bytes lie between two entries of a segment's index; from there a lookup reads on, header by header.",
+        documentation: "The bytes between two entries of a segment's index. A lookup scans batch headers from the nearest entry.",
     },
     ConfigRow {
         name: "leader.replication.throttled.replicas",
@@ -187,7 +187,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
         },
         default: Some("3600000"),
         effect: ConfigEffect::Honoured,
-        documentation: "How far a record's timestamp may lie after the broker's clock, in milliseconds; later ones are refused. A timestamp far in the future would keep its segment for ever.",
+        documentation: "How far a record's timestamp may be ahead of the broker's clock, in milliseconds; later ones are refused. A timestamp far in the future would keep its segment forever.",
     },
     ConfigRow {
         name: "message.timestamp.before.max.ms",
@@ -197,7 +197,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
         },
         default: Some("9223372036854775807"),
         effect: ConfigEffect::Honoured,
-        documentation: "How far a record's timestamp may lie before the broker's clock, in milliseconds; earlier ones are refused.",
+        documentation: "How far a record's timestamp may be behind the broker's clock, in milliseconds; earlier ones are refused.",
     },
     ConfigRow {
         name: "message.timestamp.type",
@@ -302,7 +302,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
         },
         default: Some("604800000"),
         effect: ConfigEffect::Honoured,
-        documentation: "How long records are kept, in milliseconds; segments whose records are all older are deleted. -1 keeps them for ever.",
+        documentation: "How long records are kept, in milliseconds; segments whose records are all older are deleted. -1 keeps them forever.",
     },
     ConfigRow {
         name: "segment.bytes",
@@ -334,7 +334,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
         },
         default: Some("0"),
         effect: ConfigEffect::StoredWithoutEffect(
-            "segments roll when their time has come; the checks are already spread out",
+            "segments roll at segment.ms; the checks are already spread out",
         ),
         documentation: "How much earlier than segment.ms a segment may roll at random, in milliseconds.",
     },
@@ -346,7 +346,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
         },
         default: Some("604800000"),
         effect: ConfigEffect::Honoured,
-        documentation: "The age at which a segment is closed even if it is not full, in milliseconds, so that retention reaches quiet topics too.",
+        documentation: "The age at which a segment is closed even if it is not full, in milliseconds, so that retention also applies to idle topics.",
     },
     ConfigRow {
         name: "unclean.leader.election.enable",

@@ -29,7 +29,7 @@ use crate::replication_factor::ReplicationFactor;
 use crate::state::ClusterState;
 use crate::topic::{Partition, Placement};
 
-/// A state after so many random commands, most of them sensible.
+/// A state after the given number of random commands, most of them valid.
 pub(super) fn run(rng: &mut StdRng, commands: u8) -> ClusterState {
     let mut state = ClusterState::new();
     state

@@ -1,4 +1,4 @@
-//! Bytes written once and for all: a change here is a change of the format.
+//! Golden bytes: a change here is a change of the format.
 
 use model::TopicId;
 
@@ -87,8 +87,8 @@ fn list(items: &[Vec<u8>]) -> Vec<u8> {
     [&b"l"[..], &count, &items.concat()].concat()
 }
 
-/// What versions have added to a partition, one after the other, of one that has never moved: nothing removed, epoch 0,
-/// settled epoch 0, nothing moved from, one replica on the broker, no doubts.
+/// The partition fields added by successive versions, for a partition that never moved: none removing, epoch 0, settled
+/// epoch 0, no previous replicas, one replica per broker, no doubts.
 fn unmoved() -> [Vec<u8>; 6] {
     [
         list(&[]),
@@ -108,7 +108,7 @@ fn first_epoch() -> Vec<u8> {
 /// A broker has no address for Kafka clients.
 const NO_KAFKA: &[u8] = b"-";
 
-/// A registration as versions have written it that know no epochs.
+/// A registration from a version without epochs.
 fn registration_without_epoch(version: u8) -> (Vec<u8>, Command) {
     let epoch = list(&[number(2), number(2)]);
     let mut command = register(0, 0, 2).encode().unwrap().to_vec();
@@ -178,14 +178,14 @@ fn what_version_5_has_written_is_read() {
     assert_eq!(Command::decode(&command), Ok(registration));
 }
 
-/// What versions have stored that know no epochs.
+/// The state as stored by versions without epochs.
 fn without_epochs(mut state: ClusterState) -> ClusterState {
     let brokers = state.brokers.values_mut();
     brokers.for_each(|broker| broker.epoch = model::DiskEpoch::default());
     state
 }
 
-/// The state in that snapshot, as versions know it that do not say among how many others a partition was created.
+/// The snapshot's state in versions without `neighbours`.
 fn without_neighbours() -> ClusterState {
     let mut state = cluster_of(1);
     create(&mut state, 5, "t", 1).unwrap();
@@ -227,7 +227,7 @@ fn what_version_4_has_written_is_read() {
     assert_eq!(ClusterState::decode_snapshot(&stored), Ok(state.clone()));
     let (command, read) = registration_without_epoch(4);
     assert_eq!(Command::decode(&command), Ok(read));
-    // A disk whose epochs were not counted goes on with the first one that is.
+    // A disk without an epoch continues with the first one.
     state.apply(&register(0, 0, 2)).unwrap();
 }
 
@@ -272,7 +272,7 @@ fn what_version_1_has_written_is_read() {
         Ok(state.clone())
     );
     let (mut command, read) = registration_without_epoch(1);
-    // One field less: the replica id that the disk bears.
+    // One field less: the disk's replica id.
     command[19] = 6;
     command.truncate(command.len() - number(0).len());
     assert_eq!(Command::decode(&command), Ok(read));
@@ -308,7 +308,7 @@ fn a_move_has_these_bytes() {
     let item = list(&[number(9), list(&[list(&[list(&fields)])])]);
     assert_eq!(command.encode().unwrap(), [&b"SMC\x06"[..], &item].concat());
     state.apply(&command).unwrap();
-    // Replica 1 shall have it, 0 goes, epoch 1, none settled, moved from 0; one replica for two brokers.
+    // Target replica 1, removing 0, epoch 1, none settled, moved from 0; one replica for two brokers.
     let partition = list(&[
         list(&[number(1)]),
         list(&[number(0)]),

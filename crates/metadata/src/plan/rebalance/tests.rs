@@ -129,7 +129,7 @@ fn preferred_leaders_are_evened_by_reordering_alone() {
         .collect();
     carry_out(&mut state, all_on_0);
     assert_eq!(state.plan_rebalance(&nobody()).unwrap().len(), 4);
-    // One that has yet to found the groups with the others could not vote any more afterwards.
+    // A founder that has not opened the groups yet could no longer vote afterwards.
     let away = BTreeSet::from([BrokerId::new(2)]);
     assert_eq!(state.plan_even_leaders(&away, 1), vec![]);
     for _ in 0..6 {
