@@ -5,7 +5,7 @@
 //!  8  batch_length           i32   bytes from here + 4 to the end; outside the CRC
 //! 12  partition_leader_epoch i32   the Raft term; the leader stamps it; outside the CRC
 //! 16  magic                  i8    2
-//! 17  crc                    u32   CRC-32C of everything behind it
+//! 17  crc                    u32   CRC-32C of everything after it
 //! 21  attributes             i16   bits 0-2 codec, 3 append time, 4 transactional, 5 control, 6 delete horizon
 //! 23  last_offset_delta      i32   -1 in an internal entry (see `control`)
 //! 27  base_timestamp         i64   ms
@@ -39,7 +39,7 @@ pub use validate::{InvalidBatch, ProduceLimits, validate_produced};
 /// The size of a batch header, in bytes.
 pub const HEADER_BYTES: usize = 61;
 
-/// The bytes in front of those that `batch_length` counts.
+/// The size of `base_offset` and `batch_length`, which `batch_length` does not count.
 pub const LENGTH_PREFIX_BYTES: usize = 12;
 
 /// Where the bytes that the CRC covers begin.

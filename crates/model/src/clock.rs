@@ -1,4 +1,4 @@
-//! The seam to time: what reads the clock takes a [`Clock`], so that a simulation can own it.
+//! The [`Clock`] abstraction, which lets simulations control time.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -8,7 +8,7 @@ use crate::Timestamp;
 
 /// The wall clock.
 pub trait Clock: Send + Sync + 'static {
-    /// Now. It may jump, forwards and backwards.
+    /// The current time. May jump in either direction.
     fn now(&self) -> Timestamp;
 }
 
@@ -22,7 +22,7 @@ impl Clock for SystemClock {
     }
 }
 
-/// A clock that stands still until it is moved. Clones share one time.
+/// A manually advanced clock. Clones share the same time.
 #[derive(Clone, Debug)]
 pub struct SimulatedClock(Arc<AtomicI64>);
 
@@ -37,7 +37,7 @@ impl SimulatedClock {
         self.set(self.now().plus(duration));
     }
 
-    /// Sets the clock, to whichever side.
+    /// Sets the clock, possibly backwards.
     pub fn set(&self, now: Timestamp) {
         self.0.store(now.as_millis(), Ordering::SeqCst);
     }

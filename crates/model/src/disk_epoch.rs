@@ -1,22 +1,22 @@
-//! Which registered start of a disk this is: what tells a disk from an older copy of itself.
+//! Disk epochs, which distinguish a disk from an older copy of it.
 
-/// A start of a disk as the cluster registers it. Its number goes up only once the cluster has taken the one before, so
-/// that an older copy of a disk presents one that the cluster knows already, however often it is started; what was
-/// drawn at random with it tells it from the disk that went on.
+/// A start of a disk as registered with the cluster. The number increases only after the cluster has accepted the
+/// previous one, so an older copy presents an already registered number however often it restarts. The nonce
+/// distinguishes it from the original.
 ///
-/// What it cannot tell: a copy that was taken while the start ran that the cluster knows last, and that comes in place
-/// of the disk at the very next one.
+/// One case is undetectable: a copy taken during the last registered start that replaces the disk at the very next
+/// start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskEpoch {
-    /// Counts the starts of the disk that the cluster has registered, from 1. 0: a version that did not count them.
+    /// Counts the disk's registered starts from 1. 0 comes from versions without epochs.
     pub number: u64,
-    /// Drawn at random with the number.
+    /// Random; generated with each number.
     pub nonce: u64,
 }
 
 impl DiskEpoch {
-    /// Whether a disk that presents this one may be the one of which the cluster knows `known`: it is that start, or a
-    /// later one, which only the disk that went on can have come to.
+    /// Whether this epoch equals the registered epoch `known` or is later. Only the original disk can reach a later
+    /// one.
     pub const fn may_follow(self, known: Self) -> bool {
         self.number > known.number || (self.number == known.number && self.nonce == known.nonce)
     }

@@ -1,4 +1,4 @@
-//! What an acknowledgement promises.
+//! Durability levels and acknowledgement modes.
 
 use std::fmt;
 use std::str::FromStr;
@@ -46,6 +46,6 @@ pub enum Acks {
     /// A quorum has the batch, at the topic's [`Durability`].
     #[default]
     Quorum,
-    /// Nothing: the batch is handed on and not answered for.
+    /// Nothing: the batch is submitted without an acknowledgement.
     None,
 }

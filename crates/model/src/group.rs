@@ -9,25 +9,16 @@ use thiserror::Error;
 /// The longest name of a group or member, in bytes.
 pub const GROUP_NAME_BYTES_MAX: usize = 512;
 
-/// Why a text names no group or member.
+/// Why a group name or member id is invalid.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum GroupNameError {
-    /// It has no character.
     #[error("the {what} must not be empty; use 1 to {GROUP_NAME_BYTES_MAX} bytes")]
-    Empty {
-        /// What is named.
-        what: &'static str,
-    },
-    /// It is longer than [`GROUP_NAME_BYTES_MAX`].
+    Empty { what: &'static str },
     #[error(
         "the {what} has {bytes} bytes, the limit is {GROUP_NAME_BYTES_MAX}; choose a shorter one"
     )]
-    TooLong {
-        /// What is named.
-        what: &'static str,
-        /// Its length.
-        bytes: usize,
-    },
+    TooLong { what: &'static str, bytes: usize },
 }
 
 macro_rules! text_id {
@@ -38,10 +29,7 @@ macro_rules! text_id {
         pub struct $name(Arc<str>);
 
         impl $name {
-            /// Checks a name.
-            ///
-            /// # Errors
-            /// [`GroupNameError`]: it is empty or too long.
+            /// Validates the name's length.
             pub fn new(name: &str) -> Result<Self, GroupNameError> {
                 match name.len() {
                     0 => Err(GroupNameError::Empty { what: $what }),
@@ -84,7 +72,7 @@ text_id! {
 }
 
 text_id! {
-    /// A member of a consumer group: one run of a consumer, drawn at random by it or by the coordinator.
+    /// Identifies one run of a consumer in a group. Generated randomly by the consumer or the coordinator.
     MemberId, "member's id"
 }
 

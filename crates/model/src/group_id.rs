@@ -1,4 +1,4 @@
-//! Which Raft group, the same on every broker.
+//! The cluster-wide id of a Raft group.
 //!
 //! ```text
 //! 0   u8   0: a partition's log, 1: a state group
@@ -17,13 +17,11 @@ const LOG: u8 = 0;
 const STATE: u8 = 1;
 
 /// A Raft group.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum GroupId {
-    /// A partition's log.
     Log {
-        /// The topic's incarnation.
         topic: TopicId,
-        /// Which partition of it.
         partition: PartitionIndex,
     },
     /// A state group, by its reserved number.
@@ -34,7 +32,7 @@ impl GroupId {
     /// The cluster's metadata.
     pub const METADATA: Self = Self::State(0);
 
-    /// Not a group: the address of a broker's pulses.
+    /// Not a group: the address for pulses (broker-level heartbeats).
     pub const PULSES: Self = Self::State(u16::MAX);
 
     /// The wire form's length.
@@ -56,7 +54,7 @@ impl GroupId {
         bytes
     }
 
-    /// Reads the wire form; `None` if the bytes are none.
+    /// Decodes the wire form; `None` if it is malformed.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let bytes: &[u8; BYTES] = bytes.try_into().ok()?;
         let (kind, rest) = bytes.split_first()?;
@@ -103,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_group_is_refused() {
+    fn malformed_ids_are_refused() {
         let bytes = GroupId::State(7).encode();
         assert!((0..bytes.len()).all(|cut| GroupId::decode(&bytes[..cut]).is_none()));
         for (at, value) in [(0, 2), (1, 1), (17, 1)] {

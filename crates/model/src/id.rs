@@ -1,4 +1,4 @@
-//! Names that the cluster issues: brokers, disks, replicas, topics, partitions, producers.
+//! Ids of brokers, disks, replicas, topics, partitions and producers.
 
 use std::fmt;
 use std::str::FromStr;
@@ -104,7 +104,7 @@ macro_rules! random_id {
 }
 
 random_id! {
-    /// One incarnation of a topic: a topic deleted and created anew gets another.
+    /// One incarnation of a topic: a topic deleted and created again gets another.
     TopicId
 }
 

@@ -1,7 +1,7 @@
-//! The words of Strandline: positions, ids, names, the record batch format, limits and the clock.
+//! Strandline's core types: positions, ids, names, the record batch format, limits and the clock.
 //!
-//! Every other crate may use these types; this one knows no I/O, no async, no configuration and no
-//! protocol. The stored form of records is Kafka's RecordBatch v2, byte for byte; [`batch`] holds it.
+//! Every other crate may depend on this one. It has no I/O, async, configuration or protocol code. Records are stored
+//! as Kafka's RecordBatch v2, byte for byte; see [`batch`].
 
 pub mod batch;
 pub mod clock;

@@ -9,8 +9,8 @@ pub const BATCH_BYTES_DEFAULT: u64 = 1_048_588;
 /// The default limit of one gRPC message, in bytes: 16 MiB.
 pub const GRPC_MESSAGE_BYTES_DEFAULT: u64 = 16 << 20;
 
-/// How far a batch may grow when it is decompressed, in bytes: 64 MiB.
+/// The maximum decompressed size of a batch, in bytes: 64 MiB.
 pub const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
 
-/// Most records in one batch that the broker decodes for a client.
+/// The maximum number of records in one batch that the broker decodes for a client.
 pub const RECORDS_PER_BATCH_MAX: usize = 10_000_000;

@@ -15,42 +15,26 @@ pub const TOPIC_NAME_BYTES_MAX: usize = 249;
 pub struct TopicName(Arc<str>);
 
 /// Why a text is not a topic name.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum NameError {
-    /// The name has no character.
     #[error(
         "a topic name must not be empty; use 1 to {TOPIC_NAME_BYTES_MAX} characters of a-z A-Z 0-9 . _ -"
     )]
     Empty,
-    /// The name is longer than [`TOPIC_NAME_BYTES_MAX`].
     #[error(
         "the topic name has {bytes} bytes, the limit is {TOPIC_NAME_BYTES_MAX}; choose a shorter one"
     )]
-    TooLong {
-        /// The name's length.
-        bytes: usize,
-    },
-    /// A character outside `[a-zA-Z0-9._-]`.
+    TooLong { bytes: usize },
     #[error("the topic name {name:?} holds {character:?}; use only a-z A-Z 0-9 . _ -")]
-    IllegalCharacter {
-        /// The name as given.
-        name: String,
-        /// The first offending character.
-        character: char,
-    },
+    IllegalCharacter { name: String, character: char },
     /// `.` or `..`.
     #[error("a topic cannot be named {name:?}; choose another name")]
-    Reserved {
-        /// The name as given.
-        name: String,
-    },
+    Reserved { name: String },
 }
 
 impl TopicName {
-    /// Checks a name.
-    ///
-    /// # Errors
-    /// A [`NameError`] that names the rule broken.
+    /// Validates a name.
     pub fn new(name: &str) -> Result<Self, NameError> {
         if name.is_empty() {
             return Err(NameError::Empty);

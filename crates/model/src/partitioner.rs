@@ -1,8 +1,7 @@
-//! Which partition a key goes to: Kafka's default rule, so that clients of both kinds agree.
+//! Kafka's default key partitioner, so that Kafka and gRPC clients agree.
 //!
-//! `toPositive(murmur2(key)) % partitions`, with Kafka's seed. Source: Austin Appleby's MurmurHash2 as
-//! in `org.apache.kafka.common.utils.Utils`. It knows nothing of records without a key: where those go
-//! is the producer's choice.
+//! `toPositive(murmur2(key)) % partitions`, with Kafka's seed. Source: Austin Appleby's MurmurHash2 as in
+//! `org.apache.kafka.common.utils.Utils`. The producer places records without a key.
 
 use std::num::NonZeroU32;
 
@@ -19,9 +18,9 @@ pub fn partition_for_key(key: &[u8], partitions: NonZeroU32) -> PartitionIndex {
     PartitionIndex::new(positive % partitions)
 }
 
-/// MurmurHash2 (32 bits, little-endian words) with Kafka's seed, as the signed number that Java has.
+/// MurmurHash2 (32 bits, little-endian words) with Kafka's seed, signed as in Java.
 pub fn murmur2(bytes: &[u8]) -> i32 {
-    // The length is mixed in modulo 2^32, as the algorithm has it.
+    // The algorithm mixes in the length modulo 2^32.
     let mut hash = SEED ^ (bytes.len() as u32);
     let (words, tail) = bytes.as_chunks::<4>();
     for word in words {

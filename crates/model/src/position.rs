@@ -26,7 +26,7 @@ macro_rules! position {
             /// The first position.
             pub const ZERO: Self = Self(0);
 
-            /// The position with this count before it.
+            /// Wraps a zero-based position.
             pub const fn new(value: u64) -> Self {
                 Self(value)
             }
@@ -36,7 +36,7 @@ macro_rules! position {
                 self.0
             }
 
-            /// The position `count` further on; stops at the largest one.
+            /// Adds `count`, saturating.
             #[must_use]
             pub const fn plus(self, count: u64) -> Self {
                 Self(self.0.saturating_add(count))
@@ -125,12 +125,12 @@ impl fmt::Display for Term {
     }
 }
 
-/// Names one Raft entry: the term that wrote it and its index. Ordered by term, then index.
+/// Identifies one Raft entry: the term that wrote it and its index. Ordered by term, then index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogId {
     /// The term of the leader that appended the entry.
     pub term: Term,
-    /// The entry's place in the log.
+    /// The entry's index in the log.
     pub index: LogIndex,
 }
 

@@ -1,9 +1,9 @@
-//! How far one spelling is from another (Levenshtein's edit distance), to find the name that a user may have meant.
+//! Suggests the name that a user may have meant, by Levenshtein distance.
 
 /// Longer names are not compared: the work is bounded whatever a client sends.
 const COMPARED_BYTES_MAX: usize = 64;
 
-/// The known name closest to `name`; `None` if none looks like it. Case does not count, and `-`, `_` and `.` count as the same.
+/// The known name closest to `name`, if any is similar. Ignores case and treats `-`, `_` and `.` as equal.
 pub fn closest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     if name.len() > COMPARED_BYTES_MAX {
         return None;

@@ -1,4 +1,4 @@
-//! Record timestamps: milliseconds since 1970 (UTC), as Kafka has them.
+//! Record timestamps: milliseconds since 1970 (UTC), as in Kafka.
 
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -22,7 +22,7 @@ impl Timestamp {
         self.0
     }
 
-    /// The timestamp of a wall-clock time; saturates far outside of any calendar.
+    /// Converts a wall-clock time, saturating.
     pub fn from_system_time(time: SystemTime) -> Self {
         let millis = |d: Duration| i64::try_from(d.as_millis()).unwrap_or(i64::MAX);
         match time.duration_since(UNIX_EPOCH) {

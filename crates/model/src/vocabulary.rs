@@ -1,18 +1,18 @@
-//! Counts, sizes, durations, yes and no, and names of choices, as people write them.
+//! Parses human-friendly counts, sizes, durations, booleans and choices.
 //!
-//! Settings, flags and topic configs all parse with these functions. Bounds are the caller's.
+//! Settings, flags and topic configs all use these functions. The caller checks bounds.
 
 use std::time::Duration;
 
 use thiserror::Error;
 
-/// Why a text is not a value.
+/// Why a value cannot be parsed.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum WordError {
-    /// It does not look like one at all.
+    /// The text is not of the expected kind.
     #[error("it is not {0}")]
     Malformed(&'static str),
-    /// It has a meaning, but not a single one; the text says what to write.
+    /// The text has several meanings; the message says what to write instead.
     #[error("{0}")]
     Ambiguous(&'static str),
     /// It does not fit in 64 bits.
@@ -38,9 +38,6 @@ const TIME_UNITS: &[(&str, u128)] = &[
 ];
 
 /// Parses a whole number: `10000`, `10_000`.
-///
-/// # Errors
-/// [`WordError`].
 pub fn count(text: &str) -> Result<u64, WordError> {
     match Number::take(text.trim(), A_COUNT)? {
         (number, "") => number.whole(A_COUNT),
@@ -49,9 +46,6 @@ pub fn count(text: &str) -> Result<u64, WordError> {
 }
 
 /// Parses a size in bytes: `1000`, `64KiB`, `16 MB`, `1.5g`, `512Mi`. Every unit is a power of 1,024.
-///
-/// # Errors
-/// [`WordError`].
 pub fn size(text: &str) -> Result<u64, WordError> {
     let (number, unit) = Number::take(text.trim(), A_SIZE)?;
     let unit = unit.to_ascii_lowercase();
@@ -70,11 +64,8 @@ pub fn size(text: &str) -> Result<u64, WordError> {
     u64::try_from(number.times(1 << shift)?).map_err(|_| WordError::TooLarge)
 }
 
-/// Parses a duration: `250ms`, `1.5h`, `1h30m`, `7 days`, `1w`. A number without a unit counts `bare_unit`s; without one, only
-/// 0 may stand alone.
-///
-/// # Errors
-/// [`WordError`].
+/// Parses a duration: `250ms`, `1.5h`, `1h30m`, `7 days`, `1w`. A number without a unit is in `bare_unit`; if that is
+/// `None`, only 0 may omit the unit.
 pub fn duration(text: &str, bare_unit: Option<Duration>) -> Result<Duration, WordError> {
     let (mut rest, mut nanos, mut is_first) = (text.trim(), 0_u128, true);
     while is_first || !rest.is_empty() {
@@ -123,7 +114,7 @@ pub fn yes_or_no(text: &str) -> Option<bool> {
     }
 }
 
-/// Whether `text` names the choice `name`. Case does not count, nor do `-`, `_` and blanks between letters: `PageCache` names
+/// Whether `text` matches the choice `name`, ignoring case and, in words, `-`, `_` and spaces: `PageCache` matches
 /// `page-cache`.
 pub fn names_choice(text: &str, name: &str) -> bool {
     let letters = |word: &str| {
@@ -144,7 +135,7 @@ struct Number {
 }
 
 impl Number {
-    /// Takes a number off the front of `text`, which is to be `expected`. Returns the rest, without leading blanks.
+    /// Parses a leading number and returns it with the trimmed rest. `expected` describes the value for errors.
     fn take<'a>(text: &'a str, expected: &'static str) -> Result<(Self, &'a str), WordError> {
         let end = text.find(|c: char| !matches!(c, '0'..='9' | '_' | '.' | ','));
         let (number, rest) = text.split_at(end.unwrap_or(text.len()));

@@ -1,6 +1,6 @@
-//! Small blocks that promise or hold far more than they may: refused without the memory they ask for.
+//! Decompression bombs and forged lengths are refused within bounded memory.
 //!
-//! A test program of its own, with one test: what it measures is the whole process.
+//! This is a separate binary with one test because it measures the whole process.
 
 #![allow(clippy::unwrap_used, reason = "a test ends where it fails")]
 
@@ -73,7 +73,7 @@ fn zstd_with_a_lying_size() -> Vec<u8> {
     b"\x28\xb5\x2f\xfd\xe0\0\0\0\0\0\x01\0\0\x19\0\0abc".to_vec()
 }
 
-/// The most memory that this process ever had, in KiB; `None` where the system does not say.
+/// The process's peak memory in KiB, if the system reports it.
 fn peak_kib() -> Option<usize> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find(|line| line.starts_with("VmHWM:"))?;

@@ -1,4 +1,4 @@
-//! Puts records together into a batch, as a producer does.
+//! Builds a batch from records.
 
 use bytes::BytesMut;
 use thiserror::Error;
@@ -13,19 +13,15 @@ use crate::Timestamp;
 /// The largest records block whose batch's length still fits its field, in bytes.
 const BLOCK_BYTES_MAX: usize = i32::MAX as usize - (HEADER_BYTES - LENGTH_PREFIX_BYTES);
 
-/// Why records do not make a batch.
+/// Why a batch cannot be built.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum BuildError {
-    /// A batch has at least one record.
     #[error("a batch needs at least one record")]
     Empty,
-    /// More bytes than the length field can hold.
+    /// The size overflows the length field.
     #[error("the records take {bytes} bytes, a batch can hold {BLOCK_BYTES_MAX}")]
-    TooLarge {
-        /// The records block's size.
-        bytes: usize,
-    },
-    /// The block could not be compressed.
+    TooLarge { bytes: usize },
     #[error(transparent)]
     Codec(#[from] CodecError),
 }
@@ -61,7 +57,7 @@ impl BatchBuilder {
         self
     }
 
-    /// Adds a record behind the others.
+    /// Appends a record.
     pub fn push(
         &mut self,
         timestamp: Timestamp,
@@ -103,10 +99,7 @@ impl BatchBuilder {
         HEADER_BYTES + self.block.len()
     }
 
-    /// Compresses the records and makes the batch, with base offset 0 and no term.
-    ///
-    /// # Errors
-    /// [`BuildError`]: no record, or too many bytes.
+    /// Compresses the records and builds the batch, with base offset 0 and no term.
     pub fn build(self) -> Result<Batch, BuildError> {
         if self.records == 0 {
             return Err(BuildError::Empty);

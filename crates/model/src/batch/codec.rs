@@ -1,4 +1,4 @@
-//! The compression codecs of a records block, with Kafka's framings and a bound on what comes out.
+//! The compression codecs of a records block, with Kafka's framings and a bound on the decompressed size.
 //!
 //! gzip: RFC 1952. snappy: snappy-java's framing (`82 'SNAPPY' 0`, two version words, then
 //! length-prefixed raw blocks) is written; a bare raw block is read too. lz4: the LZ4 frame format.
@@ -14,22 +14,18 @@ use thiserror::Error;
 const SNAPPY_JAVA_MAGIC: &[u8; 8] = b"\x82SNAPPY\0";
 const SNAPPY_JAVA_VERSION: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
 const SNAPPY_BLOCK_BYTES: usize = 32 << 10;
-/// Bounds a zstd decoder's window to 8 MiB (RFC 8878 asks every decoder for that much).
+/// Bounds a zstd decoder's window to 8 MiB (RFC 8878 recommends that decoders support this much).
 const ZSTD_WINDOW_LOG_MAX: u32 = 23;
 
 /// How a records block is compressed.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Codec {
-    /// Not at all.
     #[default]
     None,
-    /// gzip.
     Gzip,
-    /// Snappy.
     Snappy,
-    /// LZ4.
     Lz4,
-    /// Zstandard.
     Zstd,
 }
 
@@ -77,36 +73,20 @@ impl FromStr for Codec {
 }
 
 /// Why a block cannot be compressed or decompressed.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum CodecError {
-    /// No codec has this number.
-    #[error("the batch uses codec {number}, known are 0 none, 1 gzip, 2 snappy, 3 lz4 and 4 zstd")]
-    Unknown {
-        /// The number found.
-        number: u8,
-    },
-    /// What comes out is larger than it may be.
+    #[error(
+        "the batch uses codec {number}, supported are 0 none, 1 gzip, 2 snappy, 3 lz4 and 4 zstd"
+    )]
+    Unknown { number: u8 },
     #[error("the {codec} block decompresses to more than {limit} bytes, which is the limit")]
-    TooLarge {
-        /// The codec.
-        codec: Codec,
-        /// The limit, in bytes.
-        limit: usize,
-    },
-    /// The block is damaged.
+    TooLarge { codec: Codec, limit: usize },
     #[error("the {codec} block is damaged: {reason}")]
-    Damaged {
-        /// The codec.
-        codec: Codec,
-        /// What the codec's library says.
-        reason: String,
-    },
+    Damaged { codec: Codec, reason: String },
 }
 
-/// Compresses a block.
-///
-/// # Errors
-/// [`CodecError::Damaged`], where the codec's library fails.
+/// Compresses a block. A failure in the codec library returns [`CodecError::Damaged`].
 pub fn compress(codec: Codec, plain: Bytes) -> Result<Bytes, CodecError> {
     let failed = |reason: String| CodecError::Damaged { codec, reason };
     match codec {
@@ -139,10 +119,7 @@ pub fn compress(codec: Codec, plain: Bytes) -> Result<Bytes, CodecError> {
     }
 }
 
-/// Decompresses a block to at most `limit` bytes. A plain block is returned as it is, whatever its size.
-///
-/// # Errors
-/// [`CodecError::TooLarge`] or [`CodecError::Damaged`].
+/// Decompresses a block to at most `limit` bytes. An uncompressed block is returned unchanged, whatever its size.
 pub fn decompress(codec: Codec, block: &Bytes, limit: usize) -> Result<Bytes, CodecError> {
     let damaged = |reason: String| CodecError::Damaged { codec, reason };
     match codec {
@@ -233,12 +210,12 @@ fn push_raw_snappy(plain: &mut BytesMut, raw: &[u8], limit: usize) -> Result<(),
         codec,
         reason: error.to_string(),
     };
-    // The length stands in front of the block, unchecked: refuse it before anything is reserved for it.
+    // The block's length prefix is untrusted: check it before allocating.
     let length = snap::raw::decompress_len(raw).map_err(damaged)?;
     if plain.len().saturating_add(length) > limit {
         return Err(CodecError::TooLarge { codec, limit });
     }
-    // Snappy emits at most 64 bytes for each 3 it reads; a larger promise is a lie.
+    // Snappy emits at most 64 bytes per 3 input bytes, so a larger length is corrupt.
     if length > raw.len().saturating_mul(64) {
         return Err(CodecError::Damaged {
             codec,

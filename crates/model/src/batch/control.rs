@@ -14,7 +14,7 @@ use super::header::BatchHeader;
 use super::stored::Batch;
 use crate::Timestamp;
 
-/// What an internal entry is.
+/// The type of an internal entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ControlKind {
     /// A new leader's first entry.
@@ -23,7 +23,7 @@ pub enum ControlKind {
     Membership,
     /// A new log start, with the producer expiry cutoff.
     LogStart,
-    /// What a batch that was not written is answered with: a duplicate's first offset, or a refusal.
+    /// The result for a batch that was not written: a duplicate's base offset, or a refusal.
     Answer,
     /// A command of a state group.
     Command,
@@ -46,24 +46,17 @@ impl ControlKind {
     }
 }
 
-/// Why a control batch's payload makes no sense.
+/// Why an internal entry cannot be decoded.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum ControlError {
-    /// Not an internal entry at all.
-    #[error("the batch at offset {base_offset} is no internal entry")]
-    NotInternal {
-        /// Where it stands.
-        base_offset: crate::Offset,
-    },
-    /// A kind that this version does not know.
+    #[error("the batch at offset {base_offset} is not an internal entry")]
+    NotInternal { base_offset: crate::Offset },
     #[error("an internal entry of the unknown kind {kind:?}; was it written by a newer version?")]
-    UnknownKind {
-        /// The kind byte, if there is one.
-        kind: Option<u8>,
-    },
+    UnknownKind { kind: Option<u8> },
 }
 
-/// Makes an internal entry, unstamped.
+/// Builds an unstamped internal entry.
 pub fn encode(kind: ControlKind, payload: &[u8], now: Timestamp) -> Batch {
     let mut header = BatchHeader::blank();
     header.set_control();
@@ -75,9 +68,6 @@ pub fn encode(kind: ControlKind, payload: &[u8], now: Timestamp) -> Batch {
 }
 
 /// The kind and payload of an internal entry.
-///
-/// # Errors
-/// [`ControlError`] where the batch holds records or an unknown kind.
 pub fn decode(batch: &Batch) -> Result<(ControlKind, Bytes), ControlError> {
     if !batch.header().is_internal() {
         return Err(ControlError::NotInternal {

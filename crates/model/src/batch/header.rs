@@ -1,4 +1,4 @@
-//! The 61 bytes before a batch's records. A [`BatchHeader`] *is* those bytes: nothing is parsed ahead.
+//! The 61-byte batch header. [`BatchHeader`] wraps the raw bytes and decodes fields on access.
 
 use std::fmt;
 
@@ -15,62 +15,41 @@ const CONTROL_BIT: i16 = 1 << 5;
 const KNOWN_BITS: i16 = CODEC_BITS | APPEND_TIME_BIT | TRANSACTIONAL_BIT | CONTROL_BIT;
 
 /// The producer id, epoch and first sequence number of an idempotent producer's batch.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProducerStamp {
-    /// Who.
     pub id: ProducerId,
-    /// The incarnation; a newer one fences older ones.
+    /// A newer epoch fences older ones.
     pub epoch: i16,
     /// The sequence number of the batch's first record.
     pub base_sequence: i32,
 }
 
 /// Why bytes are not the header of a v2 batch.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum HeaderError {
-    /// Fewer bytes than a header has.
     #[error("a batch header has {HEADER_BYTES} bytes, there are {have}")]
-    Truncated {
-        /// The bytes there are.
-        have: usize,
-    },
-    /// A format other than v2.
+    Truncated { have: usize },
     #[error(
         "the batch has magic {magic}, only 2 is supported; use a client of Kafka 0.11 or later"
     )]
-    UnsupportedMagic {
-        /// The magic byte found.
-        magic: i8,
-    },
-    /// A length that cannot hold a header.
-    #[error("the batch says it is {length} bytes long behind its length field, a header alone needs {least}", least = HEADER_BYTES - LENGTH_PREFIX_BYTES)]
-    ImpossibleLength {
-        /// The length field.
-        length: i32,
-    },
-    /// A negative base offset.
+    UnsupportedMagic { magic: i8 },
+    /// The length field is too small for a header.
+    #[error("the batch's length field is {length}, a header alone needs {least}", least = HEADER_BYTES - LENGTH_PREFIX_BYTES)]
+    ImpossibleLength { length: i32 },
     #[error("the batch has the negative base offset {base_offset}")]
-    NegativeOffset {
-        /// The field as found.
-        base_offset: i64,
-    },
-    /// A last offset delta below -1.
+    NegativeOffset { base_offset: i64 },
     #[error("the batch has the last offset delta {delta}")]
-    ImpossibleDelta {
-        /// The field as found.
-        delta: i32,
-    },
+    ImpossibleDelta { delta: i32 },
 }
 
-/// A batch's header. Its length field, magic, base offset and last offset delta are sound; nothing else is checked.
+/// A batch header. Only its length, magic, base offset and last offset delta are validated.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct BatchHeader([u8; HEADER_BYTES]);
 
 impl BatchHeader {
-    /// Reads a header from the first 61 bytes.
-    ///
-    /// # Errors
-    /// [`HeaderError`] where the fields that everything else hangs on are unsound.
+    /// Parses the first 61 bytes.
     pub fn parse(bytes: &[u8]) -> Result<Self, HeaderError> {
         let head = bytes
             .first_chunk::<HEADER_BYTES>()
@@ -96,7 +75,7 @@ impl BatchHeader {
         Ok(header)
     }
 
-    /// The smallest sound header: of an internal entry with no payload, its CRC not set yet.
+    /// The header of an internal entry without payload. Its CRC is not set.
     pub(super) fn blank() -> Self {
         let mut header = Self([0; HEADER_BYTES]);
         header.set::<12, 4>((-1_i32).to_be_bytes());
@@ -114,7 +93,7 @@ impl BatchHeader {
         &self.0
     }
 
-    /// The bytes from the attributes to the end of the header: what the CRC covers of it.
+    /// The part of the header that the CRC covers: from the attributes to the end.
     pub(super) fn crc_covered(&self) -> &[u8] {
         self.0.get(CRC_COVERS_FROM..).unwrap_or_default()
     }
@@ -134,7 +113,7 @@ impl BatchHeader {
         Offset::new(i64::from_be_bytes(self.field::<0, 8>()).cast_unsigned())
     }
 
-    /// The offset behind the last record: the base offset itself in an internal entry.
+    /// The end offset (exclusive). Equals the base offset in an internal entry.
     pub fn end_offset(&self) -> Offset {
         self.base_offset()
             .plus(u64::try_from(i64::from(self.last_offset_delta()) + 1).unwrap_or(0))
@@ -145,7 +124,7 @@ impl BatchHeader {
         i32::from_be_bytes(self.field::<23, 4>())
     }
 
-    /// The number of records as the header has it; unchecked.
+    /// The record count field, not validated.
     pub fn record_count(&self) -> i32 {
         i32::from_be_bytes(self.field::<57, 4>())
     }
@@ -160,16 +139,13 @@ impl BatchHeader {
         u32::from_be_bytes(self.field::<17, 4>())
     }
 
-    /// The codec of the records block, or the unknown codec's number.
-    ///
-    /// # Errors
-    /// The number, where no codec has it.
+    /// The codec of the records block, or its number if it is unknown.
     pub fn codec(&self) -> Result<Codec, u8> {
         let number = (self.attributes() & CODEC_BITS).to_be_bytes()[1];
         Codec::from_number(number).ok_or(number)
     }
 
-    /// Who set the timestamps.
+    /// Whether the producer or the broker set the timestamps.
     pub fn timestamp_type(&self) -> TimestampType {
         if self.attributes() & APPEND_TIME_BIT == 0 {
             TimestampType::CreateTime
@@ -193,7 +169,7 @@ impl BatchHeader {
         self.is_control() && self.last_offset_delta() == -1
     }
 
-    /// Attribute bits that no version of the format gives a meaning that we know.
+    /// The attribute bits that are set but not supported.
     pub fn unknown_attributes(&self) -> i16 {
         self.attributes() & !KNOWN_BITS
     }
@@ -203,7 +179,7 @@ impl BatchHeader {
         Timestamp::from_millis(i64::from_be_bytes(self.field::<27, 8>()))
     }
 
-    /// The largest record timestamp, as the header has it.
+    /// The max timestamp field, not validated.
     pub fn max_timestamp(&self) -> Timestamp {
         Timestamp::from_millis(i64::from_be_bytes(self.field::<35, 8>()))
     }
@@ -218,7 +194,7 @@ impl BatchHeader {
         })
     }
 
-    /// Stamps what the leader decides: the first offset and the term. Both lie outside the CRC.
+    /// Sets the base offset and the term. The CRC covers neither.
     pub fn stamp(&mut self, base_offset: Offset, term: Term) {
         self.set::<0, 8>(base_offset.get().to_be_bytes());
         self.set::<12, 4>(term.as_leader_epoch().to_be_bytes());

@@ -15,7 +15,7 @@ use super::stored::Batch;
 use super::varint::{put_varint, take_varint, varint_bytes};
 use crate::{Offset, Timestamp, TimestampType};
 
-/// Room made for a record's headers before the first is read.
+/// Maximum number of headers to preallocate for a record.
 const HEADERS_RESERVED_MAX: usize = 16;
 
 /// A header of a record.
@@ -30,9 +30,9 @@ pub struct RecordHeader {
 /// One record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// Its place in the partition.
+    /// The offset in the partition.
     pub offset: Offset,
-    /// When it was created, or appended where the topic says so.
+    /// The create time, or the log append time if the topic uses it.
     pub timestamp: Timestamp,
     /// The key; `None` is null, which differs from empty.
     pub key: Option<Bytes>,
@@ -43,27 +43,22 @@ pub struct Record {
 }
 
 /// Why a batch's records cannot be read.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum RecordError {
-    /// The block does not decompress.
     #[error(transparent)]
     Codec(#[from] CodecError),
-    /// A length, count or delta that the bytes cannot hold.
     #[error("record {position} of the batch at offset {base_offset} is malformed")]
     Malformed {
-        /// The batch.
         base_offset: Offset,
-        /// Which record, counted from 0.
+        /// The record's index in the batch.
         position: usize,
     },
-    /// The header promises another number of records than there are.
+    /// The header's record count differs from the records found.
     #[error("the batch at offset {base_offset} promises {promised} records and holds {held}")]
     WrongCount {
-        /// The batch.
         base_offset: Offset,
-        /// The header's count.
         promised: i32,
-        /// How many there are, as far as was read.
         held: usize,
     },
 }
@@ -83,10 +78,10 @@ pub struct Records {
 }
 
 impl Records {
-    /// Decompresses the records block, to at most `bytes_max` bytes, and stands before the first record.
+    /// Decompresses the records block to at most `bytes_max` bytes and returns an iterator over it.
     ///
     /// # Errors
-    /// [`RecordError::Codec`]: an unknown codec, a damaged block, or one that grows beyond the limit.
+    /// The codec is unknown, or the block is damaged or exceeds the limit.
     pub fn of(batch: &Batch, bytes_max: usize) -> Result<Self, RecordError> {
         let header = batch.header();
         let codec = header
@@ -124,7 +119,7 @@ impl Records {
         let key = take_nullable(&mut body)?;
         let value = take_nullable(&mut body)?;
         let header_count = usize::try_from(take_varint(&mut body)?).ok()?;
-        // The count may lie: beyond a few, memory is taken only as headers are found.
+        // The count is untrusted, so preallocation is capped.
         let mut headers = Vec::with_capacity(header_count.min(HEADERS_RESERVED_MAX));
         for _ in 0..header_count {
             headers.push(RecordHeader {
@@ -132,7 +127,7 @@ impl Records {
                 value: take_nullable(&mut body)?,
             });
         }
-        // Wraps as the producer's subtraction did, so that every timestamp comes back.
+        // Wraps like the producer's subtraction, so every timestamp round-trips.
         let base_millis = self.base_timestamp.as_millis();
         let created = Timestamp::from_millis(base_millis.wrapping_add(timestamp_delta));
         body.is_empty().then_some(Record {
@@ -144,8 +139,8 @@ impl Records {
         })
     }
 
-    /// Deltas rise and stay inside the batch's offsets; compaction may leave gaps. Anything else would
-    /// give two records one offset, or a reader the offset of another batch.
+    /// Deltas must increase and stay within the batch's offsets; compaction may leave gaps. Otherwise two records could
+    /// share an offset, or take one from another batch.
     fn take_offset_delta(&mut self, body: &mut Bytes) -> Option<u64> {
         let delta = u64::try_from(take_varint(body)?).ok()?;
         let inside = (self.delta_min..self.deltas_end).contains(&delta);

@@ -1,4 +1,4 @@
-//! A whole batch: its header, which may be restamped, and its records block, which is never touched.
+//! A whole batch: a header that may be restamped and an immutable records block.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use thiserror::Error;
@@ -7,36 +7,20 @@ use super::header::{BatchHeader, HeaderError, ProducerStamp};
 use super::{HEADER_BYTES, crc32c};
 use crate::{Offset, Term, Timestamp};
 
-/// Why bytes are not a whole, sound batch.
+/// Why bytes are not a complete, valid batch.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum BatchError {
-    /// The header is unsound.
     #[error(transparent)]
     Header(#[from] HeaderError),
-    /// The bytes end before the batch does.
     #[error("the batch is {needed} bytes long, there are {have}")]
-    Truncated {
-        /// The size that the header gives.
-        needed: usize,
-        /// The bytes there are.
-        have: usize,
-    },
-    /// Bytes behind the batch, where exactly one is expected.
+    Truncated { needed: usize, have: usize },
     #[error("{extra} bytes follow the batch, exactly one batch is expected")]
-    TrailingBytes {
-        /// How many.
-        extra: usize,
-    },
-    /// The checksum does not match.
+    TrailingBytes { extra: usize },
     #[error(
-        "the batch's CRC-32C is {stored:#010x}, its bytes give {computed:#010x}: it was damaged on its way"
+        "the batch's CRC-32C is {stored:#010x}, its bytes give {computed:#010x}: it is damaged"
     )]
-    WrongCrc {
-        /// The header's field.
-        stored: u32,
-        /// What the bytes give.
-        computed: u32,
-    },
+    WrongCrc { stored: u32, computed: u32 },
 }
 
 /// One record batch, or one of Raft's own entries in the same form.
@@ -47,10 +31,7 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Takes the first batch off `bytes`, without copying. The CRC is not checked.
-    ///
-    /// # Errors
-    /// [`BatchError::Header`] or [`BatchError::Truncated`]; `bytes` is then as it was.
+    /// Splits the first batch off `bytes` without copying or checking the CRC. An error leaves `bytes` unchanged.
     pub fn split_off(bytes: &mut Bytes) -> Result<Self, BatchError> {
         let header = BatchHeader::parse(bytes)?;
         let needed = header.total_bytes();
@@ -65,9 +46,6 @@ impl Batch {
     }
 
     /// Reads exactly one batch, without copying. The CRC is not checked.
-    ///
-    /// # Errors
-    /// As [`Batch::split_off`], or [`BatchError::TrailingBytes`].
     pub fn parse(mut bytes: Bytes) -> Result<Self, BatchError> {
         let batch = Self::split_off(&mut bytes)?;
         match bytes.len() {
@@ -76,11 +54,7 @@ impl Batch {
         }
     }
 
-    /// Puts a batch together from its header's bytes and its records block, without copying the latter. The CRC is not
-    /// checked.
-    ///
-    /// # Errors
-    /// As [`Batch::parse`].
+    /// Joins header bytes and a records block without copying the block or checking the CRC.
     pub fn join(header: &[u8], records: Bytes) -> Result<Self, BatchError> {
         let header = BatchHeader::parse(header)?;
         let (needed, have) = (header.total_bytes(), HEADER_BYTES + records.len());
@@ -115,9 +89,6 @@ impl Batch {
     }
 
     /// Checks the CRC-32C against the bytes.
-    ///
-    /// # Errors
-    /// [`BatchError::WrongCrc`].
     pub fn check_crc(&self) -> Result<(), BatchError> {
         let (stored, computed) = (self.header.crc(), self.computed_crc());
         if stored == computed {
@@ -132,7 +103,7 @@ impl Batch {
         self.header.stamp(base_offset, term);
     }
 
-    /// Makes the broker the setter of the timestamps: attribute, largest timestamp and CRC change.
+    /// Switches the batch to log append time: updates the attribute, the max timestamp and the CRC.
     pub fn set_append_time(&mut self, now: Timestamp) {
         self.header.set_append_time(now);
         self.header.set_crc(self.computed_crc());
@@ -145,7 +116,7 @@ impl Batch {
         self.header.set_crc(self.computed_crc());
     }
 
-    /// Gives the batch a place in an idempotent producer's sequence; the CRC changes.
+    /// Sets the producer id, epoch and base sequence, and updates the CRC.
     pub fn set_producer(&mut self, stamp: ProducerStamp) {
         self.header.set_producer(stamp);
         self.header.set_crc(self.computed_crc());
@@ -156,7 +127,7 @@ impl Batch {
         [self.header.as_bytes(), &self.records]
     }
 
-    /// The batch's bytes in one piece: a copy.
+    /// Copies the batch into one buffer.
     pub fn to_bytes(&self) -> Bytes {
         let mut bytes = BytesMut::with_capacity(self.total_bytes());
         self.parts()

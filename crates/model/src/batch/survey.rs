@@ -1,4 +1,4 @@
-//! What only the records of a batch can tell, where its header is not enough.
+//! Batch properties that require scanning the records.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use super::{Batch, BatchHeader, Records};
 use crate::Timestamp;
 use crate::limits::DECOMPRESSED_BYTES_MAX;
 
-/// A header whose largest timestamp is more recent than this is believed.
+/// A header's max timestamp is trusted if it is more recent than this.
 const RECENT: Duration = Duration::from_secs(60);
 
-/// What a walk over all records of a batch has found.
+/// The result of scanning all records of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordSurvey {
     /// The first record that has no key or cannot be read, counted from 0.

@@ -1,4 +1,4 @@
-//! What a broker checks of a produced batch: its header, size and CRC, never its records.
+//! Validates a produced batch's header, size and CRC, without reading its records.
 
 use std::time::Duration;
 
@@ -14,94 +14,61 @@ pub struct ProduceLimits {
     pub batch_bytes_max: u64,
     /// Who sets the timestamps: `message.timestamp.type`.
     pub timestamp_type: TimestampType,
-    /// How far a record may lie in the past; `None`: as far as it likes.
+    /// Maximum age of a timestamp; `None` for no limit.
     pub timestamp_before_max: Option<Duration>,
-    /// How far a record may lie in the future; `None`: as far as it likes.
+    /// How far a timestamp may be in the future; `None` for no limit.
     pub timestamp_after_max: Option<Duration>,
 }
 
 /// Why a produced batch is refused. Nothing of it is written.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum InvalidBatch {
-    /// It is cut short, or its CRC is wrong.
     #[error(transparent)]
     Corrupt(#[from] BatchError),
-    /// It is larger than the topic allows.
     #[error(
         "the batch has {bytes} bytes, the topic allows {limit} (max.message.bytes); send smaller batches or raise the limit"
     )]
-    TooLarge {
-        /// The batch's size.
-        bytes: u64,
-        /// The topic's limit.
-        limit: u64,
-    },
-    /// Only brokers write control batches.
+    TooLarge { bytes: u64, limit: u64 },
     #[error("the batch is marked as a control batch; clients cannot write those")]
     Control,
-    /// Transactions do not exist yet.
     #[error("the batch belongs to a transaction; transactions are not supported yet")]
     Transactional,
-    /// Attribute bits without a meaning.
     #[error("the batch has the unknown attribute bits {bits:#06x}")]
-    UnknownAttributes {
-        /// Those bits.
-        bits: i16,
-    },
-    /// A codec that does not exist.
-    #[error("the batch uses codec {number}, known are 0 none, 1 gzip, 2 snappy, 3 lz4 and 4 zstd")]
-    UnknownCodec {
-        /// The number found.
-        number: u8,
-    },
-    /// A count that is not positive, or is not the number of offsets.
+    UnknownAttributes { bits: i16 },
+    #[error(
+        "the batch uses codec {number}, supported are 0 none, 1 gzip, 2 snappy, 3 lz4 and 4 zstd"
+    )]
+    UnknownCodec { number: u8 },
+    /// The record count is not positive or differs from the number of offsets.
     #[error(
         "the batch promises {records} records over {offsets} offsets; both must be equal and at least 1"
     )]
-    WrongCount {
-        /// The header's count.
-        records: i32,
-        /// The offsets that the batch takes.
-        offsets: i64,
-    },
-    /// An idempotent producer's batch with a negative epoch or sequence.
+    WrongCount { records: i32, offsets: i64 },
     #[error(
         "the batch of producer {producer} has epoch {epoch} and sequence {sequence}; neither may be negative"
     )]
     NegativeSequence {
-        /// The producer.
         producer: crate::ProducerId,
-        /// Its epoch.
         epoch: i16,
-        /// The first sequence number.
         sequence: i32,
     },
-    /// The topic is compacted, and a record has no key, or cannot be read to tell.
+    /// The topic is compacted, and the record at index `position` has no key or is unreadable.
     #[error(
         "record {position} has no key that can be read, and the topic has cleanup.policy=compact; give every record a key"
     )]
-    MissingKey {
-        /// Which record, counted from 0.
-        position: usize,
-    },
-    /// A timestamp too far from now.
+    MissingKey { position: usize },
     #[error(
         "the batch has the timestamp {timestamp}, allowed are {earliest} to {latest} (message.timestamp.before.max.ms, message.timestamp.after.max.ms)"
     )]
     TimestampOutOfRange {
-        /// The offending timestamp.
         timestamp: Timestamp,
-        /// The earliest one allowed.
         earliest: Timestamp,
-        /// The latest one allowed.
         latest: Timestamp,
     },
 }
 
-/// Checks a batch that a client sent, before anything of it is kept.
-///
-/// # Errors
-/// The first [`InvalidBatch`] rule that it breaks.
+/// Validates a client's batch before it is stored. Returns the first violation.
 pub fn validate_produced(
     batch: &Batch,
     limits: &ProduceLimits,
@@ -114,7 +81,7 @@ pub fn validate_produced(
             limit: limits.batch_bytes_max,
         });
     }
-    // First the CRC: what it covers cannot be blamed on the client where the wire did it.
+    // Check the CRC first, so that corruption in transit is not reported as a client error.
     batch.check_crc()?;
     check_attributes(batch)?;
     let header = batch.header();
@@ -171,7 +138,7 @@ fn check_timestamps(
         .timestamp_after_max
         .map_or(Timestamp::from_millis(i64::MAX), |max| now.plus(max));
     let header = batch.header();
-    // The base is the first record's; a batch's largest timestamp is never below it unless the header lies.
+    // The base timestamp is the first record's. In a valid header the max timestamp is never below it.
     for timestamp in [header.base_timestamp(), header.max_timestamp()] {
         if timestamp < earliest || timestamp > latest {
             return Err(InvalidBatch::TimestampOutOfRange {

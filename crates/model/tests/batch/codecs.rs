@@ -45,7 +45,7 @@ fn a_block_cut_at_any_byte_is_damaged_or_shorter() {
         let block = compress(codec, plain.clone()).unwrap();
         for cut in 0..block.len() {
             match decompress(codec, &block.slice(..cut), 1_000) {
-                // The record count of the header tells on such a block.
+                // The header's record count detects such a block.
                 Ok(short) => assert!(
                     plain.starts_with(&short) && (short.len() < plain.len() || codec == Codec::Lz4),
                     "{codec} cut at {cut}"

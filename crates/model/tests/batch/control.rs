@@ -1,4 +1,4 @@
-//! Raft's own entries: what goes in comes out, and nothing else passes for one.
+//! Internal entries round-trip, and no other batch decodes as one.
 
 use model::batch::control::{self, ControlError, ControlKind};
 use model::batch::{Codec, Records};

@@ -1,4 +1,4 @@
-//! Batches put together by hand, so that a test can lie in any field. Its CRC-32C is its own.
+//! Handcrafted batches in which a test can forge any field. Uses an independent CRC-32C.
 
 use bytes::Bytes;
 use model::Timestamp;
@@ -45,14 +45,14 @@ impl Crafted {
         self.0.into()
     }
 
-    /// The batch, its CRC made right.
+    /// The batch with a corrected CRC.
     pub(crate) fn sealed(self) -> Batch {
         let crc = crc32c(&self.0[ATTRIBUTES..]);
         Batch::parse(self.set(CRC, &crc.to_be_bytes()).bytes()).unwrap()
     }
 }
 
-/// A sound batch of three records made at [`NOW`], as an idempotent producer sends it.
+/// A valid batch of three records made at [`NOW`], as an idempotent producer sends it.
 pub(crate) fn sound(codec: Codec) -> Batch {
     let mut builder = BatchBuilder::new(codec).with_producer(ProducerStamp {
         id: model::ProducerId::new(7),

@@ -1,4 +1,4 @@
-//! Headers: what comes back, what is refused, and that no bytes at all make a decoder panic.
+//! Headers: round trips, refusals, and no panics on arbitrary bytes.
 
 use bytes::Bytes;
 use model::batch::{Batch, BatchError, BatchHeader, Codec, HEADER_BYTES, HeaderError};
@@ -27,7 +27,7 @@ fn a_header_that_parses_gives_its_own_bytes_back() {
 }
 
 #[test]
-fn every_field_is_read_from_its_place() {
+fn every_field_is_read_from_its_position() {
     let mut batch = sound(Codec::Lz4);
     batch.stamp(Offset::new(500), Term::new(9).unwrap());
     let header = *batch.header();
@@ -104,7 +104,7 @@ fn batches_split_off_one_after_the_other() {
 }
 
 #[test]
-fn unsound_headers_are_refused_with_the_field_that_is_wrong() {
+fn invalid_headers_are_refused_with_the_field_that_is_wrong() {
     let parse = |at: usize, field: &[u8]| {
         let crafted = Crafted::from(&sound(Codec::None)).set(at, field);
         BatchHeader::parse(&crafted.bytes()).unwrap_err()

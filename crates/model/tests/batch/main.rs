@@ -1,4 +1,4 @@
-//! The record batch format seen from outside: golden bytes, an oracle, and bytes that are no batch.
+//! Black-box tests of the batch format: golden bytes, an oracle and malformed input.
 
 #![allow(
     clippy::unwrap_used,

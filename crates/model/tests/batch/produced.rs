@@ -32,7 +32,7 @@ fn refusal(batch: &Batch) -> InvalidBatch {
 }
 
 #[test]
-fn a_sound_batch_passes_with_every_codec() {
+fn a_valid_batch_passes_with_every_codec() {
     for codec in Codec::ALL {
         assert_eq!(
             validate_produced(&sound(codec), &no_limits(), NOW),

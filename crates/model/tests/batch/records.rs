@@ -1,4 +1,4 @@
-//! Records: every one comes back as it was, and a block that lies ends in an error, never in a panic.
+//! Records round-trip, and a malformed block returns an error without panicking.
 
 use bytes::Bytes;
 use model::batch::{
@@ -138,7 +138,7 @@ fn a_plain_block_cut_at_any_byte_gives_the_records_before_the_cut_and_an_error()
 }
 
 #[test]
-fn a_count_that_lies_is_told_at_the_end() {
+fn a_wrong_count_is_reported_at_the_end() {
     for promised in [-1, 0, 2, 4, i32::MAX] {
         let batch = Crafted::from(&sound(Codec::None))
             .set(RECORD_COUNT, &promised.to_be_bytes())

@@ -1,4 +1,4 @@
-//! Varints at their bounds, and bytes that are none.
+//! Varint boundary values and malformed input.
 
 use bytes::BytesMut;
 
@@ -77,7 +77,7 @@ fn more_than_64_bits_are_none() {
 }
 
 #[test]
-fn a_varint_takes_no_byte_behind_its_own() {
+fn a_varint_consumes_only_its_own_bytes() {
     let mut rest = &[0x81_u8, 0x01, 0xaa][..];
     assert_eq!(take_varint(&mut rest), Some(-65));
     assert_eq!(rest, [0xaa]);
