@@ -14,7 +14,7 @@ const FILES: [&str; 6] = [
     "strandline/v1/cluster.proto",
 ];
 
-/// Spoken between brokers only: messages, no descriptors for reflection, no generated services.
+/// Broker-to-broker protocol: messages only, without reflection descriptors or generated services.
 const INTERNAL: [&str; 1] = ["strandline/internal/v1/peer.proto"];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -29,7 +29,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // The codec finds a message's limits by its name.
     config.enable_type_names();
     tonic_prost_build::configure()
-        // Payloads are slices of the message they came in, not copies of it.
+        // Payloads are zero-copy slices of the received message.
         .bytes(".")
         .codec_path("crate::codec::BoundedCodec")
         .emit_rerun_if_changed(false)

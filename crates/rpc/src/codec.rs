@@ -1,8 +1,8 @@
-//! Protobuf over gRPC, as prost has it, but for requests that would take far more memory than they have bytes.
+//! A prost codec that rejects requests whose decoded size would far exceed their wire size.
 //!
-//! A record of no fields is two bytes on the wire and over a hundred in memory: 16 MiB of them would take a gigabyte.
-//! So the elements of a request (nested messages, repeated texts) are counted before it is decoded, by skipping
-//! through its bytes along the descriptors; payloads are stepped over, not looked at.
+//! An empty record takes two bytes on the wire and over a hundred in memory, so 16 MiB of them would take a gigabyte.
+//! The decoder therefore first counts a request's elements (nested messages, repeated strings) using the descriptors,
+//! and skips payloads.
 
 mod elements;
 
@@ -17,7 +17,7 @@ use crate::reason::Reason;
 use crate::v1;
 use elements::{ELEMENTS_MAX, Elements};
 
-/// The codec of every service; `T` is what goes out, `U` what comes in.
+/// The codec of every service. Encodes `T` and decodes `U`.
 #[derive(Clone, Copy, Debug)]
 pub struct BoundedCodec<T, U>(PhantomData<(T, U)>);
 
@@ -64,7 +64,7 @@ impl<T: Message> Encoder for ProtobufEncoder<T> {
     }
 }
 
-/// Reads messages; counts the elements of requests before it does.
+/// Decodes messages, counting a request's elements first.
 #[derive(Debug)]
 pub struct BoundedDecoder<U> {
     elements: Option<&'static Elements>,
@@ -81,7 +81,7 @@ impl<U: Message + Name + Default> Default for BoundedDecoder<U> {
 }
 
 impl<U: Message + Name + Default> BoundedDecoder<U> {
-    /// Reads one message, which the buffer holds in one piece.
+    /// Decodes one message from a contiguous buffer.
     ///
     /// # Errors
     /// A status with the reason `MESSAGE_TOO_LARGE` or `MALFORMED_MESSAGE`.
@@ -98,7 +98,7 @@ impl<U: Message + Name + Default> BoundedDecoder<U> {
         }
         U::decode(&mut buffer).map_err(|error| {
             let message = format!(
-                "{error}; the bytes are no {}, see proto/strandline/v1",
+                "{error}; the bytes are not a valid {}, see proto/strandline/v1",
                 U::NAME
             );
             v1::Error::new(Reason::MalformedMessage, message).into()
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn records_behind_an_unknown_group_are_counted_too() {
+    fn records_after_an_unknown_group_are_counted_too() {
         // Field 100 as an empty group, which prost skips; then `records`, empty, over and over.
         let group = [0xa3, 0x06, 0xa4, 0x06];
         let records: Vec<_> = group
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_message_are_refused_and_no_cut_of_one_panics() {
+    fn malformed_bytes_are_refused_and_truncation_never_panics() {
         assert_eq!(reason(b"\xff\xff\xff"), "MALFORMED_MESSAGE");
         let record = v1::Record {
             headers: vec![v1::Header::default()],

@@ -57,7 +57,7 @@ impl From<v1::Acks> for Acks {
 }
 
 impl v1::Durability {
-    /// What the acknowledgement promises; `None` where it says nothing.
+    /// The model's durability; `None` if unspecified.
     pub fn to_model(self) -> Option<Durability> {
         match self {
             Self::Unspecified => None,
@@ -71,9 +71,6 @@ macro_rules! read_enum {
     ($(#[$doc:meta])* $wire:ty, $expected:literal) => {
         impl $wire {
             $(#[$doc])*
-            ///
-            /// # Errors
-            /// [`InvalidField`] for a number without a meaning.
             pub fn read(field: &str, number: i32) -> Result<Self, InvalidField> {
                 Self::try_from(number).map_err(|_| InvalidField::new(field, number, $expected))
             }

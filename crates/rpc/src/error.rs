@@ -15,7 +15,7 @@ use crate::v1;
 pub const DOMAIN: &str = "strandline";
 
 impl v1::Error {
-    /// An error with no facts yet. The message says what happened, the limit, and what to do.
+    /// Creates an error without metadata. The message should say what happened, the limit, and what to do.
     pub fn new(reason: Reason, message: impl Into<String>) -> Self {
         Self {
             code: reason.code() as i32,
@@ -25,14 +25,14 @@ impl v1::Error {
         }
     }
 
-    /// Adds a fact.
+    /// Adds a metadata entry.
     #[must_use]
     pub fn with(mut self, name: &str, value: impl fmt::Display) -> Self {
         self.metadata.insert(name.to_owned(), value.to_string());
         self
     }
 
-    /// Says which topic it is about, in the facts and, where the message does not name it, there too.
+    /// Adds the topic to the metadata, and to the message unless it already names it.
     #[must_use]
     pub fn in_topic(mut self, topic: &str) -> Self {
         if !self.message.contains(topic) {
@@ -41,7 +41,7 @@ impl v1::Error {
         self.with("topic", topic)
     }
 
-    /// Says which partition it is about, in the facts and, where the message does not name it, there too.
+    /// Adds the topic and partition to the metadata, and to the message unless it already names them.
     #[must_use]
     pub fn in_partition(mut self, topic: &TopicName, partition: PartitionIndex) -> Self {
         let names_it = self.message.contains(topic.as_str()) && self.message.contains("partition");
@@ -51,7 +51,8 @@ impl v1::Error {
         self.with("topic", topic).with("partition", partition)
     }
 
-    /// The error that a status carries. Without `ErrorInfo` of ours (a proxy's status, say) the reason is empty.
+    /// Extracts the error from a status. The reason is empty if there is no Strandline `ErrorInfo`, as in a proxy's
+    /// status.
     pub fn from_status(status: &Status) -> Self {
         let info = status
             .get_details_error_info()
@@ -76,13 +77,13 @@ impl v1::Error {
         Reason::of_name(&self.reason)
     }
 
-    /// What a script makes of it.
+    /// The class that determines the CLI's exit code.
     pub fn exit_class(&self) -> ExitClass {
         self.known_reason()
             .map_or_else(|| ExitClass::of_code(self.grpc_code()), Reason::exit_class)
     }
 
-    /// Whether to try again. Where the reason is not known, what is unavailable may have been done or not.
+    /// Whether to retry. Without a known reason, an unavailable, aborted or timed-out call may have taken effect.
     pub fn retry(&self) -> Retry {
         match (self.known_reason(), self.grpc_code()) {
             (Some(reason), _) => reason.retry(),
@@ -127,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_of_someone_else_is_classed_by_its_code() {
+    fn a_foreign_status_is_classed_by_its_code() {
         let error = v1::Error::from_status(&Status::unavailable("connection refused"));
         assert_eq!(error.reason, "");
         assert_eq!(error.exit_class(), ExitClass::Unavailable);

@@ -1,5 +1,5 @@
-//! Checks the numbers of requests: protobuf has no unsigned defaults that every language agrees on, so sizes and
-//! offsets come signed.
+//! Validates numeric request fields. Sizes and offsets are signed because not every protobuf language has unsigned
+//! types.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,14 +10,14 @@ use thiserror::Error;
 
 use crate::v1;
 
-/// The longest value that an error repeats, in characters.
+/// Maximum characters of a value quoted in an error.
 const VALUE_CHARS_MAX: usize = 100;
 
-/// A field of a request that is not what it may be.
+/// A request field with an invalid value.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("`{field}` is {value}; use {expected}")]
 pub struct InvalidField {
-    /// The field's name, with its path where it lies deeper.
+    /// The field's name, or its path if nested.
     pub field: String,
     /// Its value, clipped.
     pub value: String,
@@ -44,7 +44,7 @@ impl InvalidField {
         Self::new(field, "missing", expected)
     }
 
-    /// The same field, inside of `parent`.
+    /// Prefixes the field's path with `parent`.
     #[must_use]
     pub fn within(mut self, parent: impl fmt::Display) -> Self {
         self.field = format!("{parent}.{}", self.field);
@@ -52,54 +52,39 @@ impl InvalidField {
     }
 }
 
-/// An offset.
-///
-/// # Errors
-/// [`InvalidField`], where it is negative.
+/// Validates a non-negative offset.
 pub fn offset(field: &str, value: i64) -> Result<Offset, InvalidField> {
     u64::try_from(value)
         .map(Offset::new)
         .map_err(|_| InvalidField::new(field, value, "an offset of 0 or more"))
 }
 
-/// A partition.
-///
-/// # Errors
-/// [`InvalidField`], where it is negative.
+/// Validates a non-negative partition index.
 pub fn partition(field: &str, value: i32) -> Result<PartitionIndex, InvalidField> {
     u32::try_from(value)
         .map(PartitionIndex::new)
         .map_err(|_| InvalidField::new(field, value, "a partition of 0 or more"))
 }
 
-/// A number of bytes.
-///
-/// # Errors
-/// [`InvalidField`], where it is negative.
+/// Validates a non-negative byte count.
 pub fn bytes(field: &str, value: impl Into<i64>) -> Result<u64, InvalidField> {
     let value = value.into();
     u64::try_from(value).map_err(|_| InvalidField::new(field, value, "0 bytes or more"))
 }
 
-/// A number of milliseconds.
-///
-/// # Errors
-/// [`InvalidField`], where it is negative.
+/// Validates a non-negative duration in milliseconds.
 pub fn millis(field: &str, value: i32) -> Result<Duration, InvalidField> {
     u64::try_from(value)
         .map(Duration::from_millis)
         .map_err(|_| InvalidField::new(field, value, "0 ms or more"))
 }
 
-/// A timestamp; those before 1970 are legal in a batch and so they are here.
+/// Converts a timestamp. Negative values are valid, as in a batch.
 pub fn timestamp(millis: i64) -> Timestamp {
     Timestamp::from_millis(millis)
 }
 
-/// An idempotent producer's stamp.
-///
-/// # Errors
-/// [`InvalidField`], where a number is negative or the epoch too large.
+/// Validates a producer stamp: no field may be negative, and the epoch must fit an `i16`.
 pub fn producer_stamp(sequence: &v1::ProducerSequence) -> Result<ProducerStamp, InvalidField> {
     let v1::ProducerSequence {
         producer_id,

@@ -1,4 +1,4 @@
-//! gRPC's framing: messages with a length, in the data of an HTTP/2 stream.
+//! gRPC's framing: length-prefixed messages in the data of an HTTP/2 stream.
 //!
 //! ```text
 //! 0  u8   1: compressed
@@ -7,8 +7,8 @@
 //! ```
 //! Source: "gRPC over HTTP2", Length-Prefixed-Message.
 //!
-//! tonic copies every message into a buffer. Here a large one is a slice of the data that it came with, and the large
-//! fields of one that leaves are sent as they are. This module knows neither services nor their messages.
+//! tonic copies every message into a buffer. Here a large incoming message is a slice of the received data, and large
+//! outgoing fields are not copied. This module does not depend on any service or message type.
 
 mod body;
 mod parser;
@@ -22,12 +22,12 @@ pub use body::{IncomingMessages, ReceiveError, request_body, response};
 pub use parser::{BadMessage, MessageBounds, MessageParser, Prefix};
 pub use writer::{MessageWriter, field_bytes};
 
-/// Messages with their prefixes, cut wherever a large field begins or ends.
+/// Length-prefixed messages, split into buffers around each large field.
 pub type Pieces = VecDeque<Bytes>;
 
 /// The compressed flag and the length.
 const PREFIX_BYTES: usize = 5;
 
-/// What is smaller is copied: on the way out an HTTP/2 frame of its own would cost more, on the way in it would keep
-/// all the data that it came with in memory.
+/// Data up to this size is copied. When sending, a separate HTTP/2 frame would cost more; when receiving, a slice would
+/// keep the whole buffer alive.
 const COPIED_BYTES_MAX: usize = 4 << 10;

@@ -1,9 +1,8 @@
 //! The gRPC API: generated types and checked conversions to the [`model`].
 //!
-//! The API is written down, field by field, in `proto/strandline/v1`. This crate knows nothing of how it is
-//! served or used; [`framing`] finds and writes its messages in HTTP/2's data. [`Reason`] lists what can go wrong, for
-//! servers, clients and the documentation alike; `v1::Error` carries one of them with its facts, inside a response or as
-//! a status.
+//! `proto/strandline/v1` documents every field. This crate has no server or client logic. [`framing`] parses and writes
+//! messages in HTTP/2 data. [`Reason`] lists every error reason; `v1::Error` carries one with its metadata, inside a
+//! response or as a status.
 
 pub mod codec;
 mod enums;
@@ -25,7 +24,7 @@ pub mod v1 {
     tonic::include_proto!("strandline.v1");
 }
 
-/// What brokers say to each other, package `strandline.internal.v1`: messages only.
+/// The broker-to-broker protocol, package `strandline.internal.v1`: messages only.
 pub mod internal {
     tonic::include_proto!("strandline.internal.v1");
 }

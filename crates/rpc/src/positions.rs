@@ -1,15 +1,15 @@
-//! Offsets and partitions as messages have them.
+//! Converts offsets and partitions to their protobuf form.
 
 use model::{Offset, PartitionIndex, TopicName};
 
 use crate::v1;
 
-/// A partition's number as a message has it. No topic has more partitions than the field can count.
+/// Converts a partition index. Partition limits keep it within `i32`.
 pub fn wire_partition(partition: PartitionIndex) -> i32 {
     i32::try_from(partition.get()).unwrap_or(i32::MAX)
 }
 
-/// Partitions as a message lists them, each topic named once; they come sorted.
+/// Groups partitions by topic. The input must be sorted by topic.
 pub fn by_topic<'a>(
     partitions: impl IntoIterator<Item = (&'a TopicName, PartitionIndex)>,
 ) -> Vec<v1::TopicPartitions> {
@@ -27,7 +27,7 @@ pub fn by_topic<'a>(
     topics
 }
 
-/// An offset as a message has it. No log reaches an offset that does not fit.
+/// Converts an offset. No log reaches an offset beyond `i64`.
 pub fn wire_offset(offset: Offset) -> i64 {
     i64::try_from(offset.get()).unwrap_or(i64::MAX)
 }

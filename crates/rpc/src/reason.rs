@@ -1,15 +1,15 @@
-//! Every reason for which a request fails: its name on the wire, its gRPC code, what a script and a client make of it.
+//! Every error reason, with its wire name, gRPC code, exit class and retry policy.
 //!
-//! The only list of them. Names are part of the API: they are never changed, only added.
+//! This is the only list of reasons. Names are part of the API: add them, but never change them.
 
 use tonic::Code;
 
 /// What kind of failure it is, for the exit code of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExitClass {
-    /// It failed for a reason of its own: exit code 1.
+    /// Any other failure: exit code 1.
     Failed,
-    /// What was asked for is not there: exit code 3.
+    /// The resource does not exist: exit code 3.
     NotFound,
     /// The input was refused: exit code 4.
     Refused,
@@ -45,20 +45,20 @@ impl ExitClass {
     }
 }
 
-/// Whether sending the same again makes sense.
+/// Whether a failed request may be retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retry {
     /// No: it would fail again.
     Never,
-    /// Yes, after a while: nothing was done.
+    /// Yes, after a backoff: the request had no effect.
     Safe,
-    /// Perhaps it was done: only what may be done twice, or carries a producer's sequence, may be sent again.
+    /// The request may have taken effect: retry only if it is idempotent or carries a producer sequence.
     OnlyIfIdempotent,
 }
 
 macro_rules! reasons {
     ($($(#[$doc:meta])* $variant:ident = $name:literal: $code:ident, $class:ident, $retry:ident;)*) => {
-        /// Why a request failed. The comment on each says when, for the documentation.
+        /// Why a request failed.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         pub enum Reason {
             $($(#[$doc])* $variant,)*
@@ -82,14 +82,14 @@ macro_rules! reasons {
                 }
             }
 
-            /// What a script makes of it.
+            /// The class that determines the CLI's exit code.
             pub const fn exit_class(self) -> ExitClass {
                 match self {
                     $(Self::$variant => ExitClass::$class,)*
                 }
             }
 
-            /// What a client makes of it.
+            /// Whether a client may retry.
             pub const fn retry(self) -> Retry {
                 match self {
                     $(Self::$variant => Retry::$retry,)*
@@ -102,7 +102,7 @@ macro_rules! reasons {
 reasons! {
     /// A field is negative, missing, out of bounds or not understood; `field` and `value` name it.
     InvalidField = "INVALID_FIELD": InvalidArgument, Refused, Never;
-    /// A message is no protobuf of its type.
+    /// A message is not valid protobuf for its type.
     MalformedMessage = "MALFORMED_MESSAGE": InvalidArgument, Refused, Never;
     /// A topic name is empty, too long or has an illegal character.
     InvalidTopicName = "INVALID_TOPIC_NAME": InvalidArgument, Refused, Never;
@@ -116,39 +116,39 @@ reasons! {
     UnknownConfig = "UNKNOWN_CONFIG": InvalidArgument, Refused, Never;
     /// The value of a topic config is not allowed; the message names the bounds.
     InvalidConfig = "INVALID_CONFIG": InvalidArgument, Refused, Never;
-    /// A topic cannot have that many partitions, or not fewer than it has.
+    /// The partition count is out of range, or not above the topic's current count.
     InvalidPartitionCount = "INVALID_PARTITION_COUNT": InvalidArgument, Refused, Never;
     /// A topic cannot have that many replicas.
     InvalidReplicationFactor = "INVALID_REPLICATION_FACTOR": InvalidArgument, Refused, Never;
-    /// The cluster has as many topics as it may have.
+    /// The cluster has reached its topic limit.
     TooManyTopics = "TOO_MANY_TOPICS": ResourceExhausted, OverLimit, Never;
-    /// The cluster has as many partitions as it may have.
+    /// The cluster has reached its partition limit.
     TooManyPartitions = "TOO_MANY_PARTITIONS": ResourceExhausted, OverLimit, Never;
     /// No broker has this id.
     UnknownBroker = "UNKNOWN_BROKER": NotFound, NotFound, Never;
-    /// A partition cannot have these replicas: too many or few, one twice, or on a broker that leaves or is unknown. Or it
-    /// has no replica that could take its leadership over.
+    /// The replica list has the wrong length, a duplicate, or an unknown or decommissioning broker. Or no replica can
+    /// take over leadership.
     InvalidReplicas = "INVALID_REPLICAS": InvalidArgument, Refused, Never;
     /// A broker cannot leave: too few would remain.
     TooFewBrokers = "TOO_FEW_BROKERS": FailedPrecondition, Refused, Never;
-    /// A leadership was not handed over: nobody else is in sync, or the other one did not take it.
+    /// Leadership was not transferred: no other replica is in sync, or the target did not take over.
     NotTransferred = "NOT_TRANSFERRED": Unavailable, Unavailable, Safe;
-    /// A broker is down or too old for what was asked for; `broker` tells which.
+    /// A broker is down or too old for the request; `broker` names it.
     UpgradeFirst = "UPGRADE_FIRST": FailedPrecondition, Refused, Never;
-    /// Someone else changed the topic at the same time.
+    /// Another client changed the topic concurrently.
     Conflict = "CONFLICT": Aborted, Unavailable, Safe;
 
-    /// A batch is cut short, has bytes behind it, a length that cannot be, an old format or a wrong CRC.
+    /// A batch is truncated, or has trailing bytes, an invalid length, an old format or a wrong CRC.
     CorruptBatch = "CORRUPT_BATCH": InvalidArgument, Refused, Never;
-    /// A batch promises no record, or another number than it has offsets.
+    /// A batch's record count is not positive or differs from its number of offsets.
     WrongRecordCount = "WRONG_RECORD_COUNT": InvalidArgument, Refused, Never;
     /// A batch is compressed by a codec that does not exist.
     UnknownCodec = "UNKNOWN_CODEC": InvalidArgument, Refused, Never;
     /// A batch is marked as a control batch: only brokers write those.
     ControlBatch = "CONTROL_BATCH": InvalidArgument, Refused, Never;
-    /// A batch belongs to a transaction: there are none yet.
+    /// A batch is transactional; transactions are not supported yet.
     TransactionalBatch = "TRANSACTIONAL_BATCH": InvalidArgument, Refused, Never;
-    /// A batch has attribute bits without a meaning.
+    /// A batch has unknown attribute bits.
     UnknownAttributes = "UNKNOWN_ATTRIBUTES": InvalidArgument, Refused, Never;
     /// A batch has a producer id, and a negative epoch or sequence.
     NegativeSequence = "NEGATIVE_SEQUENCE": InvalidArgument, Refused, Never;
@@ -162,68 +162,68 @@ reasons! {
     MessageTooLarge = "MESSAGE_TOO_LARGE": ResourceExhausted, OverLimit, Never;
     /// A batch grows beyond the limit when it is decompressed: it can only be fetched encoded.
     DecompressedTooLarge = "DECOMPRESSED_TOO_LARGE": ResourceExhausted, OverLimit, Never;
-    /// The records of a stored batch are not what its header promises: it can only be fetched encoded.
+    /// A stored batch's records do not match its header: it can only be fetched encoded.
     UnreadableRecords = "UNREADABLE_RECORDS": FailedPrecondition, Failed, Never;
 
-    /// A batch before this one is missing, or it was written so long ago that its place is forgotten.
+    /// An earlier batch is missing, or this one is too old for the partition to remember its sequence.
     OutOfOrderSequence = "OUT_OF_ORDER_SEQUENCE": FailedPrecondition, Refused, Never;
-    /// A batch was written before; where, is forgotten.
+    /// The batch was already written, but its offset is no longer known.
     DuplicateSequence = "DUPLICATE_SEQUENCE": AlreadyExists, Refused, Never;
     /// A newer incarnation of the producer has taken over.
     ProducerFenced = "PRODUCER_FENCED": FailedPrecondition, Refused, Never;
 
-    /// The batch was to be written at one offset only (`expected`), and would have got another (`actual`).
+    /// A conditional append required the offset `expected`, but the batch would have been written at `actual`.
     LogMovedOn = "LOG_MOVED_ON": FailedPrecondition, Refused, Never;
 
-    /// The offset lies before the first record there is; `log_start` tells which that is.
+    /// The offset is below the log start, given as `log_start`.
     OffsetBelowLogStart = "OFFSET_BELOW_LOG_START": OutOfRange, Refused, Never;
-    /// The offset lies behind the end of the log; `log_end` tells where that is.
+    /// The offset is above the log end, given as `log_end`.
     OffsetAboveLogEnd = "OFFSET_ABOVE_LOG_END": OutOfRange, Refused, Never;
 
     /// The name of a group or member is empty or too long.
     InvalidGroupName = "INVALID_GROUP_NAME": InvalidArgument, Refused, Never;
     /// No group has this name.
     UnknownGroup = "UNKNOWN_GROUP": NotFound, NotFound, Never;
-    /// The member does not belong to the group, or no longer: it gives everything up, and joins again.
+    /// The member is not in the group: it must release all partitions and rejoin.
     UnknownMember = "UNKNOWN_MEMBER": FailedPrecondition, Refused, Never;
-    /// A member speaks of a generation that is over, or that it has not reached.
+    /// The member's generation is outdated, or one that it has not reached.
     StaleGeneration = "STALE_GENERATION": FailedPrecondition, Refused, Never;
     /// A member commits for a partition that it does not own.
     PartitionNotOwned = "PARTITION_NOT_OWNED": FailedPrecondition, Refused, Never;
     /// The metadata of a committed offset is too long.
     CommitMetadataTooLarge = "COMMIT_METADATA_TOO_LARGE": InvalidArgument, OverLimit, Never;
-    /// The group's members speak another protocol and are no consumers, or a broker is too old for a group of both.
+    /// The group's members use another protocol and are not consumers, or a broker is too old for a mixed group.
     OtherGroupProtocol = "OTHER_GROUP_PROTOCOL": FailedPrecondition, Refused, Never;
-    /// What was asked for needs a group without members.
+    /// The request requires a group without members.
     GroupHasMembers = "GROUP_HAS_MEMBERS": FailedPrecondition, Refused, Never;
-    /// The group has as many members as it may have, or they tell each other too much.
+    /// The group has reached its member limit, or its members' metadata is too large.
     GroupTooLarge = "GROUP_TOO_LARGE": ResourceExhausted, OverLimit, Never;
     /// A session timeout is too short or too long.
     InvalidSessionTimeout = "INVALID_SESSION_TIMEOUT": InvalidArgument, Refused, Never;
-    /// A pattern for topics is no regular expression, or too large a one.
+    /// A topic pattern is not a valid regular expression, or is too large.
     InvalidPattern = "INVALID_PATTERN": InvalidArgument, Refused, Never;
-    /// Another broker coordinates the group, or none does for now; `leader` tells which, where that is known.
+    /// Another broker coordinates the group, or none currently does; `leader` names it if known.
     NotCoordinator = "NOT_COORDINATOR": Unavailable, Unavailable, Safe;
 
-    /// Another broker leads the partition, or none does for now; `leader` tells which, where that is known.
+    /// Another broker leads the partition, or none currently does; `leader` names it if known.
     NotLeader = "NOT_LEADER": Unavailable, Unavailable, Safe;
-    /// The leader hears from no quorum of the partition's replicas: nothing was written.
+    /// The leader cannot reach a quorum of the partition's replicas: nothing was written.
     NoQuorum = "NO_QUORUM": Unavailable, Unavailable, Safe;
     /// The cluster has not formed yet, or the broker is not ready.
     NotReady = "NOT_READY": Unavailable, Unavailable, Safe;
-    /// The broker stops.
+    /// The broker is shutting down.
     ShuttingDown = "SHUTTING_DOWN": Unavailable, Unavailable, Safe;
-    /// It may have been done or not: leadership was lost, or the partition stopped, in between.
+    /// The request may have taken effect: leadership was lost or the partition stopped while it was in flight.
     OutcomeUnknown = "OUTCOME_UNKNOWN": Unavailable, Unavailable, OnlyIfIdempotent;
-    /// The deadline has passed; what was asked for may have been done or not.
+    /// The deadline passed; the request may have taken effect.
     DeadlineExceeded = "DEADLINE_EXCEEDED": DeadlineExceeded, Unavailable, OnlyIfIdempotent;
-    /// The partition has stopped, for example after a failed sync; an operator must look.
+    /// The partition has stopped, for example after a failed sync; an operator must intervene.
     PartitionStopped = "PARTITION_STOPPED": Unavailable, Unavailable, Safe;
-    /// The replica here may have forgotten what it acknowledged before a power cut, and nobody leads who could give it back.
+    /// The local replica may have lost acknowledged records in a power cut, and there is no leader to restore them.
     ReplicaInDoubt = "REPLICA_IN_DOUBT": Unavailable, Unavailable, Safe;
     /// No replica is in doubt: there is no loss to accept.
     NothingInDoubt = "NOTHING_IN_DOUBT": FailedPrecondition, Refused, Never;
-    /// The disks of too many replicas were replaced: nobody can lead the partition, and its records are gone.
+    /// The disks of too many replicas were replaced: the partition cannot elect a leader and its records are lost.
     RecordsLost = "RECORDS_LOST": DataLoss, Failed, Never;
     /// Stored bytes are damaged; the message names the file and the byte.
     DataDamaged = "DATA_DAMAGED": DataLoss, Failed, Never;
@@ -231,14 +231,14 @@ reasons! {
     ReadFailed = "READ_FAILED": Internal, Failed, Safe;
     /// The disk is full, or nearly.
     NoSpace = "NO_SPACE": ResourceExhausted, OverLimit, Safe;
-    /// Too much is under way already: uncommitted bytes, or requests.
+    /// Too many uncommitted bytes or requests are in flight.
     Overloaded = "OVERLOADED": ResourceExhausted, OverLimit, Safe;
-    /// Something that should not happen did.
+    /// An unexpected internal error.
     Internal = "INTERNAL": Internal, Failed, OnlyIfIdempotent;
 }
 
 impl Reason {
-    /// The reason of this name; `None` for one that a newer broker has.
+    /// Looks up a reason by wire name; `None` if unknown, for example from a newer broker.
     pub fn of_name(name: &str) -> Option<Self> {
         Self::ALL
             .iter()

@@ -1,4 +1,4 @@
-//! Records as messages to a batch, and a batch's records to messages.
+//! Converts between protobuf records and batches.
 //!
 //! A batch is read with [`model::batch::Records`], which bounds what decompression may yield; each record then
 //! becomes a message that shares the decompressed block.
@@ -8,10 +8,7 @@ use model::batch::{Batch, BatchBuilder, BuildError, Codec, ProducerStamp, Record
 
 use crate::{v1, wire_offset};
 
-/// Makes one batch of some records. Those without a timestamp get `now`; their offsets are ignored.
-///
-/// # Errors
-/// [`BuildError`]: no record, or too many bytes.
+/// Builds one batch. Records without a timestamp get `now`; offsets are ignored.
 pub fn encode<'a>(
     records: impl IntoIterator<Item = &'a v1::Record>,
     codec: Codec,

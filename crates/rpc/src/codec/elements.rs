@@ -11,7 +11,7 @@ use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorSet};
 
 use crate::FILE_DESCRIPTOR_SET;
 
-/// Most elements of one request. Each takes 150 bytes of memory at most.
+/// Maximum elements per request. Each takes up to 150 bytes of memory.
 pub(super) const ELEMENTS_MAX: usize = 250_000;
 
 /// Requests nest five messages deep; no descriptor of ours is recursive.
@@ -26,12 +26,13 @@ pub(super) struct Elements {
 static REQUESTS: LazyLock<HashMap<String, &'static Elements>> = LazyLock::new(read_descriptors);
 
 impl Elements {
-    /// Of a request; `None` for responses, whose senders are trusted.
+    /// Returns `None` for responses, whose senders are trusted.
     pub(super) fn of_request(name: &str) -> Option<&'static Self> {
         REQUESTS.get(name).copied()
     }
 
-    /// Whether a message has more than [`ELEMENTS_MAX`] of them. What is malformed ends the count: decoding will tell.
+    /// Whether a message reaches [`ELEMENTS_MAX`] elements. Counting stops at malformed bytes, which the decoder
+    /// reports.
     pub(super) fn are_too_many(&self, message: &[u8]) -> bool {
         let mut left = ELEMENTS_MAX;
         self.count(message, &mut left);
@@ -54,7 +55,7 @@ impl Elements {
     }
 }
 
-/// Takes a field: its number, and its bytes where it has a length. `None` for what is malformed.
+/// Consumes a field. Returns its number and, if length-delimited, its bytes; `None` if malformed.
 #[allow(
     clippy::option_option,
     reason = "the outer one is the parser's failure"
@@ -80,8 +81,8 @@ fn next_field<'a>(message: &mut &'a [u8]) -> Option<(u64, Option<&'a [u8]>)> {
             message.try_get_u32().ok()?;
             None
         }
-        // Where a group begins and where it ends. No field of ours is one, and prost skips it: what is in it is read
-        // as if it stood outside, so that nothing behind it is missed.
+        // Start-group and end-group. The API has no groups and prost skips them. Their content is counted as if it were
+        // outside the group, so that no later field is missed.
         3 | 4 => None,
         _ => return None,
     };

@@ -1,4 +1,4 @@
-//! Which reason each error of the model has.
+//! Maps the model's errors to reasons.
 
 use model::GroupNameError;
 use model::batch::{BuildError, CodecError, InvalidBatch, RecordError};
@@ -85,8 +85,9 @@ impl From<&RecordError> for v1::Error {
             RecordError::Codec(_)
             | RecordError::Malformed { .. }
             | RecordError::WrongCount { .. } => {
-                let message =
-                    format!("{error}; its producer wrote it so; fetch it encoded, or skip it");
+                let message = format!(
+                    "{error}; the producer wrote it that way; fetch it encoded, or skip it"
+                );
                 Self::new(Reason::UnreadableRecords, message)
             }
         }

@@ -1,4 +1,4 @@
-//! Bodies of calls: messages in, pieces out.
+//! Adapters between HTTP bodies and message streams.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -23,13 +23,13 @@ pub struct IncomingMessages {
     is_over: bool,
 }
 
-/// Why there is no further message, though the stream has not ended well.
+/// Why a message stream ended abnormally.
 #[derive(Debug, Error)]
 pub enum ReceiveError {
     /// The stream broke, or its sender ended it with this status.
     #[error("the stream broke: {}", .0.message())]
     Broken(#[from] Status),
-    /// It holds something else than messages.
+    /// The stream's data is not a valid message.
     #[error(transparent)]
     Malformed(#[from] BadMessage),
 }
@@ -73,7 +73,7 @@ impl Stream for IncomingMessages {
     }
 }
 
-/// What a client is answered, with what it can do.
+/// The status for the client, including the remedy.
 impl From<ReceiveError> for Status {
     fn from(error: ReceiveError) -> Self {
         let error = match error {
@@ -127,7 +127,7 @@ fn body(
 
 struct OutgoingMessages<S> {
     messages: Pin<Box<S>>,
-    /// What is left of the last messages.
+    /// Unsent buffers of the last item.
     pieces: Pieces,
     ends_with_status: bool,
     is_over: bool,

@@ -1,13 +1,13 @@
-//! Finds messages in parts of a stream, however they are cut.
+//! Parses messages from a stream that arrives in arbitrary parts.
 
 use bytes::{Buf, Bytes, BytesMut};
 use thiserror::Error;
 
 use super::{COPIED_BYTES_MAX, PREFIX_BYTES};
 
-/// Where in a stream its messages begin and end. Holds no bytes but an incomplete prefix.
+/// Tracks message boundaries in a stream. Buffers only an incomplete prefix.
 ///
-/// It stops after each prefix, so that the caller can take the memory for a message before it lets more bytes in.
+/// It stops after each prefix, so that the caller can reserve memory for the message before accepting more bytes.
 #[derive(Debug, Default)]
 pub struct MessageBounds {
     prefix: [u8; PREFIX_BYTES],
@@ -15,7 +15,7 @@ pub struct MessageBounds {
     missing: usize,
 }
 
-/// What a prefix says of its message.
+/// A decoded message prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Prefix {
     /// Whether the message is compressed.
@@ -25,8 +25,8 @@ pub struct Prefix {
 }
 
 impl MessageBounds {
-    /// Steps over the rest of a message, or else over a prefix, as far as `bytes` go. Returns the length of the step,
-    /// and the prefix that it completes.
+    /// Advances over the rest of the current message, or else over a prefix, as far as `bytes` reaches. Returns the
+    /// bytes consumed and the prefix, if one was completed.
     pub fn step(&mut self, bytes: &[u8]) -> (usize, Option<Prefix>) {
         if self.missing > 0 {
             let taken = self.missing.min(bytes.len());
@@ -56,8 +56,8 @@ impl MessageBounds {
     }
 }
 
-/// Takes messages out of a stream. One that lies whole in a part is a slice of it, unless it is small; only what
-/// crosses parts is copied together.
+/// Extracts messages from a stream. A large message within one part is a slice of that part. Small messages and those
+/// that span parts are copied.
 #[derive(Debug)]
 pub struct MessageParser {
     bounds: MessageBounds,
@@ -70,27 +70,21 @@ pub struct MessageParser {
     reserves_whole: bool,
 }
 
-/// Bytes that are no message. None can be found after them.
+/// A framing error. The stream cannot be parsed past it.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum BadMessage {
-    /// It is larger than the receiver allows.
     #[error("the message has {bytes} bytes, the limit is {limit}")]
-    TooLarge {
-        /// Its length by its prefix.
-        bytes: u32,
-        /// The largest allowed.
-        limit: usize,
-    },
-    /// No compression was agreed on.
+    TooLarge { bytes: u32, limit: usize },
+    /// Message compression is never negotiated.
     #[error("the message is compressed")]
     Compressed,
-    /// The stream ended before the message did.
     #[error("the stream ends inside a message")]
     CutShort,
 }
 
 impl MessageParser {
-    /// Memory grows with the bytes that arrive, not with what a prefix promises.
+    /// Creates a parser whose buffer grows with the bytes received, not with the declared length.
     pub fn new(message_bytes_max: usize) -> Self {
         Self {
             bounds: MessageBounds::default(),
@@ -102,8 +96,8 @@ impl MessageParser {
         }
     }
 
-    /// Allocates a message that crosses parts at once: for streams whose messages arrive only after memory was taken
-    /// for them.
+    /// Allocates the full length of a message that spans parts up front. For streams whose caller has already reserved
+    /// that memory.
     #[must_use]
     pub fn reserving_whole_messages(mut self) -> Self {
         self.reserves_whole = true;
@@ -116,10 +110,8 @@ impl MessageParser {
         self.rest = part;
     }
 
-    /// The next message, without its prefix; `None` where it needs the next part.
-    ///
-    /// # Errors
-    /// A [`BadMessage`], as soon as its prefix is there.
+    /// Returns the next message without its prefix, or `None` if it needs another part. Fails as soon as a bad prefix
+    /// is complete.
     pub fn take(&mut self) -> Result<Option<Bytes>, BadMessage> {
         if !self.is_in_message {
             let (stepped, prefix) = self.bounds.step(&self.rest);
@@ -150,10 +142,7 @@ impl MessageParser {
         Ok(is_complete.then(|| self.partial.split().freeze()))
     }
 
-    /// Sees that the stream may end here.
-    ///
-    /// # Errors
-    /// [`BadMessage::CutShort`] inside of a prefix or message.
+    /// Checks that the stream is at a message boundary.
     pub fn end(&self) -> Result<(), BadMessage> {
         if self.is_in_message || self.bounds.prefix_bytes > 0 {
             return Err(BadMessage::CutShort);

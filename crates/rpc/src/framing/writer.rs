@@ -1,6 +1,6 @@
-//! Writes messages in pieces: what prost encodes, and between it the large fields as they are.
+//! Encodes messages as a list of buffers, without copying large byte fields.
 //!
-//! A field may stand anywhere in a message, so those of bytes are written after all others.
+//! Protobuf allows any field order, so byte fields are written last.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message;
@@ -35,11 +35,11 @@ impl MessageWriter {
         self.fields(message);
     }
 
-    /// Writes the prefix of a message; the caller then writes its fields, which have so many bytes.
+    /// Writes a message prefix. The caller must then write exactly `message_bytes` bytes of fields.
     pub fn begin(&mut self, message_bytes: usize) {
         self.messages += 1;
         self.bytes += PREFIX_BYTES + message_bytes;
-        // What is copied is small; large fields need no memory here.
+        // Large fields are not copied, so they need no capacity here.
         let head_bytes = PREFIX_BYTES + message_bytes.min(COPIED_BYTES_MAX);
         self.head.reserve(head_bytes);
         self.head.put_u8(0);
@@ -53,7 +53,7 @@ impl MessageWriter {
         message.encode_raw(&mut self.head);
     }
 
-    /// Begins a field that is a message of so many bytes, whose fields follow.
+    /// Begins a nested message field. The caller must then write its `message_bytes` bytes.
     pub fn nested(&mut self, field: u32, message_bytes: usize) {
         encode_key(field, WireType::LengthDelimited, &mut self.head);
         encode_varint(message_bytes as u64, &mut self.head);
@@ -84,7 +84,7 @@ impl MessageWriter {
     }
 }
 
-/// The length of a field of so many bytes, with its key.
+/// The encoded size of a length-delimited field with `content` bytes, including its key.
 pub fn field_bytes(field: u32, content: usize) -> usize {
     key_len(field) + encoded_len_varint(content as u64) + content
 }
