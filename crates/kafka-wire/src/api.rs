@@ -1,30 +1,30 @@
-//! Which requests there are.
+//! The supported APIs and their versions.
 
 use std::ops::RangeInclusive;
 
 use crate::messages;
 use crate::wire::{Form, Wire};
 
-/// A request and what answers it.
+/// A request and its response type.
 pub trait Request: Wire {
-    /// Which one it is.
+    /// The request's API.
     const API: Api;
-    /// What answers it.
+    /// The response type.
     type Response: Wire;
 }
 
-/// What can be done with any request.
+/// An operation that is generic over the request type.
 pub trait Visitor {
-    /// What comes of it.
+    /// The operation's result.
     type Output;
 
-    /// Does it.
+    /// Runs the operation for one request type.
     fn visit<R: Request>(self) -> Self::Output;
 }
 
 macro_rules! apis {
     ($($Name:ident = $key:literal, $module:ident::{$Request:ident, $Response:ident}, $versions:expr, flexible from $flexible:expr;)*) => {
-        /// Which request it is. The number is Kafka's.
+        /// A Kafka API. The discriminant is its API key.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[allow(missing_docs, reason = "its module says what it is for")]
         pub enum Api {
@@ -32,10 +32,10 @@ macro_rules! apis {
         }
 
         impl Api {
-            /// All of them, by number.
+            /// Every API, sorted by key.
             pub const ALL: &[Self] = &[$(Self::$Name,)*];
 
-            /// The request of a number; `None` where this crate has no such one.
+            /// The API with this key, if supported.
             pub const fn of_key(key: i16) -> Option<Self> {
                 match key {
                     $($key => Some(Self::$Name),)*
@@ -43,21 +43,21 @@ macro_rules! apis {
                 }
             }
 
-            /// The versions that this crate has.
+            /// The supported versions.
             pub const fn versions(self) -> RangeInclusive<i16> {
                 match self {
                     $(Self::$Name => $versions,)*
                 }
             }
 
-            /// Its name.
+            /// The API's name.
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$Name => stringify!($Name),)*
                 }
             }
 
-            /// The form of a version.
+            /// The encoding of a version.
             pub const fn form(self, version: i16) -> Form {
                 let flexible_from = match self {
                     $(Self::$Name => $flexible,)*
@@ -70,7 +70,7 @@ macro_rules! apis {
         }
 
         impl Api {
-            /// Does something with the type of the request.
+            /// Calls `visitor` with this API's request type.
             pub fn visit<V: Visitor>(self, visitor: V) -> V::Output {
                 match self {
                     $(Self::$Name => visitor.visit::<messages::$module::$Request>(),)*

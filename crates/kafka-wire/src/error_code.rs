@@ -1,8 +1,8 @@
-//! What a response says went wrong.
+//! Kafka's error codes.
 
 macro_rules! error_codes {
     ($($Name:ident = $code:literal,)*) => {
-        /// What a response says went wrong. The names and numbers are Kafka's (`org.apache.kafka.common.protocol.Errors`).
+        /// A response's error code. The names and numbers are Kafka's (`org.apache.kafka.common.protocol.Errors`).
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         #[allow(missing_docs, reason = "Kafka's protocol guide says what they mean")]
         pub enum ErrorCode {

@@ -1,4 +1,4 @@
-//! What goes over a connection: a length, a header and a message.
+//! Frames: a length, a header and a message.
 
 use bytes::{BufMut, Bytes};
 
@@ -7,13 +7,10 @@ use crate::error::WriteError;
 use crate::header::RequestHeader;
 use crate::writer::Writer;
 
-/// The length in front, which does not count itself.
+/// The size of the length prefix, which does not count itself.
 const LENGTH_BYTES: usize = 4;
 
-/// A response as it is sent, in pieces.
-///
-/// # Errors
-/// [`WriteError`]: it is too large.
+/// Encodes a response frame as a list of buffers.
 pub fn response_frame(
     api: Api,
     version: i16,
@@ -25,10 +22,7 @@ pub fn response_frame(
     framed(frame, body)
 }
 
-/// A request as it is sent, in pieces.
-///
-/// # Errors
-/// [`WriteError`].
+/// Encodes a request frame as a list of buffers.
 pub fn request_frame<R: Request>(
     request: &R,
     version: i16,
@@ -48,14 +42,14 @@ pub fn request_frame<R: Request>(
     framed(frame, body)
 }
 
-/// A frame whose length is to be set.
+/// Starts a frame with a placeholder length.
 fn begun() -> Writer {
     let mut frame = Writer::default();
     frame.put().put_bytes(0, LENGTH_BYTES);
     frame
 }
 
-/// The body behind the header, and their length in front.
+/// Appends the body to the header and fills in the length.
 fn framed(mut frame: Writer, body: Writer) -> Result<Vec<Bytes>, WriteError> {
     let length = frame.bytes() - LENGTH_BYTES + body.bytes();
     let limit = i32::MAX as usize;

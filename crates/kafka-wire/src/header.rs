@@ -1,4 +1,4 @@
-//! What stands before a request and a response.
+//! Request and response headers.
 
 use crate::api::Api;
 use crate::error::{ReadError, WriteError};
@@ -7,31 +7,27 @@ use crate::reader::Reader;
 use crate::wire::{Form, Wire};
 use crate::writer::Writer;
 
-/// What stands before a request.
+/// A request header.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestHeader {
-    /// Which request it is, by Kafka's number; see [`Api::of_key`].
+    /// See [`Api::of_key`].
     pub api_key: i16,
-    /// Its version, whether there is such a one or not.
+    /// May be unsupported.
     pub version: i16,
-    /// What the response is to say again.
+    /// Echoed in the response.
     pub correlation_id: i32,
-    /// What the client calls itself.
     pub client_id: Option<String>,
 }
 
-/// The client's name never has a short length: a broker must understand that much of any version.
+/// The client id never uses a compact length, so that a broker can parse it in any version.
 const PLAIN: Form = Form {
     version: 0,
     is_flexible: false,
 };
 
 impl RequestHeader {
-    /// Reads it. What follows is the request; where this crate does not know such a one, tagged fields of the header may come
-    /// first.
-    ///
-    /// # Errors
-    /// [`ReadError`].
+    /// Reads the header. For an unknown API, the header's tagged fields may remain unread before the body.
     pub fn read(reader: &mut Reader) -> Result<Self, ReadError> {
         let header = Self {
             api_key: i16::read(reader, PLAIN)?,
@@ -47,10 +43,7 @@ impl RequestHeader {
         Ok(header)
     }
 
-    /// Writes it, as a client does.
-    ///
-    /// # Errors
-    /// [`WriteError`].
+    /// Writes the header, as a client does.
     pub fn write(&self, writer: &mut Writer) -> Result<(), WriteError> {
         self.api_key.write(writer, PLAIN)?;
         self.version.write(writer, PLAIN)?;
@@ -64,11 +57,8 @@ impl RequestHeader {
 }
 
 impl Api {
-    /// Writes what stands before a response. That of [`Api::ApiVersions`] has no tagged fields in any version: a client reads it
-    /// before it knows what the broker understands.
-    ///
-    /// # Errors
-    /// [`WriteError`].
+    /// Writes a response header. For [`Api::ApiVersions`] it never has tagged fields: a client reads it before it knows
+    /// the broker's versions.
     pub fn write_response_header(
         self,
         version: i16,
@@ -82,10 +72,7 @@ impl Api {
         Ok(())
     }
 
-    /// Reads what stands before a response, as a client does: the correlation id.
-    ///
-    /// # Errors
-    /// [`ReadError`].
+    /// Reads a response header and returns its correlation id.
     pub fn read_response_header(self, version: i16, reader: &mut Reader) -> Result<i32, ReadError> {
         let correlation_id = i32::read(reader, PLAIN)?;
         if self != Self::ApiVersions {

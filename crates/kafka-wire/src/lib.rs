@@ -1,19 +1,20 @@
-//! Kafka's requests and responses as typed messages: bytes in, bytes out, no I/O.
+//! Kafka's requests and responses as typed messages, without I/O.
 //!
 //! ```text
 //! frame    i32 bytes, then a header and a message
 //! request  i16 API, i16 version, i32 correlation id, client id, [tags], then the request's fields
 //! response i32 correlation id, [tags], then the response's fields
 //! ```
-//! A message is declared once, in [`messages`]: its fields, in the order in which they travel, and the versions that have them.
-//! How a field is written follows from its type and the version. *Flexible* versions (KIP-482) have short lengths and may carry
-//! tagged fields behind the others; unknown ones are passed over.
+//! [`messages`] declares each message once: its fields in wire order, and the versions that have them. A field's type
+//! and the version determine its encoding. *Flexible* versions (KIP-482) use compact lengths and may end with tagged
+//! fields; unknown tags are skipped.
 //!
-//! Nothing is allocated for a length before as many bytes are there, and batches of records are slices of the message that they
-//! came in. Lists may take some 24 times their bytes in memory: whoever listens lets only requests with records be large.
+//! The decoder checks each length against the remaining bytes before allocating, and record batches are slices of the
+//! input. Lists may take about 24 times their wire size in memory, so a listener should allow large requests only if
+//! they carry records.
 //!
-//! `None` is written as null in any version, though some versions of some fields forbid that: Kafka's guide says which.
-//! Source: <https://kafka.apache.org/protocol>.
+//! `None` is written as null in every version, even where Kafka's guide forbids null for that field. Source:
+//! <https://kafka.apache.org/protocol>.
 
 mod api;
 mod error;

@@ -1,12 +1,12 @@
-//! Makes the wire form of a message from its declaration.
+//! Generates a message's encoder and decoder from its declaration.
 //!
 //! ```text
 //! name: Type,                       every version has it
 //! name: Type [3..],                 versions from 3 on have it
-//! name: Type [..=2] = -1,           it is -1 where nothing is said
+//! name: Type [..=2] = -1,           defaults to -1
 //! name: Type [10.., tag 0],         a tagged field
 //! ```
-//! Tagged fields travel behind the others, in flexible versions alone, and only where they say something.
+//! Tagged fields come last, only in flexible versions, and only if they differ from their default.
 
 use crate::error::{ReadError, WriteError};
 use crate::reader::Reader;
@@ -177,7 +177,7 @@ pub(crate) fn read_tags(
     Ok((0..count).map(move |_| read()))
 }
 
-/// Tagged fields that say something, in the order of their numbers.
+/// The tagged fields to write, in tag order.
 #[derive(Default)]
 pub(crate) struct Tags {
     count: u32,
@@ -185,7 +185,7 @@ pub(crate) struct Tags {
 }
 
 impl Tags {
-    /// Takes a field in, unless it is as it is where nothing is said.
+    /// Adds a field unless it has its default value.
     pub(crate) fn put<T: Wire + PartialEq>(
         mut self,
         number: u32,

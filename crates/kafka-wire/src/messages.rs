@@ -1,5 +1,5 @@
-//! Every message, a file for each request and its response. What the fields mean is said in Kafka's protocol guide
-//! (<https://kafka.apache.org/protocol>), whose names they have.
+//! Every message, one file per API. Field names and meanings are those of Kafka's protocol guide
+//! (<https://kafka.apache.org/protocol>).
 #![allow(missing_docs, reason = "Kafka's protocol guide has them")]
 
 pub mod alter_configs;

@@ -1,7 +1,7 @@
-//! Numbers, texts, bytes and lists.
+//! Numbers, strings, bytes and lists.
 //!
 //! ```text
-//! lengths   of texts i16, of bytes and lists i32, -1: null; in flexible versions varint, 0: null, else one more than it is
+//! lengths   of strings i16, of bytes and lists i32, -1: null; in flexible versions varint, 0: null, else length + 1
 //! fields    that may be null: i8 -1, or i8 1 and the fields
 //! ```
 
@@ -54,7 +54,7 @@ impl Wire for bool {
     }
 }
 
-/// An id.
+/// A UUID.
 impl Wire for [u8; 16] {
     fn read(reader: &mut Reader, _form: Form) -> Result<Self, ReadError> {
         reader.number(Buf::try_get_u128).map(u128::to_be_bytes)
@@ -71,7 +71,7 @@ impl Wire for [u8; 16] {
     }
 }
 
-/// How the length of something is written where the version is not flexible.
+/// The width of a length in non-flexible versions.
 #[derive(Clone, Copy)]
 enum Length {
     Short,
@@ -106,7 +106,7 @@ impl Length {
         writer: &mut Writer,
         form: Form,
     ) -> Result<(), WriteError> {
-        // Flexible versions could say more, and clients do not take it.
+        // Flexible versions could encode more, but clients reject it.
         let limit = match self {
             Self::Short => i16::MAX.into(),
             Self::Long => i32::MAX,
@@ -126,7 +126,7 @@ impl Length {
     }
 }
 
-/// What may be null, and says so with its length.
+/// A type that encodes null in its length.
 trait Nullable: Sized {
     const LENGTH: Length;
 
@@ -189,7 +189,7 @@ impl Nullable for Bytes {
     }
 }
 
-/// Bytes in several pieces, which are sent one behind the other; read, they are one.
+/// A bytes field made of several buffers, written consecutively. Decoding yields one buffer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pieces(pub Vec<Bytes>);
 
@@ -223,7 +223,7 @@ impl<T: Wire> Nullable for Vec<T> {
     }
 
     fn read_rest(count: usize, reader: &mut Reader, form: Form) -> Result<Self, ReadError> {
-        // Room is made as they come.
+        // The list grows as elements are decoded.
         reader.begin_list::<T>(count)?;
         (0..count).map(|_| T::read(reader, form)).collect()
     }

@@ -1,17 +1,17 @@
-//! What is left to be read of a message.
+//! A cursor over a received message.
 
 use bytes::{Buf, Bytes, TryGetError};
 
 use crate::error::ReadError;
 
-/// Bits of a varint's byte that count.
+/// Payload bits per varint byte.
 const VARINT_BITS: u32 = 7;
 
-/// What is left to be read of a message.
+/// The unread part of a message.
 #[derive(Clone, Debug)]
 pub struct Reader {
     bytes: Bytes,
-    /// How much more memory its lists may take, all together, in bytes.
+    /// The remaining memory budget for lists, in bytes.
     memory_left: usize,
 }
 
@@ -24,7 +24,7 @@ impl Reader {
         }
     }
 
-    /// Lets its lists take so many bytes of memory at most, all together: an element may take far more than its one byte here.
+    /// Limits the total memory of decoded lists to `bytes`. A one-byte element may take far more in memory.
     #[must_use]
     pub fn with_memory_max(self, bytes: usize) -> Self {
         Self {
@@ -38,10 +38,7 @@ impl Reader {
         self.bytes.len()
     }
 
-    /// Sees that nothing is left.
-    ///
-    /// # Errors
-    /// [`ReadError::Trailing`].
+    /// Checks that no bytes remain.
     pub const fn end(&self) -> Result<(), ReadError> {
         match self.left() {
             0 => Ok(()),
@@ -58,7 +55,7 @@ impl Reader {
         Ok(self.bytes.split_to(count))
     }
 
-    /// Notes that a list of so many elements follows. Each takes a byte at least.
+    /// Checks a list's count against the remaining bytes (at least one per element) and charges the memory budget.
     pub(crate) fn begin_list<T>(&mut self, count: usize) -> Result<(), ReadError> {
         let left = self.left();
         if count > left {
@@ -86,7 +83,7 @@ impl Reader {
         })
     }
 
-    /// A number of one to five bytes, the lowest seven bits first.
+    /// Reads an unsigned varint of one to five bytes.
     pub(crate) fn varint(&mut self) -> Result<u32, ReadError> {
         let mut value = 0;
         for shift in (0..u32::BITS).step_by(VARINT_BITS as usize) {

@@ -20,7 +20,8 @@ fn written(message: &impl Wire, form: Form) -> Bytes {
     pieces.into()
 }
 
-/// Another reading of the protocol has the same bytes for every version of a message, and no cut of them makes a panic.
+/// Checks that an independent implementation produces the same bytes for every version, and that truncation never
+/// panics.
 fn agree<Ours, Theirs>(api: Api)
 where
     Ours: Wire + PartialEq + std::fmt::Debug,

@@ -1,4 +1,4 @@
-//! How things travel.
+//! The [`Wire`] encoding trait.
 
 use bytes::Bytes;
 
@@ -6,37 +6,28 @@ use crate::error::{ReadError, WriteError};
 use crate::reader::Reader;
 use crate::writer::Writer;
 
-/// The form in which a message travels.
+/// The version and encoding of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Form {
     /// The version.
     pub version: i16,
-    /// Whether it has short lengths and tagged fields (KIP-482).
+    /// Whether the version uses compact lengths and tagged fields (KIP-482).
     pub is_flexible: bool,
 }
 
 /// A message, or a part of one.
 pub trait Wire: Sized {
-    /// Reads it.
-    ///
-    /// # Errors
-    /// [`ReadError`].
+    /// Decodes a value.
     fn read(reader: &mut Reader, form: Form) -> Result<Self, ReadError>;
 
-    /// Writes it. Fields that the version does not have are left out.
-    ///
-    /// # Errors
-    /// [`WriteError`].
+    /// Encodes the value, omitting fields that the version lacks.
     fn write(&self, writer: &mut Writer, form: Form) -> Result<(), WriteError>;
 
-    /// Any value that this form has.
+    /// A random value that this version can represent.
     #[cfg(test)]
     fn sample(chance: &mut rand::rngs::StdRng, form: Form) -> Self;
 
-    /// Reads a message that takes all the bytes.
-    ///
-    /// # Errors
-    /// [`ReadError`].
+    /// Decodes a message that must consume all the bytes.
     fn read_all(bytes: Bytes, form: Form) -> Result<Self, ReadError> {
         let mut reader = Reader::new(bytes);
         let message = Self::read(&mut reader, form)?;
@@ -45,5 +36,5 @@ pub trait Wire: Sized {
     }
 }
 
-/// What has fields: it may be missing, or stand in a list.
+/// A struct, which may be nullable or a list element.
 pub(crate) trait Fields: Wire {}

@@ -1,14 +1,14 @@
-//! A message as it is written: pieces to be sent one behind the other.
+//! Encodes a message as a list of buffers.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-/// From how many bytes on it is cheaper to send a piece by itself than to copy it.
+/// The size from which sending a separate buffer is cheaper than copying.
 const COPIED_BYTES_MAX: usize = 1 << 10;
 
-/// How much memory is taken for small things at a time: nearly every response without records fits.
+/// The allocation size for small fields. Nearly every response without records fits.
 const OPEN_BYTES: usize = 256;
 
-/// A message as it is written. Batches of records stay where they are.
+/// A message being encoded. Record batches are not copied.
 #[derive(Debug, Default)]
 pub struct Writer {
     pieces: Vec<Bytes>,
@@ -16,7 +16,7 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// What was written, to be sent one behind the other.
+    /// The buffers, in send order.
     pub fn into_pieces(mut self) -> Vec<Bytes> {
         self.close();
         self.pieces
@@ -27,7 +27,7 @@ impl Writer {
         self.pieces.iter().map(Bytes::len).sum::<usize>() + self.open.len()
     }
 
-    /// Where small things are written.
+    /// The buffer for small fields.
     pub(crate) fn put(&mut self) -> &mut BytesMut {
         if self.open.capacity() == 0 {
             self.open.reserve(OPEN_BYTES);
@@ -35,14 +35,14 @@ impl Writer {
         &mut self.open
     }
 
-    /// Writes these bytes over the first ones, which are small things.
+    /// Overwrites the first bytes, which must have been written with `put`.
     pub(crate) fn set_first<const N: usize>(&mut self, bytes: [u8; N]) {
         if let Some(first) = self.open.first_chunk_mut() {
             *first = bytes;
         }
     }
 
-    /// Writes bytes that are there already.
+    /// Appends bytes, without copying them if they are large.
     pub(crate) fn put_bytes(&mut self, bytes: &Bytes) {
         if bytes.len() <= COPIED_BYTES_MAX {
             self.put().put_slice(bytes);
@@ -52,7 +52,7 @@ impl Writer {
         }
     }
 
-    /// Writes what was written elsewhere.
+    /// Appends another writer's output.
     pub(crate) fn append(&mut self, other: Self) {
         // Most are small, and need no list of pieces.
         if other.pieces.is_empty() && other.open.len() <= COPIED_BYTES_MAX {

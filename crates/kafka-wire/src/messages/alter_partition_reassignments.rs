@@ -1,4 +1,4 @@
-//! Moves partitions to other brokers, or stops that.
+//! Starts or cancels partition reassignments.
 
 use crate::message::messages;
 

@@ -1,4 +1,4 @@
-//! Tells which versions of which requests a broker understands.
+//! Lists the APIs and versions that a broker supports.
 
 use crate::message::messages;
 

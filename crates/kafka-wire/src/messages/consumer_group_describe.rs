@@ -1,4 +1,4 @@
-//! Shows groups whose coordinator assigns partitions, and their members.
+//! Describes consumer-protocol groups (KIP-848) and their members.
 
 use crate::message::messages;
 

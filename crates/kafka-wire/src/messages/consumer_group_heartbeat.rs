@@ -1,4 +1,4 @@
-//! Says that a member is there, and what it wants and has; tells it what it shall have (KIP-848).
+//! Reports a member's subscription and owned partitions, and returns its assignment (KIP-848).
 
 use crate::message::messages;
 

@@ -1,4 +1,4 @@
-//! Who leads a partition, and where that broker is: what responses add so that a client need not ask (KIP-951).
+//! The leader hints in responses, which save the client a metadata request (KIP-951).
 
 use crate::message::messages;
 

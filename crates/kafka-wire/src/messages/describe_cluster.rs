@@ -1,4 +1,4 @@
-//! Tells which brokers there are.
+//! Lists the cluster's brokers.
 
 use crate::message::messages;
 

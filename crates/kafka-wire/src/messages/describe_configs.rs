@@ -1,4 +1,4 @@
-//! Tells how topics and brokers are configured, and why.
+//! Returns topic and broker configs with their sources.
 
 use crate::message::messages;
 

@@ -1,4 +1,4 @@
-//! Tells what partitions take on the disks of a broker.
+//! Reports the disk usage of a broker's partitions.
 
 use crate::message::messages;
 

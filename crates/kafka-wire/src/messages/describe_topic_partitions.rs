@@ -1,4 +1,4 @@
-//! Tells who leads which partition, page by page.
+//! Lists partitions and their leaders, with pagination.
 
 use crate::message::messages;
 

@@ -1,4 +1,4 @@
-//! Has the preferred replicas of partitions lead them.
+//! Elects the preferred leaders of partitions.
 
 use crate::message::messages;
 

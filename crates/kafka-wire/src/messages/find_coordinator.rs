@@ -1,4 +1,4 @@
-//! Tells who coordinates groups or transactions.
+//! Finds the coordinator of groups or transactions.
 
 use crate::message::messages;
 

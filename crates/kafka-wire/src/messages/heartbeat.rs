@@ -1,4 +1,4 @@
-//! Says that a member of a classic group is there.
+//! Keeps a classic group member's session alive.
 
 use crate::message::messages;
 

@@ -1,4 +1,4 @@
-//! Tells which partitions are on the move.
+//! Lists the reassignments in progress.
 
 use crate::message::messages;
 

@@ -1,4 +1,4 @@
-//! Tells which brokers and topics there are, and who leads which partition.
+//! Lists brokers, topics and partition leaders.
 
 use crate::message::messages;
 

@@ -1,4 +1,4 @@
-//! Commits how far a group has come.
+//! Commits a group's offsets.
 
 use crate::message::messages;
 

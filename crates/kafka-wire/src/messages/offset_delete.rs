@@ -1,4 +1,4 @@
-//! Forgets how far a group has come in some partitions.
+//! Deletes a group's committed offsets for some partitions.
 
 use crate::message::messages;
 

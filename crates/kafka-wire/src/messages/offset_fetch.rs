@@ -1,4 +1,4 @@
-//! Tells how far a group has come.
+//! Returns a group's committed offsets.
 
 use crate::message::messages;
 

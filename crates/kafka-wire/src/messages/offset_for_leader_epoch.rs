@@ -1,4 +1,4 @@
-//! Tells where the records of a leader epoch end.
+//! Returns the end offset of a leader epoch.
 
 use crate::message::messages;
 

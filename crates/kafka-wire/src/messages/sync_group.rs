@@ -1,4 +1,4 @@
-//! Hands out what a classic group's leader assigns.
+//! Distributes the assignment computed by a classic group's leader.
 
 use bytes::Bytes;
 
