@@ -1,4 +1,4 @@
-//! The peer port: takes streams of other brokers, delivers what they ask, sends the replies.
+//! The peer listener: accepts streams from other brokers, delivers their requests and sends the replies.
 
 mod gate;
 mod inbound;
@@ -13,21 +13,22 @@ use parking_lot::Mutex;
 
 pub(crate) use serve::serve;
 
-/// Whose stream delivers: of each broker the newest one, so that nothing of an older stream comes behind it.
+/// Tracks each broker's newest inbound stream. Only that stream delivers, so no message of an older stream follows one
+/// of a newer stream.
 #[derive(Default)]
 pub(crate) struct Turns {
     current: Mutex<HashMap<BrokerId, Arc<Mutex<u64>>>>,
     next: AtomicU64,
 }
 
-/// A stream's right to deliver.
+/// A stream's right to deliver, valid until a newer stream of the same broker begins.
 pub(crate) struct Turn {
     current: Arc<Mutex<u64>>,
     number: u64,
 }
 
 impl Turns {
-    /// A broker's newest stream begins to deliver: its older ones do so no more.
+    /// Makes the caller the broker's current stream and fences its older streams.
     pub(crate) fn begin(&self, broker: BrokerId) -> Turn {
         let number = self.next.fetch_add(1, Ordering::Relaxed) + 1;
         let current = self.current.lock().entry(broker).or_default().clone();
@@ -35,14 +36,13 @@ impl Turns {
         Turn { current, number }
     }
 
-    /// Nobody of that number has a stream any more.
     pub(crate) fn forget(&self, broker: BrokerId) {
         self.current.lock().remove(&broker);
     }
 }
 
 impl Turn {
-    /// Delivers, unless a newer stream has begun to. Whether it did.
+    /// Runs `deliver` and returns true, unless a newer stream has begun.
     pub(crate) fn deliver(&self, deliver: impl FnOnce()) -> bool {
         let current = self.current.lock();
         let is_current = *current == self.number;

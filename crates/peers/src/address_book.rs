@@ -1,6 +1,6 @@
-//! Where brokers are reached: what the metadata registers, and what they say of themselves.
+//! Peer addresses of brokers, from the metadata, from handshakes and from discovery.
 //!
-//! A name is kept as a name: it is resolved again for every connection.
+//! Host names are stored unresolved and resolved for every connection.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -8,18 +8,18 @@ use model::{BrokerId, ReplicaId};
 use parking_lot::RwLock;
 use tokio::sync::watch;
 
-/// A broker as the metadata registers it.
+/// A broker's registration in the metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegisteredBroker {
-    /// Its number.
+    /// The broker id.
     pub broker: BrokerId,
-    /// Its current replica.
+    /// The id of its current replica.
     pub replica: ReplicaId,
     /// `host:port` of its peer listener.
     pub peer_address: String,
 }
 
-/// Where brokers are reached.
+/// Maps brokers to their peer addresses, and replicas to brokers.
 pub struct AddressBook {
     entries: RwLock<Entries>,
     changed: watch::Sender<u64>,
@@ -29,11 +29,11 @@ pub struct AddressBook {
 struct Entries {
     registered: BTreeMap<BrokerId, String>,
     replicas: HashMap<ReplicaId, BrokerId>,
-    /// By the metadata: they hold nothing any more.
+    /// Brokers that have left the cluster and hold no data, according to the metadata.
     left: BTreeSet<BrokerId>,
-    /// What they said themselves; fresher than what is registered.
+    /// Addresses from each broker's own `Hello`; fresher than the registered ones.
     said: BTreeMap<BrokerId, String>,
-    /// Where they were last found by their seed address.
+    /// The seed address at which each broker last answered.
     found: BTreeMap<BrokerId, String>,
 }
 
@@ -47,7 +47,7 @@ impl Default for AddressBook {
 }
 
 impl AddressBook {
-    /// Takes over what the metadata registers now: all of it. The broker calls it whenever that changes.
+    /// Replaces all registrations. The broker calls this whenever they change in the metadata.
     pub fn register(&self, brokers: impl IntoIterator<Item = RegisteredBroker>) {
         let mut entries = self.entries.write();
         let (mut registered, mut replicas) = (BTreeMap::new(), HashMap::new());
@@ -62,34 +62,32 @@ impl AddressBook {
         self.tell(!is_same);
     }
 
-    /// Takes over which brokers have left for good, by the metadata: all of them.
+    /// Replaces the set of brokers that have permanently left the cluster.
     pub fn register_left(&self, brokers: impl IntoIterator<Item = BrokerId>) {
         self.entries.write().left = brokers.into_iter().collect();
     }
 
-    /// Whether the metadata registers a broker.
     pub(crate) fn is_registered(&self, broker: BrokerId) -> bool {
         self.entries.read().registered.contains_key(&broker)
     }
 
-    /// Whether a broker has left for good.
     pub(crate) fn has_left(&self, broker: BrokerId) -> bool {
         self.entries.read().left.contains(&broker)
     }
 
-    /// Forgets what a broker has said, and where it was found.
+    /// Removes a broker's advertised and discovered addresses.
     pub(crate) fn forget(&self, broker: BrokerId) {
         let mut entries = self.entries.write();
         entries.said.remove(&broker);
         entries.found.remove(&broker);
     }
 
-    /// The broker of a replica, by the metadata.
+    /// The broker that hosts `replica`, according to the metadata.
     pub fn broker_of(&self, replica: ReplicaId) -> Option<BrokerId> {
         self.entries.read().replicas.get(&replica).copied()
     }
 
-    /// Where a broker may be reached, the likeliest first.
+    /// A broker's addresses, most likely first.
     pub fn addresses_of(&self, broker: BrokerId) -> Vec<String> {
         let entries = self.entries.read();
         let all = [&entries.said, &entries.registered, &entries.found];
@@ -112,18 +110,18 @@ impl AddressBook {
         brokers
     }
 
-    /// Counts the changes.
+    /// Subscribes to a counter of changes.
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.changed.subscribe()
     }
 
-    /// A broker said, in its own Hello, where it is reached.
+    /// Records the address that a broker advertised in its `Hello`.
     pub(crate) fn said(&self, broker: BrokerId, address: &str) {
         let old = self.entries.write().said.insert(broker, address.to_owned());
         self.tell(old.as_deref() != Some(address));
     }
 
-    /// A broker answered at this address.
+    /// Records a seed address at which a broker answered.
     pub(crate) fn found(&self, broker: BrokerId, address: &str) {
         let old = self
             .entries
@@ -133,7 +131,7 @@ impl AddressBook {
         self.tell(old.as_deref() != Some(address));
     }
 
-    /// Another broker answers at this address now.
+    /// Removes a discovered address at which a different broker now answers.
     pub(crate) fn lost(&self, broker: BrokerId, address: &str) {
         let mut entries = self.entries.write();
         if entries.found.get(&broker).is_some_and(|at| at == address) {
@@ -161,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_broker_says_itself_goes_before_what_is_registered() {
+    fn the_advertised_address_precedes_the_registered_one() {
         let book = AddressBook::default();
         let broker = BrokerId::new(1);
         book.register([registered(1, 5, "old:1")]);
@@ -174,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_told_and_the_same_again_is_not() {
+    fn only_a_real_change_notifies_watchers() {
         let book = AddressBook::default();
         let mut watch = book.watch();
         book.register([registered(1, 1, "a:1")]);

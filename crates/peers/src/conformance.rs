@@ -1,7 +1,7 @@
-//! What every implementation of [`Peers`] must do, as tests that each one runs.
+//! The conformance suite that every implementation of [`Peers`] runs.
 //!
-//! A cluster under test has three brokers, 0 to 2, whose replicas bear their numbers and are members of one cluster.
-//! Time may be real or simulated. A broken promise panics.
+//! The cluster under test has brokers 0 to 2, whose replica ids equal their broker ids. Time may be real or simulated.
+//! A violation panics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,42 +16,42 @@ use crate::{
     CallError, GroupInbox, PeerReply, PeerRequest, Peers, Registration, ReplySlot, RequestKind,
 };
 
-/// For what comes at once.
+/// Timeout for events that should happen immediately.
 const SOON: Duration = Duration::from_secs(20);
-/// For what never comes.
+/// Timeout for events that should never happen.
 const SHORT: Duration = Duration::from_millis(100);
-/// Between two looks at a condition.
+/// Interval between polls of a condition.
 const LOOK: Duration = Duration::from_millis(5);
 
 /// Three brokers under test.
 pub trait ThreeBrokers: Send + Sync {
-    /// A broker's way to the others; another one after it has been gone.
+    /// A broker's transport. A restart replaces it.
     fn peers(&self, broker: u32) -> Arc<dyn Peers>;
-    /// Takes a broker from the network, as by `kill -9`. Its registrations are gone.
+    /// Removes a broker from the network, like `kill -9`, and drops its registrations.
     fn stop(&self, broker: u32) -> BoxFuture<'_, ()>;
-    /// Lets it come back, without registrations.
+    /// Restarts a broker, without registrations.
     fn start(&self, broker: u32) -> BoxFuture<'_, ()>;
-    /// The bytes that may wait for one peer.
+    /// Limit on the bytes queued for one peer.
     fn queue_bytes_max(&self) -> usize;
 }
 
-/// Runs everything.
+/// Runs the whole suite.
 pub async fn test_all(brokers: &dyn ThreeBrokers) {
     requests_arrive_in_order_and_are_answered(brokers).await;
     replies_may_come_and_be_awaited_in_any_order(brokers).await;
     heartbeats_are_answered_each(brokers).await;
     a_request_times_out_and_its_late_reply_is_forgotten(brokers).await;
-    an_unknown_group_a_refusal_and_a_dropped_slot_are_told_apart(brokers).await;
-    entries_arrive_as_they_left(brokers).await;
+    an_unknown_group_a_refusal_and_a_dropped_slot_are_distinguished(brokers).await;
+    entries_arrive_unchanged(brokers).await;
     a_registration_ends_when_it_is_dropped_and_is_replaced_by_a_later_one(brokers).await;
     a_group_that_answers_nothing_holds_back_no_other_and_takes_bounded_memory(brokers).await;
-    a_peer_that_is_gone_is_unreachable_and_comes_back(brokers).await;
+    a_stopped_peer_is_unreachable_until_it_restarts(brokers).await;
 }
 
-/// A request, and its slot until that is used.
+/// A delivered request: its sender, the request, and the reply slot if still unused.
 type Taken = (Option<ReplicaId>, PeerRequest, Option<ReplySlot>);
 
-/// Keeps what was delivered; answers what it is told to.
+/// Records delivered requests.
 #[derive(Default)]
 struct Inbox {
     taken: Mutex<Vec<Taken>>,
@@ -60,7 +60,7 @@ struct Inbox {
 }
 
 impl Inbox {
-    /// Answers nothing by itself.
+    /// Leaves replying to the test.
     fn silent() -> Arc<Self> {
         Arc::default()
     }
@@ -149,7 +149,7 @@ async fn call(
     called.await?.await
 }
 
-/// Calls until there is a way.
+/// Retries a call until the replica answers.
 async fn reach(brokers: &dyn ThreeBrokers, from: u32, to: u64, group: u16) {
     let reached = async {
         loop {
@@ -270,7 +270,9 @@ async fn a_request_times_out_and_its_late_reply_is_forgotten(brokers: &dyn Three
     assert_eq!(second, Ok(PeerReply::of_head("in time")));
 }
 
-async fn an_unknown_group_a_refusal_and_a_dropped_slot_are_told_apart(brokers: &dyn ThreeBrokers) {
+async fn an_unknown_group_a_refusal_and_a_dropped_slot_are_distinguished(
+    brokers: &dyn ThreeBrokers,
+) {
     let to = ReplicaId::new(1);
     let group = GroupId::State(999);
     let unknown = call(brokers, 0, 1, request(999, RequestKind::Vote, "v"), SOON).await;
@@ -297,7 +299,7 @@ async fn an_unknown_group_a_refusal_and_a_dropped_slot_are_told_apart(brokers: &
     assert_eq!(dropped, Err(CallError::Dropped { to }));
 }
 
-async fn entries_arrive_as_they_left(brokers: &dyn ThreeBrokers) {
+async fn entries_arrive_unchanged(brokers: &dyn ThreeBrokers) {
     let echo = Inbox::echo();
     let _registration = register(brokers, 2, 5, &echo);
     let lengths = [0, 1, 4_095, 4_097, 100_000, 3, 1_500_000, 5];
@@ -315,9 +317,9 @@ async fn entries_arrive_as_they_left(brokers: &dyn ThreeBrokers) {
         };
         let reply = call(brokers, 1, 2, request.clone(), SOON).await;
         let reply = reply.unwrap_or_else(|error| panic!("{error}"));
-        assert!(reply.entries == entries, "the entries came back otherwise");
+        assert!(reply.entries == entries, "the reply's entries differ");
         let arrived = echo.taken.lock().pop().map(|taken| taken.1);
-        assert!(arrived == Some(request), "the request arrived otherwise");
+        assert!(arrived == Some(request), "the delivered request differs");
     }
 }
 
@@ -327,7 +329,7 @@ async fn a_registration_ends_when_it_is_dropped_and_is_replaced_by_a_later_one(
     let (first, second) = (Inbox::echo(), Inbox::echo());
     let old = register(brokers, 1, 6, &first);
     let new = register(brokers, 1, 6, &second);
-    // It was replaced: its end ends nothing.
+    // Dropping a replaced registration has no effect.
     drop(old);
     let answer = call(brokers, 0, 1, request(6, RequestKind::Append, "a"), SOON).await;
     assert!(answer.is_ok());
@@ -358,11 +360,11 @@ async fn a_group_that_answers_nothing_holds_back_no_other_and_takes_bounded_memo
             peers.call(ReplicaId::new(1), request, SOON)
         })
         .collect();
-    // The calls that found room; the last one is behind the bound.
+    // The last call is beyond the queue's limit.
     let last = waiting.pop();
     let last = last.map(|last| tokio::time::timeout(SHORT, last));
     if let Some(last) = last {
-        assert!(last.await.is_err(), "there is room for twice the bound");
+        assert!(last.await.is_err(), "the queue admitted twice its limit");
     }
     for (to, kind) in [
         (1, RequestKind::Vote),
@@ -378,7 +380,7 @@ async fn a_group_that_answers_nothing_holds_back_no_other_and_takes_bounded_memo
         held <= brokers.queue_bytes_max(),
         "{held} bytes were let through"
     );
-    // What is given up makes room again.
+    // Cancelled calls free their capacity.
     drop(waiting);
     silent.taken.lock().clear();
     let _echoing = register(brokers, 1, 7, &echo);
@@ -390,7 +392,7 @@ async fn a_group_that_answers_nothing_holds_back_no_other_and_takes_bounded_memo
     assert!(answer.is_ok(), "{:?}", answer.err());
 }
 
-async fn a_peer_that_is_gone_is_unreachable_and_comes_back(brokers: &dyn ThreeBrokers) {
+async fn a_stopped_peer_is_unreachable_until_it_restarts(brokers: &dyn ThreeBrokers) {
     let inbox = Inbox::silent();
     let _registration = register(brokers, 1, 9, &inbox);
     let asked = call(brokers, 0, 1, request(9, RequestKind::Append, "a"), SOON);
@@ -416,12 +418,15 @@ async fn a_peer_that_is_gone_is_unreachable_and_comes_back(brokers: &dyn ThreeBr
         }
     };
     let unreachable = tokio::time::timeout(SOON, unreachable).await;
-    assert!(unreachable.is_ok(), "it is gone and never unreachable");
+    assert!(
+        unreachable.is_ok(),
+        "a stopped broker was never reported unreachable"
+    );
     brokers.start(1).await;
     let echo = Inbox::echo();
     let _registration = register(brokers, 1, 9, &echo);
     reach(brokers, 0, 1, 9).await;
-    // And it reaches the others.
+    // The restarted broker also reaches the others.
     let _to_2 = register(brokers, 2, 9, &echo);
     reach(brokers, 1, 2, 9).await;
 }

@@ -1,4 +1,4 @@
-//! Makes a stream to an address: resolves its name, connects, shakes hands.
+//! Opens an outbound stream: resolves the address, connects and exchanges `Hello`s.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,38 +17,36 @@ use crate::stream::Incoming;
 use crate::wire::{Message, write};
 use crate::{Hello, PeerLimits};
 
-/// The method, as gRPC names it.
+/// The gRPC method path.
 pub(crate) const PATH: &str = "/strandline.internal.v1.Peer/Connect";
 
-/// What a stream of replies may send ahead of being read.
+/// Flow-control window of a reply stream.
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
 const FRAME_BYTES_MAX: u32 = 1 << 20;
 
-/// A stream whose other side has said who it is.
+/// A stream after the handshake.
 pub(crate) struct Dialled {
     pub(crate) hello: Hello,
     pub(crate) incoming: Incoming,
-    /// The connection: it is closed with this.
+    /// Dropping this closes the connection.
     pub(crate) channel: Channel,
 }
 
-/// Why there is no stream.
 #[derive(Debug, Error)]
 pub(crate) enum DialError {
-    #[error("{address} cannot be resolved: {source}")]
+    #[error("cannot resolve {address}: {source}")]
     Resolve { address: String, source: io::Error },
-    #[error("{address} cannot be connected to: {reason}")]
+    #[error("cannot connect to {address}: {reason}")]
     Connect { address: String, reason: String },
     #[error("{address} has refused this broker: {reason}")]
     Refused { address: String, reason: String },
     #[error("{address} has not answered within {after:?}")]
     Timeout { address: String, after: Duration },
-    #[error("{address} does not speak as a broker: {reason}")]
+    #[error("{address} does not speak the peer protocol: {reason}")]
     Speech { address: String, reason: String },
 }
 
-/// What an address stands for at this moment.
 pub(crate) async fn resolve(address: &str, limit: Duration) -> Result<Vec<SocketAddr>, DialError> {
     match timeout(limit, tokio::net::lookup_host(address)).await {
         Ok(Ok(found)) => Ok(found.collect()),
@@ -63,14 +61,14 @@ pub(crate) async fn resolve(address: &str, limit: Duration) -> Result<Vec<Socket
     }
 }
 
-/// The first frame of a stream.
+/// Encodes the first frame of a stream.
 pub(crate) fn hello(hello: Hello) -> Pieces {
     let mut writer = MessageWriter::default();
     write(&mut writer, Message::Hello(hello));
     writer.finish()
 }
 
-/// Connects and shakes hands: `body` begins with the Hello.
+/// Connects and performs the handshake. `body` must begin with the `Hello`.
 pub(crate) async fn dial(
     address: SocketAddr,
     body: Body,
@@ -129,7 +127,7 @@ async fn shake_hands(address: &str, body: Body, limits: &PeerLimits) -> Result<D
             address: address.to_owned(),
             reason,
         }),
-        Ok(_) => Err(speech("its first frame is no Hello".to_owned())),
+        Ok(_) => Err(speech("its first frame is not a Hello".to_owned())),
         Err(error) => Err(speech(error.to_string())),
     }
 }
@@ -146,7 +144,7 @@ fn request(address: &str, body: Body) -> Result<Request<Body>, tonic::codegen::h
         .body(body)
 }
 
-/// An error and what is behind it: tonic's own says "transport error" only.
+/// Formats an error with its source chain; tonic's own message is only "transport error".
 fn with_sources(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
@@ -157,7 +155,7 @@ fn with_sources(error: &dyn std::error::Error) -> String {
     text
 }
 
-/// A random-looking share of a wait, so that brokers do not knock all at once: between half of it and the whole.
+/// Scales a wait to a pseudorandom 50 to 100 %, so that brokers do not all reconnect at once.
 #[derive(Debug)]
 pub(crate) struct Jitter(u64);
 
@@ -178,7 +176,7 @@ impl Jitter {
     }
 }
 
-/// A peer's stream body of nothing but a Hello: to learn who is there.
+/// A request body with only a `Hello`, to identify the broker at an address.
 pub(crate) fn probe(me: Hello) -> Body {
     request_body(stream::iter([hello(me)]))
 }

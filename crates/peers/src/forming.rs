@@ -1,12 +1,13 @@
-//! How brokers become a cluster, as a pure state machine: events in, actions out. It knows neither network nor disk.
+//! Cluster bootstrap as a pure state machine: events in, actions out. It knows neither network nor disk.
 //!
-//! Broker 0 alone draws a cluster id, once it has heard from all N that they are empty, and keeps it durably. It then
-//! asks all N to promise themselves durably to that id, and, once all have, asks once more: a second full round of
-//! answers, and it founds the cluster. Another broker that has promised becomes a member when it meets a member of
-//! that cluster. A broker that has promised nothing and meets a member asks the cluster for a replica id.
+//! Only broker 0 generates a cluster id. It does so once all N initial brokers have reported that they are empty, and
+//! persists it. It then asks all N for a durable promise to join that id. Once all have promised it asks again, and
+//! after this second full round of answers it founds the cluster. Another broker that has promised becomes a member
+//! when it meets a member of that cluster. A broker without a promise that meets a member requests a replica id from
+//! the cluster.
 //!
-//! Why there can never be two: a cluster is founded by all N promises together, and a disk that has promised itself
-//! gives that promise up for nothing but the membership of a cluster that exists.
+//! There can never be two clusters: founding needs all N promises, and a disk gives up its promise only to become a
+//! member of an existing cluster.
 //!
 //! ```text
 //! Empty ──(0: all N are empty │ k: asked by 0)──▶ Promised ──(0: all N promised, twice │ k: meets a member)──▶ Member
@@ -24,108 +25,96 @@ use crate::{Membership, Promise, Standing};
 
 pub use run::{FormError, Joining, announce, form};
 
-/// The broker that founds.
 const FOUNDER: BrokerId = BrokerId::new(0);
 
-/// How often the founder asks everybody before it founds.
+/// Rounds of promise requests before the cluster is founded.
 const ROUNDS: u64 = 2;
 
-/// What a broker knows of itself when it begins.
+/// This broker's state at the start of bootstrap.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Myself {
-    /// Its number.
+    /// The broker id.
     pub broker: BrokerId,
-    /// How many brokers form the cluster.
+    /// The number of initial brokers.
     pub initial_brokers: u32,
-    /// What its disk remembers.
+    /// The persisted membership status.
     pub standing: Standing,
-    /// The id that a new cluster gets, should this broker found one.
+    /// The cluster id to use if this broker founds a cluster.
     pub fresh: ClusterId,
-    /// A number above those of all its earlier processes: its start counter. Answers to those are no answers to it.
+    /// The start counter, higher than that of any earlier process. Answers to earlier processes do not count.
     pub sitting: u64,
 }
 
-/// What another broker has said of itself.
+/// What another broker last reported about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerView {
-    /// Its standing, which is durable.
+    /// Its persisted membership status.
     pub standing: Standing,
-    /// How many brokers form the cluster, by its settings.
+    /// The number of initial brokers in its settings.
     pub initial_brokers: u32,
-    /// The newest round whose question it has answered with its standing.
+    /// The newest round that it has answered.
     pub answered: Option<Round>,
 }
 
-/// One round of the founder's questions.
+/// One round of the founder's promise requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Round {
-    /// Of which process of the founder.
+    /// The founder's start counter, which identifies its process.
     pub sitting: u64,
     /// Counted from 1.
     pub number: u64,
 }
 
-/// What has happened.
+/// An input of the state machine.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// Time has passed: what was lost is sent again.
+    /// A timer tick; triggers retransmissions.
     Tick,
-    /// A broker has said something of itself; the last word counts.
+    /// A broker reported its state. The latest report wins.
     Heard(BrokerId, PeerView),
-    /// A broker asks for a promise.
+    /// A broker requests a promise.
     Asked {
-        /// Who.
         from: BrokerId,
-        /// What for.
         promise: Promise,
-        /// The round.
         round: Round,
     },
     /// The answer to [`Action::AskReplica`].
     Given(Result<ReplicaId, String>),
 }
 
-/// What is to be done, in this order. Where keeping fails nothing more may be done.
+/// An output of the state machine. Perform actions in order, and stop if persisting fails.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Keep this durably, before any later action.
+    /// Persist this status durably before any later action.
     Keep(Standing),
-    /// Ask a broker for a promise.
+    /// Request a promise from a broker.
     Ask {
-        /// Whom.
         to: BrokerId,
-        /// What for.
         promise: Promise,
-        /// The round.
         round: Round,
     },
-    /// Answer a broker's question with the standing that is kept.
-    Answer {
-        /// Whom.
-        to: BrokerId,
-        /// The round it asked in.
-        round: Round,
-    },
-    /// Tell everybody the standing that is kept.
+    /// Answer a promise request with the persisted status.
+    Answer { to: BrokerId, round: Round },
+    /// Broadcast the persisted status.
     TellAll,
-    /// Ask the cluster for a replica id, through this member. [`Event::Given`] is the answer.
+    /// Request a replica id from `cluster` through one of its members. The result is [`Event::Given`].
     AskReplica {
-        /// The member.
         through: BrokerId,
-        /// The cluster it is a member of.
         cluster: ClusterId,
     },
-    /// This broker is a member, durably. Nothing more is done.
+    /// This broker is durably a member. Bootstrap is complete.
     Done(Membership),
 }
 
-/// A broker on its way into a cluster.
+/// One broker's bootstrap state machine.
 #[derive(Clone, Debug)]
 pub struct Forming {
     me: Myself,
     peers: BTreeMap<BrokerId, PeerView>,
     round: u64,
-    /// The cluster that has been asked for a replica id, until it answers.
+    /// The cluster to which a request for a replica id is in flight.
     asking: Option<ClusterId>,
     /// The member asked last.
     asked_last: Option<BrokerId>,
@@ -134,7 +123,7 @@ pub struct Forming {
 }
 
 impl Forming {
-    /// A broker that begins. The first event may be [`Event::Tick`].
+    /// Creates the state machine. The first event may be [`Event::Tick`].
     pub fn new(me: Myself) -> Self {
         Self {
             me,
@@ -147,12 +136,12 @@ impl Forming {
         }
     }
 
-    /// What is kept.
+    /// The persisted membership status.
     pub fn standing(&self) -> Standing {
         self.me.standing
     }
 
-    /// Takes an event.
+    /// Processes an event and returns the actions to perform.
     pub fn step(&mut self, event: Event) -> Vec<Action> {
         let mut actions = Vec::new();
         match event {
@@ -182,7 +171,7 @@ impl Forming {
         if may_promise && self.me.standing == Standing::Empty {
             self.keep(Standing::Promised(promise), actions);
         }
-        // Whatever the standing is, it is the answer.
+        // The answer is the current status, whether or not this broker promised.
         actions.push(Action::Answer { to: from, round });
     }
 
@@ -245,7 +234,8 @@ impl Forming {
         if is_founded && !is_founder && self.is_initial(self.me.broker) {
             return self.become_member(first_membership(self.me.broker, promise), actions);
         }
-        // A founder that is only promised while its cluster exists is an older copy of its disk: it asks too.
+        // A founder that is only promised although its cluster exists runs on an older copy of its disk. It too needs a
+        // new replica id.
         if self.members().next().is_some() {
             return self.ask_replica(tick, actions);
         }
@@ -254,7 +244,7 @@ impl Forming {
         }
     }
 
-    /// Asks who has not answered this round; goes on to the next, or founds, where all have.
+    /// Requests the promises missing in this round. If none is missing, starts the next round or founds the cluster.
     fn ask_promises(&mut self, promise: Promise, send: bool, actions: &mut Vec<Action>) {
         let mut send = send;
         loop {
@@ -283,7 +273,7 @@ impl Forming {
         }
     }
 
-    /// Asks a member for a replica id: the first one met at once, the others in turn as time passes.
+    /// Requests a replica id: immediately from the first member met, then round-robin on each tick.
     fn ask_replica(&mut self, tick: bool, actions: &mut Vec<Action>) {
         if self.asking.is_some() || (self.asked_last.is_some() && !tick) {
             return;
@@ -322,7 +312,7 @@ impl Forming {
         broker.get() < self.me.initial_brokers
     }
 
-    /// The other initial brokers, with what they have said.
+    /// The other initial brokers, with their last reports.
     fn others(&self) -> impl Iterator<Item = (BrokerId, Option<&PeerView>)> {
         let numbers = (0..self.me.initial_brokers).map(BrokerId::new);
         numbers
@@ -330,7 +320,7 @@ impl Forming {
             .map(|broker| (broker, self.peers.get(&broker)))
     }
 
-    /// Those that are members of a cluster.
+    /// The peers that are members of a cluster.
     fn members(&self) -> impl Iterator<Item = (BrokerId, ClusterId)> {
         let member = |(broker, view): (&BrokerId, &PeerView)| {
             view.standing
@@ -341,7 +331,7 @@ impl Forming {
     }
 }
 
-/// Of an initial broker: its first disk bears its number.
+/// The first disk of an initial broker gets the broker id as its replica id.
 fn first_membership(broker: BrokerId, promise: Promise) -> Membership {
     Membership {
         cluster: promise.cluster,

@@ -1,38 +1,38 @@
-//! What brokers say when they meet, and who is refused.
+//! The handshake message, and the checks that refuse a peer.
 
 use model::{BrokerId, DiskEpoch, DiskId};
 
 use crate::{PeerSettings, Standing};
 
-/// The version of what is spoken between brokers.
+/// Version of the peer protocol.
 pub(crate) const PROTOCOL: u32 = 1;
 
 /// The newest [`Hello::peer_format`].
 const PEER_FORMAT: u32 = 2;
 
-/// What a broker says of itself, first on every stream, in both directions.
+/// A broker's self-description: the first frame of every stream, in both directions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hello {
-    /// The version that it speaks.
+    /// Version of the peer protocol.
     pub protocol: u32,
-    /// The newest requests that it reads: 0 those of the first release, 1 also those of hibernation, 2 also
-    /// [`RequestKind::AppliedIndex`](crate::RequestKind::AppliedIndex). It is sent no newer ones.
+    /// The newest request kinds that the broker supports: 0 those of the first release, 1 adds hibernation, 2 adds
+    /// [`RequestKind::AppliedIndex`](crate::RequestKind::AppliedIndex). Peers send it no newer ones.
     pub peer_format: u32,
-    /// The newest version of the metadata's format that it reads; the first release says 0.
+    /// The newest metadata format that the broker reads; 0 in the first release.
     pub metadata_format: u32,
-    /// Its cluster's name.
+    /// The configured cluster name.
     pub cluster_name: String,
-    /// Its number.
+    /// The broker id.
     pub broker: BrokerId,
-    /// Its data directory.
+    /// The id of its data directory.
     pub disk: DiskId,
-    /// How often a broker has started on that directory.
+    /// The number of starts on that directory.
     pub start_counter: u64,
-    /// Which of the starts that the cluster registers this is.
+    /// Identifies this start among those that the cluster registers.
     pub epoch: DiskEpoch,
-    /// How far it has come into a cluster.
+    /// The membership status.
     pub standing: Standing,
-    /// How many brokers form the cluster, by its settings.
+    /// The configured number of initial brokers.
     pub initial_brokers: u32,
     /// `host:port` for brokers.
     pub advertised_peer: String,
@@ -40,18 +40,14 @@ pub struct Hello {
     pub advertised_grpc: String,
 }
 
-/// Judges peers by what the cluster's metadata knows of them: a disk that is an older copy, a disk that was replaced.
-/// Asked for every peer that is a member, in both directions, whenever one connects.
+/// Checks peers against the cluster's metadata, for example for an older copy of a disk or a replaced disk. Called for
+/// every peer that is a member, on each inbound and outbound connection.
 pub trait PeerPolicy: Send + Sync + 'static {
-    /// Whether the peer may talk to this broker.
-    ///
-    /// # Errors
-    /// Why not, and what can be done about it, as a sentence for both operators.
+    /// Accepts or refuses the peer. An error gives the reason and the remedy, for the operators of both brokers.
     fn judge(&self, peer: &Hello) -> Result<(), String>;
 }
 
 impl Hello {
-    /// What this broker says.
     pub(crate) fn of(settings: &PeerSettings, standing: Standing) -> Self {
         Self {
             protocol: PROTOCOL,
@@ -69,7 +65,7 @@ impl Hello {
         }
     }
 
-    /// Whether it is said by this very process, reached under one of its own addresses.
+    /// Whether both come from the same process, as when a broker dials one of its own addresses.
     pub(crate) fn is_same_process(&self, other: &Self) -> bool {
         self.broker == other.broker
             && self.disk == other.disk
@@ -77,10 +73,7 @@ impl Hello {
             && self.epoch == other.epoch
     }
 
-    /// Whether two brokers may talk; both sides come to the same end.
-    ///
-    /// # Errors
-    /// Why not, naming both, and what can be done about it.
+    /// Checks that two brokers are compatible. The check is symmetric; an error names both brokers and the remedy.
     pub(crate) fn agree(&self, peer: &Self) -> Result<(), String> {
         let (a, b) = (self.name(), peer.name());
         if self.protocol != peer.protocol {
@@ -125,7 +118,7 @@ impl Hello {
         Ok(())
     }
 
-    /// For a refusal.
+    /// Names the broker in a refusal.
     fn name(&self) -> String {
         format!("broker {} ({})", self.broker, self.advertised_peer)
     }
@@ -167,14 +160,14 @@ mod tests {
     }
 
     #[test]
-    fn brokers_of_one_cluster_and_those_that_want_to_be_agree() {
+    fn members_of_one_cluster_and_joining_brokers_are_compatible() {
         assert_eq!(hello(0).agree(&hello(1)), Ok(()));
         assert_eq!(member(0, 1, 0).agree(&hello(1)), Ok(()));
         assert_eq!(member(0, 1, 0).agree(&member(1, 1, 1)), Ok(()));
     }
 
     #[test]
-    fn a_refusal_names_both_and_comes_to_the_same_end_on_both_sides() {
+    fn a_refusal_names_both_brokers_and_is_symmetric() {
         let strangers = [
             Hello {
                 cluster_name: "lake".to_owned(),

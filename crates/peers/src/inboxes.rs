@@ -1,4 +1,4 @@
-//! Which groups take requests.
+//! Routes inbound requests to Raft groups.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use parking_lot::RwLock;
 
 use crate::{GroupInbox, PeerRequest, Registration, ReplySlot, RequestKind};
 
-/// Which groups take requests. Also what an implementation of [`Peers`](crate::Peers) in one process needs.
+/// The inboxes of a broker's open groups. Public for in-process implementations of [`Peers`](crate::Peers).
 #[derive(Default)]
 pub struct Inboxes {
     groups: RwLock<Groups>,
@@ -21,7 +21,7 @@ struct Groups {
 }
 
 impl Inboxes {
-    /// Lets requests to a group in, in the place of an earlier registration.
+    /// Routes a group's requests to `inbox`, replacing any earlier registration.
     pub fn register(
         inboxes: &Arc<Self>,
         group: GroupId,
@@ -42,8 +42,7 @@ impl Inboxes {
         })
     }
 
-    /// Delivers a request to its group, and makes the slot for the reply. Whether there is such a group; nothing is
-    /// made where there is not.
+    /// Delivers a request to its group. Returns false, without calling `reply`, if the group is not registered.
     pub fn deliver(
         &self,
         from: Option<ReplicaId>,
@@ -75,7 +74,7 @@ impl Inboxes {
             let is_it = groups.open.get(&group).is_some_and(|(n, _)| *n == number);
             is_it.then(|| groups.open.remove(&group))
         };
-        // The inbox is dropped outside of the lock: it may own whatever.
+        // Drop the inbox outside the lock: its destructor may run arbitrary code.
         drop(ended);
     }
 }

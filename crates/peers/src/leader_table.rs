@@ -1,8 +1,8 @@
-//! Who leads which group, as the leaders tell, and what brokers tell of themselves in numbers.
+//! Gossip about group leaders and broker load.
 //!
-//! Each broker tells only of the groups that it leads, or led last: changes as they happen, everything when a stream
-//! begins. A higher term wins; in one term the word of the leader itself is the newest. What a broker told stays when
-//! it is gone, marked with how long ago that was.
+//! Each broker reports only the groups that it leads or led last: the full set when a stream begins, then changes. A
+//! higher term wins; within a term the leader's own report wins. The reports of a disconnected broker are kept, marked
+//! with the time since it disconnected.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -12,46 +12,46 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// Who leads a group.
+/// The leader and in-sync replicas of a group in one term.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leadership {
-    /// Raft's term.
+    /// The Raft term.
     pub term: u64,
-    /// The leader; `None` where who led in this term leads no more.
+    /// `None` if the leader of this term has stepped down.
     pub leader: Option<ReplicaId>,
     /// The voters that are not lagging.
     pub in_sync: Vec<ReplicaId>,
 }
 
-/// Who leads a group, and whose word that is.
+/// A leadership and the source of the report.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ToldLeadership {
-    /// Who leads.
     pub leadership: Leadership,
-    /// Who told it.
+    /// The reporting broker.
     pub by: BrokerId,
-    /// For how long that broker has been gone; `None` while it is here.
+    /// Time since that broker disconnected; `None` while it is connected.
     pub gone_for: Option<Duration>,
 }
 
-/// A broker in numbers, by its own word.
+/// A broker's self-reported load.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BrokerNumbers {
     /// Bytes of its data directory in use.
     pub disk_bytes: u64,
-    /// Its replicas.
+    /// The number of replicas that it hosts.
     pub replicas: u64,
-    /// Those of them that lead.
+    /// How many of them are leaders.
     pub leaders: u64,
-    /// It hands its leaderships on.
+    /// Whether it is transferring its leaderships away.
     pub draining: bool,
-    /// The most replicas that it takes; earlier versions do not say.
+    /// Its replica limit; `None` from older versions.
     pub replicas_max: Option<u64>,
-    /// Bytes that are free on its disk; earlier versions do not say.
+    /// Free bytes on its disk; `None` from older versions.
     pub free_bytes: Option<u64>,
 }
 
-/// Who leads, by all that is told.
+/// The latest reported leader of each group, and the load of each broker.
 pub struct LeaderTable {
     me: BrokerId,
     state: Mutex<State>,
@@ -61,12 +61,12 @@ pub struct LeaderTable {
 #[derive(Default)]
 struct State {
     groups: HashMap<GroupId, Told>,
-    /// What this broker tells.
+    /// This broker's own reports.
     own: BTreeMap<GroupId, Leadership>,
     numbers: BTreeMap<BrokerId, BrokerNumbers>,
-    /// Since when brokers are gone.
+    /// When each disconnected broker was lost.
     gone: BTreeMap<BrokerId, Instant>,
-    /// What each peer has yet to be told.
+    /// Updates not yet sent, by peer.
     untold: BTreeMap<BrokerId, Untold>,
 }
 
@@ -77,7 +77,6 @@ struct Told {
     at: Instant,
 }
 
-/// What a peer has yet to be told.
 #[derive(Default)]
 struct Untold {
     begins: bool,
@@ -85,17 +84,17 @@ struct Untold {
     numbers: bool,
 }
 
-/// What a peer is told next.
+/// The next gossip update for a peer.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Telling {
-    /// It is the first part of everything.
+    /// Whether this is the first part of a full update.
     pub(crate) begins: bool,
     pub(crate) leaders: Vec<(GroupId, Leadership)>,
     pub(crate) numbers: Option<BrokerNumbers>,
 }
 
 impl LeaderTable {
-    /// An empty table of a broker.
+    /// Creates an empty table for broker `me`.
     pub fn new(me: BrokerId) -> Self {
         Self {
             me,
@@ -104,13 +103,13 @@ impl LeaderTable {
         }
     }
 
-    /// This broker leads a group, or what it says of it has changed; or it leads no more (`leader: None`).
+    /// Reports this broker's new or changed leadership of a group, or that it stepped down (`leader: None`).
     pub fn publish(&self, group: GroupId, leadership: Leadership) {
         let mut state = self.state.lock();
         if state.own.get(&group) == Some(&leadership) {
             return;
         }
-        // It never led: there is nothing to take back.
+        // This broker never led the group, so there is nothing to retract.
         if leadership.leader.is_none() && !state.own.contains_key(&group) {
             return;
         }
@@ -123,7 +122,7 @@ impl LeaderTable {
         self.tell(changed);
     }
 
-    /// The group is no more, or its replica has left this broker.
+    /// Removes this broker's own report, after the group was deleted or its replica moved away.
     pub fn forget(&self, group: GroupId) {
         let mut state = self.state.lock();
         state.own.remove(&group);
@@ -138,16 +137,16 @@ impl LeaderTable {
         self.tell(was_own);
     }
 
-    /// The topic of a group is deleted: whoever told of it, it is forgotten.
+    /// Removes the group of a deleted topic, regardless of which broker reported it.
     pub fn forget_everywhere(&self, group: GroupId) {
         self.forget(group);
         let removed = self.state.lock().groups.remove(&group).is_some();
         self.tell(removed);
     }
 
-    /// Forgets what was told at least `age` ago of groups that do not exist: the word of a broker that had not heard yet
-    /// that a topic is deleted comes after [`LeaderTable::forget_everywhere`]. What is younger may be of a topic that this
-    /// broker has not heard of yet.
+    /// Removes reports at least `age` old about groups that do not exist. A broker that has not yet seen a topic's
+    /// deletion can report after [`LeaderTable::forget_everywhere`]. Younger reports may concern a topic that this
+    /// broker has not seen yet.
     pub fn sweep(&self, age: Duration, exists: impl Fn(GroupId) -> bool) {
         let mut state = self.state.lock();
         let before = state.groups.len();
@@ -161,7 +160,7 @@ impl LeaderTable {
         self.tell(has_changed);
     }
 
-    /// This broker in numbers.
+    /// Reports this broker's load.
     pub fn publish_numbers(&self, numbers: BrokerNumbers) {
         let mut state = self.state.lock();
         if state.numbers.insert(self.me, numbers) == Some(numbers) {
@@ -174,13 +173,13 @@ impl LeaderTable {
         self.tell(true);
     }
 
-    /// Who leads a group, by the newest word.
+    /// The latest report about a group.
     pub fn leader_of(&self, group: GroupId) -> Option<ToldLeadership> {
         let state = self.state.lock();
         state.groups.get(&group).map(|told| state.show(told))
     }
 
-    /// All that is told.
+    /// The latest report about every group.
     pub fn leaders(&self) -> Vec<(GroupId, ToldLeadership)> {
         let state = self.state.lock();
         let all = state.groups.iter();
@@ -188,19 +187,19 @@ impl LeaderTable {
             .collect()
     }
 
-    /// A broker in numbers, and for how long it has been gone.
+    /// A broker's load and, if it is disconnected, for how long.
     pub fn numbers_of(&self, broker: BrokerId) -> Option<(BrokerNumbers, Option<Duration>)> {
         let state = self.state.lock();
         let numbers = *state.numbers.get(&broker)?;
         Some((numbers, state.gone.get(&broker).map(Instant::elapsed)))
     }
 
-    /// Counts the changes.
+    /// Subscribes to a counter of changes.
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.changed.subscribe()
     }
 
-    /// A stream to a peer begins: it is to be told everything.
+    /// Schedules a full update for a peer whose stream has just begun.
     pub(crate) fn begin(&self, peer: BrokerId) {
         let mut state = self.state.lock();
         let untold = Untold {
@@ -211,12 +210,12 @@ impl LeaderTable {
         state.untold.insert(peer, untold);
     }
 
-    /// The stream to a peer has ended.
+    /// Discards the pending updates of a peer whose stream has ended.
     pub(crate) fn end(&self, peer: BrokerId) {
         self.state.lock().untold.remove(&peer);
     }
 
-    /// Takes the next part of what a peer is to be told.
+    /// Takes a peer's next update, of at most `groups_max` groups.
     pub(crate) fn next_for(&self, peer: BrokerId, groups_max: usize) -> Option<Telling> {
         let mut state = self.state.lock();
         let State {
@@ -245,7 +244,7 @@ impl LeaderTable {
         })
     }
 
-    /// A peer tells of the groups that it leads.
+    /// Merges a peer's report of the groups that it leads.
     pub(crate) fn hear(
         &self,
         from: BrokerId,
@@ -255,7 +254,7 @@ impl LeaderTable {
         let mut state = self.state.lock();
         let mut changed = begins;
         if begins {
-            // It leads nothing that it does not say it leads.
+            // A full update retracts every leadership that it does not repeat.
             for told in state.groups.values_mut().filter(|told| told.by == from) {
                 told.leadership.leader = None;
                 told.leadership.in_sync.clear();
@@ -268,13 +267,12 @@ impl LeaderTable {
         self.tell(changed);
     }
 
-    /// A peer tells its numbers.
     pub(crate) fn hear_numbers(&self, from: BrokerId, numbers: BrokerNumbers) {
         let old = self.state.lock().numbers.insert(from, numbers);
         self.tell(old != Some(numbers));
     }
 
-    /// A peer is gone for good.
+    /// Removes everything that a peer has reported.
     pub(crate) fn forget_broker(&self, peer: BrokerId) {
         let mut state = self.state.lock();
         state.numbers.remove(&peer);
@@ -285,7 +283,7 @@ impl LeaderTable {
         self.tell(true);
     }
 
-    /// A peer has come or is gone.
+    /// Records that a peer has connected or disconnected.
     pub(crate) fn is_here(&self, peer: BrokerId, here: bool) {
         let mut state = self.state.lock();
         let changed = if here {
@@ -305,12 +303,12 @@ impl LeaderTable {
 }
 
 impl State {
-    /// Takes it, unless it is older than what is known. Whether anything has changed.
+    /// Stores a report unless it is stale. Returns whether the table changed.
     fn take(&mut self, group: GroupId, leadership: Leadership, by: BrokerId) -> bool {
         if let Some(known) = self.groups.get(&group) {
             let old = &known.leadership;
             let is_stale = leadership.term < old.term
-                // Only who leads in a term speaks of it.
+                // Only the leader of a term can retract its leadership.
                 || (leadership.term == old.term && known.by != by && leadership.leader.is_none());
             if is_stale || *old == leadership && known.by == by {
                 return false;

@@ -1,7 +1,13 @@
-//! The way between brokers: requests from one group's replica to another's, and what brokers tell each other.
+//! Connections between brokers: request transport for Raft groups, discovery, leader gossip and cluster bootstrap.
 //!
-//! [`Peers`] is the seam that Raft's groups stand on: one real implementation, one simulated, one conformance suite.
-//! It carries bytes; what they mean is the groups' business.
+//! - [`Peers`] is the interface through which a group calls its replicas on other brokers. [`PeerNetwork`] implements
+//!   it over gRPC and [`NoPeers`] for a single broker. The real and the simulated transport run one conformance suite.
+//! - [`AddressBook`] holds peer addresses; [`LeaderTable`] holds the gossip about leaders and load.
+//! - [`form`] founds a cluster or joins an existing one.
+//!
+//! The crate does not know Raft's logic, the log or the metadata's format, and stores nothing on disk. Payloads are
+//! opaque bytes; a [`RequestKind`] only determines how a request is queued and which peers may send or receive it. The
+//! caller supplies the rest through [`GroupInbox`], [`PeerPolicy`], [`Joining`] and [`PromiseStore`].
 //!
 //! ```text
 //! group ──call──▶ Peers ══ one queue per peer, bounded in bytes ══▶ Peers ──deliver──▶ GroupInbox

@@ -1,4 +1,4 @@
-//! One peer, as this broker calls it: keeps a stream to it, and takes the replies.
+//! The outbound side of one peer: maintains a stream to it and reads the replies.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,30 +20,29 @@ use crate::stats::Counters;
 use crate::stream::{Broken, Gather, Incoming, RequestStream};
 use crate::wire::Message;
 
-/// A stream that lived for so long was a good one: the next attempt comes at once.
+/// An attempt or stream that lasts this long resets the backoff.
 const GOOD: Duration = Duration::from_secs(1);
-/// To whoever calls it still.
-const FORGOTTEN: &str = "it is gone, and no broker of the cluster";
+/// The reason given to remaining callers of a removed peer.
+const FORGOTTEN: &str = "its broker is disconnected and not a member of the cluster";
 
-/// One peer.
 pub(crate) struct Link {
     pub(crate) broker: BrokerId,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) counters: Arc<Counters>,
-    /// It has an address that it had not, or has just been heard of: dial now.
+    /// Cuts the backoff short, as when the peer has a new address or has just made contact.
     pub(crate) wake: Notify,
-    /// It is forgotten: dial no more.
+    /// Notified when the peer is removed; stops dialling.
     pub(crate) forgotten: Notify,
-    /// How many streams of its own it has here.
+    /// The number of inbound streams from this peer.
     pub(crate) inbound: AtomicUsize,
-    /// The replica that it is.
+    /// The peer's replica id, if it is a member.
     pub(crate) replica: Mutex<Option<ReplicaId>>,
 }
 
-/// How an attempt, or a stream, has ended.
+/// How a connection attempt or a stream ended.
 enum Ended {
     Failed(String),
-    /// For a reason that only an operator can remove.
+    /// Only an operator can remove the cause.
     Refused(String),
     Stopped,
     Forgotten,
@@ -62,7 +61,7 @@ impl Link {
         })
     }
 
-    /// Keeps a stream to the peer until the network stops, or the peer is forgotten.
+    /// Maintains a stream to the peer until the network stops or the peer is removed.
     pub(crate) async fn run(self: Arc<Self>, shared: Arc<Shared>) {
         let limits = &shared.settings.limits;
         let mut stopped = shared.stop.subscribe();
@@ -110,7 +109,7 @@ impl Link {
         }
     }
 
-    /// Tries every address, in turn; serves the first stream that is made, until it ends.
+    /// Tries each address in turn, and serves the first stream that opens until it ends.
     async fn attempt(&self, shared: &Arc<Shared>) -> Ended {
         let limits = &shared.settings.limits;
         let mut last = Ended::Failed(format!("no address of broker {} is known", self.broker));
@@ -156,10 +155,10 @@ impl Link {
         request_body(stream::iter([dial::hello(shared.me())]).chain(requests))
     }
 
-    /// Whether who answered is the peer, and may be talked to.
+    /// Checks that the expected broker answered and that it is acceptable.
     fn greet(&self, shared: &Arc<Shared>, hello: &Hello) -> Result<(), Ended> {
         if hello.broker != self.broker {
-            // Whoever that is has an address of its own.
+            // Record the other broker under its own advertised address.
             if shared.judge(hello).is_ok() {
                 shared.heard(hello.clone());
             }
@@ -186,7 +185,7 @@ impl Link {
         shared.roster.connected(self.broker, true);
         self.outbox.up(stream, hello.peer_format);
         tracing::info!(broker = %self.broker, at = hello.advertised_peer, "connected");
-        // The standing may have changed since the Hello was written.
+        // The membership status may have changed since the `Hello` was written.
         self.outbox.note(Message::Standing {
             standing: shared.me().standing,
             round: None,
@@ -219,7 +218,7 @@ impl Link {
                         }
                     }
                     Err(Broken::Closed) => {
-                        return Ended::Failed("it has closed the connection".to_owned());
+                        return Ended::Failed("the peer closed the connection".to_owned());
                     }
                     Err(error) => return Ended::Failed(error.to_string()),
                 },
@@ -244,7 +243,7 @@ impl Link {
             Message::Refusal { reason } => return Err(Ended::Refused(reason)),
             other => {
                 return Err(Ended::Failed(format!(
-                    "it sends what no peer sends here: {other:?}"
+                    "unexpected frame on a reply stream: {other:?}"
                 )));
             }
         }
@@ -262,7 +261,7 @@ impl Link {
     }
 }
 
-/// A change, and what follows it within a moment.
+/// Waits for a change, then for `gather` to coalesce further changes.
 async fn next_change(watch: &mut tokio::sync::watch::Receiver<u64>, gather: Duration) {
     if watch.changed().await.is_err() {
         std::future::pending::<()>().await;

@@ -1,10 +1,10 @@
-//! The real way between brokers: gRPC on the peer port.
+//! The production transport: gRPC on the peer port.
 //!
 //! ```text
-//! PeerNetwork ── who this broker is, whom it knows, which groups take requests
-//!   ├─ scout    looks through the seeds for brokers that are not known yet, or are gone
-//!   ├─ link     one per peer: dials, shakes hands, sends requests, takes replies
-//!   └─ accept   the peer port: shakes hands, delivers requests, sends replies
+//! PeerNetwork ── this broker's identity, known peers, registered groups
+//!   ├─ discovery  probes the seeds for unknown or disconnected brokers
+//!   ├─ link       one per peer: dials, handshakes, sends requests, reads replies
+//!   └─ accept     the listener: handshakes, delivers requests, sends replies
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -36,13 +36,13 @@ use crate::{
     PeerSettings, PeerStats, Peers, Promise, Registration, Standing,
 };
 
-/// How many refusals are remembered, so that each is logged once.
+/// Limit on the refusals remembered in order to log each only once.
 const REFUSALS_MAX: usize = 1_000;
 
-/// How long streams may take to end at a shutdown.
+/// Time allowed for streams to end at shutdown.
 const SHUTDOWN_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// The way to other brokers.
+/// A broker's connections to its peers.
 ///
 /// The start sequence of a broker:
 /// ```ignore
@@ -62,7 +62,7 @@ pub struct PeerNetwork {
     shared: Arc<Shared>,
 }
 
-/// What all parts of the network share.
+/// State shared by the network's tasks.
 pub(crate) struct Shared {
     pub(crate) settings: PeerSettings,
     me: Mutex<Hello>,
@@ -72,14 +72,14 @@ pub(crate) struct Shared {
     pub(crate) inboxes: Arc<Inboxes>,
     pub(crate) turns: Turns,
     pub(crate) doubles: Doubles,
-    /// Why seeds lead to nobody, by address.
+    /// The last discovery error of each seed address.
     pub(crate) seed_trouble: Mutex<BTreeMap<String, String>>,
-    /// Why brokers were refused last.
+    /// The last logged refusal of each broker.
     refusals: Mutex<BTreeMap<BrokerId, String>>,
-    /// Why a connection to another broker was refused last, unless one has worked since.
+    /// The reason for the last refused outbound connection; cleared by a successful one.
     pub(crate) last_refused: Mutex<Option<String>>,
     policy: RwLock<Option<Arc<dyn PeerPolicy>>>,
-    /// Counts the times that every peer is to be judged again.
+    /// Incremented to have every peer validated again.
     pub(crate) recheck: watch::Sender<u64>,
     pub(crate) stop: watch::Sender<bool>,
     links: RwLock<Links>,
@@ -94,7 +94,7 @@ struct Links {
     by_replica: HashMap<ReplicaId, Arc<Link>>,
 }
 
-/// What happens that forming waits for, since it began to listen.
+/// The events that feed the bootstrap state machine.
 pub(crate) struct FormingEvents<'a>(&'a Roster);
 
 impl FormingEvents<'_> {
@@ -104,11 +104,10 @@ impl FormingEvents<'_> {
 }
 
 impl PeerNetwork {
-    /// Starts to listen and to look for the others. Without a listener and without seeds it reaches nobody.
-    /// Everything runs on the cores.
+    /// Starts the listener and discovery on `cores`. Without a listener and seeds, the network reaches no peer.
     ///
     /// # Errors
-    /// The listener cannot be used.
+    /// The listener cannot be made non-blocking.
     pub fn start(
         settings: PeerSettings,
         listener: Option<TcpListener>,
@@ -146,43 +145,43 @@ impl PeerNetwork {
         Ok(Arc::new(Self { shared }))
     }
 
-    /// The settings that it was started with.
+    /// The settings passed to [`PeerNetwork::start`].
     pub fn settings(&self) -> &PeerSettings {
         &self.shared.settings
     }
 
-    /// Where brokers are reached. The metadata's addresses are to be registered here.
+    /// The peer addresses. The caller must register the metadata's addresses here.
     pub fn addresses(&self) -> &AddressBook {
         &self.shared.book
     }
 
-    /// Who leads which group: published by who leads, read by who asks.
+    /// The gossip about leaders and load.
     pub fn leaders(&self) -> &LeaderTable {
         &self.shared.leaders
     }
 
-    /// What every peer that was ever met has said of itself.
+    /// Every known peer, connected or not.
     pub fn peers(&self) -> Vec<KnownPeer> {
         self.shared.roster.all()
     }
 
-    /// Why a connection to another broker was refused last, unless one has worked since.
+    /// The reason for the last refused outbound connection, unless one has succeeded since.
     pub(crate) fn last_refused(&self) -> Option<String> {
         self.shared.last_refused.lock().clone()
     }
 
-    /// Judges peers from now on, those that are connected too.
+    /// Applies `policy` to new and existing connections.
     pub fn set_policy(&self, policy: Arc<dyn PeerPolicy>) {
         *self.shared.policy.write() = Some(policy);
         self.recheck();
     }
 
-    /// Judges every connected peer again: the metadata has changed.
+    /// Validates every connected peer again. Call this after the metadata changes.
     pub fn recheck(&self) {
         self.shared.recheck.send_modify(|count| *count += 1);
     }
 
-    /// What has been sent and received, by peer.
+    /// Traffic counters by peer.
     pub fn stats(&self) -> Vec<PeerStats> {
         let links = self.shared.links.read();
         let stats = |link: &Arc<Link>| {
@@ -192,7 +191,7 @@ impl PeerNetwork {
         links.by_broker.values().map(stats).collect()
     }
 
-    /// Closes every stream and the listener; waits until all is closed. Not to be called on one of the cores.
+    /// Closes every stream and the listener, and waits for them. Must not be called on one of the cores.
     pub async fn shutdown(&self) {
         self.shared.stop.send_replace(true);
         let mut tasks = std::mem::take(&mut *self.shared.tasks.lock());
@@ -200,12 +199,12 @@ impl PeerNetwork {
             .await
             .is_err()
         {
-            tracing::warn!("streams to other brokers have not ended, and are cut off");
+            tracing::warn!("peer streams did not end in time at shutdown, aborting them");
             tasks.iter().for_each(JoinHandle::abort);
         }
     }
 
-    /// Why peer addresses lead to nobody, one sentence each.
+    /// One error message for each seed address at which discovery fails.
     pub fn trouble(&self) -> Vec<String> {
         self.shared.seed_trouble.lock().values().cloned().collect()
     }
@@ -220,18 +219,19 @@ impl PeerNetwork {
         FormingEvents(&self.shared.roster)
     }
 
-    /// Tells everybody this broker's standing, which is durable.
+    /// Sets and broadcasts this broker's membership status, which must already be durable.
     pub(crate) fn tell_standing(&self, standing: Standing) {
         self.shared.me.lock().standing = standing;
         self.repeat_standing();
         for link in self.shared.links.read().by_broker.values() {
-            // It may have refused what this broker was before.
+            // The peer may have refused this broker's previous status.
             link.wake.notify_one();
         }
         self.recheck();
     }
 
-    /// Tells everybody again: another one may have come under this broker's number since, and be taken for it.
+    /// Broadcasts the status again: peers may have since met another process with this broker's id and taken it for
+    /// this one.
     pub(crate) fn repeat_standing(&self) {
         let standing = self.shared.standing();
         for link in self.shared.links.read().by_broker.values() {
@@ -242,13 +242,13 @@ impl PeerNetwork {
         }
     }
 
-    /// Asks a peer for a promise.
+    /// Requests a promise from a peer.
     pub(crate) fn ask(&self, to: BrokerId, promise: Promise, round: Round) {
         let note = Message::PromiseAsked { promise, round };
         self.shared.note(to, note);
     }
 
-    /// Answers a peer's question with the standing that is kept.
+    /// Answers a promise request with the persisted status.
     pub(crate) fn answer(&self, to: BrokerId, round: Round) {
         self.shared.answer(to, round);
     }
@@ -261,12 +261,11 @@ impl Drop for PeerNetwork {
 }
 
 impl Shared {
-    /// What this broker says of itself now.
+    /// This broker's current `Hello`.
     pub(crate) fn me(&self) -> Hello {
         self.me.lock().clone()
     }
 
-    /// How far this broker has come into a cluster.
     pub(crate) fn standing(&self) -> Standing {
         self.me.lock().standing
     }
@@ -274,7 +273,7 @@ impl Shared {
     /// Logs a refusal, once per change.
     pub(crate) fn log_refusal(&self, broker: BrokerId, reason: &str) {
         let mut refusals = self.refusals.lock();
-        // Whoever reaches the port can invent brokers.
+        // Anything that reaches the port can invent broker ids.
         if refusals.len() >= REFUSALS_MAX {
             refusals.clear();
         }
@@ -283,15 +282,12 @@ impl Shared {
         }
     }
 
-    /// A number for a new stream.
+    /// Allocates a stream id.
     pub(crate) fn next_stream(&self) -> u64 {
         self.streams.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Whether a peer may be talked to.
-    ///
-    /// # Errors
-    /// Why not.
+    /// Runs all admission checks on a peer. An error is the reason for refusing it.
     pub(crate) fn judge(&self, peer: &Hello) -> Result<(), String> {
         self.me().agree(peer)?;
         self.is_free(peer)?;
@@ -303,7 +299,7 @@ impl Shared {
         }
     }
 
-    /// A peer that may be talked to has introduced itself.
+    /// Records the `Hello` of an accepted peer and returns its link.
     pub(crate) fn heard(self: &Arc<Self>, hello: Hello) -> Arc<Link> {
         let (broker, standing) = (hello.broker, hello.standing);
         self.book.said(broker, &hello.advertised_peer);
@@ -316,7 +312,7 @@ impl Shared {
         link
     }
 
-    /// A peer has told its standing.
+    /// Records a membership status that a peer sent.
     pub(crate) fn told(&self, hello: &Hello, round: Option<Round>) {
         self.roster.told(hello, round);
         let link = self.links.read().by_broker.get(&hello.broker).cloned();
@@ -325,14 +321,14 @@ impl Shared {
         }
     }
 
-    /// Answers a peer's question.
+    /// Answers a promise request.
     pub(crate) fn answer(&self, to: BrokerId, round: Round) {
         let standing = self.standing();
         let round = Some(round);
         self.note(to, Message::Standing { standing, round });
     }
 
-    /// Whether all initial brokers, and all others that are known, are connected.
+    /// Whether all expected initial brokers and all other known brokers are connected.
     pub(crate) fn is_everybody_here(&self) -> bool {
         let links = self.links.read();
         let is_here = |broker| {
@@ -357,7 +353,7 @@ impl Shared {
         link.is_some_and(|link| link.outbox.is_up() || link.inbound.load(Ordering::Acquire) > 0)
     }
 
-    /// Forgets a broker, and dials it no more.
+    /// Removes all state about a broker and stops dialling it.
     pub(crate) fn forget(&self, broker: BrokerId) {
         let link = {
             let mut links = self.links.write();
@@ -385,7 +381,7 @@ impl Shared {
             .is_some_and(|link| link.outbox.is_up())
     }
 
-    /// Runs a task until it ends, or the network has stopped.
+    /// Spawns a task on a core. Shutdown waits for it.
     pub(crate) fn spawn(&self, core: usize, task: impl Future<Output = ()> + Send + 'static) {
         if let Some(handle) = self.cores.get(core % self.cores.len().max(1)) {
             let mut tasks = self.tasks.lock();
@@ -429,7 +425,7 @@ impl Shared {
     }
 }
 
-/// Keeps a link to every broker that the metadata registers, and lets those dial whose address is new.
+/// Maintains a link to every broker in the address book, and wakes disconnected links when an address changes.
 async fn follow_book(shared: Arc<Shared>) {
     let (mut changes, mut stopped) = (shared.book.watch(), shared.stop.subscribe());
     loop {
@@ -460,8 +456,8 @@ impl Peers for PeerNetwork {
             Some(link) => link.outbox.call(to, request, timeout),
             None => {
                 let reason = match self.shared.book.broker_of(to) {
-                    Some(broker) => format!("its broker {broker} has not been heard of"),
-                    None => "no broker has said that it is this replica".to_owned(),
+                    Some(broker) => format!("its broker {broker} has not made contact"),
+                    None => "no known broker has this replica id".to_owned(),
                 };
                 let reason = reason.into();
                 std::future::ready(Err(CallError::Unreachable { to, reason })).boxed()

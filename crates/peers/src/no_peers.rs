@@ -1,4 +1,4 @@
-//! A broker alone.
+//! The transport of a single broker.
 
 use std::future::ready;
 use std::sync::Arc;
@@ -9,13 +9,13 @@ use model::{GroupId, ReplicaId};
 
 use crate::{CallError, Called, GroupInbox, PeerRequest, Peers, Registration};
 
-/// Reaches nobody, and is reached by nobody: a broker alone.
+/// A transport without peers: every call fails and no request arrives.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoPeers;
 
 impl Peers for NoPeers {
     fn call(&self, to: ReplicaId, _request: PeerRequest, _timeout: Duration) -> Called {
-        let reason = "this broker is alone".into();
+        let reason = "this broker has no peers".into();
         ready(Err(CallError::Unreachable { to, reason })).boxed()
     }
 

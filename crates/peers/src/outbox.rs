@@ -1,4 +1,4 @@
-//! What goes to one peer: the queue of requests, shared between who calls and the stream that sends.
+//! The outbound queue of one peer, shared between the callers and the sending stream.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,13 +16,12 @@ use crate::queue::Queue;
 use crate::wire::{Answer, Message, write};
 use crate::{CallError, Called, PeerLimits, PeerReply, PeerRequest};
 
-/// How many bytes of small frames leave together.
+/// Small frames are coalesced into writes of about this many bytes.
 const TOGETHER_BYTES: usize = 64 << 10;
 
-/// What a group may send before it is another's turn.
+/// Bytes that a group may send per round-robin turn.
 const TURN_BYTES: usize = 256 << 10;
 
-/// What goes to one peer.
 pub(crate) struct Outbox {
     state: Mutex<State>,
     limits: PeerLimits,
@@ -30,32 +29,31 @@ pub(crate) struct Outbox {
 
 struct State {
     queue: Queue,
-    /// Not of a group; sent first.
+    /// Control messages, which belong to no group and are sent first.
     notes: VecDeque<Message>,
     link: LinkState,
-    /// What the peer at the other end of the stream reads.
+    /// From the connected peer's `Hello`.
     peer_format: u32,
-    /// The stream that waits for something to send.
+    /// Wakes the stream when there is something to send.
     waker: Option<Waker>,
     has_gossip: bool,
 }
 
 enum LinkState {
-    /// Why there is no stream; and which one is being made, if one is.
+    /// Why there is no stream, and the id of the stream being dialled, if any.
     Down(Arc<str>, Option<u64>),
-    /// Which stream it is.
+    /// The current stream's id.
     Up(u64),
 }
 
-/// What a stream has to send next.
+/// What a request stream does next.
 pub(crate) enum Next {
-    /// This.
     Send(MessageWriter),
-    /// Nothing yet; heartbeats are being gathered.
+    /// Only heartbeats are queued, and their batching delay has not expired.
     Gather,
-    /// Nothing yet.
+    /// Nothing is queued.
     Nothing,
-    /// Another stream has taken its place, or it was cut.
+    /// The stream was replaced or disconnected.
     Ended,
 }
 
@@ -75,7 +73,7 @@ impl Outbox {
         }
     }
 
-    /// A stream is being made: it sends nothing before [`Outbox::up`].
+    /// Registers a stream that is being dialled. It sends nothing before [`Outbox::up`].
     pub(crate) fn dialling(&self, stream: u64) {
         let mut state = self.state.lock();
         if let LinkState::Down(_, dialling) = &mut state.link {
@@ -83,7 +81,6 @@ impl Outbox {
         }
     }
 
-    /// A stream begins.
     pub(crate) fn up(&self, stream: u64, peer_format: u32) {
         let mut state = self.state.lock();
         state.link = LinkState::Up(stream);
@@ -92,7 +89,7 @@ impl Outbox {
         state.wake();
     }
 
-    /// There is no stream any more: what waited fails.
+    /// Marks the peer disconnected and fails all pending requests.
     pub(crate) fn down(&self, reason: &Arc<str>) {
         let mut state = self.state.lock();
         state.link = LinkState::Down(reason.clone(), None);
@@ -110,11 +107,11 @@ impl Outbox {
         self.state.lock().queue.held_bytes()
     }
 
-    /// Sends a note, where there is a stream: what it tells is told anew when one begins.
+    /// Queues a control message. Drops it if there is no stream: its content is sent again on the next one.
     pub(crate) fn note(&self, message: Message) {
         let mut state = self.state.lock();
         if matches!(state.link, LinkState::Up(_)) {
-            // The newest standing, the newest question, and the answer to the peer's newest one, are all that counts.
+            // Only the newest status, the newest promise request and the newest answer matter.
             let is_answer =
                 |note: &Message| matches!(note, Message::Standing { round: Some(_), .. });
             let kind = |note: &Message| (std::mem::discriminant(note), is_answer(note));
@@ -124,7 +121,7 @@ impl Outbox {
         }
     }
 
-    /// There is something new to tell about leaders.
+    /// Signals that gossip is pending.
     pub(crate) fn gossip(&self) {
         let mut state = self.state.lock();
         state.has_gossip = true;
@@ -172,7 +169,7 @@ impl Outbox {
         .boxed()
     }
 
-    /// A reply has come.
+    /// Completes a request with the peer's answer.
     pub(crate) fn answered(&self, number: u64, answer: Answer) {
         let mut state = self.state.lock();
         let limit = self.limits.frame_bytes_max;
@@ -182,8 +179,8 @@ impl Outbox {
         }
     }
 
-    /// What stream `stream` is to send next: notes, urgent requests, heartbeats when they are due, the gossip that
-    /// `gossip` gives until it has no more, then a group's turn.
+    /// Collects the next frames for `stream`, in this order: control messages, urgent requests, heartbeats if due, one
+    /// update from `gossip` (polled until it returns none), then the groups' requests round-robin.
     pub(crate) fn next(
         &self,
         stream: u64,
@@ -209,7 +206,7 @@ impl Outbox {
         {
             write(&mut writer, Message::Request(number, request));
         }
-        // They leave with whatever else leaves.
+        // Heartbeats piggyback on any other write.
         let leaves = heartbeats_due || writer.messages() > 0 || state.queue.has_work();
         if leaves && state.queue.has_heartbeats() {
             write(
@@ -252,7 +249,7 @@ impl State {
     }
 }
 
-/// A request whose caller still waits. Dropping it takes the request back, or forgets the reply.
+/// A request whose caller is still waiting. Dropping it cancels an unsent request or discards the reply.
 struct Waiting {
     outbox: Arc<Outbox>,
     number: u64,
@@ -272,10 +269,10 @@ impl Waiting {
                 self.is_over = true;
                 result
             }
-            // The queue drops no request without a word.
+            // Not expected: the queue completes every request that it drops.
             Ok(Err(_)) => Err(CallError::Lost {
                 to: self.to,
-                reason: "the connection is gone".into(),
+                reason: "the connection was closed".into(),
             }),
             Err(_) => Err(self.timed_out()),
         }
@@ -293,7 +290,7 @@ impl Waiting {
         self.is_over = true;
         let mut state = self.outbox.state.lock();
         let was_sent = state.queue.forget(self.number);
-        // Its place may let others go on.
+        // The freed capacity may have admitted other requests.
         if state.queue.has_work() {
             state.wake();
         }
@@ -335,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn of_notes_that_a_peer_does_not_read_the_newest_ones_wait() {
+    fn only_the_newest_unsent_control_messages_are_kept() {
         let outbox = Outbox::new(&PeerLimits::default());
         outbox.up(1, 0);
         for number in 0..100 {

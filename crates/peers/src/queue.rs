@@ -1,7 +1,7 @@
-//! What waits for one peer, and what waits for its answer: bounded in bytes, fair between groups, urgent things first.
+//! Unsent and unanswered requests to one peer: bounded in bytes, fair between groups, urgent requests first.
 //!
 //! ```text
-//! call ──▶ waiting ──(room in the group's share and in the whole)──▶ queued ──(the group's turn)──▶ sent ──▶ answered
+//! call ──▶ waiting ──(fits the group's and the peer's limit)──▶ queued ──(the group's turn)──▶ sent ──▶ answered
 //! ```
 //! It knows neither time nor sockets.
 
@@ -15,10 +15,8 @@ use tokio::sync::oneshot;
 use crate::wire::Answer;
 use crate::{CallError, PeerReply, PeerRequest, RequestKind};
 
-/// How the reply to a request comes.
 pub(crate) type ReplySender = oneshot::Sender<Result<PeerReply, CallError>>;
 
-/// One peer's requests.
 pub(crate) struct Queue {
     queue_bytes_max: usize,
     group_bytes_max: usize,
@@ -27,11 +25,11 @@ pub(crate) struct Queue {
     urgent: VecDeque<u64>,
     heartbeats: Vec<u64>,
     lanes: HashMap<GroupId, Lane>,
-    /// Lanes with something queued.
+    /// Lanes with queued requests, in round-robin order.
     ready: VecDeque<GroupId>,
-    /// Lanes with something waiting that their own share has room for.
+    /// Lanes whose next waiting request is a candidate for admission.
     wanting: VecDeque<GroupId>,
-    /// Bytes queued and sent, urgent ones not counted.
+    /// Bytes queued or sent, excluding urgent requests.
     held: usize,
 }
 
@@ -40,15 +38,15 @@ struct Item {
     group: GroupId,
     /// `None` once it is sent.
     request: Option<PeerRequest>,
-    /// What it takes of the bound; 0 for urgent ones.
+    /// Bytes counted against the limits; 0 for urgent requests.
     bytes: usize,
-    /// Whoever waits for room. `None` once there is.
+    /// Notifies the caller of admission. `None` once admitted.
     admitted: Option<oneshot::Sender<()>>,
     is_admitted: bool,
     reply: ReplySender,
 }
 
-/// One group's requests, by their numbers. Those that were taken back are stepped over.
+/// The ids of one group's requests. Cancelled ones are skipped.
 #[derive(Default)]
 struct Lane {
     waiting: VecDeque<u64>,
@@ -74,7 +72,8 @@ impl Queue {
         }
     }
 
-    /// Takes a request; its number. What is returned beside it resolves when there is room, where there is none yet.
+    /// Adds a request and returns its id. If it must wait for capacity, also returns a receiver that resolves on
+    /// admission.
     pub(crate) fn push(
         &mut self,
         to: ReplicaId,
@@ -140,8 +139,7 @@ impl Queue {
         numbers.into_iter().filter_map(send).collect()
     }
 
-    /// Takes the turn of one group: at least one request, more as long as they are not above `bytes` together. They
-    /// count as sent.
+    /// Takes the next group's requests, up to `bytes` in total but at least one. They count as sent.
     pub(crate) fn next_turn(&mut self, bytes: usize) -> Vec<(u64, PeerRequest)> {
         let mut taken = Vec::new();
         let mut left = bytes;
@@ -165,7 +163,7 @@ impl Queue {
         taken
     }
 
-    /// The next request of a lane, if it is not above `bytes`, or is the first.
+    /// Pops a lane's next request if it fits in `bytes` or is the first of the turn.
     fn next_queued(&mut self, group: GroupId, bytes: usize, is_first: bool) -> Option<u64> {
         let lane = self.lanes.get_mut(&group)?;
         let number = *lane.queued.front()?;
@@ -177,9 +175,9 @@ impl Queue {
         Some(number)
     }
 
-    /// A reply has come; a late one, to a request that was taken back, is nobody's.
+    /// Completes a request. Ignores a late reply to a cancelled one.
     pub(crate) fn answered(&mut self, number: u64, answer: Answer, frame_bytes_max: usize) {
-        // A peer that answers what it has not got yet is not listened to.
+        // Ignore a reply to a request that has not been sent.
         if self.items.get(&number).is_none_or(|i| i.request.is_some()) {
             return;
         }
@@ -198,17 +196,17 @@ impl Queue {
                 limit: frame_bytes_max,
             }),
         };
-        // Who does not wait any more needs no answer.
+        // The caller may have stopped waiting.
         let _ = item.reply.send(result);
     }
 
-    /// Takes a request back, or forgets its reply. Whether it had been sent; `None` if it was over.
+    /// Cancels a request or discards its reply. Returns whether it was sent, or `None` if it had already completed.
     pub(crate) fn forget(&mut self, number: u64) -> Option<bool> {
         let item = self.items.remove(&number)?;
         if item.is_admitted {
             self.release(item.group, item.bytes);
         } else {
-            // It may have stood in the way of smaller ones.
+            // It may have blocked smaller requests.
             self.wants(item.group);
             self.admit();
             self.drop_lane_if_idle(item.group);
@@ -216,7 +214,7 @@ impl Queue {
         Some(item.request.is_none())
     }
 
-    /// The connection is lost: nothing waits any more.
+    /// Fails all requests after the connection is lost.
     pub(crate) fn fail(&mut self, reason: &Arc<str>) {
         for (_, item) in self.items.drain() {
             let (to, reason) = (item.to, reason.clone());
@@ -254,7 +252,7 @@ impl Queue {
         self.drop_lane_if_idle(group);
     }
 
-    /// Lets a lane wait for its turn to be admitted, if it has anything to be.
+    /// Enqueues a lane for admission if it has waiting requests.
     fn wants(&mut self, group: GroupId) {
         if let Some(lane) = self.lanes.get_mut(&group)
             && !lane.is_wanting
@@ -265,7 +263,7 @@ impl Queue {
         }
     }
 
-    /// Admits in turn, until one does not fit: nothing smaller goes past it.
+    /// Admits requests round-robin until one exceeds the peer's limit. Smaller requests do not overtake it.
     fn admit(&mut self) {
         while let Some(group) = self.wanting.pop_front() {
             let Some(lane) = self.lanes.get_mut(&group) else {
@@ -281,7 +279,7 @@ impl Queue {
                 continue;
             };
             if lane.held > 0 && lane.held + item.bytes > self.group_bytes_max {
-                // Until one of its own is answered.
+                // The lane is enqueued again when one of its requests completes.
                 continue;
             }
             if self.held > 0 && self.held + item.bytes > self.queue_bytes_max {

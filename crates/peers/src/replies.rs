@@ -1,5 +1,5 @@
-//! Replies on their way back to one peer: gathered where they are heartbeats', bounded together with the requests that
-//! have not been answered.
+//! The queue of replies to one peer. Heartbeat replies are batched. Unsent replies and unanswered requests share one
+//! byte limit.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
@@ -13,21 +13,21 @@ use crate::stats::Counters;
 use crate::wire::{Answer, Message, OVERHEAD_BYTES_MAX, write};
 use crate::{Answered, ReplySlot};
 
-/// How many bytes of small replies leave together.
+/// Small replies are coalesced into writes of about this many bytes.
 const TOGETHER_BYTES: usize = 64 << 10;
 
-/// What a request and its answer take beside what is in them: a peer that asks for nothing much, and does not read what
-/// it is answered, must not fill the memory either. A peer in good order never has so many open that these count.
+/// Overhead charged per request, so that a peer that sends empty requests and reads no replies cannot exhaust memory. A
+/// healthy peer never has enough requests open for this to matter.
 const EACH_BYTES: usize = 256;
 
 /// The replies to one peer on one stream.
 pub(crate) struct Replies {
     state: Mutex<State>,
-    /// Something was answered or sent: there may be room.
+    /// Notified when capacity may have been freed.
     room: Notify,
     held_bytes_max: usize,
     frame_bytes_max: usize,
-    /// Of the peer, once it has said who it is.
+    /// The peer's counters, set after its `Hello`.
     counters: OnceLock<Arc<Counters>>,
 }
 
@@ -36,23 +36,21 @@ struct State {
     ready: VecDeque<(u64, Answer)>,
     notes: VecDeque<Message>,
     heartbeats: Vec<(u64, Answer)>,
-    /// Heartbeats that are not answered yet.
+    /// The number of unanswered heartbeats.
     heartbeats_open: usize,
-    /// Bytes of requests not answered, and of replies not sent; for each [`EACH_BYTES`] more.
+    /// Bytes of unanswered requests and unsent replies, plus [`EACH_BYTES`] for each.
     held: usize,
     is_closing: bool,
     waker: Option<Waker>,
 }
 
-/// What the stream has to send next.
+/// What a reply stream does next.
 pub(crate) enum NextReplies {
-    /// This.
     Send(MessageWriter),
-    /// Nothing yet; answers to heartbeats are being gathered.
+    /// Only heartbeat replies are queued, and their batching delay has not expired.
     Gather,
-    /// Nothing yet.
+    /// Nothing is queued.
     Nothing,
-    /// Nothing any more.
     Ended,
 }
 
@@ -67,20 +65,20 @@ impl Replies {
         })
     }
 
-    /// What is sent is counted here from now on.
+    /// Sets the counters for sent frames.
     pub(crate) fn count(&self, counters: Arc<Counters>) {
         // A stream has one Hello.
         let _ = self.counters.set(counters);
     }
 
-    /// Frames have been sent.
+    /// Counts sent frames.
     pub(crate) fn counted(&self, frames: u64, bytes: u64) {
         if let Some(counters) = self.counters.get() {
             counters.sent(frames, bytes);
         }
     }
 
-    /// The slot for the reply to a request of so many bytes.
+    /// Charges a request against the limit and returns its reply slot.
     pub(crate) fn slot(self: &Arc<Self>, number: u64, request_bytes: usize) -> ReplySlot {
         self.state.lock().held += request_bytes + EACH_BYTES;
         self.answering(request_bytes, move |state, answer| {
@@ -88,7 +86,7 @@ impl Replies {
         })
     }
 
-    /// The slot for the reply to a heartbeat of so many bytes.
+    /// Like `slot`, for a heartbeat.
     pub(crate) fn heartbeat_slot(self: &Arc<Self>, number: u64, request_bytes: usize) -> ReplySlot {
         let mut state = self.state.lock();
         state.held += request_bytes + EACH_BYTES;
@@ -100,7 +98,7 @@ impl Replies {
         })
     }
 
-    /// The slot for the reply to a request that is held; `queue` puts the answer where it leaves from.
+    /// The reply slot of an already charged request. `queue` enqueues the answer.
     fn answering(
         self: &Arc<Self>,
         request_bytes: usize,
@@ -118,7 +116,6 @@ impl Replies {
         })
     }
 
-    /// Answers that there is no such group.
     pub(crate) fn no_such_group(&self, number: u64) {
         let mut state = self.state.lock();
         state.held += EACH_BYTES;
@@ -126,7 +123,7 @@ impl Replies {
         state.wake();
     }
 
-    /// Sends a note before everything else.
+    /// Queues a control message ahead of all replies.
     pub(crate) fn note(&self, message: Message) {
         let mut state = self.state.lock();
         state.notes.push_back(message);
@@ -140,7 +137,7 @@ impl Replies {
         state.wake();
     }
 
-    /// Waits until there is room for another request.
+    /// Waits until there is capacity for another request.
     pub(crate) async fn room(&self) {
         loop {
             let room = self.room.notified();
@@ -151,7 +148,6 @@ impl Replies {
         }
     }
 
-    /// What the stream is to send next.
     pub(crate) fn next(&self, heartbeats_due: bool, context: &mut Context<'_>) -> NextReplies {
         let mut state = self.state.lock();
         let mut writer = MessageWriter::default();
@@ -224,7 +220,7 @@ mod tests {
 
     const HELD_BYTES_MAX: usize = 1 << 20;
 
-    /// How many requests are taken before there is no more room, where the peer reads no answer.
+    /// Counts the requests accepted before the limit is reached, while the peer reads no replies.
     fn taken(take: impl Fn(&Arc<Replies>, u64)) -> (Arc<Replies>, u64) {
         let replies = Replies::new(HELD_BYTES_MAX, HELD_BYTES_MAX);
         let full = (0..1 << 20).find(|number| {
@@ -234,16 +230,16 @@ mod tests {
             }
             !has_room
         });
-        (replies, full.expect("it is full at some time"))
+        (replies, full.expect("the limit is reached eventually"))
     }
 
     #[test]
-    fn however_little_a_peer_asks_for_it_is_listened_to_no_more_until_it_reads_the_answers() {
+    fn even_empty_requests_cause_backpressure_until_the_peer_reads_the_replies() {
         let ways: [fn(&Arc<Replies>, u64); 4] = [
             |replies, number| replies.no_such_group(number),
             |replies, number| replies.slot(number, 0).answer(PeerReply::of_head("")),
             |replies, number| drop(replies.heartbeat_slot(number, 0)),
-            // Nobody answers.
+            // The group never replies.
             |replies, number| std::mem::forget(replies.slot(number, 0)),
         ];
         for (way, take) in ways.into_iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Where a group puts its answer.
+//! The handle through which a group replies to a request.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,35 +8,35 @@ use crate::PeerReply;
 /// How a group has answered a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answered {
-    /// With a reply.
+    /// The group replied.
     Reply(PeerReply),
-    /// It will not, and has not.
+    /// The group refused the request, which had no effect.
     Refused(Arc<str>),
     /// The slot was dropped.
     Dropped,
 }
 
-/// Where a group puts its answer, at any later time and from any thread. A slot that is dropped tells the caller so
-/// ([`CallError::Dropped`](crate::CallError::Dropped)).
+/// A one-shot reply handle, usable at any later time and from any thread. Dropping it fails the call with
+/// [`CallError::Dropped`](crate::CallError::Dropped).
 pub struct ReplySlot(Option<Box<dyn FnOnce(Answered) + Send>>);
 
 impl ReplySlot {
-    /// A slot; `answer` is called once. It must not block.
+    /// Creates a slot that calls `answer` exactly once. `answer` must not block.
     pub fn new(answer: impl FnOnce(Answered) + Send + 'static) -> Self {
         Self(Some(Box::new(answer)))
     }
 
-    /// Answers.
+    /// Sends the reply.
     pub fn answer(mut self, reply: PeerReply) {
         self.give(Answered::Reply(reply));
     }
 
-    /// Answers that the request has not been acted upon, and why.
+    /// Reports that the request had no effect, and why.
     pub fn refuse(mut self, reason: impl Into<Arc<str>>) {
         self.give(Answered::Refused(reason.into()));
     }
 
-    /// Answers with a reply, or refuses with the reason why there is none.
+    /// Replies with `Ok`, or refuses with `Err`.
     pub fn settle(self, answer: Result<PeerReply, String>) {
         match answer {
             Ok(reply) => self.answer(reply),

@@ -1,4 +1,4 @@
-//! What replicas send each other. Opaque but for what the transport needs to know.
+//! Requests and replies between replicas. Their payloads are opaque to the transport.
 
 use bytes::Bytes;
 use model::GroupId;
@@ -6,54 +6,54 @@ use model::GroupId;
 /// A request from one replica to a group on another broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerRequest {
-    /// The group, on both sides.
+    /// The group of both the sender and the receiver.
     pub group: GroupId,
-    /// What is asked for.
+    /// The request type.
     pub kind: RequestKind,
-    /// Small; encoded by who sends it.
+    /// A small header, encoded by the sender.
     pub head: Bytes,
-    /// Record batches as they stand in the log; never copied by the transport's sender.
+    /// Record batches in their on-disk format. The sending transport does not copy them.
     pub entries: Vec<Bytes>,
 }
 
 /// The answer to a [`PeerRequest`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PeerReply {
-    /// Small; encoded by who answers.
+    /// A small header, encoded by the responder.
     pub head: Bytes,
-    /// Record batches as they stand in the log.
+    /// Record batches in their on-disk format.
     pub entries: Vec<Bytes>,
 }
 
-/// What is asked for.
+/// The type of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RequestKind {
-    /// Raft's AppendEntries, with entries or to move the commit index on.
+    /// Raft's AppendEntries, with entries or to advance the commit index.
     Append,
-    /// Raft's AppendEntries without entries, to say that the leader lives. Gathered per peer for a few milliseconds.
+    /// Raft's AppendEntries without entries, as a liveness signal. Batched per peer for a few milliseconds.
     Heartbeat,
     /// Raft's RequestVote.
     Vote,
-    /// The same, before a term is spent on it.
+    /// Raft's PreVote: a trial vote that does not increment the term.
     PreVote,
     /// Raft's InstallSnapshot.
     Snapshot,
-    /// A leader asks to be succeeded.
+    /// A leader transfers its leadership.
     TransferLeader,
-    /// A command for a state group, on its way to the leader.
+    /// A command for a state group, forwarded to its leader.
     Propose,
-    /// Entries for a replica that has damaged ones, or is in doubt, and how a log stands.
+    /// Reads entries and log state for a replica that has damaged entries or is in doubt.
     ReadEntries,
     /// A hibernating leader asks a follower to hibernate too.
     Hibernate,
-    /// One heartbeat for all groups that hibernate under the sender.
+    /// A broker-level heartbeat for all hibernating groups that the sender leads.
     Pulse,
-    /// How far a group's leader has applied. The reply's head is the index after that, a big-endian u64.
+    /// Reads the leader's applied index. The reply's head is that index plus one, as a big-endian u64.
     AppliedIndex,
 }
 
 impl RequestKind {
-    /// All of them; the place is the number on the wire.
+    /// Every kind, indexed by its number on the wire.
     pub const ALL: [Self; 11] = [
         Self::Append,
         Self::Heartbeat,
@@ -78,7 +78,7 @@ impl RequestKind {
         Self::ALL.get(usize::from(number)).copied()
     }
 
-    /// The oldest [`Hello::peer_format`](crate::Hello::peer_format) that has it.
+    /// The oldest [`Hello::peer_format`](crate::Hello::peer_format) that supports this kind.
     pub const fn peer_format(self) -> u32 {
         match self {
             Self::Hibernate | Self::Pulse => 1,
@@ -87,7 +87,7 @@ impl RequestKind {
         }
     }
 
-    /// Whether it goes before everything else: small, and elections wait for it.
+    /// Whether this kind is sent before all others: it is small, and elections depend on it.
     pub const fn is_urgent(self) -> bool {
         match self {
             Self::Heartbeat

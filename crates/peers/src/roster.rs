@@ -1,4 +1,4 @@
-//! What each peer has said of itself, by whichever stream, and whether there is a stream to it.
+//! The latest `Hello` and the connection state of each peer, from inbound and outbound streams.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -12,24 +12,23 @@ use crate::{Hello, Promise};
 /// A peer, as this broker knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KnownPeer {
-    /// What it said last.
+    /// Its `Hello`, with the latest membership status.
     pub hello: Hello,
     /// Whether requests can be sent to it.
     pub connected: bool,
 }
 
-/// What is known of all peers.
 #[derive(Default)]
 pub(crate) struct Roster {
     state: Mutex<State>,
-    /// Something has happened that forming waits for.
+    /// Notified when there is an event for bootstrap.
     news: Notify,
 }
 
 #[derive(Default)]
 struct State {
     peers: BTreeMap<BrokerId, Peer>,
-    /// Who has something new, and is not in [`State::told`] yet. Each at most once.
+    /// Peers with events that bootstrap has not consumed yet.
     changed: VecDeque<BrokerId>,
 }
 
@@ -42,7 +41,7 @@ struct Peer {
 }
 
 impl Roster {
-    /// A peer has introduced itself. Whether it is another process, or says something else, than before.
+    /// Records a peer's `Hello`. Returns whether it differs from the previous one.
     pub(crate) fn heard(&self, hello: Hello) -> bool {
         let mut state = self.state.lock();
         let broker = hello.broker;
@@ -68,8 +67,8 @@ impl Roster {
         changed
     }
 
-    /// The peer tells its standing, perhaps as an answer. Another one may have come under its number since it introduced
-    /// itself: who spoke last is the peer.
+    /// Records a peer's membership status, which answers `round` if given. Another process may have used the same
+    /// broker id since the handshake; the latest sender wins.
     pub(crate) fn told(&self, hello: &Hello, round: Option<Round>) {
         let mut state = self.state.lock();
         if let Some(peer) = state.peers.get_mut(&hello.broker) {
@@ -79,7 +78,7 @@ impl Roster {
         }
     }
 
-    /// The peer asks for a promise; an earlier question is forgotten.
+    /// Records a promise request, replacing any earlier one.
     pub(crate) fn asked(&self, broker: BrokerId, promise: Promise, round: Round) {
         let mut state = self.state.lock();
         if let Some(peer) = state.peers.get_mut(&broker) {
@@ -88,21 +87,18 @@ impl Roster {
         }
     }
 
-    /// The peer is forgotten.
     pub(crate) fn forget(&self, broker: BrokerId) {
         let mut state = self.state.lock();
         state.peers.remove(&broker);
         state.changed.retain(|changed| *changed != broker);
     }
 
-    /// There is a stream to the peer, or there is none any more.
     pub(crate) fn connected(&self, broker: BrokerId, connected: bool) {
         if let Some(peer) = self.state.lock().peers.get_mut(&broker) {
             peer.connected = connected;
         }
     }
 
-    /// Everybody known.
     pub(crate) fn all(&self) -> Vec<KnownPeer> {
         let known = |peer: &Peer| KnownPeer {
             hello: peer.hello.clone(),
@@ -111,13 +107,12 @@ impl Roster {
         self.state.lock().peers.values().map(known).collect()
     }
 
-    /// What a peer has said.
     pub(crate) fn hello_of(&self, broker: BrokerId) -> Option<Hello> {
         let state = self.state.lock();
         state.peers.get(&broker).map(|peer| peer.hello.clone())
     }
 
-    /// Everything is news again: for who begins to listen.
+    /// Queues an event for every known peer, for a new consumer.
     pub(crate) fn begin(&self) {
         let mut state = self.state.lock();
         let brokers: Vec<_> = state.peers.keys().copied().collect();
@@ -126,7 +121,7 @@ impl Roster {
         }
     }
 
-    /// The next thing that forming is to know.
+    /// Waits for the next bootstrap event.
     pub(crate) async fn next(&self) -> Event {
         loop {
             let news = self.news.notified();
@@ -144,13 +139,13 @@ impl Roster {
             peer.is_news = true;
             state.changed.push_back(broker);
         }
-        // One listener; a permit is kept for it where it is busy.
+        // There is one consumer; `notify_one` stores a permit if it is busy.
         self.news.notify_one();
     }
 }
 
 impl Peer {
-    /// What an earlier process, or another disk, has answered or asked counts no more.
+    /// Stores a `Hello`. Discards the answers and requests of an earlier process or another disk.
     fn says(&mut self, hello: Hello) {
         if !self.hello.is_same_process(&hello) {
             self.answered = None;
@@ -164,7 +159,7 @@ impl State {
     fn next(&mut self) -> Option<Event> {
         let broker = *self.changed.front()?;
         let peer = self.peers.get_mut(&broker)?;
-        // What it says of itself goes before what it asks for.
+        // Report the peer's status before its promise request.
         if peer.is_news {
             peer.is_news = false;
             if peer.asked.is_none() {

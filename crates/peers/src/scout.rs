@@ -1,6 +1,7 @@
-//! Looks through the seeds for brokers that are not known yet, or that are gone: who answers there says who it is.
+//! Discovery: probes the seed addresses for unknown or disconnected brokers.
 //!
-//! Names are resolved every time. What is found becomes an address of that broker; its link does the rest.
+//! Each pass resolves the names again. An address that answers goes into the address book, and that broker's link
+//! connects to it.
 
 use std::collections::HashSet;
 use std::net::SocketAddr;
@@ -14,18 +15,18 @@ use crate::Seeds;
 use crate::dial::{self, Jitter};
 use crate::network::Shared;
 
-/// How often it is asked whether somebody is missing, while nobody is.
+/// Interval between checks for missing brokers while all are connected.
 const QUIET: Duration = Duration::from_secs(1);
 
 struct Scout {
     shared: Arc<Shared>,
     /// This broker's own addresses.
     mine: HashSet<SocketAddr>,
-    /// Who answered at an address last.
+    /// The broker that last answered at each address.
     found: std::collections::HashMap<SocketAddr, BrokerId>,
 }
 
-/// Looks until the network stops.
+/// Runs discovery until the network stops.
 pub(crate) async fn run(shared: Arc<Shared>) {
     let mut stopped = shared.stop.subscribe();
     let look = async {
@@ -68,7 +69,7 @@ impl Scout {
         }
     }
 
-    /// Asks everybody behind a name who it is. `is_of_one`: the name stands for one broker.
+    /// Probes every address that `name` resolves to. `is_of_one`: the name denotes a single broker.
     async fn look_at(&mut self, name: &str, is_of_one: bool) {
         let limits = self.shared.settings.limits.clone();
         let resolved = match dial::resolve(name, limits.connect_timeout).await {
@@ -92,7 +93,7 @@ impl Scout {
         }
     }
 
-    /// Asks an address who it is; what is wrong with that.
+    /// Probes one address. Returns the error message on failure.
     async fn ask(&mut self, socket: SocketAddr, address: &str) -> Option<String> {
         let me = self.shared.me();
         let limits = &self.shared.settings.limits;

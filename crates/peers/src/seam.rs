@@ -1,4 +1,4 @@
-//! The seam: how a group reaches its replicas on other brokers, and is reached.
+//! The interface between Raft groups and the transport.
 
 use std::fmt;
 use std::sync::Arc;
@@ -9,42 +9,41 @@ use model::{GroupId, ReplicaId};
 
 use crate::{CallError, PeerReply, PeerRequest, ReplySlot};
 
-/// A request on its way into the peer's queue.
+/// Resolves when the request is admitted to the peer's queue.
 pub type Called = BoxFuture<'static, Result<Replied, CallError>>;
 
-/// A request whose reply is on its way.
+/// Resolves to the reply.
 pub type Replied = BoxFuture<'static, Result<PeerReply, CallError>>;
 
-/// The way to other brokers' replicas.
+/// A transport to replicas on other brokers.
 ///
-/// **Order.** The urgent requests of one group to one replica ([`RequestKind::is_urgent`](crate::RequestKind::is_urgent))
-/// arrive in the order of their calls, and so do the others; urgent ones may overtake others. What is lost with a
-/// connection stays lost, and what is called afterwards arrives afterwards. A request arrives at most once.
+/// **Order.** One group's urgent requests ([`RequestKind::is_urgent`](crate::RequestKind::is_urgent)) to one replica
+/// arrive in call order, and so do its other requests; urgent ones may overtake the others. A request arrives at most
+/// once. Requests lost with a connection are not resent, and never arrive after later ones.
 ///
-/// **Bound.** The bytes that wait for one peer are bounded; a peer that takes nothing holds back nobody else.
+/// **Bound.** The bytes queued for one peer are bounded. A stalled peer does not delay other peers.
 ///
 /// Futures must be polled on a tokio runtime with time enabled.
 pub trait Peers: Send + Sync + 'static {
-    /// Sends a request. The place in the order is taken by this call; the outer future resolves once there is room
-    /// for the request in the peer's queue, the inner one is the reply. Replies may be awaited later, in any order.
-    /// `timeout` counts from this call. Dropping the outer future takes back a request that has not left; dropping the
-    /// inner one forgets the reply.
+    /// Sends a request. This call fixes its position in the order. The outer future resolves once the peer's queue has
+    /// capacity for it, the inner one to the reply. Replies may be awaited later, in any order. `timeout` counts from
+    /// this call. Dropping the outer future cancels an unsent request; dropping the inner one discards the reply.
     fn call(&self, to: ReplicaId, request: PeerRequest, timeout: Duration) -> Called;
 
-    /// Lets requests to a group in, until the registration is dropped. A later registration of the same group takes
-    /// the place of an earlier one.
+    /// Routes a group's requests to `inbox` until the registration is dropped. A later registration of the same group
+    /// replaces an earlier one.
     fn register(&self, group: GroupId, inbox: Arc<dyn GroupInbox>) -> Registration;
 }
 
-/// A group that takes requests.
+/// Receives a group's requests.
 pub trait GroupInbox: Send + Sync + 'static {
-    /// Takes a request; called in the order of arrival per sender. Must not block: it answers through `reply`, when
-    /// it can. `from` is `None` for a broker that has no replica id yet, which may only propose
-    /// ([`RequestKind::Propose`](crate::RequestKind::Propose)).
+    /// Called for each request, in order of arrival per sender. Must not block; it can answer later through `reply`.
+    /// `from` is `None` for a broker without a replica id, which may only send
+    /// [`RequestKind::Propose`](crate::RequestKind::Propose).
     fn deliver(&self, from: Option<ReplicaId>, request: PeerRequest, reply: ReplySlot);
 }
 
-/// Lets requests to a group in, as long as it is kept.
+/// Unregisters a group's inbox when dropped.
 #[must_use = "dropping it ends the registration"]
 pub struct Registration(Option<Box<dyn FnOnce() + Send + Sync>>);
 

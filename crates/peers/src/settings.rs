@@ -1,4 +1,4 @@
-//! What can be set of the way between brokers.
+//! Settings of the peer network.
 
 use std::time::Duration;
 
@@ -6,62 +6,62 @@ use model::{BrokerId, DiskEpoch, DiskId};
 
 use crate::Standing;
 
-/// Who this broker is, whom it looks for, and the limits of its connections.
+/// This broker's identity, its seeds and its connection limits.
 #[derive(Clone, Debug)]
 pub struct PeerSettings {
-    /// The newest version of the metadata's format that this broker reads.
+    /// The newest metadata format that this broker reads.
     pub metadata_format: u32,
-    /// The cluster's name: brokers of another one are refused.
+    /// Peers with a different cluster name are refused.
     pub cluster_name: String,
-    /// This broker's number.
+    /// This broker's id.
     pub broker: BrokerId,
-    /// Its data directory.
+    /// The id of its data directory.
     pub disk: DiskId,
-    /// How often a broker has started on that directory, this time included.
+    /// The number of starts on that directory, including this one.
     pub start_counter: u64,
-    /// Which of the starts that the cluster registers this is.
+    /// Identifies this start among those that the cluster registers.
     pub epoch: DiskEpoch,
-    /// What the directory says of its cluster.
+    /// The membership status stored in the directory.
     pub standing: Standing,
-    /// How many brokers form the cluster: 0 to this number, exclusive.
+    /// Brokers `0..initial_brokers` form the cluster.
     pub initial_brokers: u32,
     /// `host:port` where other brokers reach this one.
     pub advertised_peer: String,
     /// `host:port` where clients reach this one.
     pub advertised_grpc: String,
-    /// Where other brokers are looked for.
+    /// The addresses to probe for other brokers.
     pub seeds: Seeds,
-    /// The limits and times of connections.
+    /// Connection limits and timeouts.
     pub limits: PeerLimits,
-    /// What the jitter of reconnects is drawn from; any number that differs between brokers.
+    /// Seeds the reconnect jitter; any number that differs between brokers.
     pub jitter_seed: u64,
 }
 
-/// Where other brokers are looked for. This broker's own address may be among them.
+/// The addresses to probe for other brokers. They may include this broker's own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Seeds {
     /// `host:port` of each initial broker's peer listener, in any order.
     List(Vec<String>),
-    /// `host:port` of a name that stands for all of them.
+    /// `host:port` with a DNS name that resolves to all of them.
     Name(String),
 }
 
-/// The limits and times of connections between brokers.
+/// Limits and timeouts of connections between brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerLimits {
     /// Bytes of requests to one peer that are queued or unanswered; callers wait beyond it. Default 64 MiB.
     pub queue_bytes_max: usize,
-    /// The same for one group, so that one cannot take the place of all. Default 16 MiB.
+    /// The same limit per group, so that one group cannot fill the queue. Default 16 MiB.
     pub group_bytes_max: usize,
-    /// The largest request or reply. Default 20 MiB: a batch of 16 MiB with what is around it.
+    /// The largest request or reply. Default 20 MiB: a 16 MiB batch plus overhead.
     pub frame_bytes_max: usize,
-    /// How long heartbeats are gathered. Default 5 ms.
+    /// Batching delay for heartbeats. Default 5 ms.
     pub heartbeat_gather: Duration,
-    /// How long changes of leaders are gathered. Default 20 ms.
+    /// Batching delay for gossip. Default 20 ms.
     pub gossip_gather: Duration,
-    /// For a connection, the handshake included. Default 3 s.
+    /// Timeout for connecting, including the handshake. Default 3 s.
     pub connect_timeout: Duration,
-    /// A peer that answers no ping for so long is gone. Default 3 s.
+    /// A connection is closed if a ping stays unanswered for this long. Default 3 s.
     pub keepalive_timeout: Duration,
     /// How often a peer is pinged. Default 2 s.
     pub keepalive_interval: Duration,
@@ -71,7 +71,7 @@ pub struct PeerLimits {
     pub backoff_max: Duration,
     /// The wait after a refusal. Default 10 s.
     pub refused_wait: Duration,
-    /// After so long a broker that is gone, and that the cluster does not know, is forgotten. Default 30 s.
+    /// A broker that the cluster does not know is removed after being disconnected for this long. Default 30 s.
     pub forget_after: Duration,
 }
 

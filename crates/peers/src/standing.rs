@@ -1,41 +1,39 @@
-//! How far a broker has come into a cluster, as its disk remembers it.
+//! A broker's persisted membership status.
 
 use std::fmt;
 use std::io;
 
 use model::{ClusterId, ReplicaId};
 
-/// How far a broker's data directory has come into a cluster. It only ever moves on, but for a promise that gives way
-/// to the membership of a cluster that exists.
+/// The membership status of a data directory. It only advances, although a promise can be superseded by membership of
+/// another, existing cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Standing {
-    /// It belongs to no cluster and has promised itself to none.
+    /// Neither a member of a cluster nor promised to one.
     #[default]
     Empty,
-    /// It will be an initial member of this cluster, which may not exist yet.
+    /// Promised to be an initial member of a cluster that may not exist yet.
     Promised(Promise),
-    /// It is a member, for good.
+    /// Permanently a member.
     Member(Membership),
 }
 
-/// A promise: until it is a member, the broker promises itself to no other cluster.
+/// A promise to join a cluster. The broker makes no other promise afterwards.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Promise {
-    /// The cluster.
     pub cluster: ClusterId,
-    /// How many brokers form it.
     pub initial_brokers: u32,
 }
 
-/// A membership.
+/// A data directory's membership of a cluster.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Membership {
-    /// The cluster.
     pub cluster: ClusterId,
-    /// The replica that this data directory is.
     pub replica: ReplicaId,
-    /// How many brokers formed the cluster, where this data directory was there: its replica is one of the first, and
-    /// its state groups start with `Found`. `None` where it has joined later: they start with `Join`.
+    /// The number of initial brokers, if this directory was one of them; its state groups then start with `Found`.
+    /// `None` if it joined later; they then start with `Join`.
     pub initial_brokers: Option<u32>,
 }
 
@@ -61,7 +59,7 @@ impl Standing {
 impl fmt::Display for Standing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Empty => f.write_str("of no cluster"),
+            Self::Empty => f.write_str("not in a cluster"),
             Self::Promised(promise) => write!(f, "promised to cluster {}", promise.cluster),
             Self::Member(member) => write!(
                 f,
@@ -72,18 +70,12 @@ impl fmt::Display for Standing {
     }
 }
 
-/// Where a broker's standing is kept: its identity file.
+/// Durable storage for the membership status: the broker's identity file.
 pub trait PromiseStore: Send {
-    /// What is kept.
-    ///
-    /// # Errors
-    /// It cannot be read.
+    /// Reads the stored status.
     fn load(&mut self) -> io::Result<Standing>;
 
-    /// Keeps another. It is durable when this returns: a promise that a power cut takes back can make two clusters of
-    /// one. Blocks.
-    ///
-    /// # Errors
-    /// It is not certain to be durable.
+    /// Stores a status and blocks until it is durable: a promise lost in a power cut could split the cluster in two.
+    /// After an error, the status may or may not be durable.
     fn keep(&mut self, standing: &Standing) -> io::Result<()>;
 }

@@ -1,33 +1,29 @@
-//! What has been sent and received.
+//! Traffic counters per peer.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use model::BrokerId;
 
-/// The traffic with one peer, since the start. Requests and replies of both directions count.
+/// The traffic with one peer since startup, including requests and replies in both directions.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerStats {
-    /// The peer.
     pub broker: BrokerId,
     /// Whether requests can be sent to it at this moment.
     pub connected: bool,
-    /// Bytes of frames sent.
     pub bytes_sent: u64,
-    /// Bytes of frames received.
     pub bytes_received: u64,
-    /// Frames sent.
     pub frames_sent: u64,
-    /// Frames received.
     pub frames_received: u64,
     /// Bytes of requests that are queued or unanswered.
     pub queue_bytes: u64,
-    /// Streams to it that have begun; all but the first are reconnects.
+    /// Outbound streams opened; all but the first are reconnects.
     pub connections: u64,
-    /// Attempts that have failed or been refused.
+    /// Outbound attempts and streams that failed or were refused.
     pub failures: u64,
 }
 
-/// The counters behind it.
+/// The live counters for [`PeerStats`].
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
     pub(crate) bytes_sent: AtomicU64,

@@ -1,10 +1,9 @@
-//! Brokers that the cluster does not know, or not any more: only a few are listened to at a time, and those that are
-//! gone are forgotten.
+//! Admission of brokers that the cluster does not know: only a few are accepted at a time, and disconnected ones are
+//! removed.
 //!
-//! Whoever reaches the port can invent a broker's number. A broker that joins has one that nobody knows yet, too. One
-//! that is no member may have the number of one that is: its disk was replaced, if that one is gone. Where both were there
-//! at the same time it is a double, whose number was set wrongly: it must not take the place of the other one when that
-//! starts anew.
+//! Anything that reaches the port can invent a broker id, but a joining broker has an unknown id too. A non-member may
+//! also use a member's id. If the member is down, that means a replaced disk. If both ran at the same time, the
+//! non-member is a misconfigured duplicate, and must not displace the member while the member restarts.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -17,13 +16,13 @@ use tokio::time::{Instant, sleep};
 use crate::Hello;
 use crate::network::Shared;
 
-/// Most brokers that are listened to though the cluster does not know them.
+/// Limit on accepted brokers that the cluster does not know.
 pub(crate) const STRANGERS_MAX: usize = 16;
 
-/// Most doubles that are remembered; the oldest are forgotten first.
+/// Limit on remembered duplicates; the oldest is evicted first.
 const DOUBLES_MAX: usize = 64;
 
-/// Data directories that came under the number of a broker that ran on another one.
+/// Data directories that used the id of a broker running on another directory.
 #[derive(Default)]
 pub(crate) struct Doubles(Mutex<VecDeque<Double>>);
 
@@ -41,8 +40,8 @@ impl Doubles {
         known.any(|one| (one.broker, one.disk) == (broker, disk) && one.is_certain)
     }
 
-    /// One is refused. It is a double for certain if the other broker is still there after a time that no connection
-    /// outlives its broker for: else the disk of that one may have been replaced a moment ago.
+    /// Records a refusal. The duplicate is confirmed if the member is still connected after `certain_after`, the
+    /// longest that a connection can outlive its broker. Before that, the member's disk may just have been replaced.
     fn note(&self, broker: BrokerId, disk: DiskId, certain_after: Duration) {
         let mut doubles = self.0.lock();
         let mut known = doubles.iter_mut();
@@ -63,17 +62,14 @@ impl Doubles {
 }
 
 impl Shared {
-    /// Whether the cluster knows the broker and it has not left, or the cluster is to be formed with it.
+    /// Whether the broker is registered, or is an initial broker that has not left.
     pub(crate) fn is_expected(&self, broker: BrokerId) -> bool {
         self.book.is_registered(broker)
             || (broker.get() < self.settings.initial_brokers && !self.book.has_left(broker))
     }
 
-    /// Whether a broker that is no member has a number that is free: else it would be taken for that broker with another
-    /// disk, and the one that runs be cast out.
-    ///
-    /// # Errors
-    /// Why not, and what can be done about it.
+    /// Refuses a non-member whose broker id is in use. Otherwise it would be taken for that broker with a new disk, and
+    /// the running broker would be evicted.
     pub(crate) fn is_free(&self, peer: &Hello) -> Result<(), String> {
         let broker = peer.broker;
         if peer.standing.member().is_some() {
@@ -106,10 +102,7 @@ impl Shared {
         }
     }
 
-    /// Whether there is room for a broker among those that the cluster does not know, where it is one of them.
-    ///
-    /// # Errors
-    /// Why not, and what can be done about it.
+    /// Refuses a new unknown broker once [`STRANGERS_MAX`] are accepted.
     pub(crate) fn admit(&self, peer: &Hello) -> Result<(), String> {
         let broker = peer.broker;
         if self.is_expected(broker) {
@@ -128,7 +121,7 @@ impl Shared {
     }
 }
 
-/// Forgets those who are gone, until the network stops.
+/// Removes unknown brokers that stay disconnected, until the network stops.
 pub(crate) async fn forget_the_gone(shared: Arc<Shared>) {
     let patience = shared.settings.limits.forget_after;
     let mut stopped = shared.stop.subscribe();
@@ -145,7 +138,7 @@ pub(crate) async fn forget_the_gone(shared: Arc<Shared>) {
         for broker in known.into_iter().filter(is_gone) {
             let since = *gone.entry(broker).or_insert(now);
             if now.duration_since(since) >= patience {
-                tracing::info!(%broker, "forgotten: it is gone, and no broker of the cluster");
+                tracing::info!(%broker, "removed a disconnected broker that is not a member");
                 shared.forget(broker);
                 gone.remove(&broker);
             }

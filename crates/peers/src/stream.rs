@@ -1,4 +1,4 @@
-//! What a stream of requests or replies sends, and the frames that arrive on one.
+//! The bodies of request and reply streams, and the reader of incoming frames.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -18,10 +18,9 @@ use crate::replies::{NextReplies, Replies};
 use crate::stats::Counters;
 use crate::wire::{Malformed, Message, decode};
 
-/// How many groups one frame tells of.
 const LEADERS_PER_FRAME: usize = 1_000;
 
-/// What a stream of requests sends after its Hello.
+/// The frames of a request stream after its `Hello`.
 pub(crate) struct RequestStream {
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) stream: u64,
@@ -31,13 +30,12 @@ pub(crate) struct RequestStream {
     pub(crate) counters: Arc<Counters>,
 }
 
-/// What a stream of replies sends.
 pub(crate) struct ReplyStream {
     pub(crate) replies: Arc<Replies>,
     pub(crate) gather: Gather,
 }
 
-/// The time that heartbeats are gathered for.
+/// The batching timer for heartbeats.
 pub(crate) struct Gather {
     duration: Duration,
     until: Option<Pin<Box<Sleep>>>,
@@ -51,7 +49,7 @@ impl Gather {
         }
     }
 
-    /// Whether the time that began with the first one is over.
+    /// Whether the timer has expired; resets it if so.
     fn is_due(&mut self, context: &mut Context<'_>) -> bool {
         let Some(until) = &mut self.until else {
             return false;
@@ -63,7 +61,7 @@ impl Gather {
         is_over
     }
 
-    /// Lets it begin. Whether it is over at once.
+    /// Starts the timer unless it is running. Returns whether it has already expired.
     fn begin(&mut self, context: &mut Context<'_>) -> bool {
         let duration = self.duration;
         self.until.get_or_insert_with(|| Box::pin(sleep(duration)));
@@ -144,14 +142,14 @@ impl Stream for ReplyStream {
     }
 }
 
-/// The frames that come.
+/// Reads and decodes a stream's frames.
 pub(crate) struct Incoming {
     messages: IncomingMessages,
-    /// The bytes of the frame that was taken last.
+    /// The size of the last frame read.
     pub(crate) frame_bytes: usize,
 }
 
-/// Why no further frame comes.
+/// Why a stream yields no more frames.
 #[derive(Debug, Error)]
 pub(crate) enum Broken {
     #[error(transparent)]
@@ -163,7 +161,7 @@ pub(crate) enum Broken {
 }
 
 impl Incoming {
-    /// A stranger may have sent it: memory is taken as its bytes arrive.
+    /// The sender is untrusted, so a frame's memory is allocated only as its bytes arrive.
     pub(crate) fn new(body: Body, frame_bytes_max: usize) -> Self {
         Self {
             messages: IncomingMessages::new(body, MessageParser::new(frame_bytes_max)),
@@ -171,7 +169,6 @@ impl Incoming {
         }
     }
 
-    /// The next frame.
     pub(crate) async fn next(&mut self) -> Result<Message, Broken> {
         let frame = self.messages.next().await.ok_or(Broken::Closed)??;
         self.frame_bytes = frame.len();

@@ -1,6 +1,7 @@
-//! Frames between brokers: `proto/strandline/internal/v1/peer.proto`, each a message of a gRPC stream.
+//! Frames between brokers, defined in `proto/strandline/internal/v1/peer.proto`. Each is one message of a gRPC stream.
 //!
-//! Entries leave as they are: a frame is written in pieces around them. They arrive as slices of what was received.
+//! Entries are not copied: a frame is written in pieces around them, and they are decoded as slices of the receive
+//! buffer.
 
 mod decode;
 mod encode;
@@ -15,10 +16,10 @@ use crate::{BrokerNumbers, Hello, Leadership, PeerReply, PeerRequest, Promise, S
 pub(crate) use decode::{Malformed, decode};
 pub(crate) use encode::write;
 
-/// What a frame holds beside a request's head and entries, at most.
+/// Upper bound on a frame's size beyond its head and entries.
 pub(crate) const OVERHEAD_BYTES_MAX: usize = 64 << 10;
 
-/// A frame.
+/// A decoded frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Message {
     Hello(Hello),
@@ -44,19 +45,18 @@ pub(crate) enum Message {
     Numbers(BrokerNumbers),
 }
 
-/// How a request went.
+/// The outcome of a request, as sent on the wire.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Answer {
     Reply(PeerReply),
     Refused(Arc<str>),
     NoSuchGroup,
     Dropped,
-    /// The reply has so many bytes.
+    /// The size of the oversized reply, in bytes.
     TooLarge(usize),
 }
 
 impl Answer {
-    /// The bytes of what it holds.
     pub(crate) fn payload_bytes(&self) -> usize {
         match self {
             Self::Reply(reply) => reply.payload_bytes(),

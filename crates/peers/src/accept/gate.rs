@@ -1,8 +1,8 @@
-//! Connections that have not said who they are: few at a time, and not for long.
+//! Limits the number and age of connections without a `Hello`.
 //!
-//! Whoever reaches the port can open connections and say nothing, or speak HTTP/2 and never send a Hello. Such a
-//! connection has its place among [`UNPROVEN_MAX`] until a broker has introduced itself on it and was let in, and is
-//! closed where that takes too long. A connection carries one stream: once that has ended, it is closed too.
+//! Anything that reaches the port can connect and stay silent, or speak HTTP/2 and never send a `Hello`. Such a
+//! connection holds one of [`UNPROVEN_MAX`] permits until its `Hello` is accepted, and is closed if that takes too
+//! long. A connection carries one stream and is closed when that stream ends.
 
 use std::io;
 use std::pin::Pin;
@@ -17,13 +17,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep_until};
 use tonic::transport::server::Connected;
 
-/// Most connections on which nobody has introduced itself: more than the brokers of a large cluster that all look for
-/// each other make at a time.
+/// Limit on connections without an accepted `Hello`. It exceeds what the brokers of a large cluster open at once during
+/// discovery.
 const UNPROVEN_MAX: usize = 256;
-/// How long the last words of a stream may take to leave.
+/// Time allowed for sending a stream's last frames.
 const LAST_WORDS: Duration = Duration::from_secs(1);
 
-/// Lets connections in.
+/// Admits new connections.
 #[derive(Clone)]
 pub(super) struct Door {
     places: Arc<Semaphore>,
@@ -31,7 +31,7 @@ pub(super) struct Door {
 }
 
 impl Door {
-    /// A connection may go without a Hello for twice as long as a broker waits for one.
+    /// The handshake deadline is twice `connect_timeout`.
     pub(super) fn new(connect_timeout: Duration) -> Self {
         Self {
             places: Arc::new(Semaphore::new(UNPROVEN_MAX)),
@@ -39,7 +39,7 @@ impl Door {
         }
     }
 
-    /// The gate of a new connection; `None` where too many others have not said who they are.
+    /// Returns `None` if too many other connections have not completed the handshake.
     pub(super) fn enter(&self) -> Option<Arc<Gate>> {
         let place = self.places.clone().try_acquire_owned().ok()?;
         Some(Arc::new(Gate {
@@ -49,28 +49,28 @@ impl Door {
     }
 }
 
-/// Says how long a connection may live.
+/// Holds the deadline at which a connection is closed.
 pub(crate) struct Gate {
-    /// Among those who have not said who they are.
+    /// Held until the handshake completes.
     place: Mutex<Option<OwnedSemaphorePermit>>,
-    /// `None`: as long as both sides like.
+    /// `None`: no deadline.
     ends: watch::Sender<Option<Instant>>,
 }
 
 impl Gate {
-    /// A broker has introduced itself and was let in.
+    /// Releases the permit and clears the deadline after an accepted `Hello`.
     pub(super) fn open(&self) {
         drop(self.place.lock().take());
         self.ends.send_replace(None);
     }
 
-    /// Its stream has ended.
+    /// Schedules the close of a connection whose stream has ended.
     pub(super) fn close(&self) {
         self.ends.send_replace(Some(Instant::now() + LAST_WORDS));
     }
 }
 
-/// A connection behind its gate.
+/// A TCP stream whose reads time out at its gate's deadline.
 pub(super) struct Gated {
     stream: TcpStream,
     gate: Arc<Gate>,
@@ -88,7 +88,7 @@ impl Gated {
     }
 }
 
-/// Resolves once the time of a connection is over.
+/// Resolves at the connection's deadline.
 async fn ended(mut ends: watch::Receiver<Option<Instant>>) {
     loop {
         let until = *ends.borrow_and_update();

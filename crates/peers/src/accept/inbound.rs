@@ -1,4 +1,4 @@
-//! One stream of another broker: its Hello, then what it asks.
+//! Reads one inbound stream: the peer's `Hello`, then its requests.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -15,24 +15,23 @@ use crate::stream::{Broken, Incoming};
 use crate::wire::Message;
 use crate::{Hello, PeerRequest, RequestKind, Standing};
 
-/// A peer that was let in.
+/// The stream of an accepted peer.
 struct Inbound {
     shared: Arc<Shared>,
     replies: Arc<Replies>,
     link: Arc<Link>,
-    /// What it said last of itself.
+    /// The peer's `Hello`, with its latest membership status.
     hello: Hello,
-    /// Since its first frame behind the Hello.
+    /// Set by the first frame after the `Hello`.
     turn: Option<Turn>,
 }
 
 /// Why a stream ends.
 enum End {
-    /// It was refused.
     Refused(String),
-    /// It does not keep to the protocol.
+    /// The peer violated the protocol.
     Wrong(String),
-    /// A newer stream of the same broker has taken its place.
+    /// The same broker opened a newer stream.
     Replaced,
 }
 
@@ -63,12 +62,12 @@ async fn serve(
     let limits = &shared.settings.limits;
     let hello = match timeout(limits.connect_timeout, incoming.next()).await {
         Ok(Ok(Message::Hello(hello))) => hello,
-        // Whoever it is, it is no broker.
+        // The other side is not a broker.
         Ok(_) | Err(_) => return,
     };
     let me = shared.me();
     if hello.is_same_process(&me) {
-        // This broker has dialled itself: the answer tells it so.
+        // This broker dialled itself. The dialler detects that from the reply.
         return replies.note(Message::Hello(me));
     }
     if let Err(reason) = shared.judge(&hello) {
@@ -95,7 +94,7 @@ async fn serve(
             replies.note(Message::Refusal { reason });
         }
         End::Wrong(reason) => {
-            tracing::debug!(broker = %inbound.hello.broker, reason, "its stream has ended");
+            tracing::debug!(broker = %inbound.hello.broker, reason, "inbound peer stream ended");
         }
         End::Replaced => {}
     }
@@ -136,7 +135,7 @@ impl Inbound {
         let broker = self.hello.broker;
         let shared = self.shared.clone();
         let turn = self.turn.get_or_insert_with(|| shared.turns.begin(broker));
-        // What is delivered under the lock of the turn comes before all of a newer stream.
+        // Delivering under the turn's lock orders this message before all messages of a newer stream.
         let mut deliver = Ok(());
         let (hello, replies, link) = (&mut self.hello, &self.replies, &self.link);
         let is_current = turn.deliver(|| {
@@ -174,7 +173,7 @@ fn take(
             shared.told(hello, round);
         }
         Message::PromiseAsked { promise, round } => match shared.standing() {
-            // It is over here: the answer is where this broker has come to.
+            // This broker has finished bootstrap, so it replies with its membership directly.
             Standing::Member(_) => shared.answer(hello.broker, round),
             Standing::Empty | Standing::Promised(_) => {
                 shared.roster.asked(hello.broker, promise, round);
@@ -194,7 +193,9 @@ fn take(
         | Message::Refusal { .. }
         | Message::Reply(..)
         | Message::HeartbeatReplies(_) => {
-            return Err(End::Wrong("it sends what no peer sends here".to_owned()));
+            return Err(End::Wrong(
+                "unexpected frame on a request stream".to_owned(),
+            ));
         }
     }
     Ok(())
@@ -218,7 +219,7 @@ fn deliver(
     }
 }
 
-/// The replica that sends, where it is a member of this broker's cluster.
+/// The sender's replica id, if it is a member of this broker's cluster.
 fn sender(shared: &Shared, standing: Standing) -> Option<ReplicaId> {
     let member = standing.member()?;
     let mine = shared.standing().member()?;

@@ -1,4 +1,4 @@
-//! HTTP/2 on the peer port: one thread's task accepts, every core serves its share of the streams.
+//! The HTTP/2 server on the peer port. One task accepts connections and distributes them round-robin over the cores.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -31,18 +31,18 @@ use crate::network::Shared;
 use crate::replies::Replies;
 use crate::stream::{Gather, Incoming, ReplyStream};
 
-/// Connections that one core may have been given and not yet taken.
+/// Capacity of each core's queue of accepted connections.
 const HANDED_OVER_MAX: usize = 64;
-/// A request stream may send so far ahead of being read; a connection has one stream.
+/// Flow-control window of a request stream. A connection has one stream.
 const STREAM_WINDOW_BYTES: u32 = 8 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
-/// A batch of up to 1 MiB comes in one frame of HTTP/2.
+/// A batch of up to 1 MiB fits in one HTTP/2 frame.
 const FRAME_BYTES_MAX: u32 = 1 << 20;
 const HEADER_BYTES_MAX: u32 = 16 << 10;
-/// How long to wait when the process has run out of files or memory.
+/// Pause after a failed `accept`, as when the process is out of file descriptors or memory.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// Serves the port on the cores; the tasks end once the network stops.
+/// Spawns the listener's tasks on `cores`. They end when the network stops.
 pub(crate) fn serve(
     shared: &Arc<Shared>,
     listener: TcpListener,
@@ -70,14 +70,14 @@ async fn serve_core(
     let mut server = tuned(Server::builder(), limits);
     let service = PeerService(shared.clone());
     let stop = async move {
-        // An error means that the sender is gone: stop as well.
+        // An error means that the sender was dropped: stop as well.
         let _ = stopped.wait_for(|stop| *stop).await;
     };
     let serving = server
         .add_service(service)
         .serve_with_incoming_shutdown(Accepted(accepted), stop);
     if let Err(error) = serving.await {
-        tracing::error!(%error, "a core serves other brokers no more");
+        tracing::error!(%error, "peer server stopped on one core");
     }
 }
 
@@ -101,12 +101,12 @@ async fn accept(
 ) {
     let listener = match tokio::net::TcpListener::from_std(listener) {
         Ok(listener) => listener,
-        Err(error) => return tracing::error!(%error, "the peer port cannot be watched"),
+        Err(error) => return tracing::error!(%error, "cannot poll the peer listener, it stops"),
     };
     let accepting = async {
         for queue in queues.iter().cycle() {
             let arrived = next(&listener, &door).await;
-            // The core is gone only when the process ends.
+            // The receiver is dropped only at shutdown.
             let _ = queue.send(arrived).await;
         }
     };
@@ -121,26 +121,25 @@ async fn next(listener: &tokio::net::TcpListener, door: &Door) -> Arrived {
         let (stream, from) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::debug!(%error, "cannot accept a connection of another broker");
+                tracing::debug!(%error, "cannot accept a peer connection, retrying");
                 sleep(PAUSE).await;
                 continue;
             }
         };
         let Some(gate) = door.enter() else {
-            tracing::debug!(%from, "closed at once: too many connections have not said which broker they are of");
+            tracing::debug!(%from, "peer connection closed: too many handshakes are pending");
             continue;
         };
-        // It leaves this runtime for its core's. A socket that refuses is one that is gone.
+        // Detach the socket so that it can move to its core's runtime. This fails only for a closed socket.
         if let Ok(stream) = stream.set_nodelay(true).and_then(|()| stream.into_std()) {
             return (stream, gate);
         }
     }
 }
 
-/// A connection, and its gate.
 type Arrived = (std::net::TcpStream, Arc<Gate>);
 
-/// The connections that a core is given.
+/// The connections assigned to one core.
 struct Accepted(mpsc::Receiver<Arrived>);
 
 impl Stream for Accepted {
@@ -182,7 +181,7 @@ impl Service<Request<Body>> for PeerService {
         }
         let gate = request.extensions().get::<Arc<Gate>>().cloned();
         let limits = &self.0.settings.limits;
-        // What a peer may have open by its own limit, twice: it may have given up what is still open here.
+        // Twice the sender's own limit: it may have abandoned requests that are still open here.
         let replies = Replies::new(2 * limits.queue_bytes_max, limits.frame_bytes_max);
         let incoming = Incoming::new(request.into_body(), limits.frame_bytes_max);
         let sent = ReplyStream {

@@ -1,4 +1,4 @@
-//! Performs what the state machine of forming decides, over the network and the identity file.
+//! Drives the bootstrap state machine and performs its actions on the network and the identity file.
 
 use std::io;
 use std::time::Duration;
@@ -12,52 +12,43 @@ use super::{Action, Event, Forming, Myself};
 use crate::network::PeerNetwork;
 use crate::{Membership, PeerRequest, Peers, PromiseStore, RequestKind, Standing};
 
-/// How often what was lost is sent again.
+/// Retransmission interval.
 const TICK: Duration = Duration::from_millis(200);
 
-/// How often a broker that waits says on what.
+/// Interval at which a broker logs what bootstrap is waiting for.
 const SAY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// For a new replica id.
+/// Timeout of a request for a replica id.
 const ASK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a broker that joins says to the cluster, in the words of who keeps the cluster's metadata.
+/// Encodes a join request and decodes its response, so that this crate need not know the metadata's format.
 pub trait Joining: Send + Sync {
-    /// The command that asks the metadata for a new replica id for this broker and disk.
+    /// The metadata command that requests a new replica id for this broker and disk.
     fn command(&self) -> Bytes;
 
-    /// The replica id in the metadata's answer; or why there is none, in a sentence for the operator.
-    ///
-    /// # Errors
-    /// The reason.
+    /// Extracts the replica id from the metadata's response. An error is a sentence for the operator.
     fn replica(&self, answer: &[u8]) -> Result<ReplicaId, String>;
 }
 
-/// Why a broker has not become a member.
+/// Why bootstrap failed.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum FormError {
-    /// What is kept cannot be read.
-    #[error("the cluster that this data directory belongs to cannot be read: {source}")]
-    Load {
-        /// What the store said.
-        source: io::Error,
-    },
-    /// It cannot be kept durably.
-    #[error("this broker is {standing}, but that cannot be kept: {source}")]
+    /// The persisted membership status cannot be read.
+    #[error("cannot read this data directory's cluster membership: {source}")]
+    Load { source: io::Error },
+    /// A new membership status cannot be persisted.
+    #[error("cannot persist that this broker is {standing}: {source}")]
     Keep {
-        /// What was to be kept.
         standing: Standing,
-        /// What the store said.
         source: io::Error,
     },
 }
 
-/// Forms a cluster with the other initial brokers, or joins one that exists; returns at once where the data directory
-/// is a member already, or where this broker forms a cluster alone. Else it waits for as long as it takes, and logs
-/// every few seconds on what. `fresh` is the id that a new cluster gets: drawn by the caller, at random.
+/// Forms a cluster with the other initial brokers, or joins an existing one.
 ///
-/// # Errors
-/// [`FormError`].
+/// Returns immediately if the data directory is already a member, or if this broker forms a cluster alone. Otherwise
+/// waits indefinitely and logs the reason every few seconds. `fresh` is a random id for a new cluster.
 pub async fn form(
     network: &PeerNetwork,
     store: &mut dyn PromiseStore,
@@ -136,7 +127,7 @@ impl Performer<'_> {
     }
 }
 
-/// The answer to what is being asked; never, where nothing is.
+/// Awaits the request in flight; stays pending if there is none.
 async fn answer<F: Future + Unpin>(asking: &mut Option<F>) -> F::Output {
     match asking {
         Some(asking) => asking.await,
@@ -144,11 +135,8 @@ async fn answer<F: Future + Unpin>(asking: &mut Option<F>) -> F::Output {
     }
 }
 
-/// Has one of the members that are connected register this broker, in the words of `joining`: what a broker does that
-/// is a member already, and that the metadata's leader may have lost sight of.
-///
-/// # Errors
-/// Why nobody has, in a sentence for the operator.
+/// Registers this broker through a connected member. For a broker that is already a member, but that the metadata
+/// leader may have lost track of. An error is a sentence for the operator.
 pub async fn announce(network: &PeerNetwork, joining: &dyn Joining) -> Result<(), String> {
     let peers = network.peers().into_iter();
     let members = peers.filter(|peer| peer.connected && peer.hello.standing.member().is_some());
@@ -169,7 +157,7 @@ async fn ask_replica(
     through: BrokerId,
 ) -> Result<ReplicaId, String> {
     let Some(member) = network.replica_of(through) else {
-        return Err(format!("broker {through} is no member any more"));
+        return Err(format!("broker {through} is no longer a member"));
     };
     let request = PeerRequest {
         group: GroupId::METADATA,
@@ -180,6 +168,8 @@ async fn ask_replica(
     let asked = async { network.call(member, request, ASK_TIMEOUT).await?.await };
     match asked.await {
         Ok(reply) => joining.replica(&reply.head),
-        Err(error) => Err(format!("broker {through} has given no replica id: {error}")),
+        Err(error) => Err(format!(
+            "cannot get a replica id through broker {through}: {error}"
+        )),
     }
 }

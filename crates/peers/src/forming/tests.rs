@@ -1,12 +1,12 @@
-//! Brokers in a model of the world: messages are lost, repeated and reordered, processes crash between any two
-//! actions, brokers hear of each other one by one. There is never a second cluster; once all are up and messages
-//! pass, all are members of one.
+//! Simulates bootstrap: messages are lost, duplicated and reordered, processes crash between any two actions, and
+//! brokers discover each other one by one. There is never a second cluster, and once all brokers are up and messages
+//! are delivered, all are members of one.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::*;
 
-/// A message on its way: to whom, and what it says there.
+/// A message in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Flying {
     View {
@@ -23,7 +23,7 @@ enum Flying {
     },
 }
 
-/// A standing that can be compared.
+/// A `Standing` in a form that can be ordered.
 type Kept = (Option<ClusterId>, Option<u64>, Option<u32>);
 
 fn pack(standing: Standing) -> Kept {
@@ -55,7 +55,7 @@ struct Broker {
     sitting: u64,
     kept: Standing,
     machine: Forming,
-    /// What has answered, of which sender: as the roster keeps it.
+    /// Each sender's disk and last answered round, as in the roster.
     answered: BTreeMap<u32, (u32, Option<Round>)>,
     done: Option<Membership>,
     asks: Option<ClusterId>,
@@ -107,8 +107,7 @@ impl World {
         }
     }
 
-    /// Lets a broker take an event, and performs what it decides, but for what comes after `crash_after` actions:
-    /// there its process ends and the next one begins.
+    /// Feeds an event to a broker and performs its actions. The broker restarts after `crash_after` actions.
     fn step(&mut self, number: u32, event: Event, crash_after: Option<usize>) {
         let actions = self.brokers[number as usize].machine.step(event);
         for (done, action) in actions.into_iter().enumerate() {
@@ -145,7 +144,7 @@ impl World {
                 assert_eq!(
                     broker.kept,
                     Standing::Member(member),
-                    "kept before it is used"
+                    "persisted before it is used"
                 );
                 broker.done = Some(member);
             }
@@ -183,7 +182,7 @@ impl World {
                 round,
                 ..
             } => {
-                // A word of a disk that is gone comes on a stream that is gone.
+                // A message from a lost disk is dropped with its stream.
                 if self.brokers[*from as usize].disk != *disk {
                     return;
                 }
@@ -216,7 +215,7 @@ impl World {
         }
     }
 
-    /// The cluster answers a broker that asks for a replica id, if it exists.
+    /// Answers a broker's request for a replica id; succeeds if the cluster exists.
     fn give(&mut self, number: u32) {
         let Some(cluster) = self.brokers[number as usize].asks.take() else {
             return;
@@ -257,7 +256,7 @@ impl World {
             .collect();
         assert!(
             members.is_subset(&self.founded),
-            "{members:?} are members of nothing"
+            "{members:?} have members but were never founded"
         );
         let mut replicas = HashSet::new();
         let all = self
@@ -267,7 +266,7 @@ impl World {
         assert!(all.map(|m| m.replica).all(|r| replicas.insert(r)));
     }
 
-    /// Everybody hears everybody, messages pass, until nothing changes.
+    /// Delivers all messages without faults until every broker is a member, for at most 40 rounds.
     fn settle(&mut self) {
         for _ in 0..40 {
             if self.brokers.iter().all(|broker| broker.done.is_some()) {
@@ -286,7 +285,7 @@ impl World {
     }
 }
 
-/// A membership follows from a promise to the same cluster, or was given by the cluster.
+/// A membership follows from a promise to the same cluster, or was assigned by the cluster.
 fn assert_member(kept: Standing, member: Membership, number: u32) {
     match (kept, member.initial_brokers) {
         (Standing::Promised(promise), Some(_)) => {
@@ -320,7 +319,7 @@ fn seeds(count: u64) -> std::ops::Range<u64> {
     }
 }
 
-/// So many steps of chaos; with `disks`, one broker loses its disk at some point.
+/// Runs random steps with faults. With `disks`, one broker loses its disk at some point.
 fn chaos(seed: u64, disks: bool) -> World {
     let mut random = Random(seed);
     let initial = 1 + random.below(5) as u32;
@@ -340,7 +339,7 @@ fn chaos(seed: u64, disks: bool) -> World {
                 let messages: Vec<_> = world.flying.iter().cloned().collect();
                 if !messages.is_empty() {
                     let message = messages[random.below(messages.len())].clone();
-                    // It may come again.
+                    // The message may be delivered again.
                     if random.below(3) > 0 {
                         world.flying.remove(&message);
                     }
@@ -350,7 +349,7 @@ fn chaos(seed: u64, disks: bool) -> World {
                 }
             }
         }
-        // The only founder's disk is the whole cluster.
+        // A sole initial broker keeps its disk, which is the whole cluster.
         let first = usize::from(initial == 1);
         if disks && step == lost && world.brokers.len() > first {
             let number = first + random.below(world.brokers.len() - first);
@@ -398,7 +397,7 @@ fn a_lost_disk_makes_no_second_cluster_and_no_second_owner_of_a_replica_id() {
 fn two_brokers_form_one_cluster_in_a_thousand_states_of_the_world_with_crashes_anywhere() {
     let mut seen = HashSet::new();
     let mut open = vec![(World::new(2, 2), 2_u32)];
-    // More than can be seen: in a random order, so that every depth is.
+    // The state space is too large to exhaust; a random order samples every depth.
     let mut random = Random(1);
     while !open.is_empty() && seen.len() < 1_500 {
         let (world, crashes) = open.swap_remove(random.below(open.len()));
@@ -451,7 +450,7 @@ fn broker_0_draws_no_id_before_it_has_heard_from_all() {
     let mut founder = machine(0, 0, 1, 3, Standing::Empty);
     assert_eq!(founder.step(Event::Tick), []);
     assert_eq!(heard(&mut founder, 1, Standing::Empty), []);
-    assert!(founder.waits_for()[0].contains("broker 2 has not been heard of"));
+    assert!(founder.waits_for()[0].contains("broker 2 has not made contact"));
     let actions = heard(&mut founder, 2, Standing::Empty);
     let kept = Standing::Promised(Promise {
         cluster: id(0, 0),
@@ -461,7 +460,7 @@ fn broker_0_draws_no_id_before_it_has_heard_from_all() {
 }
 
 #[test]
-fn a_second_cluster_id_is_refused_and_said_by_name() {
+fn a_second_cluster_id_is_refused_and_reported() {
     let other = Promise {
         cluster: id(9, 9),
         initial_brokers: 3,

@@ -1,4 +1,4 @@
-//! What a broker waits for, by name, and what can be done about it.
+//! Explains to the operator what bootstrap is waiting for and how to resolve it.
 
 use model::BrokerId;
 
@@ -34,30 +34,30 @@ impl Forming {
         reasons
     }
 
-    /// What a broker that does not found waits for.
+    /// What an initial broker other than the founder waits for.
     fn of_founder(&self) -> Option<String> {
         match (self.peers.get(&FOUNDER), self.me.standing) {
             (None, Standing::Promised(promise)) => Some(format!(
-                "broker 0, which is to found cluster {}, has not been heard of; if its disk is lost and no broker was \
+                "broker 0, which is to found cluster {}, has not made contact; if its disk is lost and no broker was \
                  ever a member, empty the data directories of all and start again",
                 promise.cluster
             )),
             (None, _) => Some(
-                "broker 0, which founds the cluster, has not been heard of; it must run and be reachable at one of \
+                "broker 0, which founds the cluster, has not made contact; it must run and be reachable at one of \
                  the peer addresses"
                     .to_owned(),
             ),
             (Some(view), _) => self
                 .of_other(FOUNDER, Some(view))
-                .or_else(|| Some("broker 0, which waits for the other initial brokers".to_owned())),
+                .or_else(|| Some("broker 0 is waiting for the other initial brokers".to_owned())),
         }
     }
 
-    /// What stands against forming a cluster with another initial broker at this moment.
+    /// What currently prevents forming a cluster with another initial broker.
     fn of_other(&self, broker: BrokerId, view: Option<&PeerView>) -> Option<String> {
         let Some(view) = view else {
             return Some(format!(
-                "broker {broker} has not been heard of; it must run and be reachable at one of the peer addresses"
+                "broker {broker} has not made contact; it must run and be reachable at one of the peer addresses"
             ));
         };
         if view.initial_brokers != self.me.initial_brokers {
@@ -70,7 +70,7 @@ impl Forming {
         let Some(theirs) = view.standing.cluster() else {
             let asked = matches!(self.me.standing, Standing::Promised(_));
             return (asked && self.me.broker == FOUNDER)
-                .then(|| format!("broker {broker} has not promised itself yet"));
+                .then(|| format!("broker {broker} has not promised to join yet"));
         };
         match self.me.standing.cluster() {
             Some(ours) if ours == theirs => {

@@ -25,7 +25,7 @@ fn a_higher_term_wins_and_a_stale_one_is_ignored() {
     assert_eq!(leader(&table, 1), Some(1));
     table.publish(group, led(6, 0));
     assert_eq!(leader(&table, 1), Some(0));
-    // Who led in an old term takes nothing back of a newer one.
+    // The leader of an old term cannot retract a newer leadership.
     let gone = Leadership {
         leader: None,
         ..led(5, 1)
@@ -35,7 +35,7 @@ fn a_higher_term_wins_and_a_stale_one_is_ignored() {
 }
 
 #[test]
-fn the_whole_table_takes_back_what_it_does_not_repeat() {
+fn a_full_update_retracts_what_it_does_not_repeat() {
     let table = LeaderTable::new(ME);
     let groups = [1, 2].map(|group| (GroupId::State(group), led(3, 1)));
     table.hear(OTHER, true, groups.clone());
@@ -44,7 +44,7 @@ fn the_whole_table_takes_back_what_it_does_not_repeat() {
 }
 
 #[test]
-fn what_a_gone_peer_told_stays_and_is_marked() {
+fn reports_of_a_disconnected_peer_are_kept_and_marked() {
     let table = LeaderTable::new(ME);
     table.hear(OTHER, true, [(GroupId::State(1), led(3, 1))]);
     table.hear_numbers(OTHER, BrokerNumbers::default());
@@ -62,7 +62,7 @@ fn what_a_gone_peer_told_stays_and_is_marked() {
 }
 
 #[test]
-fn a_peer_is_told_everything_once_and_then_what_changes_in_parts() {
+fn a_peer_gets_a_full_update_in_parts_and_then_changes() {
     let table = LeaderTable::new(ME);
     for group in 0..5 {
         table.publish(GroupId::State(group), led(1, 0));
@@ -75,7 +75,7 @@ fn a_peer_is_told_everything_once_and_then_what_changes_in_parts() {
     assert!(!second.begins);
     assert_eq!(second.leaders.len(), 2);
     assert_eq!(table.next_for(OTHER, 3), None);
-    // The same again is no change; two changes are told once.
+    // An identical report is not a change; two changes are coalesced.
     table.publish(GroupId::State(1), led(1, 0));
     assert_eq!(table.next_for(OTHER, 3), None);
     table.publish(GroupId::State(1), led(2, 0));
@@ -99,7 +99,7 @@ fn changes_are_watched() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_late_word_of_a_group_that_is_no_more_is_swept_away_and_one_of_a_new_group_is_not() {
+async fn sweep_removes_a_late_report_of_a_deleted_group_and_keeps_one_of_a_new_group() {
     let table = LeaderTable::new(ME);
     let [deleted, own, kept, new] = [1, 2, 3, 4].map(GroupId::State);
     table.forget_everywhere(deleted);
@@ -118,9 +118,5 @@ async fn a_late_word_of_a_group_that_is_no_more_is_swept_away_and_one_of_a_new_g
     left.sort();
     assert_eq!(left, [kept, new]);
     let told = table.next_for(OTHER, 10).unwrap();
-    assert_eq!(
-        told.leaders,
-        [],
-        "what is not led here any more is not told"
-    );
+    assert_eq!(told.leaders, [], "a swept group is not gossiped");
 }

@@ -68,7 +68,7 @@ fn groups_take_turns_and_each_keeps_its_order() {
 }
 
 #[test]
-fn urgent_requests_need_no_room_and_heartbeats_leave_together() {
+fn urgent_requests_bypass_the_limit_and_heartbeats_are_batched() {
     let mut test = Test::new(100, 100);
     test.append(1, 100);
     let vote = test.push(1, RequestKind::Vote, 50);
@@ -89,7 +89,7 @@ fn urgent_requests_need_no_room_and_heartbeats_leave_together() {
 }
 
 #[test]
-fn beyond_the_bound_requests_wait_in_turn_and_a_large_one_is_not_passed_by() {
+fn beyond_the_limit_requests_wait_in_order_and_a_large_one_is_not_overtaken() {
     let mut test = Test::new(300, 1_000);
     let first = test.append(1, 200);
     let large = test.append(2, 200);
@@ -127,7 +127,7 @@ fn a_single_request_above_the_bound_passes_alone() {
 }
 
 #[test]
-fn what_is_forgotten_makes_room_wherever_it_stood() {
+fn cancelling_a_request_frees_capacity_in_every_state() {
     let mut test = Test::new(100, 100);
     let sent = test.append(1, 100);
     test.turn();
@@ -142,12 +142,12 @@ fn what_is_forgotten_makes_room_wherever_it_stood() {
     assert_eq!(test.turn(), []);
     assert_eq!(test.queue.held_bytes(), 0);
     assert!(test.queue.lanes.is_empty() && test.queue.items.is_empty());
-    // Late answers are nobody's.
+    // A late reply is ignored.
     test.answer(sent);
 }
 
 #[test]
-fn a_lost_connection_tells_what_was_sent_from_what_was_not() {
+fn a_lost_connection_distinguishes_sent_from_unsent_requests() {
     let mut test = Test::new(1_000, 1_000);
     let sent = test.append(1, 10);
     test.turn();

@@ -1,4 +1,4 @@
-//! Reads frames. Everything is checked: whoever reaches the port can send anything.
+//! Decodes frames and validates everything: the sender is untrusted.
 
 use bytes::{Buf, Bytes};
 use model::{BrokerId, ClusterId, DiskEpoch, DiskId, GroupId, ReplicaId};
@@ -15,13 +15,12 @@ use crate::{
     Standing,
 };
 
-/// Most entries, heartbeats or leaders of one frame: each takes more memory than it has bytes.
+/// Limit on the entries, heartbeats or leaders in one frame. Each takes more memory decoded than encoded.
 const ELEMENTS_MAX: usize = 1 << 18;
 
-/// Why bytes are no frame.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub(crate) enum Malformed {
-    #[error("the frame is no message: {0}")]
+    #[error("the frame is not valid protobuf: {0}")]
     Protobuf(#[from] prost::DecodeError),
     #[error("the frame has more than {ELEMENTS_MAX} parts")]
     TooManyParts,
@@ -31,7 +30,6 @@ pub(crate) enum Malformed {
     Unknown,
 }
 
-/// Reads a frame.
 pub(crate) fn decode(bytes: Bytes) -> Result<Message, Malformed> {
     if has_too_many_parts(&bytes) {
         return Err(Malformed::TooManyParts);
@@ -87,11 +85,11 @@ pub(crate) fn decode(bytes: Bytes) -> Result<Message, Malformed> {
     })
 }
 
-/// Heartbeats, their replies, leaders: messages of messages.
+/// Frame fields with repeated nested messages: heartbeats, heartbeat replies and leaders.
 const NESTED_FIELDS: [u64; 3] = [5, 6, 9];
 
-/// Counts the fields of the frame's bodies, and of the messages in them, by their bytes: before anything is allocated
-/// for them.
+/// Counts the fields of the frame's bodies and their nested messages in the encoded bytes, before anything is
+/// allocated.
 fn has_too_many_parts(mut frame: &[u8]) -> bool {
     let mut parts = 0;
     while let Some((field, mut body)) = next_field(&mut frame) {
@@ -112,9 +110,9 @@ fn has_too_many_parts(mut frame: &[u8]) -> bool {
     false
 }
 
-/// Steps over a field: its number, and its content where it has a length, else nothing. `None` at the end, and for what is malformed:
-/// decoding will tell. prost refuses nothing that ends this early and goes on behind it, but for groups, of which
-/// there are none: they end it too, and what is behind them is no larger than the frame.
+/// Skips one field and returns its number and its content, which is empty unless the field is length-delimited. Returns
+/// `None` at the end and for malformed input, which decoding then rejects: prost does not read past any point where
+/// this stops.
 fn next_field<'a>(message: &mut &'a [u8]) -> Option<(u64, &'a [u8])> {
     if message.is_empty() {
         return None;
@@ -136,14 +134,14 @@ fn next_field<'a>(message: &mut &'a [u8]) -> Option<(u64, &'a [u8])> {
         5 => {
             message.try_get_u32().ok()?;
         }
-        // The begin and the end of a group: read on inside of it, as if it were not there.
+        // Start and end of a protobuf group: continue with the fields inside it.
         3 | 4 => {}
         _ => return None,
     }
     Some((key >> 3, &[]))
 }
 
-/// The longest name or address of a Hello, in bytes. Whoever reaches the port says one, and it is kept for a while.
+/// Limit on each name or address in a `Hello`. These strings are untrusted and are kept for a while.
 const HELLO_TEXT_BYTES_MAX: usize = 1 << 10;
 
 fn of_hello(hello: wire::Hello) -> Result<Hello, Malformed> {

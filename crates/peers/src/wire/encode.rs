@@ -1,4 +1,4 @@
-//! Writes frames.
+//! Encodes frames.
 
 use std::mem;
 
@@ -19,7 +19,6 @@ const REQUEST_FIELD: u32 = 3;
 /// `reply` of Frame.
 const REPLY_FIELD: u32 = 4;
 
-/// Writes a frame.
 pub(crate) fn write(writer: &mut MessageWriter, message: Message) {
     match message {
         Message::Request(correlation, mut request) => {
@@ -38,7 +37,7 @@ pub(crate) fn write(writer: &mut MessageWriter, message: Message) {
     }
 }
 
-/// A frame whose body, in this field, is a message without its entries, and its entries.
+/// Writes a frame whose body `field` is `message` followed by `entries`, which `message` must not contain.
 fn with_entries(
     writer: &mut MessageWriter,
     field: u32,

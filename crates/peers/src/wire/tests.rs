@@ -6,7 +6,7 @@ use super::*;
 use crate::{Membership, RequestKind};
 
 const LIMIT: usize = 1 << 20;
-/// gRPC's, of each message.
+/// The length prefix of a gRPC message.
 const PREFIX_BYTES: usize = 5;
 
 fn request(head: usize, entries: &[usize]) -> PeerRequest {
@@ -159,7 +159,7 @@ fn no_cut_and_no_flipped_bit_of_a_frame_panics() {
 }
 
 #[test]
-fn no_stranger_leaves_long_texts_behind() {
+fn a_hello_with_an_oversized_address_is_rejected() {
     let Some(Message::Hello(mut hello)) = messages().into_iter().next() else {
         panic!("the first is a Hello");
     };
@@ -169,7 +169,7 @@ fn no_stranger_leaves_long_texts_behind() {
 }
 
 #[test]
-fn large_entries_leave_and_arrive_without_a_copy() {
+fn large_entries_are_sent_and_received_without_a_copy() {
     let request = request(10, &[100_000]);
     let entry = request.entries[0].clone();
     let mut writer = MessageWriter::default();
@@ -191,7 +191,7 @@ fn large_entries_leave_and_arrive_without_a_copy() {
 
 #[test]
 fn a_frame_of_too_many_parts_is_refused_before_it_takes_memory() {
-    // Request, entries of no bytes: two bytes each, and far more in memory.
+    // A request with empty entries: two bytes each on the wire, far more in memory.
     let many = written(vec![Message::Request(1, request(0, &vec![0; 300_000]))]);
     assert_eq!(
         decode(many.slice(PREFIX_BYTES..)),
@@ -204,14 +204,13 @@ fn a_frame_of_too_many_parts_is_refused_before_it_takes_memory() {
         decode(nested.slice(PREFIX_BYTES..)),
         Err(Malformed::TooManyParts)
     );
-    // Behind a group, which prost steps over.
+    // After a protobuf group, which prost skips.
     let inside = many.slice(PREFIX_BYTES..);
     let grouped: Vec<u8> = [0xa3, 0x06, 0xa4, 0x06].into_iter().chain(inside).collect();
     assert_eq!(decode(grouped.into()), Err(Malformed::TooManyParts));
 }
 
-/// In a rolling upgrade brokers of two versions talk to each other: where a frame gets a new field, it must be one that the
-/// older version passes over.
+/// Two versions exchange frames during a rolling upgrade, so a new field must be one that the older version skips.
 #[test]
 fn frames_have_the_bytes_that_earlier_versions_wrote() {
     assert_eq!(crc32fast::hash(&written(messages())), 0x1db3_6635);

@@ -14,10 +14,10 @@ use peers::{
 };
 use tokio::sync::oneshot;
 
-/// No test waits longer for anything.
+/// Timeout of every wait in these tests.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
-/// What a broker's disk remembers.
+/// An in-memory identity file.
 #[derive(Clone, Default)]
 pub(crate) struct Memory(Arc<Mutex<Standing>>);
 
@@ -56,21 +56,20 @@ impl Joining for JoinsAs {
     }
 }
 
-/// A broker's identity and port; its process may run or not.
+/// A broker's identity and port, whether or not it is running.
 pub(crate) struct Broker {
     pub(crate) settings: PeerSettings,
     pub(crate) memory: Memory,
     pub(crate) fresh: ClusterId,
 }
 
-/// A running broker.
 pub(crate) struct Running {
     pub(crate) network: Arc<PeerNetwork>,
     stop: oneshot::Sender<()>,
     core: JoinHandle<()>,
 }
 
-/// Brokers 0 to `count`, exclusive, none of them running; their ports are free ones.
+/// Creates brokers `0..count` on free ports, without starting them.
 pub(crate) fn brokers(count: u32) -> Vec<Broker> {
     let ports: Vec<_> = (0..count)
         .map(|_| TcpListener::bind("127.0.0.1:0").unwrap())
@@ -118,7 +117,7 @@ impl Broker {
         self.settings.advertised_peer.parse().unwrap()
     }
 
-    /// A member of a cluster that was formed by `initial_brokers`; its replica bears its number.
+    /// Makes the broker an initial member of `cluster`, with its broker id as replica id.
     pub(crate) fn is_member(&mut self, cluster: ClusterId) {
         let standing = Standing::Member(Membership {
             cluster,
@@ -128,7 +127,7 @@ impl Broker {
         self.memory.set(standing);
     }
 
-    /// Starts its process anew.
+    /// Starts or restarts the broker.
     pub(crate) fn start(&mut self) -> Running {
         self.settings.start_counter += 1;
         self.settings.standing = self.memory.standing();
@@ -152,7 +151,7 @@ impl Running {
         self.form_saying(broker, "let me in").await
     }
 
-    /// With these 8 bytes as the command that asks for a replica id.
+    /// Like `form`, with `command` as the request for a replica id.
     pub(crate) async fn form_saying(
         &self,
         broker: &Broker,
@@ -175,13 +174,12 @@ impl Running {
     }
 }
 
-/// An address of its own.
 pub(crate) fn free_address() -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.local_addr().unwrap().to_string()
 }
 
-/// Connections of the last process may still linger at the address.
+/// Retries, because connections of the previous process may linger at the address.
 fn listen(address: SocketAddr) -> TcpListener {
     let began = std::time::Instant::now();
     loop {
@@ -197,7 +195,10 @@ fn listen(address: SocketAddr) -> TcpListener {
 pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let began = std::time::Instant::now();
     while !holds() {
-        assert!(began.elapsed() < PATIENCE, "waited in vain: {what}");
+        assert!(
+            began.elapsed() < PATIENCE,
+            "timed out waiting until: {what}"
+        );
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
 }

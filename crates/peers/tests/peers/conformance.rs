@@ -1,4 +1,4 @@
-//! The seam's promises, kept by the real transport and by the simplest one that there can be.
+//! Runs the conformance suite on the real transport and on a minimal in-process one.
 
 use std::collections::HashMap;
 use std::future::ready;
@@ -47,7 +47,7 @@ impl ThreeBrokers for Real {
 }
 
 #[tokio::test]
-async fn the_real_transport_keeps_the_promises_of_the_seam() {
+async fn the_real_transport_conforms() {
     let mut brokers = brokers(3);
     for broker in &mut brokers {
         broker.is_member(ClusterId::from_bytes([1; 16]));
@@ -65,7 +65,7 @@ async fn the_real_transport_keeps_the_promises_of_the_seam() {
     }
 }
 
-/// The brokers that run. Whoever waits for one that is stopped is told so by the end of its watch.
+/// The running brokers. Stopping one closes its watch channel, which fails the calls waiting for it.
 type All = Arc<Mutex<HashMap<ReplicaId, (Arc<Inboxes>, watch::Sender<()>)>>>;
 
 /// Calls straight into the other's inboxes.
@@ -73,7 +73,7 @@ struct InProcess {
     me: ReplicaId,
     all: All,
     mine: Arc<Inboxes>,
-    /// By peer and group, in KiB.
+    /// Queue capacity by peer and group, in KiB.
     room: Mutex<HashMap<(ReplicaId, GroupId), Arc<Semaphore>>>,
 }
 
@@ -105,7 +105,7 @@ impl Peers for InProcess {
             after: timeout,
             sent,
         };
-        // What fits goes at once: the order is that of the calls.
+        // A request that fits is delivered immediately, which preserves call order.
         let Ok(permit) = room.try_acquire_many_owned(kibibytes) else {
             return async move {
                 tokio::time::sleep(timeout).await;
@@ -188,7 +188,7 @@ impl ThreeBrokers for Simple {
 }
 
 #[tokio::test]
-async fn the_simplest_one_keeps_them_too() {
+async fn the_in_process_transport_conforms() {
     let all = Arc::default();
     let brokers = (0..3).map(|number| Simple::broker(&all, number)).collect();
     let simple = Simple {

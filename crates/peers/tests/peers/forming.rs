@@ -37,7 +37,7 @@ async fn three_empty_brokers_form_one_cluster_and_are_its_members_after_a_restar
 }
 
 #[tokio::test]
-async fn another_cluster_s_broker_of_the_same_number_and_name_that_has_come_and_gone_does_not_keep_one_from_forming()
+async fn a_brief_connection_from_a_foreign_broker_with_the_same_id_and_cluster_name_does_not_block_bootstrap()
  {
     let mut brokers = brokers(3);
     let mut last = brokers.pop().unwrap();

@@ -1,4 +1,4 @@
-//! Brokers on loopback: the way between them, and forming. Each file is a promise.
+//! Tests of the peer transport and of cluster bootstrap, with brokers on loopback.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 

@@ -1,4 +1,4 @@
-//! Who is refused, who comes back, and what brokers tell each other.
+//! Peer admission, reconnection and gossip.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -67,8 +67,7 @@ async fn a_broker_of_another_cluster_name_is_refused() {
 }
 
 #[tokio::test]
-async fn an_empty_broker_takes_the_number_of_one_that_is_gone_and_not_of_one_that_it_was_there_with()
- {
+async fn an_empty_broker_takes_the_id_of_a_stopped_member_unless_both_ran_at_the_same_time() {
     let mut brokers = members(3);
     for broker in &mut brokers {
         broker.settings.limits.keepalive_interval = Duration::from_millis(100);
@@ -92,7 +91,7 @@ async fn an_empty_broker_takes_the_number_of_one_that_is_gone_and_not_of_one_tha
     refused_by_two(&double, "while another one with that number ran").await;
     double.stop().await;
 
-    // The one that ran is started anew, and takes its time.
+    // The member restarts slowly.
     second.stop().await;
     let double = empty.start();
     refused_by_two(&double, "while another one with that number ran").await;
@@ -105,7 +104,7 @@ async fn an_empty_broker_takes_the_number_of_one_that_is_gone_and_not_of_one_tha
     second.stop().await;
     empty.settings.disk = DiskId::from_bytes([98; 16]);
     let replaced = empty.start();
-    until("it is let in", || {
+    until("the replacement is accepted", || {
         is_on(&first, 1, empty.settings.disk) && is_on(&third, 1, empty.settings.disk)
     })
     .await;
@@ -162,7 +161,7 @@ async fn an_older_copy_of_a_disk_is_cut_off_once_the_metadata_knows_and_may_come
 }
 
 #[tokio::test]
-async fn a_connection_on_which_nobody_says_who_it_is_is_closed() {
+async fn a_connection_without_a_hello_is_closed() {
     let mut brokers = members(1);
     brokers[0].settings.limits.connect_timeout = Duration::from_millis(100);
     let running = brokers[0].start();
@@ -180,8 +179,7 @@ async fn a_connection_on_which_nobody_says_who_it_is_is_closed() {
 }
 
 #[tokio::test]
-async fn few_brokers_are_heard_that_the_cluster_does_not_know_and_those_that_are_gone_are_forgotten()
- {
+async fn unknown_brokers_are_limited_and_removed_after_they_disconnect() {
     const HEARD: usize = 16;
     let mut all = brokers(20);
     let address = all[0].settings.advertised_peer.clone();
@@ -199,7 +197,7 @@ async fn few_brokers_are_heard_that_the_cluster_does_not_know_and_those_that_are
             .iter()
             .any(|text| text.contains("does not know broker"))
     };
-    until("as many as may be are heard, the others refused", || {
+    until("the limit is reached and the others are refused", || {
         known.network.peers().len() == HEARD && strangers.iter().filter(refused).count() == 2
     })
     .await;
@@ -207,7 +205,7 @@ async fn few_brokers_are_heard_that_the_cluster_does_not_know_and_those_that_are
     until("they are forgotten", || known.network.stats().is_empty()).await;
     assert!(known.network.peers().is_empty());
     let last = all[19].start();
-    until("the next one is heard", || is_connected(&known, 19)).await;
+    until("the next one is accepted", || is_connected(&known, 19)).await;
     join_all([known.stop(), last.stop()]).await;
 }
 
@@ -273,7 +271,7 @@ async fn a_broker_that_joins_is_given_a_replica_id_through_a_member_and_may_only
     assert_eq!(member.replica, ReplicaId::new(9));
     assert_eq!(member.cluster, CLUSTER);
     assert_eq!(member.initial_brokers, None);
-    // The standing has been told: the member calls it by its new id.
+    // The new status was broadcast, so the member can call the broker by its new replica id.
     let _registration = second.network.register(GroupId::METADATA, Arc::new(Echo));
     let mut answer = call(&first, 9, RequestKind::Append).await;
     for _ in 0..1_000 {
@@ -288,7 +286,7 @@ async fn a_broker_that_joins_is_given_a_replica_id_through_a_member_and_may_only
 }
 
 #[tokio::test]
-async fn leaders_are_told_to_everybody_whole_at_first_and_then_as_they_change() {
+async fn leaders_are_gossiped_in_full_at_first_and_then_as_they_change() {
     let mut brokers = members(3);
     let first = brokers[0].start();
     let led = |term| Leadership {
@@ -320,7 +318,7 @@ async fn leaders_are_told_to_everybody_whole_at_first_and_then_as_they_change() 
     })
     .await;
     first.stop().await;
-    until("the teller is known to be gone", || {
+    until("the reporting broker is marked disconnected", || {
         let told = second.network.leaders().leader_of(GroupId::State(7));
         told.is_some_and(|told| told.gone_for.is_some())
     })
