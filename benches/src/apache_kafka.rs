@@ -1,7 +1,7 @@
-//! Apache Kafka as its release starts it: one process that is controller and broker, on free loopback ports.
+//! Runs Apache Kafka as one combined controller and broker, on free loopback ports.
 //!
-//! The JVM's options are those of `kafka-server-start.sh`, the settings those of the release's `server.properties`. The jars come
-//! from Maven, once.
+//! The JVM options are those of `kafka-server-start.sh`, the settings those of the release's `server.properties`. Maven
+//! downloads the jars once.
 
 mod jars;
 
@@ -22,7 +22,7 @@ use crate::kafka_topics::is_ready;
 
 use jars::jars;
 
-/// As `kafka-server-start.sh` and `kafka-run-class.sh` of Kafka 4 set them, but for the logs: only warnings are written.
+/// From Kafka 4's `kafka-server-start.sh` and `kafka-run-class.sh`, except that only warnings are logged.
 const JVM_OPTIONS: [&str; 9] = [
     "-Xmx1G",
     "-Xms1G",
@@ -35,7 +35,7 @@ const JVM_OPTIONS: [&str; 9] = [
     "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 ];
 
-/// As the release's `config/server.properties` has them, but for what says where.
+/// From the release's `config/server.properties`, without addresses and paths.
 const SETTINGS: &str = "\
 process.roles=broker,controller
 node.id=1
@@ -56,14 +56,13 @@ log.segment.bytes=1073741824
 log.retention.check.interval.ms=300000
 ";
 
-/// Any will do: 16 bytes in URL-safe base64.
+/// An arbitrary id: 16 bytes in URL-safe base64.
 const CLUSTER_ID: &str = "U3RyYW5kbGluZUJlbmNoZQ";
 
-/// How long it may take until it answers.
 const READY_WITHIN: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// What is needed to start Apache Kafka.
+/// An installation of Apache Kafka.
 pub(crate) struct ApacheKafka {
     version: String,
     java: String,
@@ -71,7 +70,7 @@ pub(crate) struct ApacheKafka {
 }
 
 impl ApacheKafka {
-    /// Finds Java, and Kafka's jars: those that Maven brought before, or has it bring them.
+    /// Locates Java and Kafka's jars, downloading the jars if necessary.
     pub(crate) fn find(version: &str) -> Result<Self> {
         let java = java_version()?;
         Ok(Self {
@@ -81,12 +80,12 @@ impl ApacheKafka {
         })
     }
 
-    /// What runs, for readers of a figure.
+    /// The Kafka and Java versions, for the report.
     pub(crate) fn describe(&self) -> String {
         format!("Apache Kafka {} on Java {}", self.version, self.java)
     }
 
-    /// Starts it on an empty data directory, and waits until it answers on the port for clients.
+    /// Starts Kafka on an empty data directory and waits until its client port responds.
     pub(crate) fn start(&self, data: &Path) -> Result<(Child, SocketAddr)> {
         let ports = free_ports(2)?;
         let (clients, controller) = (ports[0], ports[1]);
@@ -131,7 +130,7 @@ impl ApacheKafka {
     }
 }
 
-/// The version of the `java` that is found on the path.
+/// The version of the `java` on `PATH`.
 fn java_version() -> Result<String> {
     let asked = Command::new("java").arg("-version").output();
     let asked = asked.map_err(|error| match error.kind() {

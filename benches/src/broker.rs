@@ -17,15 +17,15 @@ use tonic::transport::{Channel, Endpoint};
 use crate::harness::{Child, Pass, target_directory};
 use crate::load::Door;
 
-/// What a broker listens with. Each gets a port of its own: several brokers on one machine cannot all have the defaults.
+/// The listener flags. Each listener gets a free port, because brokers on one machine cannot share the defaults.
 pub(crate) const LISTENERS: [&str; 4] = ["--grpc", "--peer", "--http", "--kafka"];
-/// Which of them is for other brokers.
+/// Index of the peer listener in `LISTENERS`.
 pub(crate) const PEER_LISTENER: usize = 1;
 
-/// How long partitions may take to get their leaders.
+/// Timeout for a new topic's leader elections.
 const LED_WITHIN: Duration = Duration::from_secs(60);
 const LED_POLL_INTERVAL: Duration = Duration::from_millis(1);
-/// How long the files of a deleted topic may stay.
+/// Timeout for the removal of a deleted topic's files.
 const DELETED_WITHIN: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -37,7 +37,7 @@ pub(crate) enum Durability {
 }
 
 impl Durability {
-    /// As the topic config says it.
+    /// The value of the topic config.
     pub(crate) fn config(self) -> String {
         let name = match self {
             Self::Fsync => "fsync",
@@ -47,7 +47,7 @@ impl Durability {
     }
 }
 
-/// Finds the broker's program, and has cargo build it unless one was named.
+/// Returns the `named` binary, or builds the broker with cargo.
 pub(crate) fn program(named: Option<&Path>) -> Result<PathBuf> {
     if let Some(named) = named {
         return Ok(named.to_owned());
@@ -65,21 +65,18 @@ pub(crate) fn program(named: Option<&Path>) -> Result<PathBuf> {
 /// A running broker.
 pub(crate) struct Broker {
     process: Child,
-    /// Where it serves gRPC.
     grpc: SocketAddr,
-    /// Where it serves Kafka's clients.
     kafka: SocketAddr,
     data: PathBuf,
 }
 
 impl Broker {
-    /// Starts a broker on a data directory, and waits until it says that it is ready. Its own words go to a file
-    /// beside the data.
+    /// Starts a broker and waits for its ready line. Its log goes to a file next to the data directory.
     pub(crate) fn start(program: &Path, data: &Path) -> Result<Self> {
         Self::start_under::<&str>(&[], program, data)
     }
 
-    /// The same under another program, such as `valgrind`, with its arguments.
+    /// Like `start`, under a wrapper command such as `valgrind`.
     pub(crate) fn start_under<W: AsRef<OsStr>>(
         wrapper: &[W],
         program: &Path,
@@ -96,7 +93,7 @@ impl Broker {
         Self::launch(command, data, &loopback_listeners())
     }
 
-    /// Starts a broker with flags that say where it listens.
+    /// Like `start`, with the caller's flags, which must include the listeners.
     pub(crate) fn start_with(program: &Path, data: &Path, flags: &[String]) -> Result<Self> {
         Self::launch(Command::new(program), data, flags)
     }
@@ -124,17 +121,16 @@ impl Broker {
         })
     }
 
-    /// Where it serves gRPC.
+    /// The gRPC address.
     pub(crate) fn address(&self) -> SocketAddr {
         self.grpc
     }
 
-    /// Where it serves Kafka's clients.
     pub(crate) fn kafka_address(&self) -> SocketAddr {
         self.kafka
     }
 
-    /// The process's id: the wrapper's, if there is one.
+    /// The process id; the wrapper's, if there is one.
     pub(crate) fn process_id(&self) -> u32 {
         self.process.id()
     }
@@ -144,22 +140,22 @@ impl Broker {
         self.process.cpu_seconds()
     }
 
-    /// Asks it to stop, and waits until it has.
+    /// Sends SIGTERM and waits for the exit.
     pub(crate) fn stop(self) -> Result<()> {
         self.process.terminate()
     }
 
-    /// Kills it, as `kill -9` does.
+    /// Sends SIGKILL.
     pub(crate) fn kill(self) -> Result<()> {
         self.process.kill()
     }
 
-    /// Runs a load on the gRPC port, and adds the broker's CPU time to what it gave.
+    /// Runs a load on the gRPC port and adds the broker's CPU time to the result.
     pub(crate) fn measure(&self, load: impl FnOnce(SocketAddr) -> Result<Pass>) -> Result<Pass> {
         self.measure_at(Door::Grpc, load)
     }
 
-    /// The same at either door.
+    /// Like `measure`, on either port.
     pub(crate) fn measure_at(
         &self,
         door: Door,
@@ -203,7 +199,7 @@ impl Broker {
         })
     }
 
-    /// Deletes a topic, and waits until its files are gone: the work of unlinking them is nobody's pass.
+    /// Deletes a topic and waits until its files are removed, so that no pass pays for unlinking them.
     pub(crate) fn delete_topic(&self, name: &str) -> Result<()> {
         let before = self.topic_directories()?;
         with_topics(self.grpc, async |mut topics| {
@@ -227,13 +223,13 @@ impl Broker {
     }
 }
 
-/// The flags for ports that are free.
+/// Flags that bind every listener to a free loopback port.
 pub(crate) fn loopback_listeners() -> Vec<String> {
     let flags = LISTENERS.map(|listener| [listener.to_owned(), "127.0.0.1:0".to_owned()]);
     flags.concat()
 }
 
-/// Asks a broker something about topics.
+/// Runs `ask` with a topic client on a new connection.
 pub(crate) fn with_topics<T>(
     server: SocketAddr,
     ask: impl AsyncFnOnce(TopicClient<Channel>) -> Result<T>,
@@ -241,7 +237,7 @@ pub(crate) fn with_topics<T>(
     connected(server, async |channel| ask(TopicClient::new(channel)).await)
 }
 
-/// Asks a broker something on a connection of its own.
+/// Runs `ask` on a new gRPC connection.
 pub(crate) fn connected<T>(
     server: SocketAddr,
     ask: impl AsyncFnOnce(Channel) -> Result<T>,
@@ -255,7 +251,7 @@ pub(crate) fn connected<T>(
     })
 }
 
-/// The gRPC and the Kafka address in the line that a broker prints once it is ready.
+/// Parses the gRPC and Kafka addresses from the broker's ready line.
 fn ready_addresses(line: &str) -> Option<(SocketAddr, SocketAddr)> {
     let (_, rest) = line.split_once(" ready: ")?;
     let address = |name| {

@@ -1,4 +1,4 @@
-//! Three brokers that form a cluster, each in a process of its own, on one machine.
+//! A cluster of three broker processes on one machine.
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -13,29 +13,28 @@ use rpc::v1::{CreateTopicRequest, DescribeClusterRequest, GetTopicRequest};
 use crate::broker::{Broker, Durability, LISTENERS, PEER_LISTENER, connected, with_topics};
 use crate::harness::{Pass, profile_if_asked};
 
-/// How many brokers, and replicas of each partition.
+/// The number of brokers, and the replication factor.
 pub(crate) const BROKERS: usize = 3;
 
-/// How long the cluster may take until every partition is led and every replica in sync.
+/// Timeout until every partition has a leader and every replica is in sync.
 const WHOLE_WITHIN: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// What a broker of the cluster keeps through its lives.
+/// A broker's flags and data directory, reused across restarts.
 struct Place {
     flags: Vec<String>,
     data: PathBuf,
 }
 
-/// The cluster.
 pub(crate) struct Cluster {
     program: PathBuf,
     places: Vec<Place>,
-    /// `None` where the broker was killed.
+    /// `None` for a killed broker.
     brokers: Vec<Option<Broker>>,
 }
 
 impl Cluster {
-    /// Starts the brokers on empty directories in `home`; all of them are ready when this returns.
+    /// Starts the brokers on empty directories in `home` and waits until all are ready.
     pub(crate) fn start(program: &Path, home: &Path) -> Result<Self> {
         let ports = free_ports(BROKERS * LISTENERS.len())?;
         let peers: Vec<_> = (0..BROKERS)
@@ -52,7 +51,7 @@ impl Cluster {
             Place { flags, data }
         };
         let places: Vec<_> = (0..BROKERS).map(place).collect();
-        // None is ready before all are there.
+        // Start them concurrently: none becomes ready until all are running.
         let brokers = thread::scope(|scope| {
             let starts: Vec<_> = places
                 .iter()
@@ -128,7 +127,7 @@ impl Cluster {
         })
     }
 
-    /// The gRPC addresses of those that run.
+    /// The gRPC addresses of the running brokers.
     pub(crate) fn addresses(&self) -> Vec<SocketAddr> {
         self.running().map(Broker::address).collect()
     }
@@ -138,12 +137,12 @@ impl Cluster {
         Ok(self.broker(id)?.address())
     }
 
-    /// The process ids of those that run.
+    /// The process ids of the running brokers.
     pub(crate) fn process_ids(&self) -> Vec<u32> {
         self.running().map(Broker::process_id).collect()
     }
 
-    /// Runs a load, and adds the CPU time of all brokers to what it gave.
+    /// Runs a load and adds the CPU time of all brokers to the result.
     pub(crate) fn measure(&self, load: impl FnOnce() -> Result<Pass>) -> Result<Pass> {
         profile_if_asked(&self.process_ids(), || {
             let before = self.cpu_seconds()?;
@@ -153,18 +152,18 @@ impl Cluster {
         })
     }
 
-    /// CPU seconds that all brokers together have used so far.
+    /// Total CPU seconds of the running brokers so far.
     pub(crate) fn cpu_seconds(&self) -> Result<f64> {
         self.running().map(Broker::cpu_seconds).sum()
     }
 
-    /// Kills one broker, as `kill -9` does.
+    /// Sends SIGKILL to one broker.
     pub(crate) fn kill(&mut self, id: usize) -> Result<()> {
         let broker = self.brokers.get_mut(id).and_then(Option::take);
         broker.context("no such broker runs")?.kill()
     }
 
-    /// Starts a broker that was killed again, and waits until all replicas are in sync.
+    /// Restarts a killed broker and waits until all replicas are in sync.
     pub(crate) fn restart(&mut self, id: usize) -> Result<()> {
         self.brokers[id] = Some(self.places[id].start(&self.program)?);
         self.await_whole()
@@ -190,17 +189,17 @@ impl Place {
     }
 }
 
-/// How many files a process has open, and how many it maps.
+/// A process's numbers of open files and of memory mappings.
 pub(crate) fn files_of(process: u32) -> Result<(usize, usize)> {
     let open = fs::read_dir(format!("/proc/{process}/fd"))?.count();
     let maps = fs::read_to_string(format!("/proc/{process}/maps"))?;
     Ok((open, maps.lines().count()))
 }
 
-/// Ports on which nobody listens: brokers must know each other's before they start.
+/// Picks free ports in advance, because brokers must know each other's ports before they start.
 pub(crate) fn free_ports(count: usize) -> Result<Vec<u16>> {
     let bind = |_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
-    // All at a time, so that none is given out twice.
+    // Hold all listeners at once, so that no port is returned twice.
     let listeners = (0..count).map(bind).collect::<Result<Vec<_>, _>>()?;
     let port = |listener: &TcpListener| Ok(listener.local_addr()?.port());
     listeners.iter().map(port).collect()

@@ -1,4 +1,4 @@
-//! The floors: programs that do only the work that cannot be avoided, with no broker around it.
+//! Floors: baseline programs that do only the unavoidable work, without a broker.
 
 mod group_commit;
 mod raw_echo;
@@ -20,24 +20,24 @@ pub(crate) use group_commit::group_commit;
 /// A floor that runs as a server in a process of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum FloorServer {
-    /// Receives batches, checks and writes them, one after the other.
+    /// Receives, checks and writes batches on one thread.
     Receive,
     /// The same on two threads: one receives, one checks and writes.
     ReceiveOverlapped,
-    /// Answers whatever it receives with the same bytes.
+    /// A TCP echo.
     RawEcho,
-    /// Sends a file to whoever connects, by `sendfile`.
+    /// Sends a file to each client with `sendfile`.
     SendFile,
-    /// Takes Kafka's produce requests, checks and writes their batches, answers.
+    /// Checks, writes and acknowledges the batches of Kafka produce requests.
     Sink,
-    /// Stock tonic serving our API with nothing behind it: acknowledges at once, streams slices of a mapped file.
+    /// The gRPC API on stock tonic without a broker: acknowledges immediately and streams slices of a mapped file.
     StubBroker,
-    /// Does nothing at all: what starting a process costs.
+    /// Does nothing; measures the cost of starting a process.
     Nothing,
 }
 
 impl FloorServer {
-    /// Starts it in a child process; its address comes back. `data` is where files are written or found.
+    /// Starts the server in a child process and returns its address. It reads or writes at `data`.
     pub(crate) fn start(self, data: &Path) -> Result<(Child, SocketAddr)> {
         let name = self.to_possible_value().context("a floor without a name")?;
         Child::serve([
@@ -48,7 +48,7 @@ impl FloorServer {
         ])
     }
 
-    /// In the child: serves until the parent is gone.
+    /// Runs in the child: serves until the parent exits.
     pub(crate) fn serve(self, data: PathBuf) -> Result<()> {
         exit_with_parent();
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("listening")?;

@@ -1,4 +1,4 @@
-//! How a figure is taken: alternating passes, child processes whose CPU time is their own, ratios with their spread.
+//! The measurement harness: alternating passes, per-process CPU time, and ratios with their spread.
 
 mod alternation;
 mod child;

@@ -1,4 +1,4 @@
-//! Topics, created over Kafka's protocol: the same request to any broker that speaks it.
+//! Creates topics over the Kafka protocol, with the same request for every kind of broker.
 
 use std::net::SocketAddr;
 use std::thread;
@@ -12,7 +12,7 @@ use kafka_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, Meta
 
 use crate::wire::KafkaConnection;
 
-/// How long a partition may take to get its leader.
+/// Timeout for a new partition's leader election.
 const LED_WITHIN: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -47,7 +47,7 @@ pub(crate) fn create_topic(server: SocketAddr, name: &str, configs: &[(&str, &st
     Ok(())
 }
 
-/// Whether a broker answers and knows itself to be part of its cluster.
+/// Whether the server's metadata response lists at least one broker.
 pub(crate) fn is_ready(server: SocketAddr) -> Result<bool> {
     let request = MetadataRequest {
         topics: Some(Vec::new()),

@@ -1,4 +1,4 @@
-//! The load: batches encoded once, sent in closed and open loops; and consumers that read as fast as they can.
+//! Load generators: closed-loop and open-loop producers of pre-encoded batches, and unthrottled consumers.
 
 mod batches;
 mod closed_loop;
@@ -27,7 +27,7 @@ use std::future::Future;
 
 use anyhow::Result;
 
-/// Runs a load on this thread alone.
+/// Runs a load on the calling thread only.
 pub(crate) fn block_on<T>(load: impl Future<Output = Result<T>>) -> Result<T> {
     tokio::runtime::Builder::new_current_thread()
         .enable_all()

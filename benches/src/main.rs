@@ -1,18 +1,18 @@
-//! What Strandline must reach, measured: every figure beside its floor, taken in the same run.
+//! Measures Strandline's performance targets, each against a floor: a minimal baseline from the same run.
 //!
 //! ```sh
 //! cargo run --release -p strandline-benches -- p1          # one target
-//! cargo run --release -p strandline-benches -- all         # all of them but `kafka`, in about half an hour
-//! cargo run --release -p strandline-benches -- all --json  # for programs
-//! cargo run --release -p strandline-benches -- kafka --markdown               # against Apache Kafka, in about twenty minutes, for a page
+//! cargo run --release -p strandline-benches -- all         # all except `kafka`, in about half an hour
+//! cargo run --release -p strandline-benches -- all --json  # machine-readable
+//! cargo run --release -p strandline-benches -- kafka --markdown               # against Apache Kafka, in about twenty minutes, as a table
 //! cargo run --release -p strandline-benches -- kafka --before PROGRAM         # and against another build
 //! ```
 //!
-//! The broker is the release binary `strand broker`, built by cargo if need be, in a process of its own on free
-//! loopback ports; its data lies in the target directory, on a real disk, and is removed afterwards. `STRAND_BENCH_DATA`
+//! The broker is the release binary `strand broker`, built by cargo if necessary, in a process of its own on free
+//! loopback ports; its data is in the target directory, on a real disk, and is removed afterwards. `STRAND_BENCH_DATA`
 //! names another directory, to measure another filesystem.
 //!
-//! `kafka` needs Java 17 or newer and Maven, which brings Apache Kafka into the target directory once.
+//! `kafka` needs Java 17 or newer and Maven, which downloads Apache Kafka into the target directory once.
 //!
 //! P1, P2, P3, P6, P8 and P17 are measured on the gRPC port and on the Kafka port, in turns.
 //!
@@ -28,7 +28,7 @@
 //! | `p8` | catch-up fetch: broker CPU-s per GB | `sendfile`; gRPC: tonic server stream | gRPC: the copy from the map into the socket; Kafka: a round trip and mapped pages |
 //! | `p9` | resident memory of an empty broker at rest | – | the program's own pages, tables of its libraries |
 //! | `p10` | start to first acknowledged record; after `kill -9` | start of a process | syncs of new files; the tail's scan |
-//! | `p11` | leader killed to next acknowledge | the election timeout | the silence until somebody stands |
+//! | `p11` | leader killed to next acknowledge | the election timeout | the time until a follower starts an election |
 //! | `p12` | the rate over 1,000 partitions, three brokers | over 10 | a batch per write and per peer frame |
 //! | `kafka` | P13, P14: the same loads on Apache Kafka; a lone 1 KiB batch | Kafka; a bare sink | the broker's own work on a request |
 //! | `p15` | produce at 100 MB/s while segments are sealed, deleted, scrubbed: p99.9; topics created meanwhile | undisturbed | the disk, which all share |
@@ -36,7 +36,7 @@
 //! | `p17` | reading 1,000 partitions from start to end | one partition | many small runs |
 //! | `rest` | 10,000 idle partitions on three brokers: memory, CPU, waking, elections, a start | no partition | the syncs of votes and term tables |
 //! | `profile` | a lone and a bulk batch on the Kafka port, hop by hop | a bare sink | – |
-//! | `client` | the Rust client: records/s in and out, p50 from end to end | the bare API | records made of batches and back |
+//! | `client` | the Rust client: records/s in and out, p50 from end to end | the bare API | encoding and decoding batches |
 //! | `groups` | durable commits/s; rebalances of 100 members and 1,000 partitions | – | a sync per round of commits; the members' round trips |
 //! | `aa` | P1's floor against itself | the same | how far noise alone moves a ratio |
 //! | `micro` | the storage in this process | bare system calls | – |
@@ -44,18 +44,18 @@
 //!
 //! # How to read it
 //! - Only ratios mean anything on a shared machine, and only those taken in one run. Subjects take turns (A B, B A,
-//!   A B …); the first round is thrown away; the ratio is the median over rounds of each round's own ratio. Behind it
-//!   stand the smallest and the largest, and the 95 % confidence interval of the median (bootstrap).
-//! - `aa` tells what the machine's noise does to two equal things. A target is met or not only beyond that.
+//!   A B …); the first round is discarded; the ratio is the median of the per-round ratios. It is followed by
+//!   the minimum, the maximum and the 95 % confidence interval of the median (bootstrap).
+//! - `aa` shows the noise between two identical subjects. Smaller differences are not significant.
 //! - CPU time is the server's process alone, user and system, by the kernel's scheduler. What the kernel does on its
-//!   own threads (writing pages back) is in nobody's.
+//!   own threads (page writeback) is not counted.
 //! - With all processors, broker and load generator disturb each other's caches and wake each other across
 //!   processors; with one, they take turns. P1, P6 and P8 show both.
-//! - The broker gives partitions and connections to its cores in turn. Whether a pass finds its partition on its own core is
-//!   the same for both doors; in P6 and P8 it changes from round to round.
-//! - Latencies of closed loops (P4, P6) tell how long an answer took, not what a user at a fixed rate would see; P5
+//! - The broker assigns partitions and connections to cores round-robin. Whether a pass's partition and connection share a core is
+//!   the same for both ports; in P6 and P8 it changes from round to round.
+//! - Latencies of closed loops (P4, P6) are response times, not what a user at a fixed rate would see; P5
 //!   counts from when a batch was due.
-//! - Apache Kafka and this broker never run at the same time. A JVM is measured once its CPU time for a batch falls no more, and
+//! - Apache Kafka and this broker never run at the same time. A JVM is measured once its CPU time per batch stops falling, and
 //!   started again for each round: what it compiles differs from start to start.
 //! - The page cache is warm and files are new. `fsync` topics wait for `fdatasync`, as their floor does.
 
@@ -120,7 +120,7 @@ fn run(options: Options) -> Result<()> {
     measure(&targets, &setup, form)
 }
 
-/// How figures are shown.
+/// The output format.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Form {
     Lines,
@@ -128,7 +128,7 @@ enum Form {
     Markdown,
 }
 
-/// Measures target by target. One that cannot be measured keeps none of the others from being shown.
+/// Measures the targets in order. A failed target does not stop the others.
 fn measure(targets: &[Target], setup: &Setup, form: Form) -> Result<()> {
     let before = Machine::look();
     if form != Form::Json {
@@ -164,7 +164,7 @@ fn measure(targets: &[Target], setup: &Setup, form: Form) -> Result<()> {
 }
 
 fn measure_one(target: Target, setup: &Setup) -> Result<(Vec<Figure>, Option<String>)> {
-    // First: it says what is missing before anything takes its time.
+    // This comes first, so that a missing prerequisite is reported before a long run.
     let method = targets::method(target, setup)?;
     Ok((targets::measure(target, setup)?, method))
 }

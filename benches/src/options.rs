@@ -6,9 +6,9 @@ use clap::{Parser, ValueEnum};
 
 use crate::floor::FloorServer;
 
-/// Measures a broker against floors that do only the unavoidable work, in the same run.
+/// Measures a broker against floors: baselines that do only the unavoidable work, in the same run.
 ///
-/// The broker is the release binary `strand`, built by cargo unless it is named.
+/// Builds the release binary `strand` with cargo unless --broker is given.
 #[derive(Debug, Parser)]
 #[command(name = "strandline-benches")]
 pub(crate) struct Options {
@@ -16,43 +16,43 @@ pub(crate) struct Options {
     #[arg(value_enum, required_unless_present = "serve")]
     pub(crate) targets: Vec<Target>,
 
-    /// Print one JSON object instead of lines for people.
+    /// Print one JSON object instead of text.
     #[arg(long)]
     pub(crate) json: bool,
 
-    /// Print a table in Markdown instead.
+    /// Print a Markdown table instead of text.
     #[arg(long, conflicts_with = "json")]
     pub(crate) markdown: bool,
 
-    /// Rounds of which the median is taken, behind one that is thrown away.
+    /// Number of measured rounds; the median is reported. A warm-up round runs first.
     #[arg(long, default_value_t = 7)]
     pub(crate) rounds: usize,
 
-    /// Print where the servers spend their CPU time in each pass. Needs perf, which slows them a little.
+    /// Print where the servers spend their CPU time in each pass. Needs perf, which slows them slightly.
     #[arg(long)]
     pub(crate) profile: bool,
 
-    /// Batches per second for P5, half of what 64 partitions take if it is not given; and for P16, 5,000.
+    /// Batches per second for P5 (default: half the maximum rate over 64 partitions) and P16 (default: 5,000).
     #[arg(long)]
     pub(crate) rate: Option<f64>,
 
-    /// Partitions of three replicas: for P12 1,000 if it is not given, for `rest` 10,000.
+    /// Number of partitions, with three replicas each, for P12 (default: 1,000) and `rest` (default: 10,000).
     #[arg(long)]
     pub(crate) partitions: Option<usize>,
 
-    /// The broker's program.
+    /// Path of the broker binary.
     #[arg(long, value_name = "PROGRAM", env = "STRAND_BIN")]
     pub(crate) broker: Option<PathBuf>,
 
-    /// How much P15 has the broker delete, in GB.
+    /// Data that the broker deletes in P15, in GB.
     #[arg(long, default_value_t = 10.0)]
     pub(crate) gigabytes: f64,
 
-    /// Another build of the broker, to be measured beside the first one where the target is `kafka`.
+    /// A second broker binary to compare with in the target `kafka`.
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) before: Option<PathBuf>,
 
-    /// Which Apache Kafka the target `kafka` measures.
+    /// Apache Kafka version for the target `kafka`.
     #[arg(long, value_name = "VERSION", default_value = "4.4.0")]
     pub(crate) kafka_version: String,
 
@@ -65,7 +65,7 @@ pub(crate) struct Options {
     pub(crate) data: Option<PathBuf>,
 }
 
-/// A target, or several.
+/// A target or a set of targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Target {
     /// Broker CPU of bulk produce.
@@ -88,7 +88,7 @@ pub(crate) enum Target {
     P9,
     /// Start to first acknowledged record, and after `kill -9`.
     P10,
-    /// The leader of three brokers is killed: until the next acknowledge.
+    /// Time from killing the leader of three brokers to the next acknowledgement.
     P11,
     /// The same total rate over 10 and 1,000 partitions of three replicas.
     P12,
@@ -100,26 +100,26 @@ pub(crate) enum Target {
     P16,
     /// Reading 1,000 partitions.
     P17,
-    /// 10,000 idle partitions of three replicas: memory, CPU, waking, elections, a start.
+    /// 10,000 idle partitions of three replicas: memory, CPU, wake-up, elections, restart.
     Rest,
-    /// The CPU time of a lone and of a bulk batch, hop by hop. Needs perf.
+    /// CPU time of a single and of a bulk batch, by stage. Needs perf.
     Profile,
-    /// The Rust client beside the bare API.
+    /// The Rust client against the bare gRPC API.
     Client,
     /// Consumer groups: commits, rebalances.
     Groups,
-    /// A floor against itself: how far apart two equal things are measured on this machine now.
+    /// A floor against itself, to show this machine's current noise.
     Aa,
     /// The storage alone, in this process, against bare system calls.
     Micro,
     /// The floors alone, without a broker.
     Floors,
-    /// All of these but `floors`, `kafka` and `profile`.
+    /// All targets except `floors`, `kafka` and `profile`.
     All,
 }
 
 impl Target {
-    /// The targets that this one stands for.
+    /// Expands `All` into its targets.
     pub(crate) fn each(self) -> Vec<Self> {
         if self != Self::All {
             return vec![self];
@@ -134,7 +134,6 @@ impl Target {
         .collect()
     }
 
-    /// Whether a broker is measured.
     pub(crate) fn needs_broker(self) -> bool {
         !matches!(self, Self::Aa | Self::Micro | Self::Floors)
     }

@@ -1,4 +1,4 @@
-//! The targets of TARGETS.md, one file each.
+//! The benchmarks, one module per performance target.
 
 mod bulk_produce;
 mod catch_up;
@@ -28,25 +28,24 @@ use anyhow::{Result, bail};
 use crate::harness::Figure;
 use crate::options::Target;
 
-/// What every target is measured with.
+/// Options shared by all targets.
 pub(crate) struct Setup {
-    /// The broker's program; empty where no target needs it.
+    /// The broker binary; empty if no target needs it.
     pub(crate) broker: PathBuf,
-    /// Rounds that count.
+    /// The number of measured rounds.
     pub(crate) rounds: usize,
-    /// Batches per second, where the user sets it.
+    /// Overrides the default batches per second.
     pub(crate) rate: Option<f64>,
-    /// How many partitions are many, where the user sets it.
+    /// Overrides the default number of partitions.
     pub(crate) partitions: Option<usize>,
-    /// How much the broker has to delete, in GB.
+    /// Data that the broker deletes in P15.
     pub(crate) gigabytes: f64,
-    /// Another build of the broker's program, to be measured beside it.
+    /// A second broker binary to compare with.
     pub(crate) before: Option<PathBuf>,
-    /// Which Apache Kafka is measured.
     pub(crate) kafka_version: String,
 }
 
-/// How a target was measured, where its figures alone do not say it.
+/// Describes the method, for targets whose figures need that explanation.
 pub(crate) fn method(target: Target, setup: &Setup) -> Result<Option<String>> {
     match target {
         Target::Kafka => kafka::method(setup).map(Some),

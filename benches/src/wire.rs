@@ -1,7 +1,6 @@
-//! Clients that add as little as they can: of gRPC, whose encoded messages go as they are into HTTP/2 frames, and of Kafka's
-//! protocol.
+//! Minimal gRPC and Kafka clients. The gRPC client writes encoded messages directly into HTTP/2 frames.
 //!
-//! The load generator shares the processors with what it measures, so a message is encoded once and sent many times.
+//! The load generator shares the processors with the server, so a message is encoded once and sent many times.
 
 mod connection;
 mod kafka;

@@ -1,4 +1,4 @@
-//! Kafka's jars, brought by Maven into the target directory and kept there.
+//! Downloads Kafka's jars with Maven and caches them in the target directory.
 
 use std::fs;
 use std::io;
@@ -9,7 +9,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 
 use crate::harness::{Scratch, target_directory};
 
-/// The directory with the jars of a version of Kafka and of all that it needs.
+/// The directory with the jars of a Kafka version and its dependencies.
 pub(super) fn jars(version: &str) -> Result<PathBuf> {
     let home = target_directory()?.join("apache-kafka");
     let jars = home.join(version);
@@ -34,7 +34,7 @@ pub(super) fn jars(version: &str) -> Result<PathBuf> {
             ),
             _ => anyhow::Error::new(error).context("running Maven"),
         })?;
-    // The first line says what is wrong, the others how to ask Maven for more.
+    // The first line is the error; the others are Maven's debugging hints.
     let words = String::from_utf8_lossy(&done.stdout);
     let reason = words.lines().next().unwrap_or_default();
     ensure!(
@@ -42,12 +42,12 @@ pub(super) fn jars(version: &str) -> Result<PathBuf> {
         "Maven cannot bring Apache Kafka {version}: {reason}"
     );
     fs::create_dir_all(&home)?;
-    // Only whole: what is there is never looked at again.
+    // Rename only when complete: an existing directory is never checked again.
     fs::rename(&arrived, &jars).context("moving Kafka's jars to their place")?;
     Ok(jars)
 }
 
-/// A project that needs nothing but Kafka's broker. SLF4J's smallest backend prints warnings to stderr.
+/// A POM that depends only on Kafka's broker and on SLF4J's simple backend, which prints warnings to stderr.
 fn project(version: &str) -> String {
     format!(
         r#"<project xmlns="http://maven.apache.org/POM/4.0.0">

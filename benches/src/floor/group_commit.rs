@@ -1,5 +1,5 @@
-//! The floor of durable produce: callers hand records to one flusher, which writes and syncs whatever has come
-//! together while the last sync ran. The file was zero-filled and synced before, so that a sync writes no metadata.
+//! The floor of durable produce: one flusher writes and syncs all records that callers queued during the previous sync.
+//! The file is zero-filled and synced in advance, so that a sync writes no metadata.
 
 use std::fs::{File, OpenOptions};
 use std::io::IoSlice;
@@ -13,10 +13,10 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::harness::{Latencies, Pass};
 
-/// The file; writing goes round in it.
+/// Size of the file. Writes wrap around at its end.
 const FILE_BYTES: u64 = 64 << 20;
 
-/// Commits `record` again and again from `callers` threads, for `warm_up` and then for `measured`.
+/// Commits `record` repeatedly from `callers` threads, for `warm_up` and then for `measured`.
 pub(crate) fn group_commit(
     directory: &Path,
     record: &[u8],
@@ -58,7 +58,7 @@ pub(crate) fn group_commit(
     })
 }
 
-/// One caller: one record in flight, until the time is over.
+/// One caller: keeps one record in flight until `until`.
 fn call<'a>(
     queue: &Queue<'a>,
     record: &'a [u8],
@@ -98,7 +98,7 @@ struct Waiting<'a> {
 }
 
 impl<'a> Queue<'a> {
-    /// Whether the record is durable now; false where the flusher has ended.
+    /// Blocks until the record is durable. Returns false if the queue was stopped.
     fn commit(&self, record: &'a [u8]) -> bool {
         let durable = std::sync::Arc::new(AtomicBool::new(false));
         {
@@ -119,7 +119,7 @@ impl<'a> Queue<'a> {
         true
     }
 
-    /// The flusher's work, until it is stopped.
+    /// The flusher's loop.
     fn flush(&self, file: &File) -> Result<()> {
         let mut position = 0;
         let mut round = Vec::new();

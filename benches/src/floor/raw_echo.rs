@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use crate::harness::announce;
 
-/// Serves one connection after the other.
+/// Serves one connection at a time.
 pub(super) fn serve(listener: &TcpListener) -> Result<()> {
     announce(listener.local_addr()?)?;
     let mut buffer = vec![0; 64 << 10];

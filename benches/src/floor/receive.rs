@@ -1,7 +1,7 @@
 //! The floor of bulk produce: receive batches over TCP, check their CRC-32C, write them to a file.
 //!
-//! A connection carries batches as they are stored, one behind the other. When the sender closes its side, the
-//! answer is the number of bytes written, 8 bytes little-endian. Every connection gets a new file, which grows.
+//! A connection carries consecutive batches in their storage format. When the sender closes its side, the server
+//! responds with the number of bytes written, as a little-endian u64. Each connection appends to a new file.
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
@@ -18,14 +18,14 @@ use model::batch::{BatchHeader, CRC_COVERS_FROM, HEADER_BYTES};
 
 use crate::harness::announce;
 
-/// As much as is received, checked and written at a time; it stays in the processor's cache.
+/// Bytes received, checked and written at a time; small enough to stay in the CPU cache.
 const BUFFER_BYTES: usize = 256 << 10;
-/// Buffers on their way between the two threads.
+/// Buffers that circulate between the two threads.
 const BUFFERS: usize = 4;
-/// Where the header's CRC field lies.
+/// Position of the CRC in a batch header.
 const CRC_FIELD: std::ops::Range<usize> = 17..21;
 
-/// Serves one connection after the other.
+/// Serves one connection at a time.
 pub(super) fn serve(
     listener: &TcpListener,
     data: &Path,
@@ -76,7 +76,7 @@ pub(super) fn overlapped(from: TcpStream, to: File) -> Result<u64> {
                 ensure!(check(&buffer[..whole])? == whole, "a batch was cut");
                 to.write_all_at(&buffer[..whole], written)?;
                 written += whole as u64;
-                // Nobody fills buffers any more once everything is received.
+                // The send fails once the receiving thread has finished.
                 let _ = empty.send(buffer);
             }
             Ok(written)
@@ -89,7 +89,7 @@ pub(super) fn overlapped(from: TcpStream, to: File) -> Result<u64> {
     })
 }
 
-/// Receives into one empty buffer after the other; the start of an unfinished batch moves on to the next.
+/// Fills empty buffers in turn, carrying an incomplete batch over to the next one.
 fn receive_into(
     mut from: TcpStream,
     empty: &Receiver<Vec<u8>>,
@@ -114,7 +114,7 @@ fn receive_into(
     }
 }
 
-/// Checks the CRC of every whole batch, and returns their length together.
+/// Checks the CRC of every complete batch and returns their total length.
 fn check(bytes: &[u8]) -> Result<usize> {
     let mut checked = 0;
     while let Some(batch) = first_batch(&bytes[checked..])? {
@@ -126,7 +126,7 @@ fn check(bytes: &[u8]) -> Result<usize> {
     Ok(checked)
 }
 
-/// The length of all whole batches together.
+/// The total length of the complete batches.
 fn whole_batches(bytes: &[u8]) -> Result<usize> {
     let mut whole = 0;
     while let Some(batch) = first_batch(&bytes[whole..])? {

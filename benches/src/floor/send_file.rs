@@ -1,4 +1,4 @@
-//! The floor of catch-up fetch: the kernel sends a file, and nobody looks at it.
+//! The floor of catch-up fetch: the kernel sends a file that user space never reads.
 
 use std::fs::File;
 use std::net::TcpListener;
@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 
 use crate::harness::announce;
 
-/// Sends the file at `path` whole to every connection, one after the other.
+/// Sends the whole file to each connection, one at a time.
 pub(super) fn serve(listener: &TcpListener, path: &Path) -> Result<()> {
     let file = File::open(path).with_context(|| format!("opening {}", path.display()))?;
     let length = file.metadata()?.len();
@@ -18,7 +18,7 @@ pub(super) fn serve(listener: &TcpListener, path: &Path) -> Result<()> {
         let mut sent = 0;
         while sent < length {
             let rest = usize::try_from(length - sent)?;
-            // It advances `sent` itself.
+            // `sendfile` advances `sent`.
             rustix::fs::sendfile(&connection, &file, Some(&mut sent), rest)?;
         }
     }

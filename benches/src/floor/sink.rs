@@ -1,5 +1,5 @@
-//! The floor of a small batch on the Kafka port: one thread that takes a request, checks the batch's CRC-32C, writes it to a file
-//! and answers. No log, no replication, no second connection at a time.
+//! The floor of a small batch on the Kafka port: one thread reads a request, checks the batch's CRC-32C, writes it to a
+//! file and responds. There is no log and no replication.
 
 use std::fs::{self, File};
 use std::net::TcpListener;
@@ -19,11 +19,11 @@ use tokio::net::TcpStream;
 
 use crate::harness::announce;
 
-/// The length before a frame, which does not count itself.
+/// Size of a frame's length prefix. The length excludes the prefix.
 const LENGTH_BYTES: usize = 4;
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// Serves one connection after the other.
+/// Serves one connection at a time.
 pub(super) fn serve(listener: TcpListener, data: &Path) -> Result<()> {
     let address = listener.local_addr()?;
     listener.set_nonblocking(true)?;
@@ -43,7 +43,7 @@ pub(super) fn serve(listener: TcpListener, data: &Path) -> Result<()> {
     })
 }
 
-/// Until the client closes.
+/// Serves requests until the client disconnects.
 async fn sink(mut connection: TcpStream, file: &File) -> Result<()> {
     let mut received = BytesMut::with_capacity(BUFFER_BYTES);
     let mut written = 0;
@@ -65,7 +65,7 @@ fn next_frame(received: &mut BytesMut) -> Option<Bytes> {
     (received.len() >= whole).then(|| received.split_to(whole).freeze().slice(LENGTH_BYTES..))
 }
 
-/// Checks the batch of a request, and returns the answer before it.
+/// Checks a request's batch. Returns the encoded response and the batch.
 fn take(frame: Bytes) -> Result<(Vec<u8>, Bytes)> {
     let mut reader = Reader::new(frame);
     let header = RequestHeader::read(&mut reader)?;

@@ -1,6 +1,6 @@
-//! The floor of everything over gRPC: stock tonic serving our API on one thread, with nothing behind it.
+//! The floor of all gRPC loads: stock tonic serves the API on one thread, without a broker.
 //!
-//! A produced batch is acknowledged as it comes; a subscription streams slices of a mapped file.
+//! It acknowledges each produced batch immediately. A subscription streams slices of a mapped file.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -43,7 +43,7 @@ pub(super) fn serve(listener: TcpListener, file: PathBuf) -> Result<()> {
         let listener = tokio::net::TcpListener::from_std(listener)?;
         let connections = TcpListenerStream::new(listener).map(|connection| {
             connection.inspect(|connection| {
-                // A connection that is gone already fails later.
+                // A closed connection fails later anyway.
                 let _ = connection.set_nodelay(true);
             })
         });
@@ -68,7 +68,7 @@ fn open(file: &Path) -> Result<Arc<dyn DiskFile>> {
 
 #[derive(Clone)]
 struct Stub {
-    /// What subscribers get; none where nobody will ask.
+    /// The file streamed to subscribers; `None` in produce-only runs.
     file: Option<Arc<dyn DiskFile>>,
 }
 
@@ -145,7 +145,7 @@ impl Consumer for Stub {
                 used_bytes,
             })
         });
-        // Credit is taken and counts for nothing; the call ends when the client ends it.
+        // Credit is read and ignored. The call lasts until the client ends it.
         let credit = requests
             .into_inner()
             .filter_map(|request| ready(request.err().map(Err)));

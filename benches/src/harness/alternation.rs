@@ -1,21 +1,20 @@
-//! Alternating passes: A B, B A, A B … so that a machine whose speed drifts treats all subjects alike.
+//! Alternates passes (A B, B A, A B …), so that drift in the machine's speed affects all subjects equally.
 
 use anyhow::{Context, Result};
 
 use super::Pass;
 use super::statistics::Spread;
 
-/// No broker takes as long for a batch unless others wait before it.
+/// A median latency above this can only come from queueing.
 const QUEUED_MICROSECONDS: f64 = 100_000.0;
 
-/// One thing that is measured against others. Its turn gives a pass, or several of different loads.
+/// One of the things being compared. Each turn yields one pass, or one per load.
 pub(crate) struct Subject<'a, T = Pass> {
     name: &'static str,
     pass: Box<dyn FnMut() -> Result<T> + 'a>,
 }
 
 impl<'a, T> Subject<'a, T> {
-    /// A subject, measured by calling `pass`.
     pub(crate) fn new(name: &'static str, pass: impl FnMut() -> Result<T> + 'a) -> Self {
         Self {
             name,
@@ -24,11 +23,11 @@ impl<'a, T> Subject<'a, T> {
     }
 }
 
-/// Every subject's passes, round by round; in the order in which the subjects were given.
+/// Passes indexed by subject, in the order given, and then by round.
 pub(crate) struct Rounds(Vec<Vec<Pass>>);
 
-/// Runs `rounds` rounds of one pass of each subject, every second round in reverse order. A first round, in which
-/// files and caches are still cold, is thrown away.
+/// Runs `rounds` rounds of one pass per subject, reversing the order each round. An additional first round warms files
+/// and caches and is discarded.
 pub(crate) fn alternate(rounds: usize, subjects: Vec<Subject<'_>>) -> Result<Rounds> {
     let mut passes = take_turns(rounds + 1, subjects, Pass::summary)?;
     for its in &mut passes {
@@ -37,7 +36,7 @@ pub(crate) fn alternate(rounds: usize, subjects: Vec<Subject<'_>>) -> Result<Rou
     Ok(Rounds(passes))
 }
 
-/// The same without a round that is thrown away, for subjects that warm themselves up: what each one's turns gave.
+/// Like `alternate` without the discarded round, for subjects that warm themselves up. Returns the results by subject.
 pub(crate) fn take_turns<T>(
     rounds: usize,
     mut subjects: Vec<Subject<'_, T>>,
@@ -65,7 +64,7 @@ fn order(subjects: usize, round: usize) -> Vec<usize> {
 }
 
 impl Rounds {
-    /// Of passes that were taken otherwise: each subject's, round by round.
+    /// Wraps passes indexed by subject and then by round.
     pub(crate) fn new(passes: Vec<Vec<Pass>>) -> Self {
         Self(passes)
     }
@@ -75,7 +74,7 @@ impl Rounds {
         Spread::of(self.0[subject].iter().map(figure).collect())
     }
 
-    /// `a` over `b`, round by round.
+    /// `a` divided by `b`, round by round.
     pub(crate) fn ratio(&self, a: usize, b: usize, figure: impl Fn(&Pass) -> f64) -> Spread {
         self.paired(a, b, |a, b| figure(a) / figure(b))
     }
@@ -85,8 +84,8 @@ impl Rounds {
         self.paired(a, b, |a, b| figure(a) - figure(b))
     }
 
-    /// Whether a subject fell behind a fixed rate. Its latencies are then those of a queue that grows: nothing can be held against
-    /// them.
+    /// Whether a subject fell behind a fixed rate. Its latencies then reflect a growing queue and are no basis for
+    /// comparison.
     pub(crate) fn fell_behind(&self, subject: usize) -> bool {
         self.values(subject, Pass::p50).median > QUEUED_MICROSECONDS
     }

@@ -1,4 +1,4 @@
-//! Servers in processes of their own, so that their CPU time can be told from the load generator's.
+//! Runs servers as child processes, to separate their CPU time from the load generator's.
 
 use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -13,22 +13,20 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::cpu_time::cpu_seconds;
 use super::{Pass, Resident, profile_if_asked};
 
-/// How long a child may take to say that it is ready.
 const READY_WITHIN: Duration = Duration::from_secs(30);
 
-/// How long a child may take to stop when it is asked to.
 const STOPPED_WITHIN: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// A child process, killed when this is dropped.
+/// A child process, killed on drop.
 pub(crate) struct Child {
     process: process::Child,
-    /// Kept open: whoever prints into a closed pipe dies of it.
+    /// Kept open, because printing to a closed pipe would kill the child.
     _output: Option<BufReader<ChildStdout>>,
 }
 
 impl Child {
-    /// Starts `command`, whose output goes where it says.
+    /// Starts `command` without capturing its output.
     pub(crate) fn spawn(command: &mut Command) -> Result<Self> {
         let process = command
             .stdin(Stdio::piped())
@@ -40,12 +38,12 @@ impl Child {
         })
     }
 
-    /// Starts `command` and waits for the first line it prints in which `found` finds something.
+    /// Starts `command` and waits for the first output line for which `found` returns `Some`.
     pub(crate) fn start<T>(
         command: &mut Command,
         found: impl Fn(&str) -> Option<T>,
     ) -> Result<(Self, T)> {
-        // From here on the process is killed whatever happens.
+        // From here on, dropping `child` kills the process on any error.
         let mut child = Self::spawn(command.stdout(Stdio::piped()))?;
         let output = child.process.stdout.take().context("no pipe")?;
         let mut output = BufReader::new(output);
@@ -65,7 +63,7 @@ impl Child {
         bail!("the child was not ready within {READY_WITHIN:?}")
     }
 
-    /// Starts this program again as the server that `arguments` name; its address comes back.
+    /// Runs this executable as the server that `arguments` select, and returns its address.
     pub(crate) fn serve<A: AsRef<OsStr>>(
         arguments: impl IntoIterator<Item = A>,
     ) -> Result<(Self, SocketAddr)> {
@@ -84,7 +82,7 @@ impl Child {
         cpu_seconds(self.id()).context("asking for a child's CPU time")
     }
 
-    /// Runs a load, and adds this process's CPU time and memory to what it gave.
+    /// Runs a load and adds the child's CPU time and memory to the result.
     pub(crate) fn measure(&self, load: impl FnOnce() -> Result<Pass>) -> Result<Pass> {
         profile_if_asked(&[self.id()], || {
             let before = self.cpu_seconds()?;
@@ -95,7 +93,7 @@ impl Child {
         })
     }
 
-    /// Asks it to stop (SIGTERM), and waits until it has.
+    /// Sends SIGTERM and waits for the exit.
     pub(crate) fn terminate(mut self) -> Result<()> {
         let id = Pid::from_child(&self.process);
         kill_process(id, Signal::TERM)?;
@@ -113,7 +111,7 @@ impl Child {
         }
     }
 
-    /// Kills it, as `kill -9` does.
+    /// Sends SIGKILL and waits for the exit.
     pub(crate) fn kill(mut self) -> Result<()> {
         self.process.kill()?;
         self.process.wait()?;
@@ -131,13 +129,13 @@ impl Drop for Child {
 
 const ANNOUNCEMENT: &str = "listening on ";
 
-/// In a child: tells the parent where it listens.
+/// Runs in the child: reports its address to the parent.
 pub(crate) fn announce(address: SocketAddr) -> Result<()> {
     println!("{ANNOUNCEMENT}{address}");
     Ok(std::io::stdout().flush()?)
 }
 
-/// In a child: sees to it that it does not outlive its parent, which holds the other end of its input.
+/// Runs in the child: exits when the parent closes the child's stdin.
 pub(crate) fn exit_with_parent() {
     thread::spawn(|| {
         let mut rest = Vec::new();

@@ -1,4 +1,4 @@
-//! How much CPU time a process has used, user and system together.
+//! A process's CPU time, user plus system.
 
 use std::fs;
 use std::io;
@@ -6,8 +6,8 @@ use std::io;
 /// Kernel's `USER_HZ`, the unit of `/proc/<pid>/stat` on every Linux there is today.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// CPU seconds of a living process, to the nanosecond where its threads live on. Both sources only miss time (one
-/// that of threads which have ended, the other parts of a tick), so the larger one is nearer to the truth.
+/// CPU seconds of a running process. Both sources undercount: `schedstat` has nanosecond resolution but misses exited
+/// threads, and `stat` misses partial ticks. The larger value is therefore the more accurate.
 pub(crate) fn cpu_seconds(process: u32) -> io::Result<f64> {
     let stat = fs::read_to_string(format!("/proc/{process}/stat"))?;
     let ticks = ticks(&stat).ok_or(io::ErrorKind::InvalidData)?;
@@ -20,8 +20,8 @@ pub(crate) fn cpu_seconds(process: u32) -> io::Result<f64> {
     Ok((ticks as f64 / TICKS_PER_SECOND).max(nanoseconds as f64 / 1e9))
 }
 
-/// Fields 14 and 15, counted from 1, of `/proc/<pid>/stat`: `utime` and `stime`. The second field, the name in
-/// parentheses, may hold anything.
+/// Sums `utime` and `stime`, fields 14 and 15 (1-based) of `/proc/<pid>/stat`. Field 2, the name in parentheses, may
+/// contain any character.
 fn ticks(stat: &str) -> Option<u64> {
     let (_, rest) = stat.rsplit_once(") ")?;
     let mut fields = rest.split(' ').skip(11);
@@ -54,7 +54,7 @@ mod tests {
         let start = Instant::now();
         while start.elapsed().as_millis() < 50 {}
         let used = cpu_seconds(std::process::id()).unwrap() - before;
-        // Other tests run beside this one, and other processes take time away.
+        // The range is wide because other tests add CPU time and other processes take it away.
         assert!((0.005..1.0).contains(&used), "{used}");
     }
 }

@@ -1,4 +1,4 @@
-//! A figure, what it is held against, and how it is shown.
+//! A benchmark result, its target and its output formats.
 
 use serde::Serialize;
 
@@ -29,30 +29,29 @@ impl Bound {
 /// One measured figure.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Figure {
-    /// The target's number in TARGETS: `P1` …
+    /// The target's id, such as `P1`.
     pub(crate) target: &'static str,
-    /// What was measured.
+    /// Description of the measurement.
     pub(crate) what: String,
-    /// What was measured, in `unit`.
+    /// The measured value, in `unit`.
     pub(crate) measured: Spread,
-    /// Of `measured` and `floor`.
+    /// The unit of `measured` and `floor`.
     pub(crate) unit: &'static str,
-    /// What the floor is.
+    /// Description of the floor.
     pub(crate) floor_is: &'static str,
     /// The floor, measured in the same rounds.
     pub(crate) floor: Option<Spread>,
-    /// What is held against the bound: a ratio or a difference to the floor, pair by pair, or the figure itself.
+    /// The value checked against `bound`: the per-round ratio or difference to the floor, or the measurement itself.
     pub(crate) compared: Spread,
-    /// Of `compared`: `x` for a ratio.
+    /// The unit of `compared`; `x` for a ratio.
     pub(crate) compared_unit: &'static str,
-    /// The target.
     pub(crate) bound: Bound,
-    /// What limits it, or how to read it.
+    /// The bottleneck, or a hint for interpreting the result.
     pub(crate) note: String,
 }
 
 impl Figure {
-    /// The same without a target where the floor fell behind the rate that was asked of it.
+    /// Removes the bound if the floor could not sustain the requested rate.
     pub(crate) fn unless_fell_behind(self, floor_fell_behind: bool) -> Self {
         if !floor_fell_behind {
             return self;
@@ -73,7 +72,7 @@ impl Figure {
     }
 }
 
-/// Prints figures as lines for people, and how they were taken.
+/// Prints the method and the figures as plain text.
 pub(crate) fn print_table(figures: &[Figure], method: Option<&str>) {
     if let Some(method) = method {
         println!("{method}");
@@ -107,7 +106,7 @@ pub(crate) fn print_table(figures: &[Figure], method: Option<&str>) {
     }
 }
 
-/// Prints figures as one JSON object, with the machine before and after.
+/// Prints the figures as one JSON object, with the machine's state before and after.
 pub(crate) fn print_json(
     figures: &[Figure],
     methods: &[String],
@@ -131,7 +130,7 @@ pub(crate) fn print_json(
     println!("{report:#}");
 }
 
-/// The median, and behind it the smallest and the largest where there are several.
+/// Formats the median, followed by minimum and maximum if they differ.
 pub(super) fn range(spread: Spread) -> String {
     let [median, min, max] = [spread.median, spread.min, spread.max].map(number);
     if min == max {
@@ -141,7 +140,7 @@ pub(super) fn range(spread: Spread) -> String {
     }
 }
 
-/// About three digits.
+/// Formats a value with about three significant digits.
 pub(super) fn number(value: f64) -> String {
     match value.abs() {
         size if size >= 100.0 => format!("{value:.0}"),

@@ -1,4 +1,4 @@
-//! Where servers spend their CPU time during a pass. Samples come from `perf`.
+//! Uses `perf` to attribute a server's CPU time to hops: the stages of the request path.
 
 use std::process::{self, Command};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,7 +8,8 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::{Pass, Scratch};
 
-/// A sample belongs to the first hop of which a word is in its stack: the kernel's frames, or else the function that runs.
+/// Each hop's name and symbol patterns. A sample belongs to the first hop that matches its kernel stack or, in user
+/// space, its leaf function.
 pub(crate) const HOPS: [(&str, &[&str]); 17] = [
     ("kernel: write the file", &["sys_pwrite"]),
     ("kernel: sync the file", &["sys_fdatasync", "sys_fsync"]),
@@ -40,12 +41,12 @@ pub(crate) const HOPS: [(&str, &[&str]); 17] = [
 
 static PROFILES_EVERY_PASS: AtomicBool = AtomicBool::new(false);
 
-/// Has [`profile_if_asked`] profile from now on.
+/// Enables [`profile_if_asked`].
 pub(crate) fn profile_every_pass() {
     PROFILES_EVERY_PASS.store(true, Ordering::Relaxed);
 }
 
-/// Runs a pass, and prints its hops where `--profile` is given.
+/// Runs a pass, and prints its CPU time by hop if `--profile` is set.
 pub(crate) fn profile_if_asked(
     processes: &[u32],
     run: impl FnOnce() -> Result<Pass>,
@@ -104,7 +105,7 @@ pub(crate) fn profile(
     Ok((pass, (0..HOPS.len()).map(share).collect()))
 }
 
-/// Waits until perf has attached and written its file's header: a short pass would be over before.
+/// Waits until perf has attached and written its file header; otherwise it could miss a short pass.
 fn await_samples(recording: &mut process::Child, scratch: &Scratch) -> Result<()> {
     let data = scratch.path().join("perf.data");
     while !data.metadata().is_ok_and(|file| file.len() > 0) {

@@ -1,19 +1,17 @@
-//! Latencies, kept to three digits.
+//! A latency histogram with three significant digits.
 
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
 
-/// Many latencies.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Latencies(Option<Histogram<u64>>);
 
 impl Latencies {
-    /// Adds one.
     pub(crate) fn record(&mut self, latency: Duration) {
         let nanoseconds = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
         if self.0.is_none() {
-            // A minute, to three digits.
+            // Up to one minute, with three significant digits.
             self.0 = Histogram::new_with_bounds(1, 60_000_000_000, 3).ok();
         }
         if let Some(histogram) = &mut self.0 {
@@ -21,7 +19,6 @@ impl Latencies {
         }
     }
 
-    /// Adds all of another's.
     pub(crate) fn merge(&mut self, other: Self) {
         match (&mut self.0, other.0) {
             (Some(all), Some(more)) => {
@@ -37,13 +34,13 @@ impl Latencies {
         self.0.is_none()
     }
 
-    /// In microseconds; NaN where there is none.
+    /// In microseconds; NaN if empty.
     pub(crate) fn mean(&self) -> f64 {
         let histogram = self.0.as_ref();
         histogram.map_or(f64::NAN, |histogram| histogram.mean() / 1e3)
     }
 
-    /// In microseconds; NaN where there is none.
+    /// In microseconds; NaN if empty.
     pub(crate) fn percentile(&self, percent: f64) -> f64 {
         match &self.0 {
             Some(histogram) => histogram.value_at_percentile(percent) as f64 / 1e3,

@@ -1,4 +1,4 @@
-//! What else there is to know about a run: the machine and its load.
+//! Describes the machine and its load, for the report.
 
 use std::fmt::{self, Display};
 use std::fs;
@@ -6,16 +6,15 @@ use std::thread::available_parallelism;
 
 use serde::Serialize;
 
-/// The machine as it was when a figure was taken.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Machine {
-    /// Processors that may be used.
+    /// The number of usable processors.
     pub(crate) processors: usize,
-    /// Its name for itself.
+    /// The CPU model name.
     pub(crate) model: String,
     /// The kernel's release.
     pub(crate) kernel: String,
-    /// Runnable tasks over the last minute, five and fifteen minutes.
+    /// The 1, 5 and 15 minute load averages.
     pub(crate) load: String,
 }
 
@@ -35,7 +34,7 @@ impl Display for Machine {
 }
 
 impl Machine {
-    /// Looks now.
+    /// Reads the current values.
     pub(crate) fn look() -> Self {
         let read = |path| fs::read_to_string(path).unwrap_or_default();
         let cpuinfo = read("/proc/cpuinfo");

@@ -1,8 +1,8 @@
-//! Figures as a table in Markdown, for a page that people read.
+//! Markdown output.
 
 use super::figure::{Bound, Figure, number, range};
 
-/// Prints figures as a table, and how they were taken.
+/// Prints the method and a table of the figures.
 pub(crate) fn print_markdown(figures: &[Figure], method: Option<&str>) {
     if let Some(method) = method {
         println!("\n{method}\n");

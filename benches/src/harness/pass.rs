@@ -1,21 +1,20 @@
-//! What one pass of one subject gave.
+//! The result of one pass: a single run of one subject.
 
 use super::{Latencies, Resident};
 
-/// The plain sums of one pass; what was not measured is zero or empty.
+/// The totals of one pass. Unmeasured fields are zero or empty.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pass {
-    /// Wall time from the first byte to the last answer.
+    /// Wall time from the first byte to the last response.
     pub(crate) seconds: f64,
     /// CPU time of the server's process alone, user and system.
     pub(crate) server_cpu_seconds: f64,
-    /// What the server's process held afterwards.
+    /// The server's memory after the pass.
     pub(crate) server_memory: Resident,
-    /// Bytes that went through, counted as batches.
+    /// Bytes of batches transferred.
     pub(crate) bytes: u64,
-    /// Batches that went through.
     pub(crate) batches: u64,
-    /// How long each batch took.
+    /// Latency per batch.
     pub(crate) latencies: Latencies,
 }
 
@@ -52,12 +51,11 @@ impl Pass {
         self.latencies.percentile(99.9)
     }
 
-    /// CPU time of the server for each batch, in microseconds.
     pub(crate) fn cpu_microseconds_per_batch(&self) -> f64 {
         self.server_cpu_seconds * 1e6 / self.batches as f64
     }
 
-    /// One line for who watches.
+    /// One line of progress output.
     pub(crate) fn summary(&self) -> String {
         let mut facts = Vec::new();
         if self.server_cpu_seconds > 0.0 && self.bytes > 0 {

@@ -1,9 +1,9 @@
-//! Running everything on one processor: wake-ups across virtual processors cost a sender several times its work.
+//! Pins a benchmark to one processor. Wake-ups across virtual processors cost a sender several times its actual work.
 
 use anyhow::{Context, Result};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 
-/// While it lives, this thread and all threads and processes that it starts run on the first processor.
+/// Until this is dropped, the calling thread and the threads and processes that it starts run on the first processor.
 pub(crate) struct OneProcessor {
     before: CpuSet,
 }

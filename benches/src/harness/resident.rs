@@ -1,20 +1,20 @@
-//! How much memory a process holds.
+//! A process's resident memory.
 
 use std::fs;
 
 use anyhow::{Context, Result};
 
-/// What a process holds of the machine's memory, in MiB.
+/// Resident memory in MiB.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Resident {
-    /// All of it: its own, its program's file, and what it maps of other files.
+    /// `VmRSS`: anonymous memory, the executable and other mapped files.
     pub(crate) all: f64,
-    /// What is its own: heap and stacks.
+    /// `RssAnon`: heap and stacks.
     pub(crate) anonymous: f64,
 }
 
 impl Resident {
-    /// Looks now.
+    /// Reads the current values.
     pub(crate) fn of(process: u32) -> Result<Self> {
         let status = fs::read_to_string(format!("/proc/{process}/status"))?;
         Self::parse(&status).context("a process without VmRSS and RssAnon")

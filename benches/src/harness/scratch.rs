@@ -1,4 +1,4 @@
-//! Where data is written: beside the binaries or in `STRAND_BENCH_DATA`, on a real disk, removed afterwards.
+//! Temporary data directories on a real disk: in the target directory, or in `STRAND_BENCH_DATA`.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use tempfile::TempDir;
 
-/// `f_type` of a filesystem in memory, from the kernel's `linux/magic.h`.
+/// The `f_type` of tmpfs, from `linux/magic.h`.
 const TMPFS_MAGIC: u64 = 0x0102_1994;
 
-/// A directory that is removed when this is dropped.
+/// A directory that is removed on drop.
 pub(crate) struct Scratch(TempDir);
 
 impl Scratch {
@@ -36,7 +36,7 @@ impl Scratch {
     }
 }
 
-/// Cargo's target directory: the one that this program lies in.
+/// The Cargo target directory that contains this executable.
 pub(crate) fn target_directory() -> Result<PathBuf> {
     let program = env::current_exe().context("asking for this program's path")?;
     let found = program

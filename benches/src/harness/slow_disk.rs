@@ -1,5 +1,5 @@
-//! A disk whose syncs take long, and which counts them: a small C library, loaded into the broker, stands before `fsync`.
-//! (`strace` can do the same, but stops the threads that never sync at each of their system calls.)
+//! Delays and counts syncs with a small C library that is preloaded into the broker and intercepts `fsync`. `strace`
+//! could do the same, but it also stops the threads that never sync at each system call.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,16 +10,16 @@ use anyhow::{Context, Result, ensure};
 
 const SOURCE: &str = include_str!("slow_disk.c");
 
-/// Makes the syncs of a process slow that is started under it.
+/// Slows the syncs of a process started under its wrapper.
 pub(crate) struct SlowDisk {
     library: PathBuf,
-    /// One byte for each sync.
+    /// A file that grows by one byte per sync.
     count: PathBuf,
     delay: Duration,
 }
 
 impl SlowDisk {
-    /// Syncs will take `delay` longer; `directory` is for the library and its count.
+    /// Builds the library in `directory`. Each sync takes `delay` longer.
     pub(crate) fn new(directory: &Path, delay: Duration) -> Result<Self> {
         let (source, library) = (
             directory.join("slow_disk.c"),
@@ -41,8 +41,8 @@ impl SlowDisk {
         })
     }
 
-    /// What stands in front of a server's command. The server keeps its parent and its process id. A static one is not slowed
-    /// down, and none of its syncs is counted.
+    /// The prefix for a server's command line. The server keeps its parent and process id. It has no effect on a
+    /// statically linked binary.
     pub(crate) fn wrapper(&self) -> Vec<String> {
         vec![
             "env".to_owned(),
@@ -52,7 +52,7 @@ impl SlowDisk {
         ]
     }
 
-    /// How many syncs there were.
+    /// The number of syncs so far.
     pub(crate) fn syncs(&self) -> Result<usize> {
         let length = fs::metadata(&self.count)?.len();
         ensure!(

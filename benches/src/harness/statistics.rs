@@ -1,31 +1,27 @@
-//! Medians and how sure they are.
+//! Medians and their confidence intervals.
 
 use serde::Serialize;
 
 const RESAMPLES: usize = 2_000;
 
-/// A figure that was taken several times.
+/// Summary of repeated measurements.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct Spread {
-    /// The middle one.
     pub(crate) median: f64,
-    /// The smallest.
     pub(crate) min: f64,
-    /// The largest.
     pub(crate) max: f64,
-    /// The median's 95 % confidence interval, by bootstrap.
+    /// Lower end of the median's 95 % bootstrap confidence interval.
     pub(crate) low: f64,
-    /// Its upper end.
+    /// Upper end of that interval.
     pub(crate) high: f64,
 }
 
 impl Spread {
-    /// A figure that was taken once.
     pub(crate) fn single(value: f64) -> Self {
         Self::of(vec![value])
     }
 
-    /// The spread of some values; all NaN where there are none.
+    /// All fields are NaN if `values` is empty.
     pub(crate) fn of(values: Vec<f64>) -> Self {
         let (low, high) = bootstrap(&values);
         let sorted = sorted(values.clone());
@@ -39,7 +35,7 @@ impl Spread {
     }
 }
 
-/// The middle value, or the mean of the two middle ones; NaN where there is none.
+/// The middle value, or the mean of the two middle ones; NaN if empty.
 pub(crate) fn median(values: Vec<f64>) -> f64 {
     let sorted = sorted(values);
     let (Some(low), Some(high)) = (
@@ -51,7 +47,7 @@ pub(crate) fn median(values: Vec<f64>) -> f64 {
     f64::midpoint(*low, *high)
 }
 
-/// The 2.5th and the 97.5th percentile of the medians of resamples. Seeded: the same values, the same interval.
+/// The 2.5th and 97.5th percentiles of the resamples' medians. A fixed seed makes the interval reproducible.
 fn bootstrap(values: &[f64]) -> (f64, f64) {
     let mut chance = SplitMix64(1);
     let resample = |chance: &mut SplitMix64| {

@@ -12,7 +12,8 @@ use crate::wire::frame;
 /// A batch of exactly `bytes` bytes, header included, that holds `records` records of about the same size.
 pub(crate) fn encoded_batch(bytes: usize, records: usize) -> Result<Bytes> {
     let (mut low, mut high) = (0, bytes);
-    // The size grows with the values', by varints in steps: the last record makes up for the rest.
+    // Binary search for the value size. Varints make the batch size grow in steps, so the last record absorbs the
+    // remainder.
     while low < high {
         let middle = (low + high).div_ceil(2);
         if batch_of(records, middle, middle)?.len() <= bytes {
@@ -51,7 +52,7 @@ pub(crate) fn batch_of(records: usize, value_bytes: usize, last_bytes: usize) ->
     Ok(builder.build()?.to_bytes())
 }
 
-/// The message that puts a batch into a partition, framed.
+/// A framed gRPC message that produces `batch` to a partition.
 pub(crate) fn produce_frame(topic: &str, partition: i32, batch: Bytes) -> Result<Bytes> {
     frame(&ProduceStreamRequest {
         batch: Some(ProduceBatch {

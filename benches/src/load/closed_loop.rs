@@ -1,4 +1,4 @@
-//! Producers that keep a fixed number of batches in flight each: as much as the server takes.
+//! Closed-loop producers: each keeps a fixed number of batches in flight, so the server sets the rate.
 
 use std::collections::VecDeque;
 use std::iter::Cycle;
@@ -15,24 +15,22 @@ use super::block_on;
 use crate::harness::{Latencies, Pass};
 use crate::wire::{Connection, Requests};
 
-/// What one connection's streams do.
+/// A closed-loop load on one gRPC connection.
 pub(crate) struct ClosedLoop {
-    /// One stream per element, which sends these messages in turn, again and again, framed already.
+    /// For each stream, the framed messages that it cycles through.
     pub(crate) streams: Vec<Vec<Bytes>>,
     /// Batches in flight on each stream.
     pub(crate) in_flight: usize,
-    /// When to stop.
     pub(crate) until: Until,
-    /// The size of a batch in bytes.
     pub(crate) batch_bytes: usize,
 }
 
 /// When a closed loop stops.
 #[derive(Clone, Copy)]
 pub(crate) enum Until {
-    /// Each stream has sent this many batches. All of them count.
+    /// After each stream has sent this many batches. All are measured.
     Batches(u64),
-    /// The time is over. Answers that come within `measured` behind `warm_up` count.
+    /// After `warm_up` plus `measured`. Only responses received during `measured` count.
     Time {
         warm_up: Duration,
         measured: Duration,
@@ -40,7 +38,7 @@ pub(crate) enum Until {
 }
 
 impl ClosedLoop {
-    /// Sends to `server` and waits for the last answer.
+    /// Runs the load and waits for the last response.
     pub(crate) fn run(&self, server: SocketAddr) -> Result<Pass> {
         block_on(self.drive(server))
     }
@@ -70,7 +68,7 @@ impl ClosedLoop {
         })
     }
 
-    /// One stream: how many batches counted, and how long they took.
+    /// Runs one stream. Returns the number of measured batches and their latencies.
     async fn stream(
         &self,
         connection: &Connection,
@@ -120,7 +118,7 @@ impl ClosedLoop {
     }
 }
 
-/// Refuses answers that carry an error.
+/// Fails if the response contains an error.
 pub(super) fn check(response: &ProduceStreamResponse) -> Result<()> {
     for result in &response.results {
         if let Some(error) = &result.error {
@@ -140,7 +138,7 @@ struct Sending<'a> {
 }
 
 impl Sending<'_> {
-    /// Sends one more batch, unless it is enough.
+    /// Sends another batch unless the stop condition is met.
     fn send_one(&mut self) -> Result<()> {
         let now = Instant::now();
         let enough = match self.until {
@@ -155,7 +153,7 @@ impl Sending<'_> {
         Ok(())
     }
 
-    /// Whether an answer that came `now` counts.
+    /// Whether a response received at `now` is measured.
     fn counts(&self, now: Instant) -> bool {
         match self.until {
             Until::Batches(_) => true,

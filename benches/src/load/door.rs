@@ -1,4 +1,4 @@
-//! The same load through either door of a broker.
+//! Loads that run on either the gRPC or the Kafka port.
 
 use std::fmt::{self, Display};
 use std::net::SocketAddr;
@@ -9,8 +9,8 @@ use bytes::Bytes;
 use super::{ClosedLoop, Until, kafka_consumer, kafka_producer, produce_frame, subscriber};
 use crate::harness::Pass;
 
-/// Where batches go into a broker and come out. Where both take turns, they do so before the floors and in this order: a
-/// door is the number of its subject, too.
+/// A broker's client port. The discriminant doubles as the subject index, so a benchmark of both ports must list them
+/// in this order, before the floors.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Door {
     Grpc,
@@ -26,18 +26,18 @@ impl Display for Door {
     }
 }
 
-/// One producer on a connection of its own, which sends a batch to partition 0 of a topic again and again.
+/// A producer with its own connection that repeatedly sends a batch to partition 0 of a topic.
 pub(crate) struct Producer<'a> {
     pub(crate) topic: &'a str,
     pub(crate) batch: &'a Bytes,
-    /// How many batches wait for their answers, each in a message or a request of its own.
+    /// The limit on unacknowledged batches, each in its own message or request.
     pub(crate) in_flight: usize,
-    /// How many are sent, all together.
+    /// The total number of batches to send.
     pub(crate) batches: u64,
 }
 
 impl Producer<'_> {
-    /// Sends to `server` and waits for the last answer.
+    /// Runs the load and waits for the last response.
     pub(crate) fn run(&self, door: Door, server: SocketAddr) -> Result<Pass> {
         match door {
             Door::Grpc => {
@@ -55,13 +55,13 @@ impl Producer<'_> {
     }
 }
 
-/// A consumer on a connection of its own, which reads the first partitions of a topic from their starts.
+/// A consumer with its own connection that reads a topic's first partitions from the beginning.
 #[derive(Clone, Copy)]
 pub(crate) struct CatchUp<'a> {
     pub(crate) topic: &'a str,
-    /// How many partitions are read.
+    /// The number of partitions to read.
     pub(crate) partitions: i32,
-    /// It stops once it has had this many bytes of batches.
+    /// The consumer stops after this many bytes of batches.
     pub(crate) bytes: u64,
 }
 

@@ -1,5 +1,5 @@
-//! Many producers on the Kafka port, each on a connection of its own with one batch in flight. One thread serves them all: a
-//! thread each would take the processors from the broker.
+//! Many Kafka producers, each with its own connection and one batch in flight. One thread drives them all; a thread per
+//! client would take CPU from the broker.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -13,17 +13,17 @@ use super::kafka_producer::{check, produce_request};
 use crate::harness::{Latencies, Pass};
 use crate::wire::KafkaConnection;
 
-/// How long all answers may be silent.
+/// Timeout when no client receives a response.
 const SILENT_AT_MOST: Duration = Duration::from_secs(60);
 
-/// Clients that send a batch to partition 0 of a topic again and again.
+/// Clients that repeatedly send a batch to partition 0 of a topic.
 pub(crate) struct KafkaClients<'a> {
     pub(crate) topic: &'a str,
     pub(crate) batch: &'a Bytes,
     pub(crate) clients: usize,
-    /// How long they send before anything counts.
+    /// Duration of the unmeasured first phase.
     pub(crate) warm_up: Duration,
-    /// How long answers count.
+    /// Duration of the measured phase.
     pub(crate) measured: Duration,
 }
 
@@ -33,7 +33,7 @@ struct Client {
 }
 
 impl KafkaClients<'_> {
-    /// Sends to `server` until the time is over. The server's CPU time is that of the warm-up, too.
+    /// Runs both phases. The server's CPU time includes the warm-up.
     pub(crate) fn run(&self, server: SocketAddr) -> Result<Pass> {
         let frame = produce_request(self.topic, self.batch)?;
         let mut clients = Vec::with_capacity(self.clients);
@@ -62,7 +62,7 @@ impl KafkaClients<'_> {
                 client.sent_at = now;
             }
         }
-        // The last ones are none of the next pass's work.
+        // Drain the last responses, so that their work does not fall into the next pass.
         for client in &mut clients {
             client.take_answer()?;
         }
@@ -84,7 +84,7 @@ impl Client {
     }
 }
 
-/// Waits until there is an answer for somebody, and says for whom.
+/// Waits until a socket is readable and returns the indexes of the ready clients.
 fn answered(clients: &[Client]) -> Result<Vec<usize>> {
     let sockets = clients.iter().map(|client| client.connection.socket());
     let mut waiting: Vec<_> = sockets

@@ -1,7 +1,6 @@
-//! A consumer on the Kafka port that reads encoded batches as fast as they come.
+//! An unthrottled Kafka consumer that does not decode batches.
 //!
-//! It asks as Kafka's own client does: one request in flight, the next one once the last response is there whole, and both limits at
-//! that client's defaults.
+//! Like Kafka's own client, it keeps one fetch in flight, and it uses that client's default size limits.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -22,10 +21,10 @@ const PARTITION_BYTES: i32 = 1 << 20;
 const RESPONSE_BYTES: i32 = 50 << 20;
 /// `fetch.max.wait.ms`.
 const WAIT_MS: i32 = 500;
-/// More than stands around the batches of a partition in a response.
+/// Upper bound on a response's overhead around a partition's batches.
 const AROUND_BYTES: usize = 4 << 10;
 
-/// Reads until there was as much as the load asks for.
+/// Reads until `load.bytes` are received.
 pub(super) fn run(load: &CatchUp<'_>, server: SocketAddr) -> Result<Pass> {
     let partitions = usize::try_from(load.partitions)?;
     let most_bytes = (partitions * PARTITION_BYTES as usize).min(RESPONSE_BYTES as usize);
@@ -38,7 +37,7 @@ pub(super) fn run(load: &CatchUp<'_>, server: SocketAddr) -> Result<Pass> {
         for partition in partitions_of(response)? {
             let offset = offsets.get_mut(usize::try_from(partition.partition_index)?);
             let offset = offset.context("a partition that was not asked for")?;
-            // What was read is in one piece.
+            // Decoded records are always one contiguous piece.
             let pieces = partition.records.unwrap_or_default().0;
             let Some(piece) = pieces.first() else {
                 continue;
@@ -61,7 +60,7 @@ pub(super) fn run(load: &CatchUp<'_>, server: SocketAddr) -> Result<Pass> {
     })
 }
 
-/// Asks for what follows `offsets`, one for each partition.
+/// A fetch request from `offsets`, indexed by partition.
 fn request(topic: &str, offsets: &[i64]) -> FetchRequest {
     let partition = |(partition, fetch_offset): (i32, &i64)| FetchPartition {
         partition,
@@ -83,7 +82,7 @@ fn request(topic: &str, offsets: &[i64]) -> FetchRequest {
     }
 }
 
-/// What was read of the one topic that was asked for.
+/// The partitions of the response's only topic.
 fn partitions_of(response: FetchResponse) -> Result<Vec<PartitionData>> {
     let error = response.error_code;
     ensure!(error == 0, "cannot read: error {error}");
@@ -96,8 +95,8 @@ fn partitions_of(response: FetchResponse) -> Result<Vec<PartitionData>> {
     Ok(partitions)
 }
 
-/// How many bytes the whole batches have, and the offset behind the last one; none where there is no whole batch. Apache Kafka
-/// may cut the last one. Of each batch only the header is looked at.
+/// The total size and end offset of the complete batches, or `None` if there are none. Apache Kafka may truncate the
+/// last batch. Reads only the batch headers.
 fn whole_batches(batches: &[u8]) -> Result<Option<(usize, i64)>> {
     let (mut bytes, mut found) = (0, None);
     while batches.len() >= bytes + HEADER_BYTES {
@@ -123,7 +122,7 @@ mod tests {
         // Both start at offset 0, as a producer sends them.
         assert_eq!(whole_batches(&batches).unwrap(), Some((1_100, 7)));
         assert_eq!(whole_batches(&[]).unwrap(), None);
-        // The second one is cut in its records, then in its header.
+        // Truncate the second batch in its records, then in its header.
         assert_eq!(whole_batches(&batches[..1_000]).unwrap(), Some((200, 1)));
         assert_eq!(whole_batches(&batches[..210]).unwrap(), Some((200, 1)));
     }

@@ -1,5 +1,5 @@
-//! A producer on the Kafka port that sends at a fixed rate whatever the broker does. A batch's latency counts from when it was
-//! *due*: a broker that stalls cannot hide the batches that it kept from being sent (coordinated omission).
+//! An open-loop Kafka producer that sends at a fixed rate. Latency counts from when a batch was *due*, so that a
+//! stalled broker cannot hide the batches that it delayed (coordinated omission).
 
 use std::io::Write;
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -14,18 +14,18 @@ use super::kafka_producer::{check, produce_request};
 use crate::harness::{Latencies, Pass};
 use crate::wire::KafkaConnection;
 
-/// One producer on a connection of its own, which sends a batch to partition 0 of a topic again and again.
+/// A producer with its own connection that repeatedly sends a batch to partition 0 of a topic.
 pub(crate) struct KafkaOpenLoop<'a> {
     pub(crate) topic: &'a str,
     pub(crate) batch: &'a Bytes,
     /// Batches per second.
     pub(crate) rate: f64,
-    /// How many are sent, all together.
+    /// The total number of batches to send.
     pub(crate) batches: u64,
 }
 
 impl KafkaOpenLoop<'_> {
-    /// Sends to `server` and waits for the last answer.
+    /// Runs the load and waits for the last response.
     pub(crate) fn run(&self, server: SocketAddr) -> Result<Pass> {
         let frame = produce_request(self.topic, self.batch)?;
         let mut connection = KafkaConnection::open(server)?;
@@ -35,7 +35,7 @@ impl KafkaOpenLoop<'_> {
             let sending = scope.spawn(|| self.send(&socket, &frame, start));
             let latencies = self.take_answers(&mut connection, start);
             if latencies.is_err() {
-                // The sender may wait for the broker to read on. That it is closed already is fine.
+                // Unblock a sender that is stuck in a write. The socket may already be closed.
                 let _ = socket.shutdown(Shutdown::Both);
             }
             let sent = sending.join().map_err(|_| anyhow!("the sender panicked"))?;

@@ -16,14 +16,14 @@ use super::raw_tcp::WRITE_BYTES;
 use crate::harness::{Latencies, Pass};
 use crate::wire::{KafkaConnection, kafka_frame};
 
-/// What all replicas in sync must have before the broker answers.
+/// `acks=all`: wait for all in-sync replicas.
 const ACKS_ALL: i16 = -1;
 const TIMEOUT_MS: i32 = 30_000;
 
-/// Sends to `server` and waits for the last answer.
+/// Runs the load and waits for the last response.
 pub(super) fn run(load: &Producer<'_>, server: SocketAddr) -> Result<Pass> {
     let frame = produce_request(load.topic, load.batch)?;
-    // Several at a time, as the floor's sender does it; what is in flight meanwhile keeps the broker busy.
+    // Write several requests at once, like the floor's sender. The others in flight keep the broker busy meanwhile.
     let at_a_time = (WRITE_BYTES / frame.len()).clamp(1, load.in_flight.div_ceil(4));
     let frames = frame.repeat(at_a_time);
     let mut connection = KafkaConnection::open(server)?;
@@ -56,7 +56,7 @@ pub(super) fn run(load: &Producer<'_>, server: SocketAddr) -> Result<Pass> {
     })
 }
 
-/// The request that puts a batch into partition 0 of a topic, framed.
+/// A framed request that produces `batch` to partition 0 of a topic.
 pub(super) fn produce_request(topic: &str, batch: &Bytes) -> Result<Vec<u8>> {
     let batch = PartitionProduceData {
         index: 0,
@@ -75,7 +75,7 @@ pub(super) fn produce_request(topic: &str, batch: &Bytes) -> Result<Vec<u8>> {
     })
 }
 
-/// Refuses answers that carry an error, or are to no batch.
+/// Fails if the response contains an error or no partition.
 pub(super) fn check(response: &ProduceResponse) -> Result<()> {
     let topic = response.responses.first();
     let answer = topic.and_then(|topic| topic.partition_responses.first());

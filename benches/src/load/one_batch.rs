@@ -1,4 +1,4 @@
-//! One batch, sent to whoever takes it.
+//! Sends one batch to any broker that accepts it.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -11,11 +11,11 @@ use super::block_on;
 use super::closed_loop::check;
 use crate::wire::Connection;
 
-/// How long one server may take before the next one is asked.
+/// Timeout of one attempt.
 const TRY_FOR: Duration = Duration::from_millis(250);
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// Sends a message, framed already, to one server after the other until one acknowledges it; how long that took.
+/// Sends a framed message to the servers in turn until one acknowledges it. Returns the elapsed time.
 pub(crate) fn acknowledged(
     servers: &[SocketAddr],
     message: &Bytes,

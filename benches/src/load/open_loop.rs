@@ -1,5 +1,5 @@
-//! Producers that send at a fixed rate whatever the server does. A batch's latency counts from when it was *due*, so
-//! that a server which stalls cannot hide the batches that it kept from being sent (coordinated omission).
+//! Open-loop gRPC producers that send at a fixed rate. Latency counts from when a batch was *due*, so that a stalled
+//! server cannot hide the batches that it delayed (coordinated omission).
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -18,39 +18,37 @@ use super::closed_loop::check;
 use crate::harness::{Latencies, Pass};
 use crate::wire::{Connection, Requests, Responses};
 
-/// What one connection's streams do together.
+/// An open-loop load on one gRPC connection.
 pub(crate) struct OpenLoop {
-    /// One stream per element, which sends this message in its turn, framed already.
+    /// Each stream's framed message. The streams send round-robin.
     pub(crate) streams: Vec<Bytes>,
     /// Batches per second over all streams.
     pub(crate) rate: f64,
-    /// Batches sent before any counts.
+    /// The number of unmeasured batches, sent first.
     pub(crate) warm_up: u64,
-    /// Batches that count.
+    /// The number of measured batches.
     pub(crate) measured: u64,
-    /// The size of a batch in bytes.
     pub(crate) batch_bytes: usize,
 }
 
-/// What is on its way on one stream.
 struct Stream<'a> {
     message: &'a Bytes,
-    /// When each batch in flight was due, and whether it counts.
+    /// When each batch in flight was due, and whether it is measured.
     due: Mutex<VecDeque<(Instant, bool)>>,
 }
 
 impl OpenLoop {
-    /// Sends to `server` and waits for the last answer.
+    /// Runs the load and waits for the last response.
     pub(crate) fn run(&self, server: SocketAddr) -> Result<Pass> {
         let (now_due, due) = unbounded_channel();
         thread::scope(|scope| {
-            // A runtime's timers are exact to a millisecond only.
+            // Use a thread, because tokio's timers have only millisecond resolution.
             scope.spawn(|| self.keep_time(now_due));
             block_on(self.drive(server, due))
         })
     }
 
-    /// Says when a batch is due, until all are or nobody listens any more.
+    /// Signals each batch when it is due, until all are or the receiver is dropped.
     fn keep_time(&self, now_due: UnboundedSender<(u64, Instant)>) {
         let start = Instant::now();
         for number in 0..self.warm_up + self.measured {
@@ -97,7 +95,7 @@ impl OpenLoop {
         })
     }
 
-    /// Sends what is due, in turn on each stream. Returns how long it took to send what counts.
+    /// Sends due batches round-robin over the streams. Returns the time spent sending the measured ones.
     async fn send(
         &self,
         mut due: UnboundedReceiver<(u64, Instant)>,
@@ -122,7 +120,7 @@ impl OpenLoop {
     }
 }
 
-/// Takes a stream's answers until it ends.
+/// Reads a stream's responses until it ends.
 async fn read(stream: &Stream<'_>, mut responses: Responses) -> Result<Latencies> {
     let mut latencies = Latencies::default();
     while let Some(response) = responses.next::<ProduceStreamResponse>().await? {

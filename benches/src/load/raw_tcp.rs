@@ -8,10 +8,10 @@ use anyhow::{Result, ensure};
 
 use crate::harness::{Latencies, Pass};
 
-/// As much as is handed to the kernel at a time, in bytes.
+/// Bytes per write system call.
 pub(super) const WRITE_BYTES: usize = 1 << 20;
 
-/// Sends `count` batches one behind the other, and waits until the receiver has written the last one.
+/// Sends `count` consecutive batches and waits until the receiver has written the last one.
 pub(crate) fn send_batches(server: SocketAddr, batch: &[u8], count: u64) -> Result<Pass> {
     let at_a_time = (WRITE_BYTES / batch.len()).max(1) as u64;
     let several = batch.repeat(at_a_time as usize);
@@ -57,7 +57,7 @@ pub(crate) fn receive_all(server: SocketAddr) -> Result<Pass> {
     })
 }
 
-/// Sends a message to an echo and waits for it, again and again.
+/// Measures `count` round trips to an echo server.
 pub(crate) fn raw_ping_pong(server: SocketAddr, message: &[u8], count: u64) -> Result<Pass> {
     let mut connection = TcpStream::connect(server)?;
     connection.set_nodelay(true)?;

@@ -1,4 +1,4 @@
-//! A consumer that reads encoded batches as fast as they come.
+//! An unthrottled gRPC consumer that does not decode batches.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -14,10 +14,10 @@ use super::{CatchUp, block_on};
 use crate::harness::Pass;
 use crate::wire::{Connection, frame};
 
-/// What may be on its way to the consumer, in bytes.
+/// The subscription's flow-control credit.
 const CREDIT_BYTES: i64 = 64 << 20;
 
-/// Reads until there was as much as the load asks for.
+/// Reads until `load.bytes` are received.
 pub(super) fn run(load: &CatchUp<'_>, server: SocketAddr) -> Result<Pass> {
     block_on(read(load, server))
 }

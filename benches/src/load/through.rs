@@ -1,4 +1,4 @@
-//! One batch after the other, from a producer's stream to a subscriber's.
+//! End-to-end latency from a produce stream to a subscription, one batch at a time.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -15,7 +15,7 @@ use super::{batch_of, block_on, produce_frame};
 use crate::harness::{Latencies, Pass};
 use crate::wire::{Connection, frame};
 
-/// How long batches of one record take from being sent to partition 0 of `topic` until a subscriber has them.
+/// Measures the time from sending a one-record batch to partition 0 of `topic` until a subscriber receives it.
 pub(crate) fn through(server: SocketAddr, topic: &str, count: u64) -> Result<Pass> {
     block_on(pass_on(server, topic, count))
 }

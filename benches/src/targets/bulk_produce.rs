@@ -14,11 +14,11 @@ use crate::harness::{
 use crate::load::{Door, Producer, encoded_batch, send_batches};
 
 pub(super) const BATCH_BYTES: usize = 64 << 10;
-/// Half a GiB a pass.
+/// 0.5 GiB per pass.
 pub(super) const BATCHES: u64 = 8 << 10;
 const IN_FLIGHT: usize = 64;
 
-/// What takes its turn behind the doors.
+/// The floor's subject index, after the two ports.
 const FLOOR: usize = 2;
 
 /// P1: the server's CPU seconds per GB, unpinned and with everything on one processor.
@@ -78,7 +78,7 @@ pub(super) fn throughput(setup: &Setup) -> Result<Vec<Figure>> {
     Ok([Door::Grpc, Door::Kafka].map(figure).into())
 }
 
-/// A broker's doors and a floor in turn.
+/// Alternates between the broker's two ports and a floor.
 fn rounds(setup: &Setup, floor: FloorServer) -> Result<Rounds> {
     let scratch = Scratch::new()?;
     let batch = encoded_batch(BATCH_BYTES, 1)?;
@@ -86,7 +86,7 @@ fn rounds(setup: &Setup, floor: FloorServer) -> Result<Rounds> {
     let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
     let passes = Cell::new(0);
     let through = |door| {
-        // A new log each time, as the floor gets a new file.
+        // Use a new log for each pass, as the floor uses a new file.
         let topic = format!("bulk-{}", passes.replace(passes.get() + 1));
         broker.create_topic(&topic, 1, Durability::PageCache)?;
         let load = Producer {

@@ -15,7 +15,7 @@ use crate::floor::FloorServer;
 use crate::harness::{Bound, Figure, OneProcessor, Pass, Rounds, Scratch, Subject, alternate};
 use crate::load::{CatchUp, Door, Producer, encoded_batch, receive_all};
 
-/// What takes its turn behind the doors.
+/// The floors' subject indexes, after the two ports.
 const SEND_FILE: usize = 2;
 const TONIC_STREAM: usize = 3;
 
@@ -105,7 +105,7 @@ fn over(rounds: &Rounds, how: &str, door: Door, floor: usize, bound: f64) -> Fig
     }
 }
 
-/// What the floors send: as many bytes as the broker does.
+/// Writes the file that the floors send, with as many bytes as the broker sends.
 pub(super) fn write_file(directory: &Path, batch: &Bytes) -> Result<PathBuf> {
     let path = directory.join("batches");
     let mut file = File::create(&path)?;

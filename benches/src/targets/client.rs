@@ -1,4 +1,4 @@
-//! The Rust client beside the bare API: records in and out, and from one end to the other.
+//! The Rust client against the bare gRPC API: produce rate, consume rate and end-to-end latency.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -14,10 +14,10 @@ use crate::broker::{Broker, Durability};
 use crate::harness::{Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, alternate};
 use crate::load::{CatchUp, ClosedLoop, Door, Until, batch_of, block_on, produce_frame, through};
 
-/// Records of a pass, and the bytes of each one's value.
+/// Records per pass.
 const RECORDS: u64 = 400_000;
 const VALUE_BYTES: usize = 100;
-/// Records in each batch of the bare API's.
+/// Records per batch on the bare API.
 const BATCH_RECORDS: u64 = 1_000;
 const ROUND_TRIPS: u64 = 1_000;
 
@@ -25,7 +25,6 @@ const IN: &str = "records-in";
 const OUT: &str = "records-out";
 const THROUGH: &str = "records-through";
 
-/// Records per second produced and consumed, and the time from one end to the other.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let scratch = Scratch::new()?;
     let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
@@ -122,7 +121,7 @@ fn over(
     }
 }
 
-/// A pass that counted batches, counting their records.
+/// Converts a pass's batch count to a record count.
 fn as_records(pass: Pass) -> Pass {
     Pass {
         batches: pass.batches * BATCH_RECORDS,
@@ -176,7 +175,7 @@ async fn pass_through(server: SocketAddr) -> Result<Pass> {
     let topic = TopicName::new(THROUGH)?;
     let producer = Producer::open(&client, ProducerSettings::default());
     let record = OutgoingRecord::new(topic).value(vec![b'x'; VALUE_BYTES]);
-    // The first one finds out where to go.
+    // The first send discovers the leader.
     let written = producer.send(record.clone()).await?.await?;
     let next = written.offset.context("it was acknowledged")?.next();
     let mut consumer = Consumer::assign(

@@ -1,4 +1,4 @@
-//! P15: produce at a fixed rate while the broker seals, deletes or reads large files, against the same left in peace.
+//! P15: produce at a fixed rate while the broker seals, deletes or reads large files, against an undisturbed run.
 
 use std::fs::File;
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -18,28 +18,27 @@ use crate::load::{Door, KafkaOpenLoop, Producer, encoded_batch};
 /// 100 MB/s, for 12 s.
 const BATCHES_PER_SECOND: f64 = 100e6 / BATCH_BYTES as f64;
 const BATCHES: u64 = (12.0 * BATCHES_PER_SECOND) as u64;
-/// When the disturbance begins.
+/// Delay before the disturbance begins.
 const PEACE: Duration = Duration::from_secs(2);
-/// Between one topic that is created meanwhile and the next.
+/// Interval between topic creations during the pass.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// No segment grows as large within a pass.
+/// No segment reaches this size within a pass.
 const NEVER_SEALED: &str = "2147483647";
-/// Three a second.
+/// Seals three segments per second.
 const OFTEN_SEALED: &str = "33554432";
-/// The default, for what was there before.
+/// The default segment size, used for prefilled data.
 const SEALED: &str = "134217728";
 
-/// The topic that is produced to, and another one.
 const BUSY: &str = "busy";
 const OTHER: &str = "other";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Disturbance {
     None,
-    /// Segments are sealed while they are written to.
+    /// The busy partition seals segments frequently.
     Sealing,
-    /// Retention takes what the same partition held before.
+    /// Retention deletes the busy partition's prefilled data.
     Retention,
     /// Another topic is deleted.
     Deletion,
@@ -47,7 +46,7 @@ enum Disturbance {
     Scrubbing,
 }
 
-/// The disturbances in their order, with what a figure calls them.
+/// The disturbances in subject order, with their labels.
 const ALL: [(Disturbance, &str); 5] = [
     (Disturbance::None, "undisturbed"),
     (Disturbance::Sealing, "32 MiB segments are sealed"),
@@ -111,7 +110,7 @@ fn figure(
     }
 }
 
-/// On a broker of its own: what was produced, and the topics that were created meanwhile.
+/// Runs on a new broker. Returns the passes for producing and for concurrent topic creation.
 fn pass(setup: &Setup, disturbance: Disturbance, batch: &Bytes) -> Result<[Pass; 2]> {
     let scratch = Scratch::new()?;
     let mut flags = loopback_listeners();
@@ -153,13 +152,13 @@ fn pass(setup: &Setup, disturbance: Disturbance, batch: &Bytes) -> Result<[Pass;
     })
 }
 
-/// Creates the topics, and fills the one that the disturbance is about.
+/// Creates the topics and prefills the one that the disturbance needs.
 fn prepare(broker: &Broker, disturbance: Disturbance, gigabytes: f64, batch: &Bytes) -> Result<()> {
     let (filled, gigabytes) = match disturbance {
         Disturbance::None | Disturbance::Sealing => (None, 0.0),
         Disturbance::Retention => (Some(BUSY), gigabytes),
         Disturbance::Deletion => (Some(OTHER), gigabytes),
-        // More than is read in the time.
+        // More than the scrubber reads during a pass.
         Disturbance::Scrubbing => (Some(OTHER), 1.0),
     };
     for topic in [BUSY, OTHER] {
@@ -191,7 +190,7 @@ impl Disturbance {
         }
     }
 
-    /// What happens in the background happens soon.
+    /// Flags that make the background work start promptly.
     fn settings(self) -> [&'static str; 2] {
         match self {
             Self::Scrubbing => ["--scrub-interval", "10ms"],
@@ -201,7 +200,7 @@ impl Disturbance {
 
     fn begin(self, broker: &Broker) -> Result<()> {
         match self {
-            // They began with the broker.
+            // These are active from the broker's start.
             Self::None | Self::Sealing | Self::Scrubbing => Ok(()),
             Self::Retention => set(broker, BUSY, "retention.bytes", "1"),
             Self::Deletion => with_topics(broker.address(), async |mut topics| {

@@ -1,4 +1,4 @@
-//! P11: the leader is killed; how long until the next batch is acknowledged.
+//! P11: time from killing the leader to the next acknowledged batch.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,6 @@ use crate::cluster::Cluster;
 use crate::harness::{Bound, Figure, Latencies, Scratch, Spread};
 use crate::load::{acknowledged, encoded_batch, produce_frame};
 
-/// Kills for each round that is asked for.
 const KILLS_PER_ROUND: usize = 3;
 /// The broker's default `election_timeout`.
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(600);
@@ -19,7 +18,7 @@ const GIVEN_UP_AFTER: Duration = Duration::from_secs(30);
 
 const TOPIC: &str = "failover";
 
-/// P11: the median over the election timeout, and the p99.
+/// P11: the median as a multiple of the election timeout, and the p99.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let scratch = Scratch::new()?;
     let message = produce_frame(TOPIC, 0, encoded_batch(BATCH_BYTES, 1)?)?;
@@ -27,7 +26,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     cluster.create_topic(TOPIC, 1, Durability::Fsync)?;
     let (mut taken, mut latencies) = (Vec::new(), Latencies::default());
     for kill in 0..setup.rounds * KILLS_PER_ROUND {
-        // It leads and is heard.
+        // Make sure that a leader is serving before the kill.
         acknowledged(&cluster.addresses(), &message, GIVEN_UP_AFTER)?;
         let leader = cluster.leaders(TOPIC)?.first().copied().unwrap_or(0);
         let killed = Instant::now();

@@ -1,4 +1,4 @@
-//! The floors alone: what this machine can do, and how far apart two equal things are measured on it.
+//! The floors alone: this machine's limits and its measurement noise.
 
 use anyhow::Result;
 

@@ -1,4 +1,4 @@
-//! Consumer groups: commits, and how soon many members share many partitions.
+//! Consumer groups: commit rate, and rebalance time with many members and partitions.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -19,7 +19,7 @@ use crate::broker::{Broker, Durability};
 use crate::harness::{Bound, Figure, Latencies, Pass, Scratch, Spread, Subject, alternate};
 use crate::load::block_on;
 
-/// How many commit at the same time, each for its own group, and how often.
+/// Concurrent committers, each with its own group.
 const COMMITTERS: usize = 256;
 const COMMITS: u64 = 40;
 
@@ -30,7 +30,6 @@ const SETTLED_WITHIN: Duration = Duration::from_secs(60);
 
 type Api = GroupClient<Channel>;
 
-/// Durable commits per second; the time until everybody has its share.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let scratch = Scratch::new()?;
     let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
@@ -88,7 +87,7 @@ fn figure(what: &str, values: Spread, unit: &'static str) -> Figure {
     }
 }
 
-/// Some connections, for many to share.
+/// Opens a pool of connections for the callers to share.
 async fn connect(server: SocketAddr) -> Result<Vec<Api>> {
     let endpoint = Endpoint::from_shared(format!("http://{server}"))?;
     let connections = (0..8).map(|_| endpoint.connect());
@@ -132,10 +131,10 @@ async fn commit(mut api: Api, group: String) -> Result<Latencies> {
     Ok(latencies)
 }
 
-/// What each member has, by its number; `None` once it has left.
+/// The number of partitions assigned to each member.
 type Shares = watch::Sender<Vec<Option<usize>>>;
 
-/// The milliseconds until everybody has its share: when all join, when one more does, when one leaves.
+/// Milliseconds until the assignment is even: after all members join, after one more joins, and after one leaves.
 async fn rebalance(server: SocketAddr, round: usize) -> Result<[f64; 3]> {
     let (apis, group) = (connect(server).await?, format!("sharers-{round}"));
     let shares = watch::Sender::new(vec![Some(0); MEMBERS]);
@@ -178,7 +177,7 @@ fn name(number: usize) -> String {
     format!("member-{number}")
 }
 
-/// Waits until every partition is assigned, as evenly as may be.
+/// Waits until all partitions are assigned as evenly as possible.
 async fn settled(shares: &Shares, began: Instant) -> Result<f64> {
     let is_even = |shares: &Vec<Option<usize>>| {
         let counts: Vec<usize> = shares.iter().flatten().copied().collect();
@@ -198,7 +197,7 @@ async fn settled(shares: &Shares, began: Instant) -> Result<f64> {
     Ok(began.elapsed().as_secs_f64() * 1e3)
 }
 
-/// Does as it is told, at once.
+/// A group member that accepts each assignment immediately.
 async fn take_part(mut api: Api, group: String, number: usize, shares: Shares) -> Result<()> {
     let member = name(number);
     let request = JoinGroupRequest {

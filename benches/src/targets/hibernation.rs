@@ -1,4 +1,5 @@
-//! Thousands of idle partitions of three replicas on three brokers: what they cost, and how long waking, elections and a start take.
+//! Thousands of idle partitions of three replicas on three brokers: resource use, and the duration of wake-up,
+//! elections and restart.
 
 use std::net::SocketAddr;
 use std::thread;
@@ -17,21 +18,21 @@ use crate::load::encoded_batch;
 
 const TOPIC: &str = "idle";
 const PARTITIONS: usize = 10_000;
-/// How long the brokers are left alone: three times the default of `hibernate_after`.
+/// Idle time before measuring: three times the default `hibernate_after`.
 const SETTLES: Duration = Duration::from_secs(15);
 const WATCHED: Duration = Duration::from_secs(5);
-/// How many partitions are woken, one after the other.
+/// The number of partitions woken, one at a time.
 const WOKEN: usize = 100;
 const ELECTED_WITHIN: Duration = Duration::from_secs(120);
 
-/// What a broker uses on average.
+/// Average resource use per broker.
 struct Usage {
     anonymous_mebibytes: f64,
     /// CPU seconds per second.
     cpu: f64,
 }
 
-/// One life of a cluster.
+/// Takes all measurements on one cluster, in sequence.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let partitions = setup.partitions.unwrap_or(PARTITIONS);
     let mut figures = Vec::new();
@@ -124,7 +125,7 @@ fn usage(cluster: &Cluster) -> Result<Usage> {
     })
 }
 
-/// Writes a batch to one partition after the other; the milliseconds that each took.
+/// Writes a batch to each partition in turn. Returns the latencies in milliseconds.
 fn write_each(leader: SocketAddr, partitions: &[i32]) -> Result<Spread> {
     connected(leader, async |channel| {
         let (mut producer, mut taken) = (ProducerClient::new(channel), Vec::new());

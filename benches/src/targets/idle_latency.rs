@@ -11,12 +11,12 @@ use crate::load::{Door, Producer, encoded_batch, raw_ping_pong};
 
 const ROUND_TRIPS: u64 = 4_000;
 
-/// What takes its turn behind the doors.
+/// The floors' subject indexes, after the two ports.
 const TONIC_ECHO: usize = 2;
 const RAW_ECHO: usize = 3;
 
-/// P6: the median latency over that of an echo: tonic's on the gRPC port, one over plain TCP on the Kafka port. For
-/// comparison stands there what gRPC takes over plain TCP.
+/// P6: the median latency in excess of an echo's: tonic's for the gRPC port, plain TCP for the Kafka port. gRPC against
+/// plain TCP is shown for comparison.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let unpinned = rounds(setup)?;
     let pinned = {
@@ -77,8 +77,8 @@ fn rounds(setup: &Setup) -> Result<Rounds> {
         batches: ROUND_TRIPS,
     };
     let through = |door| broker.measure_at(door, |address| load.run(door, address));
-    // Connections go to the broker's cores in turn. Creating the topic took one on the gRPC port: with one here, too, both
-    // doors lead to the same core in each round.
+    // The broker assigns connections to cores round-robin. Creating the topic used one gRPC connection, so use one
+    // Kafka connection too: both ports then reach the same core in each round.
     let first = Producer { batches: 1, ..load };
     broker.measure_at(Door::Kafka, |address| first.run(Door::Kafka, address))?;
     alternate(

@@ -1,8 +1,8 @@
-//! P3: how many instructions the broker spends on a batch of 655 records, against a batch of one record of the same
-//! size, on the gRPC and on the Kafka port. A count, not a time: noise does not touch it.
+//! P3: the broker's instructions per batch of 655 records, against a one-record batch of the same size, on both ports.
+//! Unlike a time, the count is insensitive to noise.
 //!
-//! The broker runs under a counter from start to end, once with few batches and once with many; the difference is
-//! what the batches cost.
+//! The broker runs under a counter from start to exit, once with few batches and once with many. The difference is the
+//! cost of the batches.
 
 use std::fs;
 use std::path::Path;
@@ -17,12 +17,11 @@ use crate::harness::{Bound, Figure, Scratch, Spread};
 use crate::load::{Door, Producer, batch_of, encoded_batch};
 
 const RECORDS: usize = 655;
-/// What a record takes: its value and 5 to 7 bytes around it.
+/// Each record adds 5 to 7 bytes of overhead to its value.
 const RECORD_VALUE_BYTES: usize = 93;
 const FEW: u64 = 200;
 const MANY: u64 = 1_200;
 
-/// P3.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let counter = Counter::find();
     let scratch = Scratch::new()?;
@@ -59,14 +58,13 @@ fn figure(counter: Counter, door: Door, batch_bytes: usize, many: f64, one: f64)
     }
 }
 
-/// What counts.
 #[derive(Clone, Copy)]
 enum Counter {
-    /// The processor's own counter.
+    /// The hardware counter.
     Perf,
-    /// A simulated processor; all threads take turns on it.
+    /// A simulated processor that serializes all threads.
     Callgrind,
-    /// Neither: CPU nanoseconds, which are noisy.
+    /// The fallback: CPU nanoseconds, which are noisy.
     CpuTime,
 }
 
@@ -108,7 +106,7 @@ impl Counter {
         }
     }
 
-    /// Starts a broker, has it take `batches` batches, stops it: what all of it cost.
+    /// The total count for starting a broker, producing `batches` batches and stopping it.
     fn count(
         self,
         setup: &Setup,
@@ -160,7 +158,7 @@ impl Counter {
     }
 }
 
-/// The digits at the start of a line.
+/// Parses the digits at the start of a line.
 fn first_number(line: Option<&str>) -> Option<f64> {
     let line = line?;
     let digits = line.find(|c: char| !c.is_ascii_digit());

@@ -1,7 +1,7 @@
-//! P13 and P14: the same loads, from the same client over Kafka's protocol, on this broker and on Apache Kafka.
+//! P13 and P14: the same loads from the same Kafka-protocol client, on Strandline and on Apache Kafka.
 //!
-//! The brokers take turns, one alone on the machine at a time. Each turn is a whole life, warmed up first: what a JVM compiles
-//! differs from one start to the next.
+//! Only one broker runs at a time. Each turn starts a new process and warms it up, because the JVM's compiled code
+//! differs between starts.
 
 mod life;
 pub(super) mod profile;
@@ -18,12 +18,11 @@ use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, take_turns};
 use life::{Batches, Contender, Load};
 use rows::{Metric, ROWS, SINK_ROW};
 
-/// The subjects by number; behind them comes the bare sink.
+/// Subject indexes. The bare sink comes last.
 const STRAND: usize = 0;
 const KAFKA: usize = 1;
 const BEFORE: usize = 2;
 
-/// P13 and P14.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let kafka = ApacheKafka::find(&setup.kafka_version)?;
     let batches = Batches::new()?;
@@ -67,7 +66,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// How the figures were taken, for those who read them.
+/// Describes the method for the report.
 pub(super) fn method(setup: &Setup) -> Result<String> {
     let (kafka, rounds) = (ApacheKafka::find(&setup.kafka_version)?, setup.rounds);
     Ok(format!(
@@ -78,14 +77,14 @@ pub(super) fn method(setup: &Setup) -> Result<String> {
     ))
 }
 
-/// What a small batch costs that comes alone, with no broker around it.
+/// The cost of isolated small batches on the bare sink.
 fn sunk_alone(batches: &Batches) -> Result<Pass> {
     let scratch = Scratch::new()?;
     let (process, address) = FloorServer::Sink.start(scratch.path())?;
     process.measure(|| Load::Alone.run(address, batches))
 }
 
-/// This broker's figure, and its ratio to that of another subject.
+/// Strandline's figure and its ratio to another subject's.
 fn against(
     rounds: &Rounds,
     load: Load,

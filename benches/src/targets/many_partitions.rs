@@ -8,9 +8,9 @@ use crate::broker::{Broker, Durability};
 use crate::harness::{Bound, Figure, Pass, Scratch, Subject, alternate};
 use crate::load::{ClosedLoop, OpenLoop, Until, encoded_batch, produce_frame};
 
-/// Partitions, and streams in either case.
+/// The number of partitions, and of streams in both cases.
 const PARTITIONS: i32 = 64;
-/// How long batches are sent that count, in seconds.
+/// Duration of the measured phase.
 const SECONDS: f64 = 2.0;
 
 /// P5: the p99 from when a batch was due.
@@ -20,7 +20,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
     broker.create_topic("many", PARTITIONS, Durability::Fsync)?;
     broker.create_topic("one", 1, Durability::Fsync)?;
-    // As many streams either way: the answers of one stream come in order, and would wait for each other.
+    // Use the same number of streams in both cases: responses on one stream are ordered and would delay each other.
     let many = (0..PARTITIONS)
         .map(|partition| produce_frame("many", partition, batch.clone()))
         .collect::<Result<Vec<_>>>()?;

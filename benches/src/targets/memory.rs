@@ -10,13 +10,13 @@ use crate::broker::{Broker, Durability};
 use crate::harness::{Bound, Figure, Resident, Scratch, Spread};
 
 const STARTS: usize = 3;
-/// How long a broker was left alone when it counts as at rest.
+/// Idle time before a broker counts as at rest.
 const AT_REST: Duration = Duration::from_secs(2);
 
 /// Partitions of one replica each.
 const PARTITIONS: i32 = 2_000;
 
-/// P9: `VmRSS`; of partitions anonymous memory alone, for they share the program's file.
+/// P9: `VmRSS` of the empty broker. For partitions only anonymous memory counts, because they share the executable.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let scratch = Scratch::new()?;
     let (mut all, mut anonymous) = (Vec::new(), Vec::new());
@@ -57,7 +57,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     Ok(vec![empty, resting])
 }
 
-/// What each of many partitions adds to a broker that has `empty_mebibytes` without them.
+/// Memory per partition in KiB, above the `empty_mebibytes` of an empty broker.
 fn resting_kibibytes(setup: &Setup, empty_mebibytes: f64) -> Result<f64> {
     let scratch = Scratch::new()?;
     let data = scratch.path().join("data");

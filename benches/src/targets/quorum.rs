@@ -12,7 +12,7 @@ use crate::floor::{FloorServer, group_commit};
 use crate::harness::{Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, alternate};
 use crate::load::{ClosedLoop, Until, encoded_batch, produce_frame, raw_ping_pong};
 
-/// Batches of one in flight, and of 64.
+/// Batches per pass with one in flight (`ALONE`) and with 64 (`TOGETHER`).
 const ALONE: u64 = 400;
 const TOGETHER: u64 = 6_000;
 const IN_FLIGHT: usize = 64;
@@ -63,7 +63,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     Ok(vec![latency(&rounds), against_one(&rounds), cpu(&rounds)])
 }
 
-/// A pass of which only a latency is known, in microseconds.
+/// A pass with only one latency sample.
 fn one_latency(microseconds: f64) -> Pass {
     let mut latencies = Latencies::default();
     latencies.record(Duration::from_secs_f64(microseconds / 1e6));

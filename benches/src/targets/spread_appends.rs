@@ -12,12 +12,12 @@ use crate::broker::{Broker, Durability};
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, SlowDisk, Spread, Subject, take_turns};
 use crate::load::{OpenLoop, encoded_batch, produce_frame};
 
-/// Batches a second, unless the user says otherwise.
+/// The default batches per second.
 const RATE: f64 = 5_000.0;
 const SECONDS: f64 = 4.0;
 const SYNC_TAKES: Duration = Duration::from_millis(2);
 
-/// A pass, and how many syncs a second it took.
+/// A pass and its syncs per second.
 type Synced = (Pass, f64);
 
 /// P16: the p99 from when a batch was due, syncs and CPU.
@@ -40,7 +40,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         let syncs = (disk.syncs()? - before) as f64 / began.elapsed().as_secs_f64();
         Ok((pass, syncs))
     };
-    // Every partition's first append does more than the others.
+    // Warm up: a partition's first append does extra work.
     pass(&many)?;
     let subjects = vec![
         Subject::new("1,000 partitions", || pass(&many)),
@@ -76,7 +76,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     ])
 }
 
-/// A figure that has a bound of its own, whatever one partition takes.
+/// A figure with an absolute bound, independent of the one-partition result.
 fn alone(what: &str, unit: &'static str, (many, one): (Spread, Spread), bound: f64) -> Figure {
     Figure {
         target: "P16",
@@ -92,7 +92,7 @@ fn alone(what: &str, unit: &'static str, (many, one): (Spread, Spread), bound: f
     }
 }
 
-/// As many streams either way: the answers of one stream come in order, and would wait for each other.
+/// Uses the same number of streams in both cases: responses on one stream are ordered and would delay each other.
 fn load(topic: &str, partitions: usize, batch: &Bytes, rate: f64) -> Result<OpenLoop> {
     let stream = |number| produce_frame(topic, (number % partitions) as i32, batch.clone());
     Ok(OpenLoop {

@@ -1,4 +1,4 @@
-//! P17: 1,000 partitions are read from their starts to their ends, against one partition with the same bytes.
+//! P17: reads 1,000 partitions from start to end, against one partition with the same bytes.
 
 use anyhow::Result;
 use bytes::Bytes;

@@ -13,13 +13,12 @@ use crate::floor::FloorServer;
 use crate::harness::{Bound, Figure, Pass, Scratch, Spread, Subject, alternate};
 use crate::load::{ClosedLoop, Until, encoded_batch, produce_frame};
 
-/// What is in the log when the broker is killed: all in its last segment, so that all of it may be scanned.
+/// Batches in the log at the kill. All are in the last segment, so recovery may scan them all.
 const TAIL_BATCHES: u64 = 1_500;
-/// What the scan of a tail may add, in bytes per second.
+/// The scan rate that the target assumes, in bytes per second.
 const SCAN_RATE: f64 = 5e9;
 const KILLS: usize = 5;
 
-/// P10, both halves.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     Ok(vec![first_start(setup)?, after_kill(setup)?])
 }
@@ -106,7 +105,7 @@ fn after_kill(setup: &Setup) -> Result<Figure> {
     })
 }
 
-/// Starts a broker and has it acknowledge one batch: how long that took together.
+/// Measures the time to start a broker and get one batch acknowledged.
 fn start_and_acknowledge(
     setup: &Setup,
     data: &std::path::Path,

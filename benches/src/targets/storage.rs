@@ -1,4 +1,4 @@
-//! The storage alone, in this process, against the bare system calls: what a broker cannot be better than.
+//! The storage layer in this process, against bare system calls: an upper bound on a broker's performance.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -22,7 +22,6 @@ use crate::floor::group_commit;
 use crate::harness::{Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, alternate};
 use crate::load::encoded_batch;
 
-/// What one read asks for, in bytes.
 const READ_BYTES: usize = 1 << 20;
 
 /// Append, durable append, read, validation; each against its floor.
@@ -192,7 +191,7 @@ fn figure(rounds: &Rounds, what: &str, floor_is: &'static str, (unit, of): Unit)
     }
 }
 
-/// How long `BATCHES` batches of 64 KiB take.
+/// Times `work`, which must process `BATCHES` batches of 64 KiB.
 fn timed(work: impl FnOnce() -> Result<()>) -> Result<Pass> {
     let start = Instant::now();
     work()?;

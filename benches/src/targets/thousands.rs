@@ -20,7 +20,7 @@ const WARM_UP: Duration = Duration::from_millis(500);
 const MEASURED: Duration = Duration::from_secs(3);
 const TRIES: usize = 5;
 
-/// P12: batches per second with as many in flight, on one stream to each broker.
+/// P12: batches per second, with the same number in flight in both cases and one stream to each broker.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let many = setup.partitions.unwrap_or(MANY);
     let scratch = Scratch::new()?;
@@ -59,7 +59,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     }])
 }
 
-/// One pass, begun anew where it was refused: a leader may change when load and brokers fill the same machine.
+/// Runs one pass and retries on failure: leadership can move when the load and the brokers saturate one machine.
 fn pass(cluster: &Cluster, topic: &str, batch: &Bytes) -> Result<Pass> {
     let mut tries_left = TRIES;
     loop {
@@ -73,7 +73,7 @@ fn pass(cluster: &Cluster, topic: &str, batch: &Bytes) -> Result<Pass> {
     }
 }
 
-/// What goes to each broker, in turn: the partitions that it leads.
+/// For each broker, one message per partition that it leads.
 struct Load(Vec<Vec<Bytes>>);
 
 impl Load {
@@ -85,7 +85,7 @@ impl Load {
         Ok(Self(messages))
     }
 
-    /// Sends to all brokers at the same time, and adds up.
+    /// Sends to all brokers concurrently and sums the results.
     fn run(&self, cluster: &Cluster) -> Result<Pass> {
         let led = self.0.iter().enumerate();
         let led = led.filter(|(_, messages)| !messages.is_empty());

@@ -15,7 +15,7 @@ use super::message::Received;
 const WINDOW_BYTES: u32 = 16 << 20;
 const FRAME_BYTES: u32 = 1 << 20;
 
-/// A connection. Its work is done by a task of the runtime that opened it.
+/// An HTTP/2 connection, driven by a task on the runtime that opened it.
 #[derive(Clone)]
 pub(crate) struct Connection {
     requests: SendRequest<Bytes>,
@@ -64,12 +64,12 @@ impl Connection {
 pub(crate) struct Requests(SendStream<Bytes>);
 
 impl Requests {
-    /// Sends one message, framed already. What the peer has no window for yet waits in memory: the caller bounds it.
+    /// Sends one framed message. Data beyond the peer's window is buffered in memory; the caller must bound it.
     pub(crate) fn send(&mut self, framed: Bytes) -> Result<()> {
         Ok(self.0.send_data(framed, false)?)
     }
 
-    /// Says that no more will come.
+    /// Half-closes the call.
     pub(crate) fn finish(&mut self) -> Result<()> {
         Ok(self.0.send_data(Bytes::new(), true)?)
     }
@@ -87,7 +87,7 @@ enum State {
 }
 
 impl Responses {
-    /// The next message; none once the server has ended the call well.
+    /// The next message, or `None` once the call has ended successfully.
     pub(crate) async fn next<M: Message + Default>(&mut self) -> Result<Option<M>> {
         loop {
             if let Some(message) = self.received.next()? {

@@ -1,5 +1,5 @@
-//! One connection to a Kafka port. It blocks, as the floors' clients do: for one connection a runtime would only add its own
-//! work.
+//! A blocking connection to a Kafka port, like the floors' clients. For one connection, an async runtime would only add
+//! overhead.
 
 use std::io::Write;
 use std::mem;
@@ -11,22 +11,22 @@ use bytes::Bytes;
 use kafka_wire::{Api, Reader, Request, Wire, request_frame};
 use rustix::buffer::spare_capacity;
 
-/// Of Produce and of Fetch the last version that names topics by their names: later ones need their ids.
+/// The last Produce and Fetch version that identifies topics by name instead of by id.
 const LAST_WITH_NAMES: i16 = 12;
 
-/// All requests have the same: a frame can be sent again, and responses come in the order of the requests.
+/// Shared by all requests, so that a frame can be reused. Responses arrive in request order.
 const CORRELATION_ID: i32 = 1;
 
-/// How long a response may take: far longer than any broker does that is well.
+/// Far longer than a healthy broker takes to respond.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
 
-/// Room for responses that carry no records, several at a time.
+/// Buffer size for several responses without records.
 const SMALL_RESPONSES_BYTES: usize = 4 << 10;
 
-/// The length before a frame, which does not count itself.
+/// Size of a frame's length prefix. The length excludes the prefix.
 const LENGTH_BYTES: usize = 4;
 
-/// A request as it goes over the wire.
+/// Encodes and frames a request.
 pub(crate) fn kafka_frame<R: Request>(request: &R) -> Result<Vec<u8>> {
     Ok(request_frame(request, version(R::API), CORRELATION_ID, "benches")?.concat())
 }
@@ -35,11 +35,10 @@ fn version(api: Api) -> i16 {
     LAST_WITH_NAMES.min(*api.versions().end())
 }
 
-/// A connection.
 pub(crate) struct KafkaConnection {
     socket: TcpStream,
     received: Vec<u8>,
-    /// For how many bytes there is room whenever something is read.
+    /// Spare capacity reserved before each read, in bytes.
     room: usize,
 }
 
@@ -49,7 +48,7 @@ impl KafkaConnection {
         Self::open_for(server, SMALL_RESPONSES_BYTES)
     }
 
-    /// Connects. A response of at most `response_bytes` bytes is never moved to a larger place while it comes.
+    /// Connects. Receiving a response of up to `response_bytes` never reallocates the buffer.
     pub(crate) fn open_for(server: SocketAddr, response_bytes: usize) -> Result<Self> {
         let socket = TcpStream::connect(server).context("connecting")?;
         socket.set_nodelay(true)?;
@@ -61,7 +60,7 @@ impl KafkaConnection {
         })
     }
 
-    /// Sends requests, framed already, one behind the other.
+    /// Sends consecutive framed requests.
     pub(crate) fn send(&mut self, frames: &[u8]) -> Result<()> {
         Ok(self.socket.write_all(frames)?)
     }
@@ -78,7 +77,7 @@ impl KafkaConnection {
         response.context("no response")
     }
 
-    /// Waits for a response, and returns all that have come by then. They must be to requests of one kind.
+    /// Waits for a response and returns all that have been received. All must be responses to `R`.
     pub(crate) fn responses<R: Request>(&mut self) -> Result<Vec<R::Response>> {
         let mut responses = Vec::new();
         loop {
@@ -106,7 +105,7 @@ fn read<R: Request>(frame: Bytes) -> Result<R::Response> {
     Ok(response)
 }
 
-/// Takes the first frame, without its length, if it is there whole. One that nothing follows is not copied.
+/// Takes the first frame, without its length prefix, if it is complete. Does not copy it if no bytes follow.
 fn next_frame(received: &mut Vec<u8>) -> Option<Bytes> {
     let length = u32::from_be_bytes(*received.first_chunk::<LENGTH_BYTES>()?);
     let whole = LENGTH_BYTES + length as usize;

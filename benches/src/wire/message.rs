@@ -7,7 +7,7 @@ use prost::Message;
 
 const PREFIX_BYTES: usize = 5;
 
-/// A message as it goes over the wire.
+/// Encodes and frames a message.
 pub(crate) fn frame(message: &impl Message) -> Result<Bytes> {
     let length = message.encoded_len();
     let mut bytes = BytesMut::with_capacity(PREFIX_BYTES + length);
@@ -17,7 +17,7 @@ pub(crate) fn frame(message: &impl Message) -> Result<Bytes> {
     Ok(bytes.freeze())
 }
 
-/// Received bytes, from which messages are cut.
+/// A receive buffer that is split into messages.
 #[derive(Default)]
 pub(super) struct Received(BytesMut);
 
@@ -30,7 +30,7 @@ impl Received {
         self.0.is_empty()
     }
 
-    /// The next message, if it is there whole.
+    /// The next message, if it is complete.
     pub(super) fn next<M: Message + Default>(&mut self) -> Result<Option<M>> {
         let Some(mut prefix) = self.0.get(..PREFIX_BYTES) else {
             return Ok(None);

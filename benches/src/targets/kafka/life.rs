@@ -1,4 +1,4 @@
-//! One life of a broker: it starts on an empty directory, is warmed up, and takes one load after the other.
+//! One broker run: start on an empty directory, warm up, then run each load in turn.
 
 use std::fs::File;
 use std::net::SocketAddr;
@@ -25,39 +25,39 @@ const BULK_BATCHES: u64 = 32 << 10;
 const LARGE_PER_SECOND: f64 = 100e6 / LARGE_BYTES as f64;
 const LARGE_AT_RATE: u64 = (20.0 * LARGE_PER_SECOND) as u64;
 const SMALL_BATCHES: u64 = 50_000;
-/// Few enough that each has been answered before the next one is due, at any of the brokers; for 5 s.
+/// Low enough that every broker responds before the next batch is due. The load lasts 5 s.
 const ALONE_PER_SECOND: f64 = 2_000.0;
 const ALONE_BATCHES: u64 = 10_000;
 pub(super) const IN_FLIGHT: usize = 64;
 const CLIENTS_WARM_UP: Duration = Duration::from_secs(1);
 const CLIENTS_MEASURED: Duration = Duration::from_secs(5);
 
-/// The same at every broker: Kafka's default. With smaller ones it is slower.
+/// Kafka's default, used for every broker. Kafka is slower with smaller segments.
 const SEGMENT_BYTES: &str = "1073741824";
 
-/// A broker's program.
+/// A broker to benchmark.
 #[derive(Clone, Copy)]
 pub(super) enum Contender<'a> {
     Strand(&'a Path),
     ApacheKafka(&'a ApacheKafka),
 }
 
-/// A load. The first number of its passes is that of the load.
+/// A workload. Its discriminant is the index of its pass in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Load {
     /// Batches of 64 KiB, 64 in flight on one connection.
     Bulk,
     /// Batches of 64 KiB at 100 MB/s.
     AtRate,
-    /// The first one's batches are read from the start.
+    /// Reads the batches of `Bulk` from the beginning.
     CatchUp,
     /// Batches of 1 KiB, 64 in flight on one connection.
     Small,
     /// Batches of 1 KiB from 64 clients with one in flight each.
     Clients,
-    /// The same, on disk before they are acknowledged.
+    /// Like `Clients`, synced to disk before the acknowledgement.
     Durable,
-    /// Batches of 1 KiB, each of them alone.
+    /// Batches of 1 KiB, at a rate so low that they never overlap.
     Alone,
 }
 
@@ -83,7 +83,7 @@ impl Load {
         }
     }
 
-    /// Sends it to a broker, or to what stands for one.
+    /// Runs the load against a broker or the bare sink.
     pub(super) fn run(self, server: SocketAddr, batches: &Batches) -> Result<Pass> {
         let topic = self.topic();
         let (large, small) = (&batches.large, &batches.small);
@@ -131,7 +131,7 @@ fn read(topic: &str, bytes: u64, server: SocketAddr) -> Result<Pass> {
     load.run(Door::Kafka, server)
 }
 
-/// What is sent, encoded once.
+/// The batches to send, encoded once.
 pub(super) struct Batches {
     pub(super) large: Bytes,
     pub(super) small: Bytes,
@@ -147,7 +147,7 @@ impl Batches {
 }
 
 impl Contender<'_> {
-    /// One life: a pass of each load, in their order.
+    /// Starts the broker and runs one pass of each load, in order.
     pub(super) fn live(self, name: &str, batches: &Batches) -> Result<Vec<Pass>> {
         let scratch = Scratch::new()?;
         let server = self.start(&scratch.path().join("data"))?;
@@ -157,7 +157,7 @@ impl Contender<'_> {
             if load != Load::CatchUp {
                 self.create(&server, load.topic(), load == Load::Durable)?;
             }
-            // Nobody pays for what the load before has left to the kernel.
+            // Flush dirty pages, so that this load does not pay for the previous one.
             rustix::fs::syncfs(File::open(scratch.path())?)?;
             let pass = server.measure(|address| load.run(address, batches))?;
             eprintln!("    {name}, {load:?}: {}", pass.summary());

@@ -1,4 +1,4 @@
-//! The CPU time of a batch on the Kafka port, hop by hop, beside the bare sink's.
+//! The CPU time of a batch on the Kafka port by hop, against the bare sink.
 
 use std::fs::File;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::harness::{Bound, Figure, HOPS, Pass, Scratch, Spread, profile};
 use crate::load::Door;
 use crate::targets::Setup;
 
-/// A lone batch of 1 KiB, and one of 64 KiB in bulk.
+/// Profiles isolated 1 KiB batches and bulk 64 KiB batches.
 pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let (batches, mut figures) = (Batches::new()?, Vec::new());
     for load in [Load::Alone, Load::Bulk] {
@@ -23,7 +23,7 @@ pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
                 sink.measure(|| load.run(at, &batches))
             })
         };
-        // Thrown away: in a virtual machine, pages cost more when they are used for the first time.
+        // Discard the first run: in a virtual machine, the first use of a page costs more.
         sunk()?;
         let ours = {
             let scratch = Scratch::new()?;

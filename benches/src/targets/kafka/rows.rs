@@ -1,9 +1,9 @@
-//! What is read from the passes, and what it must reach.
+//! The report's rows: metrics and their targets.
 
 use super::life::Load;
 use crate::harness::{Bound, Pass};
 
-/// What a figure tells of a pass.
+/// A value derived from a pass.
 #[derive(Clone, Copy)]
 pub(super) struct Metric {
     pub(super) name: &'static str,
@@ -25,12 +25,12 @@ const P999: Metric = metric("p99.9", "us", Pass::p999);
 const MEMORY: Metric = metric("memory afterwards", "MiB", |pass| {
     pass.server_memory.anonymous
 });
-/// With the maps of files, whose pages are the page cache's.
+/// Includes mapped files, whose pages belong to the page cache.
 const RESIDENT: Metric = metric("memory and mapped files", "MiB", |pass| {
     pass.server_memory.all
 });
 
-/// What is read from the passes of each load, with the target for the ratio to Apache Kafka.
+/// Each row's load, metric and target for the ratio to Apache Kafka.
 pub(super) const ROWS: &[(Load, Metric, Bound)] = &[
     (Load::Bulk, THROUGHPUT, Bound::AtLeast(4.0)),
     (Load::Bulk, CPU, Bound::AtMost(0.3)),
@@ -49,7 +49,7 @@ pub(super) const ROWS: &[(Load, Metric, Bound)] = &[
     (Load::Alone, CPU_EACH, Bound::None),
 ];
 
-/// The same for the ratio to a sink with no broker around it.
+/// The row that compares with the bare sink.
 pub(super) const SINK_ROW: (Load, Metric, Bound) = (Load::Alone, CPU_EACH, Bound::AtMost(2.0));
 
 impl Load {
@@ -77,7 +77,7 @@ impl Load {
         matches!(self, Self::AtRate | Self::Alone)
     }
 
-    /// How to read its figures.
+    /// A hint for interpreting the load's figures.
     pub(super) fn note(self) -> &'static str {
         match self {
             Self::Bulk => "on one connection, whose requests Kafka takes one after the other",

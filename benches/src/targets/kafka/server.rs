@@ -1,4 +1,4 @@
-//! A broker of either kind while it runs.
+//! A running Strandline or Apache Kafka broker.
 
 use std::net::SocketAddr;
 
@@ -8,7 +8,7 @@ use crate::broker::Broker;
 use crate::harness::{Child, Pass};
 use crate::load::Door;
 
-/// A running broker, killed when this is dropped: its data is not needed any more.
+/// Killed on drop, since its data is no longer needed.
 pub(super) enum Server {
     Strand(Broker),
     ApacheKafka(Child, SocketAddr),

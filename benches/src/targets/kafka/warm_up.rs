@@ -1,4 +1,4 @@
-//! What comes before any measurement: a JVM compiles what runs often, and needs far less CPU time once it has.
+//! Warms a broker up before measuring: a JVM needs far less CPU time once it has compiled the hot code.
 
 use anyhow::Result;
 use bytes::Bytes;
@@ -8,17 +8,17 @@ use super::server::Server;
 use crate::harness::Pass;
 use crate::load::{CatchUp, Door, Producer};
 
-/// Warm once this many passes in a row have not been cheaper than the cheapest before them by a share of it.
+/// A broker is warm after this many consecutive passes that do not beat the cheapest one by `CHEAPER_BY`.
 const STEADY_PASSES: usize = 6;
 const CHEAPER_BY: f64 = 0.03;
-/// At least so many are needed, as noise may look like the end; more than the latter are not waited for.
+/// A minimum is needed because noise can look like a steady state.
 const PASSES_MIN: usize = 12;
 const PASSES_MAX: usize = 40;
 
 const SMALL_BATCHES: u64 = 10_000;
 const LARGE_BATCHES: u64 = 2_000;
 
-/// Produces batches of both sizes, and reads them, until the broker's CPU time for a batch falls no more.
+/// Produces batches of both sizes until the broker's CPU time per batch stops falling, then reads them.
 pub(super) fn warm_up(server: &Server, topic: &str, batches: &Batches) -> Result<()> {
     let produce = |batch: &Bytes, batches| {
         let load = Producer {
