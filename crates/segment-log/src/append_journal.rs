@@ -1,12 +1,13 @@
-//! The append journal: where several logs write little at a time, one sync makes it durable for all of them.
+//! The append journal: one sync makes the small appends of several logs durable.
 //!
-//! A round of small appends writes its batches to the segment files, and once more to this journal, which alone is
-//! synced. The segment files stay the logs: the journal is read after a crash only, before any log is opened, and brings
-//! back what they have lost of their ends. A file of the journal is deleted once the segment files that it speaks of are
-//! synced. Before a log is cut or rewritten its records are forgotten, or they would bring back what was cut.
+//! A group flush writes each batch to its segment file and to this journal, and syncs only the journal. The segment
+//! files remain the logs: after a crash, before any log is opened, the journal is replayed to restore their lost tails.
+//! A journal file is deleted once the segment files it refers to are synced. Before a log is truncated or rewritten,
+//! its records are invalidated; otherwise replay would restore the truncated entries.
 //!
-//! Files: `appends.<run>.<number of frames before it>`, see [`frame`]. A clean stop leaves none. Files of a run before the
-//! last are deleted unread: a version that does not know them has changed the logs since.
+//! Files are named `appends.<run>.<number of frames before it>`; see [`frame`] for the format. A clean shutdown leaves
+//! none. Files from runs before the previous one are deleted unread: a version without the journal has changed the logs
+//! since.
 
 mod files;
 mod frame;
@@ -33,15 +34,15 @@ use crate::space::{Ballast, SpaceBudget};
 use files::{JournalFiles, LogsOfFile, StoredJournal};
 use write_back::SegmentWriter;
 
-/// How long a file that could not be freed is kept before it is tried again.
+/// Delay before retrying a file that could not be freed.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// When logs share the journal, and how large its files grow.
 #[derive(Clone, Copy, Debug)]
 pub struct AppendJournalSettings {
-    /// The number of logs that must have something to write at the same time. One alone syncs its own file.
+    /// Minimum number of logs with pending writes for a shared sync. Fewer logs sync their own files.
     pub logs_min: usize,
-    /// A file of the journal is full at this size, in bytes.
+    /// Size at which a journal file is full, in bytes.
     pub file_bytes: u64,
 }
 
@@ -54,11 +55,11 @@ impl Default for AppendJournalSettings {
     }
 }
 
-/// What one log has written in a round: batches that adjoin in one segment file.
+/// The contiguous batches that one log wrote to one segment file in a flush.
 pub(crate) struct JournaledWrite<'a> {
     pub(crate) log: &'a Arc<LogInner>,
     pub(crate) segment: SegmentName,
-    /// The log's end with them.
+    /// The log's end after these batches.
     pub(crate) end: End,
     pub(crate) position: u64,
     pub(crate) batches: Vec<&'a Batch>,
@@ -68,17 +69,14 @@ pub(crate) struct AppendJournal {
     pub(crate) settings: AppendJournalSettings,
     segments: SegmentWriter,
     files: Mutex<JournalFiles>,
-    /// A file is full, or the directory is being closed.
+    /// Notified when a file is full or the directory closes.
     changed: Condvar,
-    /// Held while batches are written back, files are deleted, or records are forgotten. Taken before `files`.
+    /// Held while writing batches back, deleting files or invalidating records. Taken before `files`.
     freeing: Mutex<()>,
 }
 
 impl AppendJournal {
-    /// Brings back what segment files have lost. No log may be open yet.
-    ///
-    /// # Errors
-    /// [`JournalError`]: the journal is damaged, or the disk refuses.
+    /// Replays the journal into the segment files. No log may be open yet.
     pub(crate) fn open(
         disk: Arc<dyn Disk>,
         settings: AppendJournalSettings,
@@ -91,7 +89,7 @@ impl AppendJournal {
         let (old, of_last): (Vec<_>, Vec<_>) = found.into_iter().partition(is_old);
         if !old.is_empty() {
             tracing::error!(
-                "an earlier version was started after an unclean stop, and has ignored the append journal: deleting it; after a power cut, the last acknowledged records may be lost"
+                "an earlier version ran after an unclean stop and ignored the append journal, deleting it; after a power cut, the last acknowledged records may be lost"
             );
         }
         files::delete(&*disk, &old).map_err(io_error)?;
@@ -114,10 +112,7 @@ impl AppendJournal {
         })
     }
 
-    /// Makes what several logs have written durable, with one sync.
-    ///
-    /// # Errors
-    /// The journal takes nothing now: the logs must sync their own files.
+    /// Makes the writes of several logs durable with one sync. On error, the logs must sync their own files.
     pub(crate) fn commit(
         &self,
         writes: &[JournaledWrite<'_>],
@@ -143,22 +138,21 @@ impl AppendJournal {
         appended
     }
 
-    /// Whether there are records of this log that count.
+    /// Whether the journal holds valid records of this log.
     pub(crate) fn knows(&self, log: &Path) -> bool {
         self.files.lock().knows(log)
     }
 
-    /// Forgets the records of a log durably. Its files are synced, or not needed any more.
+    /// Durably invalidates the records of a log whose files are synced or no longer needed.
     ///
-    /// # Errors
-    /// [`SyncFailed`]: they still count, so the log must not be cut.
+    /// On error the records stay valid, so the log must not be truncated.
     pub(crate) fn forget(&self, log: &Path) -> Result<(), SyncFailed> {
         if !self.knows(log) {
             return Ok(());
         }
         let _freeing = self.freeing.lock();
         let mut files = self.files.lock();
-        // It may have been freed meanwhile.
+        // The file may have been freed in the meantime.
         if !files.knows(log) {
             return Ok(());
         }
@@ -166,11 +160,8 @@ impl AppendJournal {
         forgotten.map_err(|error| SyncFailed::of_write(log, error))
     }
 
-    /// Writes back and forgets the records of a log that is closed, before it is opened again. Where it has failed, the page
-    /// cache may show what the disk does not have.
-    ///
-    /// # Errors
-    /// [`JournalError`].
+    /// Writes back and invalidates the records of a closed log before it is reopened. If the log failed, the page cache
+    /// may hold data that the disk lacks.
     pub(crate) fn settle(&self, log: &Path) -> Result<(), JournalError> {
         if !self.knows(log) {
             return Ok(());
@@ -183,7 +174,7 @@ impl AppendJournal {
         Ok(self.forget(log)?)
     }
 
-    /// Frees full files until [`AppendJournal::stop`]: the work of a thread.
+    /// Thread body: frees full files until [`AppendJournal::stop`].
     pub(crate) fn run(&self) {
         let mut files = self.files.lock();
         while !files.is_stopped {
@@ -195,7 +186,7 @@ impl AppendJournal {
             let freed = self.free_full();
             files = self.files.lock();
             if let Err(error) = freed {
-                tracing::warn!(%error, "a file of the append journal is not freed, trying again in {RETRY_AFTER:?}");
+                tracing::warn!(%error, "freeing an append journal file failed, retrying in {RETRY_AFTER:?}");
                 if !files.is_stopped {
                     self.changed.wait_for(&mut files, RETRY_AFTER);
                 }
@@ -203,16 +194,13 @@ impl AppendJournal {
         }
     }
 
-    /// Ends [`AppendJournal::run`].
     pub(crate) fn stop(&self) {
         self.files.lock().is_stopped = true;
         self.changed.notify_all();
     }
 
-    /// Syncs the segment files that full files of the journal speak of, and deletes those.
-    ///
-    /// # Errors
-    /// [`JournalError`]: the oldest one is kept.
+    /// Syncs the segment files that full journal files refer to, then deletes those journal files. On error the oldest
+    /// is kept.
     pub(crate) fn free_full(&self) -> Result<(), JournalError> {
         while let Some((stored, logs)) = self.next(JournalFiles::has_full) {
             self.free(stored, &logs)?;
@@ -220,10 +208,7 @@ impl AppendJournal {
         Ok(())
     }
 
-    /// Frees all files, once no log writes any more.
-    ///
-    /// # Errors
-    /// [`JournalError`]: the next start reads what is left.
+    /// Frees all files after the last write. On error the next start replays the rest.
     pub(crate) fn finish(&self) -> Result<(), JournalError> {
         while let Some((stored, logs)) = self.next(|_| true) {
             self.free(stored, &logs)?;
@@ -237,7 +222,7 @@ impl AppendJournal {
     }
 
     fn free(&self, stored: StoredJournal, logs: &LogsOfFile) -> Result<(), JournalError> {
-        // For a log that was closed or has failed, the journal writes what the disk may lack.
+        // For closed or failed logs, the journal rewrites what the disk may lack.
         let is_synced = |log: &Weak<LogInner>| {
             let log = log.upgrade();
             log.is_some_and(|log| log.is_in_files() || log.sync_files().is_ok())

@@ -1,8 +1,8 @@
-//! Deletes what purges and deleted logs leave, one file at a time, on a thread of its own.
+//! Deletes purged segments and deleted logs on a background thread, one file at a time.
 //!
-//! Unlinking a file of 1 GiB takes a filesystem half a second, in which it syncs nothing else. So a purge only notes the
-//! new start of its log, and a deleted log only moves to the directory `deleted`; the files go afterwards, in steps. Where the
-//! process ends before, the next one goes on: purged segments lie below the noted start, deleted logs in `deleted`.
+//! Unlinking a 1 GiB file takes a filesystem half a second, during which it syncs nothing else. So a purge only records
+//! the new log start, and deleting a log only moves it into `deleted`; the files are removed later, in steps. After a
+//! restart, deletion resumes: purged segments lie below the recorded start, deleted logs in `deleted`.
 
 use std::collections::VecDeque;
 use std::io;
@@ -16,16 +16,15 @@ use crate::disk::Disk;
 use crate::log::remove_segment_files;
 use crate::segment::SegmentFile;
 
-/// Where deleted logs lie until their files are gone.
+/// Directory that holds deleted logs until their files are removed.
 const DELETED: &str = "deleted";
-/// After each file the thread rests as long as its deletion took, and no longer than this: others sync meanwhile.
+/// After each file the thread pauses as long as the deletion took, up to this limit, so that other threads can sync.
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
-/// What is to be deleted.
 enum Doomed {
-    /// A purged segment. Holding it keeps its map from being dropped by a reader's thread.
+    /// A purged segment. Holding it keeps its mapping from being dropped on a reader's thread.
     Segment(Arc<SegmentFile>),
-    /// A deleted log, below `deleted`.
+    /// A deleted log's directory under `deleted`.
     Log(PathBuf),
 }
 
@@ -57,7 +56,7 @@ struct Queue {
 }
 
 impl Deletions {
-    /// Continues where the process before has ended.
+    /// Queues the deletions that the previous process left unfinished.
     pub(crate) fn open(disk: Arc<dyn Disk>) -> io::Result<Self> {
         let mut queue = Queue::default();
         let root = Path::new(DELETED);
@@ -76,14 +75,14 @@ impl Deletions {
         })
     }
 
-    /// Has the files of purged segments deleted: the new start of their log is durable.
+    /// Queues purged segments for deletion. The new log start must be durable.
     pub(crate) fn purged(&self, segments: Vec<Arc<SegmentFile>>) {
         let segments = segments.into_iter().map(Doomed::Segment);
         self.queue.lock().doomed.extend(segments);
         self.work.notify_one();
     }
 
-    /// Removes a log's directory: its name is free, durably, when this returns; its files go later.
+    /// Removes a log's directory. Its name is durably free on return; its files are deleted later.
     pub(crate) fn remove_log(&self, log: &Path) -> io::Result<()> {
         self.forget(log);
         if !self.disk.exists(log)? {
@@ -117,8 +116,8 @@ impl Deletions {
         Ok(to)
     }
 
-    /// Deletes no more segments of a log from now on: it is being opened, repaired or removed, and their names may be used
-    /// again. Opening a log finds those that are left.
+    /// Cancels the pending segment deletions of a log that is being opened, repaired or removed, because the names may
+    /// be reused. Opening the log finds the remaining files.
     pub(crate) fn forget(&self, log: &Path) {
         let mut queue = self.queue.lock();
         queue.doomed.retain(|doomed| !doomed.is_segment_of(log));
@@ -149,7 +148,7 @@ impl Deletions {
         }
     }
 
-    /// The work of the thread.
+    /// Thread body.
     pub(crate) fn run(&self) {
         while self.wait() {
             let began = Instant::now();
@@ -162,7 +161,7 @@ impl Deletions {
         }
     }
 
-    /// Without a thread: deletes everything.
+    /// Runs all pending deletions on the caller's thread.
     pub(crate) fn run_all(&self) {
         while self.delete_next() {}
     }
@@ -172,7 +171,7 @@ impl Deletions {
         self.work.notify_all();
     }
 
-    /// Waits for something to delete; false once stopped.
+    /// Waits for work. Returns false once stopped.
     fn wait(&self) -> bool {
         let mut queue = self.queue.lock();
         while queue.doomed.is_empty() && !queue.stopped {
@@ -181,7 +180,7 @@ impl Deletions {
         !queue.stopped
     }
 
-    /// Deletes one file, and what belongs to it; false where nothing is left.
+    /// Deletes one file and its companion files. Returns false if the queue is empty.
     fn delete_next(&self) -> bool {
         let _deleting = self.deleting.lock();
         let doomed = {
@@ -204,7 +203,7 @@ impl Deletions {
             Ok(true) => {}
             Ok(false) => self.queue.lock().doomed.push_front(doomed),
             Err(error) => {
-                tracing::warn!(path = %path.display(), %error, "not deleted, the next start tries again");
+                tracing::warn!(path = %path.display(), %error, "deletion failed, the next start retries");
             }
         }
         true
@@ -212,7 +211,7 @@ impl Deletions {
 
     /// Deletes a purged segment in steps.
     fn delete_slowly(&self, segment: &SegmentFile) -> io::Result<()> {
-        // Open here, it would not be cut.
+        // An open file would not be truncated in steps.
         segment.close();
         match self.disk.remove_large_file(&segment.path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -227,7 +226,7 @@ impl Deletions {
         Ok(())
     }
 
-    /// Deletes one file of a deleted log, at last its directory. Whether nothing is left of it.
+    /// Deletes one file of a deleted log, or finally its directory. Returns whether the log is fully removed.
     fn delete_from(&self, log: &Path) -> io::Result<bool> {
         let entries = self.disk.list(log)?;
         match entries.first() {

@@ -1,4 +1,4 @@
-//! What the logs of one data directory share: disk, clock, sync threads, noted ends, space, open files.
+//! Resources shared by the logs of a data directory: disk, clock, sync threads, recorded ends, space, open files.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::io;
@@ -29,12 +29,11 @@ use crate::writable_files::WritableFiles;
 /// Limits of one data directory.
 #[derive(Clone, Copy, Debug)]
 pub struct LogDirectorySettings {
-    /// Threads that write and sync. With 0 nothing is synced but by [`Log::sync`] and
-    /// [`LogDirectory::run_round`]: for simulations.
+    /// Threads that write and sync. With 0 (for simulations), only [`Log::sync`] and [`LogDirectory::run_round`] sync.
     pub sync_threads: usize,
-    /// Segments that may be open at a time for readers alone; each costs a file handle, a map and an index.
+    /// Maximum number of segments open only for reading; each costs a file handle, a mapping and an index.
     pub open_segments_max: NonZeroUsize,
-    /// Logs whose last segment may be open for writing at a time; each costs a file handle, and a map once it is read.
+    /// Maximum number of logs with a segment open for writing; each costs a file handle, and a mapping once it is read.
     pub writable_files_max: NonZeroUsize,
     /// When small appends of several logs share a sync.
     pub append_journal: AppendJournalSettings,
@@ -59,7 +58,7 @@ pub struct LogDirectory {
     has_threads: bool,
 }
 
-/// What every log holds of its directory.
+/// State shared by all logs of a directory.
 pub(crate) struct Shared {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) clock: Arc<dyn Clock>,
@@ -72,7 +71,7 @@ pub(crate) struct Shared {
     pub(crate) meters: Meters,
     pub(crate) writable: WritableFiles,
     ballast: Arc<Ballast>,
-    /// The logs whose next segment's file is made already, oldest first.
+    /// The logs that have a preallocated next segment file, oldest first.
     pub(crate) spares: Mutex<VecDeque<Weak<LogInner>>>,
     logs: Mutex<BTreeMap<PathBuf, Weak<LogInner>>>,
     /// Logs that are being recovered.
@@ -83,11 +82,7 @@ pub(crate) struct Shared {
 }
 
 impl LogDirectory {
-    /// Opens the journals, writes back what a crash took of the last appends, notes that a run begins, and starts the
-    /// threads.
-    ///
-    /// # Errors
-    /// [`OpenError`]: a journal is damaged or unreadable.
+    /// Opens the journals, replays the append journal, records the start of a run, and starts the threads.
     pub fn open(
         disk: Arc<dyn Disk>,
         clock: Arc<dyn Clock>,
@@ -103,7 +98,7 @@ impl LogDirectory {
             noted.clone(),
             ballast.clone(),
         )?;
-        // Only now: the append journal belongs to the run before.
+        // Only after the replay: the append journal belongs to the previous run.
         runs.begin()?;
         let shared = Arc::new(Shared {
             appends,
@@ -147,10 +142,11 @@ impl LogDirectory {
         }))
     }
 
-    /// Opens the log at `path` (relative to the data directory), and recovers it; creates it when absent.
+    /// Opens and recovers the log at `path` (relative to the data directory), creating it if absent.
     ///
     /// # Errors
-    /// [`OpenLogError::Damaged`] where entries below the noted end are missing: none that others may lack was touched.
+    /// [`OpenLogError::Damaged`] if entries below the recorded end are missing. No entry that other replicas may lack
+    /// was touched.
     pub fn open_log(&self, path: &Path, settings: LogSettings) -> Result<Log, OpenLogError> {
         match self.recover(path, &settings) {
             Err(OpenLogError::Damaged { file, .. })
@@ -162,12 +158,12 @@ impl LogDirectory {
         }
     }
 
-    /// Whether a damaged log is whole again without any copies: what is bad was purged.
+    /// Tries to repair a log without copies, which succeeds if only purged entries are damaged.
     fn needs_no_copies(&self, path: &Path, settings: &LogSettings, damaged: &Path) -> bool {
         let repair = self.open_for_repair(path, settings.clone(), &[damaged.to_owned()]);
         let is_whole = repair.is_ok_and(|repair| repair.is_whole());
         if is_whole {
-            tracing::warn!(file = %damaged.display(), "damage in entries that nobody needs: written anew without them");
+            tracing::warn!(file = %damaged.display(), "only unneeded entries were damaged, rewrote the segment without them");
         }
         is_whole
     }
@@ -188,11 +184,8 @@ impl LogDirectory {
         opened
     }
 
-    /// Looks through a log that is damaged below its durable end, and holds it closed while it is repaired. Segments
-    /// that seem sound are not read, but for those that `suspects` names. See [`LogRepair`]. Blocks.
-    ///
-    /// # Errors
-    /// [`RepairError`].
+    /// Surveys a log that is damaged below its durable end, and keeps it closed during the repair. Segments that appear
+    /// intact are read only if listed in `suspects`. See [`LogRepair`]. Blocks.
     pub fn open_for_repair(
         &self,
         path: &Path,
@@ -208,30 +201,27 @@ impl LogDirectory {
         LogRepair::open(self.shared.clone(), path, settings, suspects)
     }
 
-    /// Takes an open log away from whoever holds it, so that it can be opened or repaired by another: what was synced
-    /// stays, it accepts nothing more, and can still be read.
+    /// Revokes an open log so that it can be reopened or repaired. Existing handles can still read but not write;
+    /// synced entries are kept.
     pub fn release_log(&self, path: &Path) {
         let open = self.shared.logs.lock().remove(path);
         if let Some(log) = open.and_then(|log| log.upgrade()) {
             log.retire("the log was closed");
             log.note_unsynced();
-            // Notes lag: what it has promised is noted before anybody looks for damage.
+            // The recorded end lags; update it before any check for damage.
             log.note_durable();
             self.shared.sync_notes();
         }
     }
 
-    /// Deletes a log: its directory is gone when this returns, its files are deleted one by one after that. A log that is
-    /// still open fails from now on; slices handed out live on.
-    ///
-    /// # Errors
-    /// [`OpenLogError::Io`] or [`OpenLogError::Journal`].
+    /// Deletes a log. Its directory is removed on return, its files later. Open handles fail from now on; existing
+    /// slices stay valid.
     pub fn remove_log(&self, path: &Path) -> Result<(), OpenLogError> {
         let open = self.shared.logs.lock().remove(path);
         if let Some(log) = open.and_then(|log| log.upgrade()) {
             log.retire("the log is being deleted");
         }
-        // First: what is left of a log that is being deleted is no loss.
+        // First, so that a partly deleted log does not count as data loss.
         self.shared.runs.forget(path);
         self.shared
             .forget_appends(path)
@@ -244,11 +234,11 @@ impl LogDirectory {
         })
     }
 
-    /// Makes every open log durable, notes the ends, stops the threads, and notes that the run has ended cleanly, if it
-    /// has. Logs can still be read; appends and syncs are refused, for nobody would complete them.
+    /// Syncs every open log, records the durable ends, stops the threads, and records a clean shutdown if it was one.
+    /// Logs stay readable, but refuse appends and syncs because no thread would complete them.
     ///
     /// # Errors
-    /// The first log's failure; the others are synced all the same.
+    /// The first log's failure; the other logs are still synced.
     pub fn close(&self) -> Result<(), SyncFailed> {
         let open: Vec<_> = self
             .shared
@@ -270,35 +260,35 @@ impl LogDirectory {
         }
         outcomes.into_iter().collect::<Result<(), _>>()?;
         if let Err(error) = self.shared.runs.end() {
-            tracing::warn!(%error, "the end of the run is not noted: the next one counts it as cut off");
+            tracing::warn!(%error, "recording the clean shutdown failed, the next start treats it as unclean");
         }
         Ok(())
     }
 
-    /// Makes the noted ends durable now, and tries again what waits for space. Without sync threads nobody else does, nor
-    /// deletes files.
+    /// Syncs the recorded ends and retries writes that wait for space. Without sync threads, only this call does so,
+    /// and it also deletes files.
     pub fn note_ends(&self) {
         if !self.has_threads {
             self.shared.deletions.run_all();
             if let Err(error) = self.shared.appends.free_full() {
-                tracing::warn!(%error, "a file of the append journal is kept");
+                tracing::warn!(%error, "freeing an append journal file failed, keeping it");
             }
         }
         self.shared.queue.begin_notes();
         self.shared.sync_notes();
     }
 
-    /// Without sync threads: does a round of each log that is dirty.
+    /// Without sync threads: flushes each dirty log once.
     pub fn run_round(&self) {
         self.shared.queue.run_dirty(&self.shared);
     }
 
-    /// Without sync threads: has `owner` called when there is something to do for them. Only the first call counts.
+    /// Without sync threads: registers a callback for when flush work is pending. Only the first call has an effect.
     pub fn on_flush_work(&self, owner: OnFlushWork) {
         self.shared.queue.set_owner(owner);
     }
 
-    /// The disk below, for files beside the logs.
+    /// The underlying disk, for files other than logs.
     pub fn disk(&self) -> &Arc<dyn Disk> {
         &self.shared.disk
     }
@@ -314,7 +304,7 @@ impl Drop for LogDirectory {
 }
 
 impl Shared {
-    /// Claims a log that nobody has open: one is recovered or repaired once at a time, different ones together.
+    /// Claims a closed log for recovery or repair. Returns false if it is open or already claimed.
     fn claim(&self, path: &Path) -> bool {
         let mut opening = self.opening.lock();
         let is_open = || {
@@ -324,7 +314,7 @@ impl Shared {
         !is_open() && opening.insert(path.to_owned())
     }
 
-    /// Gives up what was claimed for a repair.
+    /// Releases the claim of a repair.
     pub(crate) fn repaired(&self, path: &Path) {
         self.opening.lock().remove(path);
     }
@@ -333,14 +323,14 @@ impl Shared {
         self.queue.run_notes(|| self.sync_notes());
     }
 
-    /// Ends the threads, once they have done what is queued.
+    /// Stops the threads after they finish the queued work.
     fn stop(&self) {
         self.queue.stop();
         self.deletions.stop();
         self.appends.stop();
     }
 
-    /// Forgets what the append journal has of a log, before that is cut or deleted.
+    /// Invalidates a log's append journal records before the log is truncated or deleted.
     pub(crate) fn forget_appends(&self, log: &Path) -> Result<(), SyncFailed> {
         match self.appends.forget(log) {
             Err(failed) if !failed.is_final && self.release_ballast() => self.appends.forget(log),
@@ -350,25 +340,25 @@ impl Shared {
 
     fn sync_notes(&self) {
         if let Err(error) = self.noted.sync() {
-            // A note that lags only makes recovery keep more of a tail; truncation will refuse.
-            tracing::error!(%error, "durable ends cannot be noted");
+            // A lagging recorded end only makes recovery treat more of the log as its tail; truncation will fail.
+            tracing::error!(%error, "sync of the durable-ends journal failed");
         }
         if let Err(error) = self.runs.sync() {
-            tracing::error!(%error, "the runs cannot be noted");
+            tracing::error!(%error, "sync of the runs journal failed");
         }
         self.ballast.restore(&*self.disk);
     }
 
-    /// Has the files of purged segments deleted.
+    /// Queues purged segments for deletion.
     pub(crate) fn doom(&self, segments: Vec<Arc<SegmentFile>>) {
         if !segments.is_empty() {
             self.deletions.purged(segments);
-            // Without threads it is the owner who deletes, with the notes.
+            // Without threads, the owner deletes files when it syncs the recorded ends.
             self.queue.ends_moved();
         }
     }
 
-    /// Makes a small write, on a full disk with the space kept back for it.
+    /// Runs a small write. On a full disk, releases the ballast and retries.
     pub(crate) fn with_ballast<T>(&self, write: impl Fn() -> io::Result<T>) -> io::Result<T> {
         match write() {
             Err(error) if is_full(&error) && self.release_ballast() => write(),
@@ -376,12 +366,12 @@ impl Shared {
         }
     }
 
-    /// Gives the space kept back to whoever needs it now; says whether there was any.
+    /// Frees the ballast's space. Returns whether it held any.
     pub(crate) fn release_ballast(&self) -> bool {
         self.ballast.release()
     }
 
-    /// Counts a segment as open, and closes the one unused the longest where there are too many.
+    /// Counts a segment as open, and closes the least recently used ones above the limit.
     pub(crate) fn opened(&self, segment: &Arc<SegmentFile>) {
         let mut open = self.open_segments.lock();
         open.retain(|known| {

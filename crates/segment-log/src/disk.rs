@@ -1,10 +1,10 @@
-//! The seam to the filesystem: a root directory with files in it, and how their bytes become durable.
+//! The filesystem abstraction: files under a root directory, with explicit durability.
 //!
 //! Two implementations pass one conformance suite ([`conformance`]): [`RealDisk`] on files, pread,
-//! pwritev and maps, and [`SimulatedDisk`] in memory, which keeps what was *written* apart from what
-//! was *synced* and plays power cuts, failing syncs, full disks and flipped bits from a seed.
+//! pwritev and maps, and [`SimulatedDisk`] in memory, which tracks *written* and *synced* data
+//! separately and simulates power cuts, failing syncs, full disks and flipped bits from a seed.
 //!
-//! Nothing here knows what the bytes mean: no batches, no segments, no logs.
+//! This module knows nothing of batches, segments or logs.
 //!
 //! ```text
 //! Disk ─────── create, open, list, rename, remove, sync_directory     names below one root

@@ -1,4 +1,4 @@
-//! Prints a segment file offline: every batch with its position, and what is wrong with it. Plain `std::fs`, read-only.
+//! Reads a segment file offline, read-only through `std::fs`, and reports each batch with its position and problems.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};
@@ -11,52 +11,36 @@ use thiserror::Error;
 
 use crate::segment::SegmentName;
 
-/// Why a file cannot be dumped, or not further.
+/// Why a dump fails or ends early.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum DumpError {
-    /// Not a segment's name.
     #[error("{} is not named like a segment: <20-digit base offset>.<base log index>.log", path.display())]
-    NotASegment {
-        /// The file.
-        path: PathBuf,
-    },
-    /// The file cannot be read.
+    NotASegment { path: PathBuf },
     #[error("{}: {source}", path.display())]
-    Io {
-        /// The file.
-        path: PathBuf,
-        /// What the operating system said.
-        source: io::Error,
-    },
-    /// Bytes that are neither a batch nor zeros: what follows cannot be found.
+    Io { path: PathBuf, source: io::Error },
+    /// The bytes are neither a batch nor zeros, so later batches cannot be located.
     #[error("{} is damaged at byte {position}: {reason}", path.display())]
     Damaged {
-        /// The file.
         path: PathBuf,
-        /// Where.
         position: FilePosition,
-        /// What is wrong there.
         reason: String,
     },
 }
 
 /// One batch of a dump.
+#[allow(missing_docs)]
 #[derive(Clone, Debug)]
 pub struct DumpedBatch {
-    /// Where it stands in the file.
     pub position: FilePosition,
-    /// Its log index.
     pub index: LogIndex,
-    /// The batch.
     pub batch: Batch,
-    /// What is wrong with its checksum or offset; `None`: nothing.
+    /// A checksum or offset mismatch, if any.
     pub problem: Option<String>,
 }
 
-/// Reads the segment file at `path` batch by batch, to its end or to the zeros ahead of it.
-///
-/// # Errors
-/// [`DumpError::NotASegment`] or [`DumpError::Io`]; then per item also [`DumpError::Damaged`], which ends the dump.
+/// Iterates over the batches of the segment file at `path`, up to its end or its preallocated zeros. A
+/// [`DumpError::Damaged`] item ends the iteration.
 pub fn dump(
     path: &Path,
 ) -> Result<impl Iterator<Item = Result<DumpedBatch, DumpError>> + use<>, DumpError> {

@@ -1,4 +1,4 @@
-//! What can go wrong, one enum per operation, with the numbers.
+//! Error types, one per operation.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -16,15 +16,15 @@ use crate::journal::JournalError;
 pub struct SyncFailed {
     /// The file, relative to the data directory.
     pub file: PathBuf,
-    /// What the operating system said.
+    /// The underlying I/O error.
     pub reason: Arc<io::Error>,
-    /// Whether the log accepts nothing more until the process starts anew. If not (a full disk, no file handle left),
-    /// nothing is lost: what was to be written waits, and is tried again.
+    /// Whether the log refuses all writes until the process restarts. Otherwise (a full disk, no file handles) nothing
+    /// is lost and the write is retried.
     pub is_final: bool,
 }
 
 impl SyncFailed {
-    /// A failure after which nothing is sure any more.
+    /// A final failure: the state on disk is unknown.
     pub(crate) fn for_good(file: &Path, error: io::Error) -> Self {
         Self {
             file: file.to_owned(),
@@ -33,7 +33,7 @@ impl SyncFailed {
         }
     }
 
-    /// A failure of a call that can be made again, if what stood in its way can go away. Never for a sync of data.
+    /// A failed write, retryable if the cause is transient. Never use it for a data sync.
     pub(crate) fn of_write(file: &Path, error: io::Error) -> Self {
         Self {
             is_final: !passes(&error),
@@ -41,7 +41,7 @@ impl SyncFailed {
         }
     }
 
-    /// A failure to make the names in a directory durable: without a file handle it was not even begun.
+    /// A failed directory sync. Retryable only if no file handle was available, so that the sync never started.
     pub(crate) fn of_names(directory: &Path, error: io::Error) -> Self {
         Self {
             is_final: !lacks_handle(&error),
@@ -51,14 +51,14 @@ impl SyncFailed {
 
     fn remedy(&self) -> &'static str {
         if self.is_final {
-            "what was not synced before is not acknowledged, restart the broker once the disk is sound"
+            "unsynced entries are not acknowledged, restart the broker once the disk is healthy"
         } else {
-            "nothing is lost, it goes on by itself once there is space (and file handles) again"
+            "nothing is lost, writing resumes once space and file handles are available"
         }
     }
 }
 
-/// Whether an error tells of something used up: space, quota, file handles or memory.
+/// Whether an error is transient: an interrupted call, or exhausted space, quota, file handles or memory.
 pub fn passes(error: &io::Error) -> bool {
     use io::ErrorKind::{Interrupted, OutOfMemory, QuotaExceeded, StorageFull};
     let kind = error.kind();
@@ -69,88 +69,66 @@ pub fn passes(error: &io::Error) -> bool {
         )
 }
 
-/// Whether an error tells that no file handle was left.
+/// Whether an error is `EMFILE` or `ENFILE`.
 pub(crate) fn lacks_handle(error: &io::Error) -> bool {
     let number = Errno::from_io_error(error);
     matches!(number, Some(Errno::MFILE | Errno::NFILE))
 }
 
 /// Why a data directory cannot be opened.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum OpenError {
-    /// The journal of noted ends is unusable.
+    /// A journal is damaged or unreadable.
     #[error(transparent)]
     Journal(#[from] JournalError),
-    /// The disk refused.
     #[error("the data directory cannot be opened: {0}")]
     Io(#[from] io::Error),
 }
 
 /// Why a log cannot be opened.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum OpenLogError {
-    /// Bytes below the durable end are not what was written. Nothing was changed.
+    /// Data below the durable end is damaged. Nothing was changed.
     #[error("{} is damaged at byte {byte}: {reason}; the entries from {first_missing} below {noted_end} were durable and must be copied from a replica", file.display())]
     Damaged {
         /// The file, relative to the data directory.
         file: PathBuf,
-        /// Where the first bad byte range starts.
+        /// Position of the first bad byte range.
         byte: u64,
-        /// What is wrong there.
         reason: String,
         /// The first entry that cannot be read.
         first_missing: LogIndex,
-        /// The index behind the last entry known to be durable.
+        /// End index of the entries known to be durable (exclusive).
         noted_end: LogIndex,
     },
-    /// The log is open already.
     #[error("{} is open already", path.display())]
-    AlreadyOpen {
-        /// The log's directory.
-        path: PathBuf,
-    },
-    /// The journal of noted ends failed.
+    AlreadyOpen { path: PathBuf },
     #[error(transparent)]
     Journal(#[from] JournalError),
-    /// The disk refused.
     #[error("{} cannot be opened: {source}", path.display())]
-    Io {
-        /// The log's directory.
-        path: PathBuf,
-        /// What the operating system said.
-        source: io::Error,
-    },
+    Io { path: PathBuf, source: io::Error },
 }
 
-/// Why entries are not appended. Nothing of them is kept.
+/// Why an append fails. None of its entries is kept.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum AppendError {
-    /// Entries must adjoin.
     #[error("the log ends at index {end}, the entries start at {first}")]
-    WrongIndex {
-        /// The log's end.
-        end: LogIndex,
-        /// Where the entries start.
-        first: LogIndex,
-    },
-    /// Offsets must adjoin.
+    WrongIndex { end: LogIndex, first: LogIndex },
     #[error("entry {index} must have the base offset {expected}, it has {found}")]
     WrongOffset {
-        /// The entry.
         index: LogIndex,
-        /// The log's end offset there.
         expected: Offset,
-        /// The batch's base offset.
         found: Offset,
     },
-    /// Terms never go back, and an unstamped batch has none.
+    /// Terms must not decrease, and every batch must be stamped with one.
     #[error("entry {index} must have a term of {least} or later, it has {found:?}")]
     WrongTerm {
-        /// The entry.
         index: LogIndex,
         /// The last entry's term.
         least: Term,
-        /// The batch's term.
         found: Option<Term>,
     },
     /// The log stopped.
@@ -159,30 +137,26 @@ pub enum AppendError {
 }
 
 /// Why a read by log index fails. Racing with truncation or purge is no error.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error)]
 pub enum ReadLogError {
-    /// Stored bytes are not what was written.
     #[error("{} is damaged at byte {byte}: {reason}", file.display())]
     Damaged {
         /// The segment file, relative to the data directory.
         file: PathBuf,
-        /// Where in it.
         byte: u64,
-        /// What is wrong there.
         reason: String,
     },
-    /// The disk refused.
     #[error("{} cannot be read: {source}", file.display())]
     Io {
         /// The segment file, relative to the data directory.
         file: PathBuf,
-        /// What the operating system said.
         source: Arc<io::Error>,
     },
 }
 
 impl ReadLogError {
-    /// Whether nothing but the moment is wrong, such as no file handle left: it can be tried again.
+    /// Whether the error is transient, such as running out of file handles, so that the read can be retried.
     pub fn passes(&self) -> bool {
         match self {
             Self::Damaged { .. } => false,
@@ -192,41 +166,29 @@ impl ReadLogError {
 }
 
 /// Why a read by offset fails.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error)]
 pub enum ReadFromError {
-    /// The records are gone.
     #[error("offset {wanted} is below the log start {log_start}; read from there")]
-    BelowLogStart {
-        /// The offset asked for.
-        wanted: Offset,
-        /// The first offset there is.
-        log_start: Offset,
-    },
-    /// The records are not there yet.
+    BelowLogStart { wanted: Offset, log_start: Offset },
     #[error("offset {wanted} is above the log end {end}; read from there")]
-    AboveEnd {
-        /// The offset asked for.
-        wanted: Offset,
-        /// The offset behind the last record.
-        end: Offset,
-    },
-    /// Stored bytes are unsound or unreadable.
+    AboveEnd { wanted: Offset, end: Offset },
+    /// Stored data is damaged or unreadable.
     #[error(transparent)]
     Stored(#[from] ReadLogError),
 }
 
-/// Why the log is not cut at its end.
+/// Why a truncation fails.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum TruncateError {
-    /// Purged entries are committed.
+    /// Purged entries are committed and cannot be truncated.
     #[error("the log cannot be cut after {wanted:?}: it is purged below {first}")]
     BelowPurge {
-        /// The last entry that was to be kept.
         wanted: Option<LogIndex>,
-        /// The first entry there is.
         first: LogIndex,
     },
-    /// The cut's place could not be found.
+    /// The truncation point could not be located.
     #[error(transparent)]
     Read(#[from] ReadLogError),
     /// The log stopped.
@@ -234,7 +196,7 @@ pub enum TruncateError {
     Failed(#[from] SyncFailed),
 }
 
-/// Why the log is not cut at its front.
+/// Why a purge fails.
 #[derive(Debug, Error)]
 pub enum PurgeError {
     /// The log stopped.
@@ -243,37 +205,30 @@ pub enum PurgeError {
 }
 
 /// Why a checkpoint or snapshot is not written or read.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum CheckpointError {
-    /// No segment begins there.
     #[error("no segment begins at index {at}")]
-    NoSuchBase {
-        /// The index asked for.
-        at: LogIndex,
-    },
-    /// The log takes nothing more: it has failed, or was taken away.
+    NoSuchBase { at: LogIndex },
+    /// The log has failed or was released.
     #[error(transparent)]
     Stopped(#[from] SyncFailed),
-    /// The file is not what was written.
     #[error("{} is damaged: {reason}", file.display())]
     Damaged {
         /// The file, relative to the data directory.
         file: PathBuf,
-        /// What is wrong.
         reason: String,
     },
-    /// The disk refused.
     #[error("{}: {source}", file.display())]
     Io {
         /// The file, relative to the data directory.
         file: PathBuf,
-        /// What the operating system said.
         source: io::Error,
     },
 }
 
 impl CheckpointError {
-    /// Whether the file is lost: it is not what was written, or the disk has a bad place there.
+    /// Whether the file is lost: damaged or permanently unreadable.
     pub fn is_loss(&self) -> bool {
         match self {
             Self::Damaged { .. } => true,

@@ -1,4 +1,4 @@
-//! Where served bytes stand in a file: the kernel can send them from there, and nobody copies them.
+//! File locations of fetched bytes, for zero-copy sends by the kernel.
 
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::{fmt, io};
 use crate::disk::DiskFile;
 use crate::segment::SegmentFile;
 
-/// Where a run of served bytes stands in a file. What is served is never cut or overwritten; the file lives on as long as this.
+/// The file and position of contiguous fetched batches, which are never truncated or overwritten. Keeps the file open.
 #[derive(Clone)]
 pub struct FilePart {
     pub(crate) file: Arc<dyn DiskFile>,
@@ -17,12 +17,12 @@ pub struct FilePart {
 }
 
 impl FilePart {
-    /// The file; `None` where the operating system knows none.
+    /// The file descriptor, if there is one.
     pub fn descriptor(&self) -> Option<BorrowedFd<'_>> {
         self.file.descriptor()
     }
 
-    /// The place of the run's first byte in the file.
+    /// The position of the first byte in the file.
     pub const fn position(&self) -> u64 {
         self.position
     }

@@ -1,10 +1,10 @@
-//! The threads that write and sync: several dirty logs at a time, one round per log at a time.
+//! The sync threads' work queue. Several logs flush in parallel, each at most once at a time.
 //!
-//! A log is queued once however much is staged; a round takes everything staged by the time it begins. Logs that write
-//! little are gathered: one thread at a time does a round for all of them, while the others wait for the next one.
-//! A second kind of thread notes durable ends in the journal when nothing moved for a while.
+//! A log is queued once, however much it has staged; a flush takes everything staged when it starts. Logs with small
+//! writes are flushed as a group, by one thread at a time, while further ones collect for the next group. A separate
+//! thread periodically syncs the recorded ends.
 //!
-//! Without threads the owner of the directory does their work: it is called when there is some.
+//! Without threads, a callback notifies the directory's owner, which does this work.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
@@ -15,18 +15,18 @@ use parking_lot::{Condvar, Mutex};
 use crate::directory::Shared;
 use crate::log::{LogInner, round_of_many};
 
-/// How long durable ends may wait to be noted.
+/// Maximum delay before durable ends are recorded.
 pub(crate) const NOTE_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Called when there is work for whoever stands in for the threads. Must not block nor call the directory.
+/// Called when flush work is pending and there are no sync threads. Must not block or call the directory.
 pub type OnFlushWork = Box<dyn Fn(FlushWork) + Send + Sync>;
 
-/// What the threads would do now.
+/// The kind of pending work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FlushWork {
-    /// Write and sync the logs that are dirty.
+    /// Write and sync the dirty logs.
     Round,
-    /// After a while: note the durable ends, and try again what waits for space.
+    /// After a delay, record the durable ends and retry writes that wait for space.
     Notes,
 }
 
@@ -40,29 +40,28 @@ pub(crate) struct FlushQueue {
 
 #[derive(Default)]
 struct QueueState {
-    /// Logs that need a round of their own.
+    /// Logs that need their own flush.
     dirty: VecDeque<Arc<LogInner>>,
-    /// Logs that write little.
+    /// Logs with small writes, for a group flush.
     little: Vec<Arc<LogInner>>,
-    /// Whether a thread is at work for those.
+    /// Whether a group flush is running.
     is_gathering: bool,
-    /// Whether the last thread took those: then others come first, or they might wait for ever.
+    /// Whether the last work taken was a group flush. If so, `dirty` goes next, to avoid starvation.
     was_of_many: bool,
-    /// Logs that wait for space, to be tried again with the next notes.
+    /// Logs waiting for space, retried when the recorded ends are next synced.
     later: Vec<Arc<LogInner>>,
     stopped: bool,
     is_abandoned: bool,
     ends_moved: bool,
 }
 
-/// What a sync thread does next.
 enum SyncWork {
     Round(Arc<LogInner>),
     RoundOfMany(Vec<Arc<LogInner>>),
 }
 
 impl FlushQueue {
-    /// Hands a log to the next free thread. The log sees to it that it is queued once.
+    /// Queues a log for the next free thread. The caller ensures that it is queued only once.
     pub(crate) fn push(&self, log: Arc<LogInner>, writes_little: bool) {
         let is_taken = {
             let mut state = self.state.lock();
@@ -81,14 +80,14 @@ impl FlushQueue {
         self.call_owner(FlushWork::Round);
     }
 
-    /// Hands a log to a thread after a while.
+    /// Queues a log for a delayed retry.
     pub(crate) fn push_later(&self, log: Arc<LogInner>) {
         self.state.lock().later.push(log);
         self.note.notify_one();
         self.call_owner(FlushWork::Notes);
     }
 
-    /// Says that a durable end has moved and wants to be noted.
+    /// Signals that a durable end has moved and must be recorded.
     pub(crate) fn ends_moved(&self) {
         let mut state = self.state.lock();
         if !state.ends_moved {
@@ -99,7 +98,7 @@ impl FlushQueue {
         }
     }
 
-    /// Has the owner called from now on. Only the first one counts.
+    /// Sets the owner's callback. Only the first call has an effect.
     pub(crate) fn set_owner(&self, owner: OnFlushWork) {
         self.owner.get_or_init(|| owner);
     }
@@ -116,7 +115,7 @@ impl FlushQueue {
         self.note.notify_all();
     }
 
-    /// Drops all logs, and takes none from now on: no thread does their rounds, and a queued log keeps the queue in memory.
+    /// Drops all queued logs and accepts no more: no thread would flush them, and a queued log keeps the queue alive.
     pub(crate) fn abandon(&self) {
         let mut state = self.state.lock();
         state.is_abandoned = true;
@@ -126,18 +125,18 @@ impl FlushQueue {
             std::mem::take(&mut state.later),
         );
         drop(state);
-        // Unlocked: a log that is dropped notes what it leaves.
+        // Drop outside the lock: dropping a log records its unsynced state.
         drop((dirty, waiting));
     }
 
-    /// The work of one sync thread.
+    /// Body of a sync thread.
     pub(crate) fn run(&self, shared: &Shared) {
         while let Some(work) = self.next() {
             match work {
                 SyncWork::Round(log) => log.run_queued_round(),
                 SyncWork::RoundOfMany(logs) => {
                     let mut others = round_of_many(shared, logs);
-                    // A short one is done here, while more logs gather.
+                    // Run a single short flush here, while more logs collect.
                     if let [log] = &*others
                         && log.is_round_short()
                     {
@@ -148,14 +147,14 @@ impl FlushQueue {
                 }
             }
             if shared.writable.has_excess() {
-                // Queued logs may count on this thread.
+                // Queued logs may depend on this thread; wake another.
                 self.work.notify_one();
                 shared.writable.close_excess();
             }
         }
     }
 
-    /// Lets the next thread gather, and hands it the logs that need a round of their own.
+    /// Ends a group flush and queues the logs that need their own.
     fn gathered(&self, others: Vec<Arc<LogInner>>) {
         let mut state = self.state.lock();
         state.is_gathering = false;
@@ -168,7 +167,7 @@ impl FlushQueue {
         }
     }
 
-    /// One round of each log that is dirty now, in the order in which they became so.
+    /// Flushes each dirty log once, in queue order.
     pub(crate) fn run_dirty(&self, shared: &Shared) {
         let (dirty, little) = {
             let mut state = self.state.lock();
@@ -182,7 +181,7 @@ impl FlushQueue {
         }
     }
 
-    /// What the noting thread does once per interval, without the sync itself.
+    /// Starts an interval of the recording thread: requeues the logs that wait for space.
     pub(crate) fn begin_notes(&self) {
         let mut state = self.state.lock();
         state.ends_moved = false;
@@ -215,7 +214,7 @@ impl FlushQueue {
         }
     }
 
-    /// The work of the noting thread: `sync` once per interval in which ends moved.
+    /// Body of the recording thread: calls `sync` once per interval in which an end moved.
     pub(crate) fn run_notes(&self, sync: impl Fn()) {
         let mut state = self.state.lock();
         while !state.stopped {
@@ -223,7 +222,7 @@ impl FlushQueue {
                 self.note.wait(&mut state);
                 continue;
             }
-            // Woken early to stop, or by the first log that is to be tried later: a little sooner does not matter.
+            // Shutdown or a delayed log may wake this early, which is harmless.
             self.note.wait_for(&mut state, NOTE_INTERVAL);
             drop(state);
             self.begin_notes();

@@ -1,4 +1,4 @@
-//! For the fuzz targets only: the decoders of this crate's small files, which are otherwise private.
+//! Exposes this crate's private decoders to the fuzz targets.
 
 use std::path::Path;
 
@@ -11,15 +11,12 @@ use crate::term_table::TermTable;
 /// The magics of the small files and the journal.
 pub const MAGICS: [[u8; 4]; 5] = [*b"SLs1", *b"SLt1", *b"SLi1", *b"SLc1", *b"SLj1"];
 
-/// A payload in a sound frame: a fuzzer seldom finds a checksum.
+/// Wraps a payload in a valid frame, because a fuzzer rarely guesses a checksum.
 pub fn framed(magic: [u8; 4], payload: &[u8]) -> Vec<u8> {
     small_file::encode(magic, payload)
 }
 
-/// Decodes the bytes as each small file; what decodes must encode to the same bytes. Says how many did.
-///
-/// # Panics
-/// If a round trip is not one.
+/// Decodes the bytes as each kind of small file and returns how many succeeded. Panics if a round trip differs.
 pub fn small_files(bytes: &[u8]) -> usize {
     let mut sound = 0;
     if let Ok(start) = LogStart::decode(bytes) {
@@ -38,16 +35,13 @@ pub fn small_files(bytes: &[u8]) -> usize {
     sound
 }
 
-/// Replays the bytes as a journal; `None` where they are damaged.
+/// Replays the bytes as a journal; `None` if they are damaged.
 pub fn journal(bytes: &[u8]) -> Option<journal::Values> {
     let replayed = journal::replay(Path::new("journal"), bytes);
     replayed.ok().map(|(values, _)| values)
 }
 
-/// Parses a segment's name; says whether it is one.
-///
-/// # Panics
-/// If it does not write as it was read.
+/// Returns whether `name` is a segment name. Panics if a round trip differs.
 pub fn segment_name(name: &str) -> bool {
     let parsed = SegmentName::parse(name);
     if let Some(parsed) = parsed {

@@ -6,10 +6,10 @@
 //!  8  crc      u32    CRC-32 of magic, length, records
 //! 12  records: u8 key bytes, u16 value bytes, key, value      (no value: the key is removed)
 //! ```
-//! One frame per sync; frame follows frame. At most the last one can be torn by a crash, because a frame is
-//! synced before the next is written: a bad frame with another one behind it, sound or not, is damage. So is a bad first
-//! one, for the file got its name with that frame in it, synced. Zeros are reserved ahead of the frames, so that a full
-//! disk does not stop it at once. Opening and growing past [`COMPACT_BYTES`] rewrite the file. It does not know what keys
+//! Each sync appends one frame. A crash can tear only the last one, because a frame is
+//! synced before the next is written: a bad frame followed by another, valid or not, is damage. So is a bad first
+//! one, which was synced before the file got its name. Zeros are reserved ahead of the frames, so that a full
+//! disk does not fail writes at once. Opening and growing past [`COMPACT_BYTES`] rewrite the file. It does not know what keys
 //! and values mean.
 
 use std::collections::BTreeMap;
@@ -35,20 +35,20 @@ use frame::{decode_records, encode_records};
 pub const KEY_BYTES_MAX: usize = 64;
 /// The longest value, in bytes.
 pub const VALUE_BYTES_MAX: usize = 1024;
-/// Where the file is rewritten with the latest values only, in bytes.
+/// File size above which the journal is compacted, in bytes.
 pub const COMPACT_BYTES: u64 = 8 << 20;
 
 const MAGIC: [u8; 4] = *b"SLj1";
 const FILE_BYTES_MAX: usize = 1 << 30;
-/// How far zeros are reserved ahead, in bytes: the ends or votes of more than a thousand logs.
+/// Bytes preallocated after the frames: enough for the ends or votes of over a thousand logs.
 const AHEAD_BYTES: u64 = 128 << 10;
 
 /// The latest value of each key.
 pub type Values = BTreeMap<Vec<u8>, Vec<u8>>;
 
-/// A journal is damaged below its end: what it promised cannot be known any more.
+/// A journal is damaged before its tail, so durable values are lost.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-#[error("{} is damaged at byte {byte}, what it promised is not known any more: treat this disk as replaced, start with an empty one", file.display())]
+#[error("{} is damaged at byte {byte}, its durable values are lost: treat this disk as replaced, start with an empty one", file.display())]
 pub struct JournalDamaged {
     /// The journal, relative to the data directory.
     pub file: PathBuf,
@@ -57,14 +57,14 @@ pub struct JournalDamaged {
 }
 
 /// Why a journal cannot be opened, written or synced.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum JournalError {
-    /// Damage below the end.
     #[error(transparent)]
     Damaged(#[from] JournalDamaged),
-    /// It is not there, though it is made before anything else is.
+    /// The journal is missing, although it is created before any log.
     #[error(
-        "{} is gone, and there are logs: what it promised cannot be known any more; put it back as it was, or start with \
+        "{} is missing although logs exist, so its durable values are lost; restore it unchanged, or start with \
          an empty data directory, which other replicas fill",
         file.display()
     )]
@@ -72,30 +72,23 @@ pub enum JournalError {
         /// The journal, relative to the data directory.
         file: PathBuf,
     },
-    /// A write or sync failed; after a final failure the journal takes nothing more.
+    /// A write or sync failed. After a final failure the journal accepts nothing more.
     #[error(transparent)]
     Failed(#[from] SyncFailed),
     /// The key or value is too long.
     #[error(
-        "a key of {key} and a value of {value} bytes; the limits are {KEY_BYTES_MAX} and {VALUE_BYTES_MAX}"
+        "key of {key} bytes or value of {value} bytes is too long; the limits are {KEY_BYTES_MAX} and {VALUE_BYTES_MAX}"
     )]
-    TooLong {
-        /// The key's length.
-        key: usize,
-        /// The value's length.
-        value: usize,
-    },
-    /// The file cannot be opened.
+    TooLong { key: usize, value: usize },
     #[error("{}: {source}", file.display())]
     Io {
         /// The journal, relative to the data directory.
         file: PathBuf,
-        /// What the operating system said.
         source: io::Error,
     },
 }
 
-/// The journal. Callers that sync at the same time share one sync.
+/// A keyed journal. Concurrent callers share one sync.
 pub struct KeyedJournal {
     disk: Arc<dyn Disk>,
     path: PathBuf,
@@ -106,13 +99,12 @@ pub struct KeyedJournal {
 #[derive(Default)]
 struct Staged {
     pending: Values,
-    /// Counts appends.
     appended: u64,
 }
 
 struct Writer {
     file: Arc<dyn DiskFile>,
-    /// The file has taken the place of another one, which a power cut may still put back.
+    /// The file replaced another and its name is not durable yet.
     is_new: bool,
     end: u64,
     latest: Values,
@@ -122,10 +114,8 @@ struct Writer {
 }
 
 impl KeyedJournal {
-    /// Opens the journal at `path`, and returns the latest value of each key; creates it where nothing else is yet.
-    ///
-    /// # Errors
-    /// [`JournalError::Damaged`] where a frame follows an unsound one; [`JournalError::Lost`]; [`JournalError::Io`].
+    /// Opens the journal at `path` and returns the latest value of each key. Creates it only if the data directory has
+    /// no logs yet.
     pub fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<(Self, Values), JournalError> {
         let io = io_at(path);
         if !disk.exists(path).map_err(&io)? && has_directories(&*disk).map_err(&io)? {
@@ -136,14 +126,12 @@ impl KeyedJournal {
         Self::open_or_begin(disk, path)
     }
 
-    /// The same for a journal that earlier versions did not keep: it begins where it is absent.
-    ///
-    /// # Errors
-    /// As [`KeyedJournal::open`].
+    /// Like [`KeyedJournal::open`], but always creates a missing journal. For journals that earlier versions did not
+    /// keep.
     pub fn open_or_begin(disk: Arc<dyn Disk>, path: &Path) -> Result<(Self, Values), JournalError> {
         let io = io_at(path);
         let stored = durable::read_small_file(&*disk, path, FILE_BYTES_MAX).map_err(&io)?;
-        // It is put in place with a frame in it: an empty one has lost its bytes.
+        // The file is created with one frame, so an empty file has lost data.
         if stored.as_ref().is_some_and(Vec::is_empty) {
             return Err(JournalError::Damaged(JournalDamaged {
                 file: path.to_owned(),
@@ -176,9 +164,6 @@ impl KeyedJournal {
     }
 
     /// Stages a value; an empty one removes the key. Durable after the next [`KeyedJournal::sync`].
-    ///
-    /// # Errors
-    /// [`JournalError::TooLong`].
     pub fn append(&self, key: &[u8], value: &[u8]) -> Result<(), JournalError> {
         if key.len() > KEY_BYTES_MAX || value.len() > VALUE_BYTES_MAX {
             return Err(JournalError::TooLong {
@@ -195,8 +180,8 @@ impl KeyedJournal {
     /// Makes everything appended so far durable. Blocks.
     ///
     /// # Errors
-    /// [`JournalError::Failed`]: a final one then and for ever after; else (a full disk) what was appended waits for
-    /// the next call.
+    /// After a final failure every later call fails too. Otherwise (a full disk) the next call retries the staged
+    /// values.
     pub fn sync(&self) -> Result<(), JournalError> {
         let target = self.staged.lock().appended;
         let mut writer = self.writer.lock();
@@ -217,7 +202,7 @@ impl KeyedJournal {
             Err(_) => {
                 let mut staged = self.staged.lock();
                 for (key, value) in pending {
-                    // What was appended meanwhile is newer.
+                    // Values appended in the meantime are newer.
                     staged.pending.entry(key).or_insert(value);
                 }
             }
@@ -232,11 +217,11 @@ impl KeyedJournal {
         if end > COMPACT_BYTES && !writer.is_new {
             match rewrite(&*self.disk, &self.path, &writer.latest) {
                 Ok((file, end)) => {
-                    // The old one has no name any more: whatever comes, it takes no further frame.
+                    // The old file is unlinked and must not receive further frames, even if the next step fails.
                     (writer.file, writer.end, writer.is_new) = (file, end, true);
                     return self.sync_name(writer);
                 }
-                // It grows on instead, as far as there is space.
+                // Keep appending to the old file while space lasts.
                 Err(error) if passes(&error) => {}
                 Err(error) => return Err(SyncFailed::for_good(&self.path, error)),
             }
@@ -251,7 +236,7 @@ impl KeyedJournal {
         self.sync_name(writer)
     }
 
-    /// Makes the name of a new file durable: until then nothing in it is.
+    /// Syncs the directory entry of a new file. Until then nothing in it is durable.
     fn sync_name(&self, writer: &mut Writer) -> Result<(), SyncFailed> {
         if writer.is_new {
             let synced = self.disk.sync_directory(durable::parent(&self.path));
@@ -279,15 +264,14 @@ fn io_at(path: &Path) -> impl Fn(io::Error) -> JournalError {
     }
 }
 
-/// Whether there is anything but files and what a filesystem puts into a new mount: the journals are made before the
-/// first log.
+/// Whether the root has subdirectories other than those of a fresh mount. Journals are created before the first log.
 fn has_directories(disk: &dyn Disk) -> io::Result<bool> {
     let mut entries = disk.list(Path::new(""))?.into_iter();
     let is_foreign = |name: &str| name == "lost+found" || name.starts_with('.');
     Ok(entries.any(|entry| entry.is_directory && !is_foreign(&entry.name)))
 }
 
-/// Zero-fills behind `end`, if little is left. Where that fails, the write itself will tell.
+/// Zero-fills after `end` if little preallocated space is left. On failure, the write itself reports the error.
 fn reserve_ahead(file: &dyn DiskFile, end: u64) {
     let length = file.length();
     if length < end + AHEAD_BYTES / 2
@@ -297,8 +281,7 @@ fn reserve_ahead(file: &dyn DiskFile, end: u64) {
     }
 }
 
-/// Puts a new file with one frame in the journal's place; its name is not durable yet. After an error the old one is
-/// there.
+/// Replaces the journal with a one-frame file whose name is not durable yet. On error the old file remains.
 fn rewrite(disk: &dyn Disk, path: &Path, latest: &Values) -> io::Result<(Arc<dyn DiskFile>, u64)> {
     let bytes = small_file::encode(MAGIC, &encode_records(latest));
     let file = durable::replace_file(disk, path, &bytes)?;
@@ -307,7 +290,7 @@ fn rewrite(disk: &dyn Disk, path: &Path, latest: &Values) -> io::Result<(Arc<dyn
     Ok((file, end))
 }
 
-/// Without space for a new file: makes the sound frames durable where they are, and what is behind them zeros.
+/// Fallback without space for a new file: rewrites the valid frames in place, zeroes the rest, and syncs.
 fn settle(disk: &dyn Disk, path: &Path, sound: &[u8]) -> io::Result<(Arc<dyn DiskFile>, u64)> {
     let file = disk.open(path)?;
     let end = sound.len() as u64;
@@ -320,7 +303,7 @@ fn settle(disk: &dyn Disk, path: &Path, sound: &[u8]) -> io::Result<(Arc<dyn Dis
     Ok((file, end))
 }
 
-/// The latest values, and where the sound frames end.
+/// Returns the latest values and the end position of the valid frames.
 pub(crate) fn replay(path: &Path, bytes: &[u8]) -> Result<(Values, usize), JournalDamaged> {
     let mut latest = Values::new();
     let mut at = 0;
@@ -328,7 +311,7 @@ pub(crate) fn replay(path: &Path, bytes: &[u8]) -> Result<(Values, usize), Journ
         && (rest.iter().any(|byte| *byte != 0) || (at == 0 && !rest.is_empty()))
     {
         let Some((records, length)) = sound_frame(rest) else {
-            // A frame is synced before the next one is written: what two of them have left was not torn.
+            // Each frame is synced before the next is written, so a bad frame followed by another is not a torn tail.
             let behind = rest.get(1..).unwrap_or_default();
             let begins_behind = behind.windows(MAGIC.len()).any(|bytes| bytes == MAGIC);
             if at == 0 || begins_behind {
@@ -346,7 +329,7 @@ pub(crate) fn replay(path: &Path, bytes: &[u8]) -> Result<(Values, usize), Journ
     Ok((latest, at))
 }
 
-/// The records of the frame that `bytes` begin with, and its length.
+/// The records and length of the frame at the start of `bytes`, if it is valid.
 fn sound_frame(bytes: &[u8]) -> Option<(Values, usize)> {
     let length = bytes.get(4..8)?.first_chunk::<4>()?;
     let length = (u32::from_be_bytes(*length) as usize).checked_add(FRAME_BYTES)?;

@@ -1,12 +1,12 @@
 //! One partition's durable log: segments, sparse indexes, recovery, trimming and the flusher.
 //!
-//! It knows record batches (their 61-byte headers, never their records) and files. It knows neither
-//! Raft nor topics nor networks. All `unsafe` code of Strandline is in `disk::mapping`.
+//! It handles files and the 61-byte headers of record batches, never their records. It does not depend on
+//! Raft, topics or the network. All `unsafe` code of Strandline is in `disk::mapping`.
 //!
 //! ```text
-//! LogDirectory ── disk, clock, sync threads, append journal, noted-ends journal, runs, space budget
+//! LogDirectory ── disk, clock, sync threads, append journal, recorded ends, runs, space budget
 //!   ├─ Log ────── append, read, truncate, purge, recover     <log>/start, terms, snapshot
-//!   ├─ LogRepair  a damaged log: what is missing, and how it is put back
+//!   ├─ LogRepair  a damaged log: finds missing entries and restores them
 //!        └─ segments  <20-digit base offset>.<base log index>.log  (+ .index, + .checkpoint)
 //! ```
 

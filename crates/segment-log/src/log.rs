@@ -1,8 +1,10 @@
-//! One partition's log: entries are appended, read, cut at either end, and found again after a crash.
+//! One partition's log: append, read, truncate, purge and crash recovery.
 //!
-//! Four locks, always taken in this order: `cutting` (the log is being cut at either end), `round` (a sync, truncation or
-//! reset is under way), `writer` (bytes are being written; never held across a sync while appends may come), `state`
-//! (positions in memory, held briefly and never across I/O). Readers take only `state`.
+//! Four locks, always taken in this order:
+//! - `cutting`: held during a truncation or purge.
+//! - `round`: held during a flush, truncation or reset.
+//! - `writer`: held while writing; never across a sync while appends may arrive.
+//! - `state`: in-memory positions; held briefly, never across I/O. Readers take only this lock.
 
 mod append;
 mod checkpoint;
@@ -49,25 +51,25 @@ pub(crate) use round_of_many::round_of_many;
 pub(crate) use truncate::{remove_if_there, remove_segment_files};
 pub use verify::SegmentDamage;
 
-/// Called once everything up to an append is durable (`fsync`) or written (`page-cache`); with an error when that
-/// will never be. Dropped uncalled when the entries are cut off.
+/// Called once the log up to an append is durable (`fsync`) or written (`page-cache`), or with an error if it never
+/// will be. Dropped without a call if the entries are truncated.
 pub type OnDurable = Box<dyn FnOnce(Result<(), SyncFailed>) + Send>;
 
-/// Told that a log has failed for good.
+/// Called when a log fails permanently.
 pub type OnFailure = Box<dyn FnOnce() + Send>;
 
-/// What can be set per log, and changed while it runs.
+/// Per-log settings, which can change while the log is open.
 #[derive(Clone, Debug)]
 pub struct LogSettings {
     /// A segment is full at this size, in bytes. A larger batch gets a segment of its own.
     pub segment_bytes: u64,
-    /// A segment is full this long after its first append; `None`: never for its age.
+    /// A segment is full this long after its first append; `None` disables rolling by age.
     pub segment_age: Option<Duration>,
-    /// About how many bytes lie between two entries of the sparse index.
+    /// Approximate distance between sparse index entries, in bytes.
     pub index_interval_bytes: u64,
     /// What an append waits for.
     pub durability: Durability,
-    /// The most that is zero-filled ahead in one step, in bytes. The appends of that round wait until the zeros are synced.
+    /// Maximum bytes zero-filled ahead in one step. The appends of that flush wait until the zeros are synced.
     pub reserve_step_max: u64,
     /// How many bytes of whole batches are kept in memory once they are written.
     pub tail_cache_bytes: u64,
@@ -87,82 +89,75 @@ impl Default for LogSettings {
 }
 
 /// Where the log ends after an append; both are exclusive.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Appended {
-    /// The index behind the last entry.
     pub end_index: LogIndex,
-    /// The offset behind the last record.
     pub end_offset: Offset,
 }
 
-/// Where the log begins and ends. `purged < first_index <= durable_index <= end_index`.
+/// The log's bounds; ends are exclusive. `purged < first_index <= durable_index <= end_index`.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogEnds {
-    /// The first entry there is, or would be.
+    /// The index of the first entry, even if the log is empty.
     pub first_index: LogIndex,
     /// The last entry that was purged.
     pub purged: Option<LogId>,
-    /// The offset behind the purged entries.
+    /// The first offset after the purged entries.
     pub first_offset: Offset,
     /// The last entry, purged or not.
     pub last: Option<LogId>,
-    /// Behind the last entry.
     pub end_index: LogIndex,
-    /// Behind the last record.
     pub end_offset: Offset,
-    /// Behind the last entry that is synced.
+    /// End index of the synced entries.
     pub durable_index: LogIndex,
-    /// Behind the last record that is synced.
+    /// End offset of the synced records.
     pub durable_offset: Offset,
 }
 
-/// An entry's header, for those who need no records.
+/// An entry's index and header, without its records.
+#[allow(missing_docs)]
 #[derive(Clone, Debug)]
 pub struct HeaderAt {
-    /// The entry.
     pub index: LogIndex,
-    /// Its header.
     pub header: BatchHeader,
-    /// What stands behind the header of an internal entry; `None` for record batches.
+    /// The payload of an internal entry; `None` for record batches.
     pub payload: Option<Bytes>,
 }
 
 /// Record batches as stored, internal entries left out.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fetched {
-    /// Runs of whole, adjoining batches.
+    /// Runs of whole, contiguous batches.
     pub batches: Vec<Bytes>,
-    /// For each run, where it stands in a file; `None` where it is in memory alone.
+    /// The file location of each run; `None` if it is only in memory.
     pub files: Vec<Option<FilePart>>,
-    /// Where to read on.
+    /// The offset for the next read.
     pub next_offset: Offset,
-    /// The bytes of all runs.
     pub bytes: usize,
 }
 
-/// What retention and operators want to know of a segment.
+/// Describes a segment, for retention and operators. Ends are exclusive.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SegmentInfo {
-    /// The offset of its first record.
     pub base_offset: Offset,
-    /// The index of its first entry.
     pub base_index: LogIndex,
-    /// Behind its last record.
     pub end_offset: Offset,
-    /// Behind its last entry.
     pub end_index: LogIndex,
     /// The bytes of its batches.
     pub bytes: u64,
     /// The largest timestamp of its records; `None` where it holds internal entries only.
     pub max_timestamp: Option<Timestamp>,
-    /// When its first entry was appended; after a restart, for the last segment, the time that this entry claims, but
-    /// not after the log was opened.
+    /// Time of the first append. For the last segment after a restart: the first entry's timestamp, capped at the time
+    /// the log was opened.
     pub first_append: Option<Timestamp>,
     /// When its last entry was appended; after a restart, for the last segment, when the log was opened.
     pub last_append: Option<Timestamp>,
-    /// Whether it is full.
     pub sealed: bool,
-    /// Whether a read or scrub has met damage in it.
+    /// Whether a read or scrub found damage in it.
     pub damaged: bool,
 }
 
@@ -186,7 +181,7 @@ pub(crate) struct LogInner {
 impl Drop for LogInner {
     fn drop(&mut self) {
         self.drop_spare(&mut self.writer.lock());
-        // Who stopped it has noted that already, and another may have opened it since.
+        // If the log was stopped, this is already recorded, and the log may have been reopened since.
         if self.state.get_mut().failed.is_none() {
             self.note_unsynced();
         }
@@ -200,18 +195,18 @@ impl Log {
         &self.inner.path
     }
 
-    /// Where the log begins and ends now.
+    /// The log's current bounds.
     pub fn ends(&self) -> LogEnds {
         self.inner.state.lock().ends()
     }
 
-    /// The term of the record at `offset`, or of the next one to come; `None` where that is forgotten.
+    /// The term of the record at `offset`, or of the next record; `None` if that term was purged.
     pub fn term_of(&self, offset: Offset) -> Option<Term> {
         self.inner.state.lock().terms.term_of(offset)
     }
 
-    /// Where the records of a term end, or of the last one before it that has entries; `None` where the log knows no term
-    /// as new.
+    /// The end offset of `term`, or of the last earlier term with entries; `None` if `term` is newer than all known
+    /// terms.
     pub fn term_end(&self, term: Term) -> Option<TermEnd> {
         let state = self.inner.state.lock();
         state.terms.end_of(term, state.end.offset)
@@ -222,7 +217,8 @@ impl Log {
         self.inner.state.lock().failed.clone()
     }
 
-    /// Has `tell` called once a write or sync has failed for good, on the thread that finds out; at once where one has.
+    /// Registers a callback for a final write or sync failure. It runs on the thread that detects the failure, or
+    /// immediately if the log has already failed.
     pub fn on_failure(&self, tell: OnFailure) {
         let mut state = self.inner.state.lock();
         if state.failed.is_none() {
@@ -233,7 +229,7 @@ impl Log {
         tell();
     }
 
-    /// Frees the newest entries that are kept in memory, if all are written: for a log that is idle.
+    /// Frees the tail cache of an idle log, if all entries are written.
     pub fn drop_tail_cache(&self) {
         let mut state = self.inner.state.lock();
         if state.written == state.end {
@@ -243,19 +239,19 @@ impl Log {
         }
     }
 
-    /// The settings in force.
+    /// The current settings.
     pub fn settings(&self) -> LogSettings {
         self.inner.state.lock().settings.clone()
     }
 
-    /// Since which run of the data directory the log may have forgotten what it acknowledged: a power cut has come over
-    /// acknowledgements that were not synced. `None` while it holds all of it.
+    /// The run since which the log is in doubt: a power cut may have lost entries that were acknowledged but not
+    /// synced. `None` if it holds everything it acknowledged.
     pub fn doubt(&self) -> Option<u64> {
         self.inner.shared.runs.doubt_of(&self.inner.path)
     }
 
-    /// Whether the log had acknowledged what was not synced when it was closed, or its process died. All of that is here again,
-    /// unless a sync has failed.
+    /// Whether the log had acknowledged unsynced entries when it was closed or its process died. They are all present
+    /// again, unless a sync failed.
     pub fn was_left_unsynced(&self) -> bool {
         self.inner.was_left_unsynced
     }
@@ -265,18 +261,15 @@ impl Log {
         self.inner.shared.runs.leave_unsynced(&self.inner.path);
     }
 
-    /// Says that the log holds all that it has acknowledged, or that what it lacks is given up: syncs it, and ends its
-    /// doubt durably. Blocks.
-    ///
-    /// # Errors
-    /// [`JournalError::Failed`]: the doubt stays.
+    /// Syncs the log and durably clears its doubt, because it holds all acknowledged entries or their loss is accepted.
+    /// On error the doubt remains. Blocks.
     pub fn end_doubt(&self) -> Result<(), JournalError> {
         self.sync()?;
         let is_lax = self.settings().durability == Durability::PageCache;
         self.inner.shared.runs.settle(&self.inner.path, is_lax)
     }
 
-    /// Changes the settings, for appends from now on.
+    /// Changes the settings for later appends.
     pub fn update_settings(&self, settings: LogSettings) {
         self.inner.state.lock().settings = settings;
     }
@@ -286,7 +279,7 @@ impl Log {
         self.inner.state.lock().term_at(index)
     }
 
-    /// Each term that wrote entries still here, with its first index and offset.
+    /// Each term that has entries in the log, with its first index and offset.
     pub fn terms(&self) -> Vec<(Term, LogIndex, Offset)> {
         let state = self.inner.state.lock();
         let starts = state.terms.starts().iter();
@@ -298,7 +291,7 @@ impl Log {
         self.inner.state.lock().segment_infos()
     }
 
-    /// The files in which a read or a scrub has met damage, relative to the data directory.
+    /// The files in which a read or scrub found damage, relative to the data directory.
     pub fn damaged_files(&self) -> Vec<PathBuf> {
         let state = self.inner.state.lock();
         let sealed = state.sealed.iter().map(|sealed| &sealed.file);

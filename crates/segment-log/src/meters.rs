@@ -1,19 +1,18 @@
-//! How long the disk takes, and how often it fails: looked up once.
+//! Metric handles for disk latency and failures.
 
 use metrics::{Counter, Histogram, counter, histogram};
 
-/// The figures of one data directory.
 pub(crate) struct Meters {
     /// Writing one run of entries to a segment, without syncing it.
     pub(crate) append_seconds: Histogram,
-    /// Syncing a segment, or the append journal for many.
+    /// Syncing a segment or the append journal.
     pub(crate) sync_seconds: Histogram,
-    /// Logs that have stopped for good because a write or a sync failed.
+    /// Logs stopped permanently by a failed write or sync.
     pub(crate) failed_syncs: Counter,
 }
 
 impl Meters {
-    /// The figures of the recorder that is installed now.
+    /// Registers the metrics with the current recorder.
     pub(crate) fn new() -> Self {
         Self {
             append_seconds: histogram!("strandline_append_seconds"),

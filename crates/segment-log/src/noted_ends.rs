@@ -1,6 +1,6 @@
-//! The journal of noted ends: below a log's noted end everything is durable, so anything bad there is damage.
+//! The journal of recorded ends. Everything below a log's recorded end is durable, so bad data there is damage.
 //!
-//! Key: the log's directory, hashed when longer than a key may be. Value: `u64 end index, u64 end offset`.
+//! Key: the log's directory, hashed if too long. Value: `u64 end index, u64 end offset`.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,10 +13,9 @@ use crate::journal::{JournalError, KEY_BYTES_MAX, KeyedJournal, Values};
 use crate::planted::{self, Bug};
 use crate::small_file::Fields;
 
-/// The journal's file name.
 pub(crate) const NOTED_ENDS_FILE: &str = "noted-ends";
 
-/// An end of a log, exclusive, in both counts.
+/// An exclusive end of a log, as index and offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct End {
     pub(crate) index: LogIndex,
@@ -25,7 +24,7 @@ pub(crate) struct End {
 
 pub(crate) struct NotedEnds {
     journal: KeyedJournal,
-    /// The ends as they were noted last, durable or on their way.
+    /// The latest recorded ends, including those not synced yet.
     latest: Mutex<Values>,
 }
 
@@ -47,7 +46,7 @@ impl NotedEnds {
         })
     }
 
-    /// Notes an end that is durable; the note itself becomes durable with the next sync.
+    /// Records a durable end. The record becomes durable with the next sync.
     pub(crate) fn note(&self, log: &Path, end: End) -> Result<(), JournalError> {
         let value = [end.index.get(), end.offset.get()]
             .map(u64::to_be_bytes)
@@ -55,8 +54,8 @@ impl NotedEnds {
         self.put(log, value)
     }
 
-    /// Lowers a noted end durably, before bytes above it are touched. `None` forgets the log. After an error it is noted as
-    /// before.
+    /// Durably lowers a recorded end, before bytes above it change. `None` removes the log. On error the old end
+    /// remains.
     pub(crate) fn lower(&self, log: &Path, end: Option<End>) -> Result<(), JournalError> {
         let Some(noted) = self.of(log) else {
             return Ok(());
@@ -68,7 +67,8 @@ impl NotedEnds {
             None => self.put(log, Vec::new())?,
         }
         self.journal.sync().inspect_err(|_| {
-            // Or who tries again would take it for lowered, and the file may say otherwise. A known key is not too long.
+            // Restore it, or a retry would assume it is lowered although the file may disagree. An existing key is
+            // never too long.
             let _ = self.note(log, noted);
         })
     }
@@ -90,7 +90,7 @@ impl NotedEnds {
     }
 }
 
-/// A path that is too long keeps its end and a checksum of all of it.
+/// The key of a log: its path, or if too long, a checksum of the path and its suffix.
 pub(crate) fn key(log: &Path) -> Vec<u8> {
     let path = log.as_os_str().as_encoded_bytes();
     if path.len() <= KEY_BYTES_MAX {
@@ -107,7 +107,7 @@ mod tests {
     use crate::disk::SimulatedDisk;
 
     #[test]
-    fn an_end_that_could_not_be_lowered_is_lowered_by_who_tries_again() {
+    fn an_end_that_could_not_be_lowered_is_lowered_by_a_retry() {
         for forgets in [false, true] {
             let disk = SimulatedDisk::new(1);
             let noted = NotedEnds::open(disk.mount()).unwrap();
@@ -119,7 +119,7 @@ mod tests {
             noted.note(log, end(200)).unwrap();
             noted.sync().unwrap();
             disk.set_capacity(1);
-            // What is reserved goes to others.
+            // Use up the preallocated space.
             for other in 0_u64.. {
                 let path = format!("{other:060}");
                 noted.note(Path::new(&path), end(1)).unwrap();

@@ -1,7 +1,6 @@
-//! Bugs on purpose, so that it can be shown that the tests find such. Without the feature `planted-bugs`, which only
-//! tests switch on, there are none.
+//! Deliberate bugs that prove the tests can detect them. Only tests enable the `planted-bugs` feature.
 
-/// A bug.
+/// A bug that a test can plant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
     /// An append is acknowledged before it is synced.
@@ -10,36 +9,36 @@ pub enum Bug {
     SkipVoteSync,
     /// A vote is saved without the appends before it.
     SaveVoteWithoutAppends,
-    /// A log is cut at a bad checksum below its noted end.
+    /// A log is truncated at a bad checksum below its recorded end.
     TruncateOnDamage,
-    /// After a restart, a leader knows nothing of producers' entries that are not applied yet.
+    /// After a restart, a leader ignores producers' unapplied entries.
     ForgetProducersOfTheTail,
-    /// No batch is taken for a duplicate.
+    /// Duplicate batches are not detected.
     AppendDuplicates,
     /// A leader serves before an entry of its own term is applied.
     ServeBeforeOwnTerm,
-    /// What was committed is trusted although the disk does not have it.
+    /// The stored commit index is trusted although the disk lacks the entries.
     TrustCommitted,
-    /// A leader goes on leading after a restart.
+    /// A leader keeps leading after a restart.
     RestoreLeader,
     /// The log is purged although the snapshot is not stored.
     PurgeBeforeSnapshot,
-    /// A follower does not check what it is sent.
+    /// A follower does not validate received entries.
     SkipFollowerChecks,
-    /// A failed sync is taken for one that worked.
+    /// A failed sync is treated as successful.
     IgnoreFailedSync,
-    /// Entries are read that are not committed.
+    /// Reads return uncommitted entries.
     ReadUncommitted,
-    /// The newest end is told without asking a quorum.
+    /// The latest offset is reported without a quorum check.
     StaleLatest,
-    /// The noted end is not lowered before a truncation.
+    /// The recorded end is not lowered before a truncation.
     KeepNotedEnd,
     /// A producer's batch is proposed although one before it was refused.
     ProposeBehindRefused,
 }
 
 impl Bug {
-    /// All of them.
+    /// Every bug.
     pub const ALL: [Self; 16] = [
         Self::AcknowledgeBeforeSync,
         Self::SkipVoteSync,
@@ -66,7 +65,7 @@ pub const PRESENT: bool = cfg!(feature = "planted-bugs");
 #[cfg(feature = "planted-bugs")]
 static PLANTED: std::sync::OnceLock<Bug> = std::sync::OnceLock::new();
 
-/// Plants a bug, for as long as this process lives. Only the first one counts.
+/// Plants a bug for the life of the process. Only the first call has an effect.
 #[cfg(feature = "planted-bugs")]
 pub fn plant(bug: Bug) {
     PLANTED.get_or_init(|| bug);
@@ -78,7 +77,7 @@ pub fn has(bug: Bug) -> bool {
     PLANTED.get() == Some(&bug)
 }
 
-/// Never.
+/// Always false without the feature.
 #[cfg(not(feature = "planted-bugs"))]
 #[inline(always)]
 pub const fn has(_bug: Bug) -> bool {

@@ -1,22 +1,26 @@
-//! A damaged log, closed: which entries its bytes still hold, which ones are missing, and how they are put back.
+//! Repairs a closed, damaged log: finds the readable and the missing entries, and restores the missing ones.
 //!
-//! Damage hides entries, it does not unhold them. So nothing here lowers what was promised, but for
-//! [`LogRepair::cut_from`] and [`LogRepair::start_behind`], which follow what a leader's *committed* log says.
-//! A segment of which the device refuses some may hide entries that were acknowledged and not noted yet:
-//! [`LogRepair::reach`] says up to where there must be copies. A segment above the noted end to which the copies do not
-//! lead up is what a crash has left of a truncation, and goes.
-//! A snapshot that cannot be used is damage too, where entries below it are deleted: [`LogRepair::start_behind`] or
-//! [`LogRepair::start_before`] goes with another one.
-//! Every change is a new file that takes the place of the old one in one step: a crash leaves the damage as it was or
-//! mended, and a map of the old file goes on showing the old bytes.
+//! A replica stays responsible for entries that damage made unreadable. So only [`LogRepair::cut_from`] and
+//! [`LogRepair::start_behind`], which follow a leader's *committed* log, may lower the durable end.
+//!
+//! - A partly unreadable segment may hide entries that were acknowledged but not yet recorded. [`LogRepair::reach`]
+//!   sets how far copies are required.
+//! - A segment above the recorded end that the copies do not connect to is a leftover of an interrupted truncation, and
+//!   is deleted.
+//! - An unusable snapshot is also damage if the entries below it are deleted. Its replacement is followed by
+//!   [`LogRepair::start_behind`] or [`LogRepair::start_before`].
+//!
+//! Every change atomically replaces a file. A crash leaves it either unchanged or repaired, and mappings of the old
+//! file keep showing the old bytes.
 //!
 //! ```text
-//! survey ── which files there are, which ones must be, where each one ends
-//!   └─ runs ── the sound batches of one file, and what says which entries they are
-//!        └─ resync ── where sound bytes begin again behind bad ones
-//! rebuild ── a new file of old runs and copied entries     serve ── reads of what is sound, for other replicas
+//! survey ── which files exist, which must exist, where each one ends
+//!   └─ runs ── the valid batches of one file, and their log indexes
+//!        └─ resync ── where valid batches resume after damage
+//! rebuild ── a new file from old runs and copied entries     serve ── reads valid entries for other replicas
 //! ```
-//! It knows neither peers nor terms' meaning: who copies the entries decides whom to believe.
+//!
+//! This module does not deal with peers; the caller decides which replica to trust.
 
 mod ends;
 mod error;
@@ -45,25 +49,24 @@ pub use ends::AdoptError;
 pub use error::{FillError, RepairError};
 pub use rebuild::Filled;
 
-/// Entries that are durable by right and cannot be read. They can be copied from any replica that holds entries of
-/// the same index and term.
+/// Entries that should be durable but are unreadable. Any replica with the same indexes and terms can supply copies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MissingRange {
     /// The file they belong in, relative to the data directory.
     pub file: PathBuf,
-    /// Where in it the first bad byte is.
+    /// Position of the first bad byte in the file.
     pub byte: u64,
-    /// What is wrong there.
+    /// A description of the damage.
     pub reason: String,
     /// The first missing entry.
     pub first: LogIndex,
-    /// Its offset.
+    /// The first missing entry's offset.
     pub first_offset: Offset,
-    /// Behind the last one; where damage hides how many there are, behind the last there can be.
+    /// End index (exclusive). An upper bound if the damage hides the number of entries.
     pub end: LogIndex,
 }
 
-/// A damaged log that nobody has open. While this lives nobody can open it.
+/// A damaged log under repair. The log cannot be opened while this exists.
 pub struct LogRepair {
     shared: Arc<Shared>,
     path: PathBuf,
@@ -74,19 +77,19 @@ pub struct LogRepair {
     /// Why the start file or the term table cannot be read.
     lost_start: Option<String>,
     lost_terms: Option<String>,
-    /// Why the snapshot cannot be used, where somebody has met that.
+    /// Why the snapshot is unusable, if a caller reported it.
     lost_snapshot: Option<String>,
-    /// The segments, ascending, those that are missing too.
+    /// The segments, ascending, including missing ones.
     pieces: Vec<Piece>,
-    /// Behind the last entry that can have been acknowledged, where the bytes do not tell and somebody else has.
+    /// End index of the entries that may have been acknowledged. Supplied by the caller when the files cannot show it.
     reached: Option<LogIndex>,
-    /// The stored index that was read last, for reads.
+    /// The most recently read sparse index, cached for reads.
     index: Option<(LogIndex, Arc<SparseIndex>)>,
 }
 
 impl LogRepair {
-    /// Looks through the log at `path`. Segments that seem sound are not read, but for those that `suspects` names
-    /// (paths relative to the data directory, as in errors). Blocks.
+    /// Surveys the log at `path`. Segments that appear intact are read only if listed in `suspects` (paths relative to
+    /// the data directory, as in errors). Blocks.
     pub(crate) fn open(
         shared: Arc<Shared>,
         path: &Path,
@@ -107,7 +110,7 @@ impl LogRepair {
             reached: None,
             index: None,
         };
-        // Of a log that has failed the append journal may have what the disk lacks.
+        // For a failed log, the append journal may hold data that the disk lacks.
         repair.shared.appends.settle(path)?;
         repair.noted = repair.shared.noted.of(path);
         repair.read_small_files()?;
@@ -121,7 +124,7 @@ impl LogRepair {
         &self.path
     }
 
-    /// Whether nothing is missing: then the log can be opened, once this is dropped.
+    /// Whether nothing is missing, so that the log can be opened once this is dropped.
     pub fn is_whole(&self) -> bool {
         self.lost_start.is_none()
             && self.lost_terms.is_none()
@@ -129,56 +132,54 @@ impl LogRepair {
             && self.pieces.iter().all(Piece::is_sound)
     }
 
-    /// What is missing, ascending. Behind a lost term table nothing can be told.
+    /// The missing ranges, ascending. Empty while the term table is lost.
     pub fn missing(&self) -> Vec<MissingRange> {
         let ranges = self.pieces.iter().flat_map(|piece| piece.missing(self));
         ranges.collect()
     }
 
-    /// Why the term table cannot be read: [`LogRepair::adopt_terms`] puts another in its place.
+    /// Why the term table is unreadable. [`LogRepair::adopt_terms`] replaces it.
     pub fn lost_terms(&self) -> Option<&str> {
         self.lost_terms.as_deref()
     }
 
-    /// Why the start of the log is not known: [`LogRepair::start_behind`] says it anew.
+    /// Why the log start is unknown. [`LogRepair::start_behind`] sets it again.
     pub fn lost_start(&self) -> Option<&str> {
         self.lost_start.as_deref()
     }
 
-    /// Why the snapshot cannot be used: another one is to be written, and the log to start where that stands.
+    /// Why the snapshot is unusable. The caller must write another and move the log start to it.
     pub fn lost_snapshot(&self) -> Option<&str> {
         self.lost_snapshot.as_deref()
     }
 
-    /// Whether more was durable, perhaps, than is noted and can be read: the device refuses some of the last segment.
-    /// [`LogRepair::reach`] says how much.
+    /// Whether unreadable parts of the last segment may hide durable entries above the recorded end.
+    /// [`LogRepair::reach`] supplies the bound.
     pub fn hides_tail(&self) -> bool {
         self.reached.is_none() && self.pieces.iter().any(Piece::hides_tail)
     }
 
-    /// Has everything below `end` copied, where the tail is hidden: the end of a leader's log, which a quorum has
-    /// confirmed since. What it does not have was never committed, nor will be. Blocks.
-    ///
-    /// # Errors
-    /// [`RepairError`]; it can be done again.
+    /// Requires copies of all entries below `end` when the tail is hidden. `end` is the log end of a leader that a
+    /// quorum has since confirmed; entries it lacks were never committed and never will be. Blocks; can be retried
+    /// after an error.
     pub fn reach(&mut self, end: LogIndex) -> Result<(), RepairError> {
         self.reached = Some(end);
         self.mend_what_needs_no_copies()
     }
 
-    /// The first entry there is, or should be.
+    /// The index of the first entry, present or missing.
     pub fn first_index(&self) -> LogIndex {
         self.first().map_or(LogIndex::ZERO, |first| first.index)
     }
 
-    /// Behind the last entry that is known to be durable, or must be taken for that.
+    /// End index of the entries that are known or must be assumed to be durable.
     pub fn durable_index(&self) -> LogIndex {
         let noted = self.noted.map_or(LogIndex::ZERO, |noted| noted.index);
         let reached = self.reached.unwrap_or(LogIndex::ZERO);
         noted.max(reached).max(self.first_index())
     }
 
-    /// Behind the last entry that there is or should be.
+    /// End index of all entries, present or missing.
     pub fn end_index(&self) -> LogIndex {
         let last = self.pieces.last().map(|piece| piece.end_index(self));
         last.unwrap_or(LogIndex::ZERO).max(self.durable_index())

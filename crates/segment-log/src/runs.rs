@@ -1,9 +1,9 @@
-//! What this directory's runs may have forgotten: the rule for `page-cache` logs after a power cut.
+//! Detects which `page-cache` logs may have lost acknowledged entries in a power cut.
 //!
-//! A `page-cache` log acknowledges what is written and not synced. That outlives a killed process, for the page cache
-//! does; it outlives neither the machine nor the mounted filesystem. So each run notes, durably and before it appends anything, where
-//! its unsynced bytes live ([`CacheId`]), and at its end, once every log is synced, that it ended cleanly. A start that
-//! finds a run that did not end cleanly, and lives elsewhere itself, has found a power cut.
+//! A `page-cache` log acknowledges entries that are written but not synced. They survive a killed process, but not a
+//! reboot or remount. So each run (one opening of the data directory) durably records its [`CacheId`] before any
+//! append, and records a clean shutdown once every log is synced. A start that finds an unclean run with a different
+//! cache id has detected a power cut.
 //!
 //! ```text
 //! the journal `runs`
@@ -12,15 +12,14 @@
 //!   key of a log  u64 the run in which the log was last known to hold all that it has acknowledged
 //! ```
 //!
-//! **A log has a key from before its first acknowledgement without a sync** until it is opened with nothing but synced
-//! acknowledgements: what the setting is now does not matter, only whether anything may have been acknowledged on the
-//! weaker promise. It is *in doubt* where a power cut was found after the run that its key names. So a doubt needs no
-//! deed to arise and none to last: it is there at every start, whatever happens in between, until [`Runs::settle`] says
-//! that the log holds again what it acknowledged, or that the loss is accepted. Logs that only ever acknowledged what was
-//! synced have no key and are never in doubt, nor are logs made after the power cut.
+//! **A log has a key from before its first unsynced acknowledgement** until it is opened with only synced
+//! acknowledgements, regardless of its current setting. It is *in doubt* if a power cut was detected after the run in
+//! its key. Doubt is therefore derived, and needs no write to begin or persist: every start finds it until
+//! [`Runs::settle`] records that the log is complete again or the loss is accepted. Logs that always synced before
+//! acknowledging have no key and are never in doubt; nor are logs created after the power cut.
 //!
-//! A run ends cleanly only if everything was synced that may be forgotten: also logs that a run killed before it left
-//! unsynced and that this one has not opened.
+//! A run ends cleanly only if all such logs are synced, including those that a killed earlier run left unsynced and
+//! this run has not opened.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -34,13 +33,12 @@ use crate::journal::{JournalError, KeyedJournal, Values};
 use crate::noted_ends::key;
 use crate::small_file::Fields;
 
-/// The journal's file name.
 const RUNS_FILE: &str = "runs";
 /// No path begins with a zero byte.
 const RUN_KEY: &[u8] = b"\0run";
 const VERSION: u8 = 1;
 
-/// A run, as it is noted.
+/// The stored record of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Run {
     number: u64,
@@ -50,29 +48,29 @@ struct Run {
     cache: Option<CacheId>,
 }
 
-/// The runs of one data directory, and the logs that may forget.
+/// The runs of a data directory, and the logs that acknowledge before syncing.
 pub(crate) struct Runs {
     journal: KeyedJournal,
     run: Run,
-    /// The number of the run before.
+    /// The number of the previous run.
     last: Option<u64>,
-    /// The logs that may hold acknowledged bytes which were never synced, and since which run they are known to be whole.
+    /// Logs that may hold acknowledged, unsynced bytes, each with the last run in which it was known to be complete.
     lax: Mutex<BTreeMap<Vec<u8>, u64>>,
-    /// Those of them that are not synced and that nobody has open: while there is one, the run cannot end cleanly.
+    /// Those of them that are closed and unsynced. Any entry prevents a clean shutdown.
     owing: Mutex<BTreeMap<Vec<u8>, Owing>>,
 }
 
 /// Why a closed log may hold acknowledged bytes that are not on the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Owing {
-    /// A run that was killed, or whoever closed the log, left them unsynced. The next one to open the log syncs them.
+    /// A killed run or a close left them unsynced. The next open syncs them.
     Sync,
-    /// A sync has failed: the page cache may show as clean what is not on the disk, so no later sync proves anything.
+    /// A sync failed. The page cache may mark unwritten data as clean, so later syncs prove nothing.
     FailedSync,
 }
 
 impl Runs {
-    /// Reads what the runs before have noted.
+    /// Reads the records of earlier runs.
     pub(crate) fn open(disk: Arc<dyn Disk>) -> Result<Self, OpenError> {
         let cache = disk.cache_id()?;
         let (journal, mut stored) = KeyedJournal::open_or_begin(disk, Path::new(RUNS_FILE))?;
@@ -85,7 +83,7 @@ impl Runs {
             tracing::warn!(
                 run = run.number,
                 logs = lax.len(),
-                "the run before did not end, and the machine was restarted or the filesystem mounted again: page-cache logs may have forgotten what they acknowledged"
+                "the run before did not end, and the machine was restarted or the filesystem mounted again: page-cache logs may have lost acknowledged records"
             );
         }
         Ok(Self {
@@ -97,23 +95,22 @@ impl Runs {
         })
     }
 
-    /// Notes that this run begins, durably. Nothing may be appended before.
+    /// Durably records the start of this run. Must precede any append.
     pub(crate) fn begin(&self) -> Result<(), JournalError> {
         self.journal.append(RUN_KEY, &self.run.encode())?;
         self.journal.sync()
     }
 
-    /// The number of the run before this one.
+    /// The number of the previous run.
     pub(crate) fn last(&self) -> Option<u64> {
         self.last
     }
 
-    /// The number of this run.
     pub(crate) fn number(&self) -> u64 {
         self.run.number
     }
 
-    /// Since which run a log may have forgotten what it acknowledged.
+    /// The run since which a log is in doubt, if it is.
     pub(crate) fn doubt_of(&self, log: &Path) -> Option<u64> {
         let whole_at = *self.lax.lock().get(&key(log))?;
         let forgot_at = self.run.forgot_at;
@@ -125,7 +122,7 @@ impl Runs {
         self.lax.lock().contains_key(&key(log))
     }
 
-    /// The log is open: what was left unsynced of it is synced now, or when it is closed. Returns whether something was.
+    /// Marks a log as open: its unsynced data is synced now or on close. Returns whether it had any.
     pub(crate) fn opened(&self, log: &Path) -> bool {
         let key = key(log);
         let mut owing = self.owing.lock();
@@ -136,41 +133,41 @@ impl Runs {
         owed.is_some()
     }
 
-    /// Notes, durably, that a log holds all it has acknowledged, and may from now on acknowledge what is not synced
-    /// (`stays_lax`) or not. After an error it is known as before. Blocks.
+    /// Durably records that a log holds all acknowledged entries, and whether it may acknowledge before syncing from
+    /// now on (`stays_lax`). On error the old state remains. Blocks.
     pub(crate) fn settle(&self, log: &Path, stays_lax: bool) -> Result<(), JournalError> {
         let before = self.lax.lock().get(&key(log)).copied();
         self.put(log, stays_lax.then_some(self.run.number))?;
         self.journal.sync().inspect_err(|_| {
-            // A known key is not too long.
+            // An existing key is never too long.
             let _ = self.put(log, before);
         })
     }
 
-    /// The log holds nothing that was not synced, or is gone. Durable after the next [`Runs::sync`]; until then a power cut
-    /// puts it in doubt for nothing.
+    /// Removes the key of a fully synced or deleted log. Until the next [`Runs::sync`], a power cut puts it in doubt
+    /// needlessly.
     pub(crate) fn forget(&self, log: &Path) {
         let is_known = self.is_lax(log);
         if is_known && let Err(error) = self.put(log, None) {
-            tracing::debug!(log = %log.display(), %error, "a log is not forgotten");
+            tracing::debug!(log = %log.display(), %error, "removing a log from the runs journal failed");
         }
     }
 
-    /// The log was closed with bytes that are not synced: the run cannot end cleanly until it is opened again.
+    /// Marks a log as closed with unsynced bytes, which prevents a clean shutdown until it is reopened.
     pub(crate) fn leave_unsynced(&self, log: &Path) {
         if self.is_lax(log) {
             self.owing.lock().entry(key(log)).or_insert(Owing::Sync);
         }
     }
 
-    /// The log has stopped because a sync failed: the run cannot end cleanly any more, whoever opens the log again.
+    /// Marks a log's sync as failed, which prevents a clean shutdown even if it is reopened.
     pub(crate) fn sync_failed(&self, log: &Path) {
         if self.is_lax(log) {
             self.owing.lock().insert(key(log), Owing::FailedSync);
         }
     }
 
-    /// Everything that is open is synced: notes, durably, that the run has ended, unless something else is not.
+    /// Durably records a clean shutdown, unless a closed log is unsynced. All open logs must be synced.
     pub(crate) fn end(&self) -> Result<(), JournalError> {
         if !self.owing.lock().is_empty() {
             return Ok(());
@@ -183,14 +180,14 @@ impl Runs {
         self.journal.sync()
     }
 
-    /// Makes durable what was forgotten.
+    /// Makes removed keys durable.
     pub(crate) fn sync(&self) -> Result<(), JournalError> {
         self.journal.sync()
     }
 
     fn put(&self, log: &Path, whole_at: Option<u64>) -> Result<(), JournalError> {
         let key = key(log);
-        // Held across both, so that the journal's latest is the map's.
+        // Held across both updates, to keep the journal and the map consistent.
         let mut lax = self.lax.lock();
         match whole_at {
             Some(run) => {
@@ -209,7 +206,7 @@ impl Runs {
 
 fn lax_logs(stored: &Values) -> BTreeMap<Vec<u8>, u64> {
     let logs = stored.iter().map(|(log, bytes)| {
-        // What cannot be read is no proof that the log is whole.
+        // An unreadable value does not prove that the log is complete.
         let whole_at = Fields(bytes).u64().unwrap_or(0);
         (log.clone(), whole_at)
     });
@@ -217,7 +214,7 @@ fn lax_logs(stored: &Values) -> BTreeMap<Vec<u8>, u64> {
 }
 
 impl Run {
-    /// The run behind the last one, of which `Some(None)` says that its note makes no sense to this version.
+    /// The run after `last`. `Some(None)` means that this version cannot decode the last record.
     fn after(last: Option<Option<Self>>, cache: Option<CacheId>) -> Self {
         let first = Self {
             number: 1,
@@ -296,7 +293,7 @@ mod tests {
             ..RUN
         };
         assert_eq!(forgot_at(clean, ELSEWHERE), 3);
-        // Where nobody says where the bytes live, any end that was not clean may have been a power cut.
+        // Without a cache id, any unclean shutdown may have been a power cut.
         assert_eq!(forgot_at(Run { cache: None, ..RUN }, None), 8);
         assert_eq!(forgot_at(RUN, None), 8);
         assert_eq!(Run::after(None, HERE).forgot_at, 0);

@@ -1,6 +1,4 @@
-//! One segment: a file of adjoining batches, and what is known about it.
-//!
-//! It knows files and batch headers. It knows neither the log it belongs to nor who reads it.
+//! One segment: a file of contiguous batches, and its metadata. Independent of the log and its readers.
 
 pub(crate) mod facts;
 pub(crate) mod file;
@@ -18,7 +16,7 @@ pub(crate) use file::SegmentFile;
 pub(crate) use name::SegmentName;
 pub(crate) use sparse_index::{IndexEntry, SparseIndex};
 
-/// The segment that is appended to. There is no way back from [`ActiveSegment::seal`] but truncation.
+/// The segment being appended to. Only truncation reverses [`ActiveSegment::seal`].
 #[derive(Debug)]
 pub(crate) struct ActiveSegment {
     pub(crate) facts: SegmentFacts,
@@ -34,7 +32,7 @@ pub(crate) struct SealedSegment {
 }
 
 impl ActiveSegment {
-    /// Counts a batch that was placed at the end; returns its position.
+    /// Accounts for a batch appended at the end, and returns its position.
     pub(crate) fn place(&mut self, header: &BatchHeader, now: Timestamp, interval: u64) -> u64 {
         let position = self.facts.bytes;
         self.index.note(
@@ -52,7 +50,7 @@ impl ActiveSegment {
         position
     }
 
-    /// Ends the segment. Its index stays with the file's handle for as long as that is open.
+    /// Ends the segment. Its index stays in memory while the file is open.
     pub(crate) fn seal(self) -> SealedSegment {
         self.file.keep_index(self.index);
         SealedSegment {

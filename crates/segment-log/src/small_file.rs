@@ -10,22 +10,19 @@
 
 use thiserror::Error;
 
-/// The bytes in front of a payload.
+/// Size of the header before the payload.
 pub(crate) const FRAME_BYTES: usize = 12;
 
-/// Why a small file is not what was written.
+/// Why a small file is invalid.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub(crate) enum Unsound {
     /// Another kind of file, or a newer version of it.
-    #[error("it starts with {found:?}, expected is {expected:?}")]
+    #[error("it starts with {found:?}, expected {expected:?}")]
     WrongMagic { expected: [u8; 4], found: Vec<u8> },
-    /// More or fewer bytes than it says.
     #[error("it should have {expected} bytes, it has {found}")]
     WrongLength { expected: usize, found: usize },
-    /// The checksum does not match.
     #[error("its checksum is {stored:#010x}, its bytes give {computed:#010x}")]
     WrongChecksum { stored: u32, computed: u32 },
-    /// The payload itself makes no sense.
     #[error("its payload is malformed")]
     Malformed,
 }
@@ -39,7 +36,7 @@ pub(crate) fn encode(magic: [u8; 4], payload: &[u8]) -> Vec<u8> {
     frame
 }
 
-/// Fills in the head of a frame whose payload stands after [`FRAME_BYTES`] bytes left for it.
+/// Fills in the header of a frame whose payload follows [`FRAME_BYTES`] reserved bytes.
 pub(crate) fn fill_head(magic: [u8; 4], frame: &mut [u8]) {
     let Some((head, payload)) = frame.split_first_chunk_mut::<FRAME_BYTES>() else {
         return;
@@ -54,7 +51,7 @@ pub(crate) fn fill_head(magic: [u8; 4], frame: &mut [u8]) {
         .for_each(|(to, from)| *to = from);
 }
 
-/// Takes a payload out of its frame.
+/// Validates a frame and returns its payload.
 pub(crate) fn decode(magic: [u8; 4], bytes: &[u8]) -> Result<&[u8], Unsound> {
     let Some((head, payload)) = bytes.split_first_chunk::<FRAME_BYTES>() else {
         return Err(Unsound::WrongLength {

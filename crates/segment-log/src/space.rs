@@ -1,8 +1,8 @@
-//! Space is promised before a proposal enters Raft, because every storage error inside is final.
+//! Disk space is reserved before a proposal enters Raft, because every storage error inside Raft is final.
 //!
-//! One budget per data directory: what the filesystem said was free, less what was promised, zero-filled ahead or
-//! staged since. The filesystem is asked again once an eighth of the answer, or 1 MiB, is spoken for: others fill the
-//! disk too.
+//! Each data directory has one budget: the free space last reported by the filesystem, less what was reserved,
+//! zero-filled or staged since. The filesystem is queried again after an eighth of that space, or 1 MiB, is claimed,
+//! because other processes also fill the disk.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -21,26 +21,26 @@ pub(crate) use ballast::Ballast;
 
 /// Kept free for Raft's own entries, journals, indexes and term tables, in bytes: this, and more per open log.
 const SLACK_BYTES: u64 = 1 << 20;
-/// A block of an entry and one of a small file.
+/// One block for an entry and one for a small file.
 const SLACK_BYTES_PER_LOG: u64 = 8 << 10;
-/// The most that is promised on one answer of the filesystem, in bytes.
+/// The most bytes claimed between two queries of the filesystem.
 const ANSWER_BYTES_MAX: u64 = 1 << 20;
 
 /// There is not enough space.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("{} needs {needed} bytes, {free} are free and {kept_back} of them are kept back; delete data or enlarge the disk", path.display())]
 pub struct NoSpace {
-    /// What was asked for, in bytes.
+    /// The requested bytes.
     pub needed: u64,
-    /// What the filesystem has, less what is promised to others, in bytes.
+    /// Free bytes, less other reservations.
     pub free: u64,
-    /// What is kept back for the logs' own small writes, in bytes.
+    /// Bytes kept free for the logs' own small writes.
     pub kept_back: u64,
     /// The log, relative to the data directory.
     pub path: PathBuf,
 }
 
-/// Space promised to one append. Dropped when the append was made or given up.
+/// Space reserved for one append. Drop it once the append is made or abandoned.
 #[derive(Debug)]
 pub struct SpaceReservation {
     budget: Arc<SpaceBudget>,
@@ -48,7 +48,7 @@ pub struct SpaceReservation {
 }
 
 impl SpaceReservation {
-    /// How many bytes are promised.
+    /// The reserved bytes.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -61,7 +61,7 @@ impl Drop for SpaceReservation {
     }
 }
 
-/// Bytes that have their place in a log but are not in its file yet.
+/// Guard that counts bytes staged in a log but not yet written.
 #[derive(Debug)]
 pub(crate) struct Unwritten {
     budget: Arc<SpaceBudget>,
@@ -81,25 +81,25 @@ pub(crate) struct SpaceBudget {
     state: Mutex<BudgetState>,
     unwritten: AtomicU64,
     logs: AtomicU64,
-    /// Whether `state` has refused logs; read by every write.
+    /// Whether `refused` is non-empty; read by every write.
     has_refused: AtomicBool,
 }
 
 #[derive(Debug, Default)]
 struct BudgetState {
-    /// The logs whose last write failed for want of space: `statvfs` knows no quotas of users and groups. Other logs find out by
-    /// themselves; that of the metadata must still be able to delete a topic.
+    /// Logs whose last write failed for lack of space; `statvfs` ignores user and group quotas. Tracked per log,
+    /// because the metadata log must still be able to delete a topic.
     refused: BTreeSet<PathBuf>,
-    /// The filesystem's last answer.
+    /// Free bytes at the last query.
     free: u64,
-    /// Spoken for since that answer, used or not.
+    /// Bytes claimed since that query, used or not.
     since_answer: u64,
-    /// Promised and neither used nor given up.
+    /// Bytes in outstanding reservations.
     promised: u64,
 }
 
 impl SpaceBudget {
-    /// A budget that knows what is free now.
+    /// Creates a budget from the current free space.
     pub(crate) fn of(disk: &dyn Disk) -> Self {
         let free = free_bytes(disk).unwrap_or(0);
         let state = BudgetState {
@@ -122,10 +122,10 @@ impl SpaceBudget {
         self.ask_if_due(&mut state, disk, bytes);
         let kept_back = self.slack();
         if !state.has(bytes, kept_back) {
-            // Much may have been freed since it was asked.
+            // Space may have been freed since the last query.
             self.ask(&mut state, disk);
         }
-        // A write that waits is tried again, and shows when that is over. Without one the next batch has to find out.
+        // The retry of a pending write detects when space is back. Without one, the next batch must probe.
         let is_refused = state.refused.contains(log) && self.unwritten.load(Ordering::Relaxed) > 0;
         if is_refused || !state.has(bytes, kept_back) {
             let free = state.free.saturating_sub(state.since_answer);
@@ -144,7 +144,7 @@ impl SpaceBudget {
         })
     }
 
-    /// Notes how a write of batches went.
+    /// Records whether a write failed for lack of space.
     pub(crate) fn note_write(&self, log: &Path, written: &io::Result<()>) {
         let is_refused = written.as_ref().is_err_and(is_full);
         if !is_refused && !self.has_refused.load(Ordering::Relaxed) {
@@ -159,7 +159,7 @@ impl SpaceBudget {
             .store(!refused.is_empty(), Ordering::Relaxed);
     }
 
-    /// Takes space to be zero-filled ahead; `false` where others were promised it.
+    /// Claims space for preallocation. Returns false if too little is unreserved.
     pub(crate) fn take_ahead(&self, disk: &dyn Disk, bytes: u64) -> bool {
         let mut state = self.state.lock();
         self.ask_if_due(&mut state, disk, bytes);
@@ -179,7 +179,7 @@ impl SpaceBudget {
         }
     }
 
-    /// How far a file may be zero-filled ahead without taking space that others were promised.
+    /// The largest preallocation that does not endanger reservations, in bytes.
     pub(crate) fn step_bytes_max(&self) -> u64 {
         self.state.lock().free / 64
     }
@@ -200,7 +200,7 @@ impl SpaceBudget {
         SLACK_BYTES + SLACK_BYTES_PER_LOG * self.open_logs()
     }
 
-    /// Asks the filesystem again, if much was spoken for since it was asked last.
+    /// Queries the filesystem again if enough was claimed since the last query.
     fn ask_if_due(&self, state: &mut BudgetState, disk: &dyn Disk, bytes: u64) {
         let most = (state.free / 8).min(ANSWER_BYTES_MAX);
         if state.since_answer.saturating_add(bytes) > most {
@@ -209,7 +209,7 @@ impl SpaceBudget {
     }
 
     fn ask(&self, state: &mut BudgetState, disk: &dyn Disk) {
-        // An unreadable answer counts as a full disk: nothing may enter that could then fail.
+        // Treat a failed query as a full disk, so that nothing is admitted that could then fail.
         state.free = free_bytes(disk).unwrap_or(0);
         state.since_answer = state.promised + self.unwritten.load(Ordering::Relaxed);
     }
@@ -222,7 +222,7 @@ impl BudgetState {
     }
 }
 
-/// Whether a disk refused for want of space.
+/// Whether an error means that space or quota is exhausted.
 pub(crate) fn is_full(error: &io::Error) -> bool {
     use io::ErrorKind::{QuotaExceeded, StorageFull};
     matches!(error.kind(), StorageFull | QuotaExceeded)

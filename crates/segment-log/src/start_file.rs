@@ -3,7 +3,7 @@
 //! ```text
 //!  0  u64  term of the last purged entry
 //!  8  u64  its index
-//! 16  u64  the offset behind it
+//! 16  u64  its end offset
 //! ```
 //! in the frame of `small_file`, magic `SLs1`.
 
@@ -19,7 +19,7 @@ use crate::small_file::{self, Fields, Unsound};
 pub(crate) const START_FILE: &str = "start";
 const MAGIC: [u8; 4] = *b"SLs1";
 
-/// The last purged entry and the offset behind it.
+/// The last purged entry and its end offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LogStart {
     pub(crate) purged: LogId,

@@ -1,6 +1,4 @@
-//! The newest entries in memory: headers of many, whole batches of few. Staged entries are never dropped.
-//!
-//! It knows indices and sizes, not files.
+//! Caches the newest entries: many headers and a few whole batches. Staged entries are never evicted.
 
 use std::collections::VecDeque;
 
@@ -8,7 +6,8 @@ use bytes::Bytes;
 use model::LogIndex;
 use model::batch::{Batch, BatchHeader};
 
-/// What one log keeps of written entries: the more logs a data directory has, the less, for those that are idle keep it too.
+/// Per-log limits on cached written entries. They shrink as the number of logs grows, because idle logs keep their
+/// cache too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TailLimits {
     batch_bytes_max: u64,
@@ -21,12 +20,12 @@ const BATCH_BYTES_TOTAL: u64 = 256 << 20;
 const HEADERS_TOTAL: u64 = 256 << 10;
 /// Headers of one log. With those that are staged meanwhile they fit into a buffer of 2,048.
 const HEADERS_MAX: u64 = 1536;
-/// However many logs there are, followers are fed from memory: so much is kept of each.
+/// Per-log minimum, so that replication reads from memory however many logs there are.
 const BATCH_BYTES_MIN: u64 = 16 << 10;
 const HEADERS_MIN: u64 = 64;
 
 impl TailLimits {
-    /// Of one among so many logs, which is to keep `batch_bytes_max` at most.
+    /// The limits for one of `logs` logs, capped at `batch_bytes_max`.
     pub(crate) fn among(logs: u64, batch_bytes_max: u64) -> Self {
         let share = |total: u64| total / logs.max(1);
         let headers = share(HEADERS_TOTAL).clamp(HEADERS_MIN, HEADERS_MAX);
@@ -41,7 +40,7 @@ impl TailLimits {
 
 pub(crate) struct CachedEntry {
     pub(crate) header: BatchHeader,
-    /// The batch, until the bytes are needed for later ones.
+    /// `None` once evicted.
     pub(crate) batch: Option<Batch>,
 }
 
@@ -49,7 +48,7 @@ pub(crate) struct CachedEntry {
 pub(crate) struct TailCache {
     first: LogIndex,
     entries: VecDeque<CachedEntry>,
-    /// How many entries at the front have lost their batch.
+    /// The number of leading entries whose batch was evicted.
     stripped: usize,
     batch_bytes: u64,
 }
@@ -82,7 +81,7 @@ impl TailCache {
         self.entries.get(index.since(self.first) as usize)
     }
 
-    /// Cuts off what is at `end` and later.
+    /// Removes entries at `end` and later.
     pub(crate) fn truncate(&mut self, end: LogIndex) {
         while self.first.plus(self.entries.len() as u64) > end {
             let Some(cut) = self.entries.pop_back() else {
@@ -96,7 +95,7 @@ impl TailCache {
         }
     }
 
-    /// Drops the oldest until the limits hold, but nothing at `written_end` or later.
+    /// Evicts the oldest entries until the limits hold, but none at `written_end` or later.
     pub(crate) fn shrink(&mut self, limits: TailLimits, written_end: LogIndex) {
         let written = written_end.since(self.first) as usize;
         while self.batch_bytes > limits.batch_bytes_max && self.stripped < written {
@@ -121,7 +120,7 @@ impl TailCache {
 }
 
 impl CachedEntry {
-    /// An internal entry's payload, where the batch is still here.
+    /// An internal entry's payload, if the batch is still cached.
     pub(crate) fn payload(&self) -> Option<Bytes> {
         self.batch.as_ref().map(|batch| batch.records().clone())
     }

@@ -1,4 +1,4 @@
-//! Which term wrote which entries: the file `terms`, and what every stored batch must match.
+//! The term table: the file `terms`, which maps entries to terms. Every stored batch must match it.
 //!
 //! ```text
 //!  0  u64  term            \
@@ -20,7 +20,7 @@ use crate::small_file::{self, Fields, Unsound};
 pub(crate) const TERM_FILE: &str = "terms";
 const MAGIC: [u8; 4] = *b"SLt1";
 const ENTRY_BYTES: usize = 24;
-/// More terms than a log can sensibly see; bounds what a damaged length makes us read.
+/// Far above any realistic table; limits the read caused by a damaged length.
 const FILE_BYTES_MAX: usize = 64 << 20;
 
 /// A term and where it begins.
@@ -32,11 +32,11 @@ pub(crate) struct TermStart {
 }
 
 /// Where the records of a term end.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TermEnd {
-    /// The term.
     pub term: Term,
-    /// The offset behind its last record.
+    /// The end offset (exclusive).
     pub end: Offset,
 }
 
@@ -71,15 +71,15 @@ impl TermTable {
             .map(|start| start.term)
     }
 
-    /// Where the records of `wanted` end, or of the last term before it that has entries, where it has none; `log_end` is
-    /// behind the last record. `None` where the log knows no term as new.
+    /// The end offset of `wanted`, or of the last earlier term with entries. `log_end` is the log's end offset. `None`
+    /// if `wanted` is newer than all known terms.
     ///
-    /// Whatever a replica has forgotten of older terms, nobody who has read the record before an offset in a term is told
-    /// that this term, or a later one, ends before that offset. Source: Kafka's `LeaderEpochFileCache.endOffsetFor`.
+    /// Even if older terms were purged, a consumer that read up to an offset in some term never gets an earlier end for
+    /// that term or a later one. Source: Kafka's `LeaderEpochFileCache.endOffsetFor`.
     pub(crate) fn end_of(&self, wanted: Term, log_end: Offset) -> Option<TermEnd> {
         let behind = self.starts.partition_point(|start| start.term <= wanted);
         let last = behind.checked_sub(1).and_then(|at| self.starts.get(at));
-        // Of a term that is forgotten all is known that matters: it ended before the first one that is not.
+        // For a purged term it suffices that it ended before the first known one.
         let term = last.map_or(wanted, |start| start.term);
         let end = match self.starts.get(behind) {
             Some(next) => next.offset,
@@ -89,13 +89,13 @@ impl TermTable {
         Some(TermEnd { term, end })
     }
 
-    /// Notes a term's first entry. It must be later than the last one.
+    /// Adds a term, which must be later than the last one.
     pub(crate) fn push(&mut self, start: TermStart) {
         self.starts.push(start);
     }
 
-    /// Forgets terms that begin at `end` or later. Says whether there were any: then the file says too much, and
-    /// would contradict entries of an earlier term that come in their place.
+    /// Removes terms that start at `end` or later. Returns whether there were any; the file must then be rewritten, or
+    /// it would contradict replacement entries of an earlier term.
     #[must_use]
     pub(crate) fn truncate(&mut self, end: LogIndex) -> bool {
         let before = self.starts.len();
@@ -103,7 +103,7 @@ impl TermTable {
         self.starts.len() < before
     }
 
-    /// Forgets terms that end at or below `first`.
+    /// Removes terms that end at or below `first`.
     pub(crate) fn trim(&mut self, first: LogIndex) {
         let behind = self.starts.partition_point(|start| start.index <= first);
         self.starts.drain(..behind.saturating_sub(1));

@@ -29,8 +29,8 @@ impl WritableFiles {
         self.logs.lock().push_back(log);
     }
 
-    /// Closes the files above the bound. A file that cannot be synced stays open, and the next call goes on with another one.
-    /// The caller holds no lock of any log. Blocks.
+    /// Closes the files above the limit. A file that cannot be synced stays open, and the next call tries another. The
+    /// caller must hold no log's lock. Blocks.
     pub(crate) fn close_excess(&self) {
         while let Some(oldest) = self.pop_excess() {
             if oldest.upgrade().is_some_and(|log| !log.close_file()) {

@@ -1,4 +1,4 @@
-//! Both disks pass one suite, and the real one says which file a bus error came from.
+//! Runs the conformance suite on both disks, and tests the SIGBUS handler.
 
 use std::path::Path;
 use std::process::Command;
@@ -57,7 +57,7 @@ fn the_root_is_made_with_its_parents_and_relative_to_nothing_else() {
     assert!(disk.free_bytes().unwrap() > 0);
 }
 
-/// The length in memory still covers the page; only reading it in shows that it is gone.
+/// The cached length still covers the page; only reading it in detects the truncation.
 #[test]
 #[cfg(target_os = "linux")]
 fn a_page_that_cannot_be_read_in_is_an_error_and_not_a_signal() {
@@ -71,7 +71,7 @@ fn a_page_that_cannot_be_read_in_is_an_error_and_not_a_signal() {
     assert_eq!(error.kind(), std::io::ErrorKind::UnexpectedEof);
 }
 
-/// Runs in a process of its own: the child is this test program, told by the environment what to do.
+/// Runs this test binary as a child process, controlled by an environment variable.
 #[test]
 fn a_page_lost_under_a_map_ends_the_process_and_names_the_file() {
     const CHILD: &str = "STRAND_TEST_BUS_ERROR_IN";
@@ -81,7 +81,7 @@ fn a_page_lost_under_a_map_ends_the_process_and_names_the_file() {
         let file = disk.create(Path::new("cut.log")).unwrap();
         file.reserve(0..8192).unwrap();
         let slice = file.slice(0..8192).unwrap();
-        // Not by our handle: as if somebody else cut the file.
+        // Bypass our handle, as if another process truncated the file.
         std::fs::File::create(Path::new(&directory).join("cut.log")).unwrap();
         println!("read {}", slice[5000]);
         return;

@@ -1,4 +1,4 @@
-//! The files of an append journal: the last one is written to, the others wait to be freed, oldest first.
+//! The append journal's files. The last one is written to; the others are freed, oldest first.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
@@ -14,33 +14,32 @@ use crate::error::passes;
 use crate::log::LogInner;
 use crate::space::SpaceBudget;
 
-/// In front of the numbers in a file's name.
 const PREFIX: &str = "appends.";
-/// Where freeing them takes longer than filling them, logs sync their own files.
+/// If freeing files is slower than filling them, logs sync their own files.
 const FILES_MAX: usize = 3;
-/// How far zeros are written ahead of the frames, in bytes, so that a sync has no file size to write.
+/// Bytes of zeros preallocated after the frames, so that a sync need not update the file size.
 const AHEAD_BYTES: u64 = 1 << 20;
 
-/// A file as it can be read back.
+/// Describes a journal file for replay.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct StoredJournal {
     pub(super) path: PathBuf,
-    /// The run of the data directory that has written it.
+    /// The run of the data directory that wrote it.
     pub(super) run: u64,
     /// The number of frames in the files before it.
     pub(super) frames_before: u64,
-    /// Where its sound frames end, while it is open; `None` for one that a crash has left.
+    /// End position of the valid frames of an open file; `None` for a file left by a crash.
     pub(super) end: Option<u64>,
 }
 
 impl StoredJournal {
-    /// `frames_before` of the file after this one. A file whose first frame has failed counts as one frame: no two may share a name.
+    /// `frames_before` of the next file. A file whose first frame failed counts as one frame, to keep names unique.
     pub(super) fn next_number(&self, frames: u64) -> u64 {
         self.frames_before.saturating_add(frames.max(1))
     }
 }
 
-/// The logs that a file has records of.
+/// The logs that have records in a file.
 pub(super) type LogsOfFile = BTreeMap<PathBuf, Weak<LogInner>>;
 
 struct JournalFile {
@@ -50,7 +49,7 @@ struct JournalFile {
     end: u64,
     frames: u64,
     logs: LogsOfFile,
-    /// After a failed write or sync no further frame is written to it.
+    /// Set by a failed write or sync; the file takes no further frames.
     has_failed: bool,
 }
 
@@ -63,7 +62,6 @@ pub(super) struct JournalFiles {
 }
 
 impl JournalFiles {
-    /// None yet.
     pub(super) fn of_run(run: u64) -> Self {
         Self {
             run,
@@ -71,10 +69,7 @@ impl JournalFiles {
         }
     }
 
-    /// Begins a file if there is none that takes batches. Returns whether others are to be freed now.
-    ///
-    /// # Errors
-    /// The journal takes no batches now.
+    /// Starts a new file if none accepts batches. Returns whether older files are ready to be freed.
     pub(super) fn begin_if_full(&mut self, disk: &dyn Disk, file_bytes: u64) -> io::Result<bool> {
         match self.list.back() {
             Some(last) if last.has_failed => {
@@ -100,7 +95,7 @@ impl JournalFiles {
         let end = first.len() as u64;
         let file = durable::replace_file(disk, &path, first)?;
         if let Err(error) = disk.sync_directory(Path::new("")) {
-            // It is in no list, so it would never be freed.
+            // The file is not in the list, so it would never be freed.
             let _ = disk.remove_file(&path);
             return Err(error);
         }
@@ -121,7 +116,7 @@ impl JournalFiles {
         Ok(())
     }
 
-    /// Writes and syncs one frame. With a budget, only where the space is not promised to others.
+    /// Writes and syncs one frame. With a budget, fails unless unreserved space is available.
     pub(super) fn append(
         &mut self,
         ahead: Option<(&dyn Disk, &SpaceBudget)>,
@@ -135,7 +130,7 @@ impl JournalFiles {
         last.write(self.frame.finish(), ahead)
     }
 
-    /// Notes durably that the records of a log do not count any more. Where the last file has failed, in a new one.
+    /// Durably invalidates a log's records, in a new file if the last one has failed.
     pub(super) fn forget(&mut self, disk: &dyn Disk, log: &Path) -> io::Result<()> {
         let has_failed = |files: &Self| files.list.back().is_some_and(|last| last.has_failed);
         if has_failed(self) {
@@ -153,7 +148,7 @@ impl JournalFiles {
         Ok(())
     }
 
-    /// Notes that the last file has records of a log, or may have: before they are written.
+    /// Records that the last file may hold records of `log`. Call it before writing them.
     pub(super) fn note(&mut self, log: &Arc<LogInner>) {
         if let Some(last) = self.list.back_mut()
             && !last.logs.contains_key(&log.path)
@@ -166,7 +161,7 @@ impl JournalFiles {
         self.list.iter().any(|file| file.logs.contains_key(log))
     }
 
-    /// All files, with what is written to them by now.
+    /// All files, with their current end positions.
     pub(super) fn stored(&self) -> Vec<StoredJournal> {
         let stored = self.list.iter().map(|file| StoredJournal {
             end: Some(file.end),
@@ -180,13 +175,12 @@ impl JournalFiles {
         self.list.len() > 1 || self.list.back().is_some_and(|last| last.has_failed)
     }
 
-    /// The oldest file and its logs.
     pub(super) fn oldest(&self) -> Option<(StoredJournal, LogsOfFile)> {
         let oldest = self.list.front()?;
         Some((oldest.stored.clone(), oldest.logs.clone()))
     }
 
-    /// Forgets the oldest file, which is deleted.
+    /// Removes the oldest file from the list after its deletion.
     pub(super) fn drop_oldest(&mut self) {
         self.list.pop_front();
     }
@@ -207,13 +201,13 @@ impl JournalFile {
         }
         let at = FilePosition::new(self.end);
         if let Err(error) = self.file.write_at(at, &[IoSlice::new(frame)]) {
-            // What a full disk took of it must not stand after a later, shorter frame.
+            // A partial write to a full disk must not remain after a later, shorter frame.
             let is_cut = self.file.set_length(self.end).is_ok();
             self.has_failed = !is_cut || !passes(&error);
             return Err(error);
         }
         if let Err(error) = self.file.sync() {
-            tracing::error!(file = %self.stored.path.display(), %error, "sync of the append journal failed: beginning a new file once each log has synced its own");
+            tracing::error!(file = %self.stored.path.display(), %error, "sync of the append journal failed, starting a new file once each log has synced its own");
             self.has_failed = true;
             return Err(error);
         }
@@ -223,7 +217,7 @@ impl JournalFile {
     }
 }
 
-/// The files that a crash has left, oldest first.
+/// Lists the files left by a crash, oldest first.
 pub(super) fn find(disk: &dyn Disk) -> io::Result<Vec<StoredJournal>> {
     let mut found: Vec<_> = disk
         .list(Path::new(""))?
@@ -242,7 +236,7 @@ pub(super) fn find(disk: &dyn Disk) -> io::Result<Vec<StoredJournal>> {
     Ok(found)
 }
 
-/// Deletes files durably, oldest first: a later one may say that records of an earlier one are forgotten.
+/// Deletes files durably, oldest first, because a later file may invalidate records of an earlier one.
 pub(super) fn delete(disk: &dyn Disk, files: &[StoredJournal]) -> io::Result<()> {
     files
         .iter()

@@ -1,12 +1,12 @@
-//! The frames of an append journal, one for each sync.
+//! The append journal's frame format. Each sync writes one frame.
 //!
 //! ```text
 //!  0  magic, length, crc    as in every small file
-//! 12  mark     8 bytes      the same in all frames of a file, and unknown to clients, whose bytes stand in frames too
+//! 12  mark     8 bytes      the same in all frames of a file, and unknown to clients, whose bytes frames also hold
 //! 20  records: u8 kind, u16 path bytes, path of the log
 //!     kind 1, batches written: u64 base offset, u64 base index (of the segment), u64 end offset, u64 end index (of the
-//!                              log with them), u64 position, u32 bytes, the batches
-//!     kind 2, log forgotten:   records of this log that stand before do not count
+//!                              log after them), u64 position, u32 bytes, the batches
+//!     kind 2, log forgotten:   invalidates all earlier records of this log
 //! ```
 //! The first frame of a file has no records: it was synced before the file got its name.
 
@@ -24,20 +24,20 @@ const MAGIC: [u8; 4] = *b"SLa1";
 const MARK_BYTES: usize = 8;
 const BATCHES: u8 = 1;
 const FORGOTTEN: u8 = 2;
-/// The buffer is kept up to this size, in bytes.
+/// Buffer capacity retained between frames, in bytes.
 const KEPT_BYTES: usize = 256 << 10;
 
-/// What all frames of a file have in common.
+/// A random marker shared by all frames of a file.
 pub(super) type FrameMark = [u8; MARK_BYTES];
 
-/// A frame being put together.
+/// Builds frames.
 #[derive(Default)]
 pub(super) struct FrameWriter {
     bytes: Vec<u8>,
 }
 
 impl FrameWriter {
-    /// Begins a frame. The buffer of the one before is used again.
+    /// Starts a frame, reusing the buffer.
     pub(super) fn begin(&mut self, mark: FrameMark) {
         self.bytes.clear();
         self.bytes.shrink_to(KEPT_BYTES);
@@ -45,7 +45,7 @@ impl FrameWriter {
         self.bytes.extend_from_slice(&mark);
     }
 
-    /// Adds batches that adjoin in a segment file.
+    /// Adds batches that are contiguous in a segment file.
     pub(super) fn batches<'a>(
         &mut self,
         log: &Path,
@@ -69,19 +69,19 @@ impl FrameWriter {
         for part in batches.flat_map(Batch::parts) {
             self.bytes.extend_from_slice(part);
         }
-        // A log with more to write syncs its own file.
+        // Fits a `u32`: a log with a large write syncs its own file.
         let length = (self.bytes.len() - length_at - 4) as u32;
         if let Some(field) = self.bytes.get_mut(length_at..length_at + 4) {
             field.copy_from_slice(&length.to_be_bytes());
         }
     }
 
-    /// Adds that earlier records of a log do not count any more.
+    /// Adds a record that invalidates the log's earlier records.
     pub(super) fn forgotten(&mut self, log: &Path) {
         self.log(FORGOTTEN, log);
     }
 
-    /// The whole frame.
+    /// Fills in the header and returns the frame.
     pub(super) fn finish(&mut self) -> &[u8] {
         small_file::fill_head(MAGIC, &mut self.bytes);
         &self.bytes
@@ -90,33 +90,31 @@ impl FrameWriter {
     fn log(&mut self, kind: u8, log: &Path) {
         let path = log.as_os_str().as_encoded_bytes();
         self.bytes.push(kind);
-        // A path of the operating system is shorter.
+        // Fits a `u16`: the operating system limits path lengths.
         self.bytes
             .extend_from_slice(&(path.len() as u16).to_be_bytes());
         self.bytes.extend_from_slice(path);
     }
 }
 
-/// A record as it is read back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum AppendRecord<'a> {
-    /// Batches were written there.
     Batches {
         log: PathBuf,
         segment: SegmentName,
-        /// The log's end with them.
+        /// The log's end after these batches.
         end: End,
         position: u64,
         bytes: &'a [u8],
     },
-    /// Earlier records of the log do not count.
+    /// Invalidates the log's earlier records.
     Forgotten { log: PathBuf },
 }
 
-/// The records of a file in order, and the number of its frames without the first. At most its end is torn.
+/// Returns a file's records in order, and the number of frames after the first. Tolerates a torn tail.
 ///
 /// # Errors
-/// Damage: an unsound frame with another one after it, or an unsound first one.
+/// The first frame is invalid, or an invalid frame is followed by another frame.
 pub(super) fn read<'a>(
     path: &Path,
     bytes: &'a [u8],
@@ -148,7 +146,7 @@ pub(super) fn read<'a>(
     Ok((records, frames))
 }
 
-/// The payload of the frame that the bytes begin with, and the frame's length.
+/// The payload and length of the frame at the start of `bytes`, if it is valid.
 fn sound_frame(bytes: &[u8]) -> Option<(&[u8], usize)> {
     let length = bytes.get(4..8)?.first_chunk::<4>()?;
     let length = (u32::from_be_bytes(*length) as usize).checked_add(FRAME_BYTES)?;

@@ -1,4 +1,4 @@
-//! What a file of the journal says after every cut and every flipped bit.
+//! Decodes a journal file truncated at every byte and with every bit flipped.
 
 use std::path::Path;
 
@@ -26,7 +26,8 @@ fn batch(value: &[u8]) -> Batch {
     builder.build().unwrap()
 }
 
-/// The first frame, one with batches of two logs, and one that forgets the first of them; and where each ends.
+/// Builds three frames (the empty first one, batches of two logs, an invalidation of log `a`) and returns their end
+/// positions.
 fn file(batches: &[Batch]) -> (Vec<u8>, Vec<usize>) {
     let mut frame = FrameWriter::default();
     let (mut bytes, mut ends) = (Vec::new(), Vec::new());
@@ -85,7 +86,7 @@ fn a_torn_end_is_cut_and_anything_bad_before_another_frame_is_damage() {
     };
     for cut in 0..whole.len() {
         let found = read(whole[..cut].to_vec());
-        // What was zero is there again.
+        // The padding restores truncated zeros.
         let is_whole = |end: usize| whole[cut.min(end)..end].iter().all(|byte| *byte == 0);
         let sound = ends.iter().filter(|end| is_whole(**end)).count() as u64;
         assert_eq!(found.ok(), sound.checked_sub(1), "cut at {cut}");

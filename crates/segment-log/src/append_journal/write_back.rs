@@ -1,4 +1,4 @@
-//! Bringing back what segment files have lost of their ends.
+//! Replays the append journal to restore the lost tails of segment files.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, IoSlice};
@@ -15,19 +15,19 @@ use crate::journal::{JournalDamaged, JournalError};
 use crate::noted_ends::{End, NotedEnds};
 use crate::space::{Ballast, is_full};
 
-/// Bounds what a damaged length makes us read, in bytes.
+/// Limits the read caused by a damaged length, in bytes.
 const FILE_BYTES_MAX: usize = 1 << 30;
 
-/// How often a segment is tried: the journal may have the only copy. Each try writes all bytes again, so its sync proves them.
+/// Attempts per segment; the journal may hold the only copy. Each attempt rewrites all bytes, so its sync covers them.
 const TRIES_MAX: usize = 4;
 
-/// The number of a record's file, and its own in there.
+/// The index of a record's file, and of the record within it.
 type RecordNumber = (usize, usize);
 
-/// What is written back to one segment file.
+/// The writes to replay into one segment file.
 struct SegmentWrites<'a> {
     log: PathBuf,
-    /// The log's end with them.
+    /// The log's end after these writes.
     end: End,
     writes: Vec<(u64, &'a [u8])>,
 }
@@ -40,12 +40,13 @@ pub(super) struct SegmentWriter {
 }
 
 impl SegmentWriter {
-    /// Writes the batches of the wanted logs to the segment files where they stood before, and syncs these. A log whose file
-    /// refuses is found damaged when it is opened, and repaired from its replicas. One file of the journal is in memory at a
-    /// time.
+    /// Rewrites the batches of the wanted logs at their original positions and syncs the segment files. Holds one
+    /// journal file in memory at a time.
+    ///
+    /// A log whose file cannot be written is reported as damaged on open, and repaired from its replicas.
     ///
     /// # Errors
-    /// [`JournalError`]: the journal is damaged or cannot be read, or the disk is full.
+    /// The journal is damaged or unreadable, or the disk is full.
     pub(super) fn write_back(
         &self,
         journal: &[StoredJournal],
@@ -86,13 +87,14 @@ impl SegmentWriter {
         Ok(())
     }
 
-    /// For each log whose records were forgotten, where that was said last.
+    /// Finds the last invalidation record of each log.
     fn last_forgotten(
         &self,
         journal: &[StoredJournal],
     ) -> Result<BTreeMap<PathBuf, RecordNumber>, JournalError> {
         let mut forgotten = BTreeMap::new();
-        // Not of the last file alone: a crash may bring back an empty one that was given up while its predecessor grew.
+        // The maximum over all files: a crash may bring back an empty file that was abandoned while its predecessor
+        // grew.
         let mut next_number = 0;
         for (file, stored) in journal.iter().enumerate() {
             let Some(bytes) = self.read(stored)? else {
@@ -102,7 +104,7 @@ impl SegmentWriter {
             next_number = stored.next_number(frames).max(next_number);
             let next = journal.get(file + 1);
             if next.is_some_and(|next| next.frames_before > next_number) {
-                // Its last frames are not what was synced.
+                // Synced frames are missing at the end of this file.
                 let byte = bytes.len() as u64;
                 let file = stored.path.clone();
                 return Err(JournalDamaged { file, byte }.into());
@@ -116,7 +118,7 @@ impl SegmentWriter {
         Ok(forgotten)
     }
 
-    /// The frames of a file; `None` where it was deleted, and its directory could not be synced.
+    /// Reads a file's frames; `None` if it was deleted but the directory sync failed.
     fn read(&self, stored: &StoredJournal) -> Result<Option<Vec<u8>>, JournalError> {
         let read = durable::read_small_file(&*self.disk, &stored.path, FILE_BYTES_MAX);
         let mut bytes = read.map_err(|source| JournalError::Io {
@@ -147,7 +149,7 @@ impl SegmentWriter {
             Err(source) if passes(&source) => Err(JournalError::Io { file: path, source }),
             Err(error) => {
                 tracing::error!(file = %path.display(), %error, "acknowledged entries cannot be written back, their log is damaged");
-                // What is missing below a noted end is looked for in other replicas.
+                // Entries missing below the recorded end are fetched from other replicas.
                 if self.noted.of(log).is_none_or(|noted| noted < *end) {
                     self.noted.note(log, *end)?;
                 }
@@ -157,7 +159,7 @@ impl SegmentWriter {
     }
 }
 
-/// Writes and syncs. A file that is not there was purged or deleted since.
+/// Writes and syncs. A missing file was purged or deleted, and is skipped.
 fn write_all(disk: &dyn Disk, path: &Path, writes: &[(u64, &[u8])]) -> io::Result<()> {
     let file = match disk.open(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),

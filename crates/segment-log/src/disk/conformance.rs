@@ -1,7 +1,7 @@
-//! What every [`Disk`] must do, as plain functions that panic where one does not.
+//! The conformance suite for [`Disk`]: functions that panic on a violation.
 //!
-//! Each takes an empty disk. Errors of calls that ought to work are handed back to the caller, so that a
-//! test shows them. What only a simulation can show (power cuts, failing syncs) is not here.
+//! Each takes an empty disk and returns unexpected I/O errors to the caller. Behaviour that only a simulation can test
+//! (power cuts, failing syncs) is not covered.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::path::Path;
@@ -14,10 +14,10 @@ use super::durable::{
 };
 use super::seam::{Disk, DiskFile};
 
-/// One statement about disks.
+/// One conformance check.
 pub type Check = fn(&dyn Disk) -> io::Result<()>;
 
-/// All of them but [`a_full_disk_refuses_and_recovers`], which needs a small disk.
+/// All checks except [`a_full_disk_refuses_and_recovers`], which needs a small disk.
 pub const CHECKS: &[(&str, Check)] = &[
     ("a taken name is not created", a_taken_name_is_not_created),
     (
@@ -50,7 +50,7 @@ pub const CHECKS: &[(&str, Check)] = &[
     ),
 ];
 
-/// What is written and not synced stays where it is, whatever is done to names.
+/// Directory operations do not change the cache id.
 pub fn one_mount_has_one_cache_id(disk: &dyn Disk) -> io::Result<()> {
     let before = disk.cache_id()?;
     disk.create_directory(Path::new("d"))?;
@@ -60,7 +60,7 @@ pub fn one_mount_has_one_cache_id(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// `create` answers `AlreadyExists` for files and directories, `open` and `remove_file` `NotFound`.
+/// `create` fails with `AlreadyExists` for files and directories; `open` and `remove_file` fail with `NotFound`.
 pub fn a_taken_name_is_not_created(disk: &dyn Disk) -> io::Result<()> {
     let path = Path::new("a");
     refused(disk.open(path), ErrorKind::NotFound);
@@ -92,7 +92,7 @@ pub fn paths_outside_the_root_are_refused(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// More parts than a system takes in one call, empty ones among them, behind a gap.
+/// Writes more parts than one system call accepts, some of them empty, after a gap.
 pub fn parts_are_written_in_order(disk: &dyn Disk) -> io::Result<()> {
     let path = Path::new("a");
     let file = disk.create(path)?;
@@ -102,7 +102,7 @@ pub fn parts_are_written_in_order(disk: &dyn Disk) -> io::Result<()> {
     file.write_at(FilePosition::new(1000), &parts)?;
     file.write_at(FilePosition::new(9), &[])?;
     file.write_at(FilePosition::new(1 << 20), &[IoSlice::new(&[])])?;
-    // So many empty parts in front that a call takes none of the bytes.
+    // Enough leading empty parts that one call would write no bytes.
     let mut behind_empty_parts = vec![IoSlice::new(&[]); 3000];
     behind_empty_parts.push(IoSlice::new(b"far"));
     file.write_at(FilePosition::ZERO, &behind_empty_parts)?;
@@ -119,7 +119,7 @@ pub fn parts_are_written_in_order(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// `UnexpectedEof` for a read or a slice of which one byte lies behind the end.
+/// A read or slice that extends past the end fails with `UnexpectedEof`.
 pub fn reading_past_the_end_is_refused(disk: &dyn Disk) -> io::Result<()> {
     let file = disk.create(Path::new("a"))?;
     assert!(file.slice(0..0)?.is_empty());
@@ -136,7 +136,7 @@ pub fn reading_past_the_end_is_refused(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// At and around the borders of pages.
+/// Compares slices and reads at and around page boundaries.
 pub fn a_slice_equals_a_read(disk: &dyn Disk) -> io::Result<()> {
     let file = disk.create(Path::new("a"))?;
     let bytes: Vec<u8> = (0..20_000_u32).map(|at| ((at * 31) >> 3) as u8).collect();
@@ -151,7 +151,7 @@ pub fn a_slice_equals_a_read(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// Unlinked, closed, its map released: the slice still shows its bytes.
+/// A slice stays valid after its file is unlinked, closed and unmapped.
 pub fn a_slice_outlives_its_file(disk: &dyn Disk) -> io::Result<()> {
     let path = Path::new("a");
     let file = disk.create(path)?;
@@ -161,7 +161,7 @@ pub fn a_slice_outlives_its_file(disk: &dyn Disk) -> io::Result<()> {
     disk.sync_directory(Path::new(""))?;
     assert_eq!(slice, [7; 5000][..]);
     file.release_mapping();
-    // The name is free for another file, whose bytes are its own.
+    // A new file with the same name has its own bytes.
     write(&*disk.create(path)?, 0, &[8; 10_000])?;
     assert_eq!(file.slice(0..10_000)?, [7; 10_000][..]);
     drop(file);
@@ -170,7 +170,7 @@ pub fn a_slice_outlives_its_file(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// What is appended after the file was mapped is in the next slice, through every handle.
+/// Bytes appended after mapping appear in the next slice, through every handle.
 pub fn growth_is_seen_through_a_map(disk: &dyn Disk) -> io::Result<()> {
     let path = Path::new("a");
     let file = disk.create(path)?;
@@ -205,7 +205,7 @@ pub fn reserved_space_reads_as_zeros(disk: &dyn Disk) -> io::Result<()> {
     file.sync()
 }
 
-/// What is cut is gone; a file that grows again shows zeros there.
+/// Truncated bytes are lost; extending the file again yields zeros.
 pub fn a_cut_is_a_cut(disk: &dyn Disk) -> io::Result<()> {
     let path = Path::new("a");
     let file = disk.create(path)?;
@@ -264,7 +264,7 @@ pub fn a_directory_lists_its_entries(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// `remove_directory` takes all below it and nothing beside it.
+/// `remove_directory` removes the subtree and no siblings.
 pub fn a_tree_goes_with_its_root(disk: &dyn Disk) -> io::Result<()> {
     refused(disk.remove_directory(Path::new("d")), ErrorKind::NotFound);
     disk.create_directory(Path::new("d/e/f"))?;
@@ -305,8 +305,8 @@ pub fn durable_verbs_leave_what_they_say(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// For a disk that holds between 1 and 64 MiB: what does not fit is `StorageFull`, a refused reservation
-/// leaves the file as it was, reads go on, and removing files makes room again.
+/// Needs a disk of 1 to 64 MiB. An oversized write fails with `StorageFull`, a failed reservation leaves the file
+/// unchanged, reads continue, and removing files frees space.
 pub fn a_full_disk_refuses_and_recovers(disk: &dyn Disk) -> io::Result<()> {
     let before = disk.free_bytes()?;
     assert!((1 << 20..=64 << 20).contains(&before), "{before} are free");

@@ -1,7 +1,6 @@
-//! Crash-safe file actions: after each returns, a power cut cannot take it back, and a power cut during
-//! one leaves the state before or the state after.
+//! Crash-safe file operations. Each is durable on return; a power cut during one leaves the old or the new state.
 //!
-//! Made of the seam's calls only, so they are the same on the real and the simulated disk.
+//! They use only the [`Disk`] trait, so they behave the same on the real and the simulated disk.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::path::{Path, PathBuf};
@@ -11,19 +10,18 @@ use model::FilePosition;
 
 use super::seam::{Disk, DiskFile};
 
-/// Appended to a file's name while its next content is written. A leftover one is garbage.
+/// Suffix of the temporary file that holds a file's next content. Leftovers can be deleted.
 pub const TEMPORARY_SUFFIX: &str = ".tmp";
 
-/// Replaces the file at `path`, or creates it: written beside it, synced, renamed over it, directory
-/// synced. Readers see the old content or the new, never a mixture.
+/// Atomically replaces or creates the file at `path`: writes and syncs a temporary file, renames it, and syncs the
+/// directory.
 pub fn replace_file_durably(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     replace_file(disk, path, bytes)?;
     disk.sync_directory(parent(path))
 }
 
-/// The first half of [`replace_file_durably`]: the new content is synced and in its place, but a power cut may still put
-/// the old one back. After an error the old one is there, and nothing is left of the new one, so that a full disk is not
-/// fuller than before.
+/// [`replace_file_durably`] without the directory sync: a power cut may still restore the old content. On error the old
+/// file is unchanged and the temporary one is removed, so that it takes no space.
 pub(crate) fn replace_file(
     disk: &dyn Disk,
     path: &Path,
@@ -37,7 +35,7 @@ pub(crate) fn replace_file(
     let replaced = write_new_file(disk, &beside, bytes)
         .and_then(|file| disk.rename(&beside, path).map(|()| file));
     replaced.inspect_err(|_| {
-        // The first error is the one that tells.
+        // Report the first error.
         let _ = disk.remove_file(&beside);
     })
 }
@@ -60,9 +58,7 @@ pub fn remove_file_durably(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     disk.sync_directory(parent(path))
 }
 
-/// The whole content of a file; `None` if there is none.
-///
-/// Errors: `InvalidData`, naming file, size and limit, where it is longer than `limit` bytes.
+/// Reads a whole file; `None` if it does not exist. Fails with `InvalidData` if it exceeds `limit` bytes.
 pub fn read_small_file(disk: &dyn Disk, path: &Path, limit: usize) -> io::Result<Option<Vec<u8>>> {
     let file = match disk.open(path) {
         Ok(file) => file,
@@ -98,7 +94,6 @@ fn temporary_path(path: &Path) -> PathBuf {
     PathBuf::from(name)
 }
 
-/// The directory that a path's last name is in.
 pub(crate) fn parent(path: &Path) -> &Path {
     path.parent().unwrap_or_else(|| Path::new(""))
 }

@@ -1,4 +1,4 @@
-//! Which paths the seam takes: relative ones that cannot leave the root.
+//! Path validation: a disk accepts only relative paths that stay under its root.
 
 use std::io::{self, ErrorKind};
 use std::path::{Component, Path};

@@ -1,6 +1,4 @@
-//! The calls that Linux has and others lack, each with a portable fallback.
-//!
-//! It knows open files and bytes, neither what they mean nor maps.
+//! Linux-specific system calls, each with a portable fallback.
 
 use std::fs::File;
 use std::io::{self, IoSlice};
@@ -15,7 +13,7 @@ pub(super) fn write_parts(file: &File, position: u64, parts: &[IoSlice<'_>]) -> 
     Ok(rustix::io::pwritev(file, parts, position)?)
 }
 
-/// Writes some of the parts at `position`: here, without a vectored call, the first one.
+/// Without a vectored write, writes the first non-empty part at `position`.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn write_parts(file: &File, position: u64, parts: &[IoSlice<'_>]) -> io::Result<usize> {
     use std::os::unix::fs::FileExt;
@@ -25,7 +23,7 @@ pub(super) fn write_parts(file: &File, position: u64, parts: &[IoSlice<'_>]) -> 
     }
 }
 
-/// Fills the buffer from the page cache; false where that lacks any of it, or the filesystem cannot tell.
+/// Fills the buffer from the page cache. Returns false if any of it is not cached or the filesystem cannot report that.
 #[cfg(target_os = "linux")]
 pub(super) fn read_cached(file: &File, position: u64, buffer: &mut [u8]) -> io::Result<bool> {
     use rustix::io::{Errno, ReadWriteFlags, preadv2};
@@ -40,7 +38,7 @@ pub(super) fn read_cached(file: &File, position: u64, buffer: &mut [u8]) -> io::
     }
 }
 
-/// Without such a call nobody knows.
+/// Without such a call, always reports a miss.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn read_cached(_file: &File, _position: u64, _buffer: &mut [u8]) -> io::Result<bool> {
     Ok(false)
@@ -61,15 +59,15 @@ pub(super) fn allocate(file: &File, position: u64, length: u64) -> io::Result<()
     }
 }
 
-/// Without such a call, a full disk is noticed while the zeros are written; the caller cuts them again.
+/// Without such a call, writing the zeros detects a full disk, and the caller truncates them.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn allocate(_file: &File, _position: u64, _length: u64) -> io::Result<()> {
     Ok(())
 }
 
-/// Enters the pages of a mapped range into the page table. `position` need not be aligned. Does nothing on kernels before 5.14.
+/// Populates the page table for a mapped range. `position` need not be aligned. Does nothing on kernels before 5.14.
 ///
-/// The pages are to be in the page cache: until 6.9 (Linux commit 631426ba1d45) this call tries a bad sector again for ever.
+/// The pages must be in the page cache: before 6.9 (Linux commit 631426ba1d45) this call retries a bad sector forever.
 #[cfg(target_os = "linux")]
 pub(super) fn populate(map: &memmap2::MmapRaw, position: usize, length: usize) -> io::Result<()> {
     use rustix::io::Errno;
@@ -81,14 +79,14 @@ pub(super) fn populate(map: &memmap2::MmapRaw, position: usize, length: usize) -
             Some(Errno::INTR | Errno::AGAIN) => {}
             // EINVAL: the kernel does not know the advice.
             Some(Errno::INVAL | Errno::NOSYS) => return Ok(()),
-            // EFAULT: the page could not be read in; what a read of it would call EIO.
+            // EFAULT: the page could not be read; `read` would report EIO.
             Some(Errno::FAULT) => return Err(Errno::IO.into()),
             _ => return Err(error),
         }
     }
 }
 
-/// Without such an advice the window for a signal stays open.
+/// Without this advice, a later access may still raise SIGBUS.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn populate(
     _map: &memmap2::MmapRaw,
@@ -111,15 +109,16 @@ pub(super) fn copies_on_write(_root: &Path) -> bool {
     false
 }
 
-/// The kernel's id of this boot, and the id of the mounted filesystem that `root` is on. Where the kernel has none, the unique id
-/// of the mount: a container or a service with a mount namespace of its own gets another one at each start although the
-/// page cache has survived, which costs time and no data.
+/// The kernel's boot id and the id of the mounted filesystem that holds `root`.
+///
+/// Without a filesystem id, uses the unique mount id. A container or service with its own mount namespace then gets a
+/// new id at each start although the page cache survived, which costs time but no data.
 #[cfg(target_os = "linux")]
 pub(super) fn cache_id(root: &Path) -> io::Result<Option<CacheId>> {
     use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
     /// `STATX_MNT_ID_UNIQUE`, which rustix does not name: an id that no other mount gets (from Linux 6.8 on).
     const MOUNT_ID_UNIQUE: StatxFlags = StatxFlags::from_bits_retain(0x4000);
-    /// No mount's id has this bit: the two kinds of ids cannot be taken for each other.
+    /// Never set in a mount id, so the two kinds of id cannot collide.
     const IS_FILESYSTEM: u64 = 1 << 63;
     let Ok(boot) = std::fs::read_to_string("/proc/sys/kernel/random/boot_id") else {
         return Ok(None);
@@ -132,16 +131,16 @@ pub(super) fn cache_id(root: &Path) -> io::Result<Option<CacheId>> {
     if let Some(filesystem) = filesystem_id(found.stx_dev_major, found.stx_dev_minor) {
         return Ok(Some(CacheId::new(boot, filesystem | IS_FILESYSTEM)));
     }
-    // The plain id of older kernels will not do: a volume that is lost and mounted again often gets its old one
-    // (`mnt_alloc_id` in fs/namespace.c takes the lowest that is free).
+    // The plain mount id of older kernels is not enough: a remounted volume often gets its old id (`mnt_alloc_id` in
+    // fs/namespace.c takes the lowest free one).
     let says_mount = found.stx_mask & MOUNT_ID_UNIQUE.bits() != 0;
     Ok(says_mount.then(|| CacheId::new(boot, found.stx_mnt_id)))
 }
 
-/// What tells the filesystem mounted from a device from all others of this boot, the same device mounted again included.
+/// An id that distinguishes a mounted filesystem from all others of this boot, including a remount of the same device.
 ///
-/// These filesystems have a directory in sysfs from when they are mounted until the last of their mounts is gone, whatever
-/// mount namespaces see of them; and sysfs numbers its inodes upwards and never gives a number again (`kernfs_new_node`).
+/// These filesystems have a sysfs directory from their first mount to their last unmount, regardless of mount
+/// namespaces, and sysfs never reuses inode numbers (`kernfs_new_node`).
 #[cfg(target_os = "linux")]
 fn filesystem_id(device_major: u32, device_minor: u32) -> Option<u64> {
     use std::os::unix::fs::MetadataExt;
@@ -155,7 +154,7 @@ fn filesystem_id(device_major: u32, device_minor: u32) -> Option<u64> {
     })
 }
 
-/// Without such ids every run that did not end well may have been ended by a power cut.
+/// Without these ids, any unclean shutdown may have been a power cut.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn cache_id(_root: &Path) -> io::Result<Option<CacheId>> {
     Ok(None)

@@ -1,12 +1,11 @@
-//! Which addresses belong to which mapped file, readable from a signal handler.
+//! Maps addresses to the names of mapped files, for use in a signal handler.
 //!
-//! A table of fixed size made of atomics: no lock, no allocation. When it is full, further maps go
-//! unnamed. It knows addresses and names, not maps.
+//! A fixed-size table of atomics, without locks or allocation. When it is full, further mappings stay unnamed.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 
-/// The longest name kept, in bytes; of a longer one its end is kept, which tells most.
+/// Maximum name length in bytes. Longer names keep their end, the most informative part.
 pub(super) const NAME_BYTES: usize = 144;
 const SLOTS: usize = 4096;
 
@@ -32,10 +31,10 @@ static TABLE: [Slot; SLOTS] = [const {
     }
 }; SLOTS];
 
-/// Where the search for a free slot starts: behind the last one taken.
+/// Where the search for a free slot starts: after the last one taken.
 static NEXT: AtomicUsize = AtomicUsize::new(0);
 
-/// A named range of addresses; dropping it frees its place in the table.
+/// A named address range. Dropping it frees its slot.
 pub(super) struct NamedRange(&'static Slot);
 
 impl NamedRange {
@@ -91,7 +90,7 @@ pub(super) fn name_of(address: usize, name: &mut [u8; NAME_BYTES]) -> Option<usi
 mod tests {
     use super::*;
 
-    // Addresses that no map of this process has.
+    // Addresses outside every mapping of this process.
     const NOWHERE: usize = usize::MAX - 8192;
 
     #[test]
@@ -110,7 +109,7 @@ mod tests {
         let mut name = [0; NAME_BYTES];
         let mut long = vec![b'x'; 4 * NAME_BYTES];
         long.extend_from_slice(b"/7.log");
-        // Not beside the other test's range, which asks about its neighbour.
+        // Away from the other test's range, which probes the adjacent address.
         let at = NOWHERE - 65_536;
         let _range = NamedRange::new(at..at + 4096, &long).unwrap();
         assert_eq!(name_of(at, &mut name), Some(NAME_BYTES));

@@ -1,10 +1,10 @@
-//! Files mapped for reading, slices of them, and what happens when a mapped page cannot be read.
+//! Read-only file mappings, slices of them, and the SIGBUS handler.
 //!
-//! All `unsafe` code of Strandline is here. A map is sound for as long as nobody cuts the file below a
-//! slice, and no byte of a slice changes: the log above slices committed bytes only, which are never cut
-//! and never overwritten. The kernel reports a page that cannot be read (a bad sector, a cut file) by
-//! SIGBUS; ranges are read in before they are handed out, which makes that an error in all but a small
-//! window, and for this window [`install_bus_error_handler`] names the file before the process ends.
+//! All of Strandline's `unsafe` code is here. A mapping is sound as long as the bytes under a slice are neither
+//! truncated nor changed; the log slices only committed bytes, which guarantees both. The kernel reports an unreadable
+//! page (a bad sector, a truncated file) with SIGBUS. Ranges are read in before they are returned, which turns that
+//! into an error except in a small window. For that window, [`install_bus_error_handler`] names the file before the
+//! process exits.
 #![allow(unsafe_code)]
 
 use std::ffi::c_int;
@@ -21,12 +21,12 @@ use super::linux;
 use super::mapped_ranges::{self, NAME_BYTES, NamedRange};
 use super::real::OpenFile;
 
-/// The exit code of a process that met an unreadable mapped page: 128 + SIGBUS on Linux.
+/// Exit code after an access to an unreadable mapped page: 128 + SIGBUS on Linux.
 pub const BUS_ERROR_EXIT_CODE: i32 = 135;
 
 /// A read-only map of a file's first bytes. Unmapped when it and all its slices are dropped.
 pub(super) struct Mapping {
-    // Before the map: a range must lose its name before its addresses can be given to another map.
+    // Dropped before `map`: the name must be removed before another mapping can reuse the addresses.
     _name: Option<NamedRange>,
     map: MmapRaw,
     _open: Arc<OpenFile>,
@@ -50,7 +50,6 @@ impl Mapping {
         })
     }
 
-    /// How many bytes are mapped.
     pub(super) fn length(&self) -> usize {
         self.map.len()
     }
@@ -85,7 +84,8 @@ pub(super) fn slice(mapping: &Arc<Mapping>, range: Range<usize>) -> io::Result<B
     slice_unread(mapping, range)
 }
 
-/// The same without reading it in: for bytes that nobody touches, but has the kernel send from the file.
+/// Like [`slice`](fn@slice), but does not read the pages in. For bytes that the kernel sends from the file and the
+/// caller never touches.
 pub(super) fn slice_unread(mapping: &Arc<Mapping>, range: Range<usize>) -> io::Result<Bytes> {
     if range.start >= range.end {
         return Ok(Bytes::new());
@@ -111,12 +111,12 @@ impl AsRef<[u8]> for MappedBytes {
         // SAFETY: `slice_unread` checked that the range lies within the map, which lives as long as `self` and is
         // readable. By the contract of `DiskFile::slice` the bytes are neither cut nor overwritten while a
         // slice of them lives. The reference covers this range alone, not what is still being written
-        // behind it.
+        // after it.
         unsafe { std::slice::from_raw_parts(start, self.range.end - self.range.start) }
     }
 }
 
-/// Returns the heap's free pages to the operating system. glibc alone keeps them for ever otherwise. Blocks.
+/// Returns free heap pages to the operating system; glibc otherwise keeps them forever. Blocks.
 pub fn unmap_free_heap() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     // SAFETY: it takes the allocator's own locks, and touches only memory that is free.
@@ -125,8 +125,8 @@ pub fn unmap_free_heap() {
     }
 }
 
-/// From now on a mapped page that cannot be read ends the process with a line on stderr that names the
-/// file, and with [`BUS_ERROR_EXIT_CODE`]. A bus error elsewhere keeps its default action. Once per process.
+/// Installs a SIGBUS handler: an unreadable mapped page prints the file's name to stderr and exits with
+/// [`BUS_ERROR_EXIT_CODE`]. Other bus errors keep the default action. Call once per process.
 pub fn install_bus_error_handler() -> io::Result<()> {
     // SAFETY: an all-zero sigaction is a valid value (no flags, empty mask, default action).
     let mut action: libc::sigaction = unsafe { std::mem::zeroed() };
@@ -143,7 +143,7 @@ pub fn install_bus_error_handler() -> io::Result<()> {
     }
 }
 
-/// Runs inside the signal: no lock, no allocation, no panic.
+/// Runs in a signal handler: must not lock, allocate or panic.
 extern "C" fn on_bus_error(
     _signal: c_int,
     info: *mut libc::siginfo_t,
@@ -156,13 +156,13 @@ extern "C" fn on_bus_error(
     let address = unsafe { (*info).si_addr() }.addr();
     let mut name = [0; NAME_BYTES];
     let Some(length) = mapped_ranges::name_of(address, &mut name) else {
-        // Not ours. SA_RESETHAND has put the default action back: the access faults again and takes it.
+        // Not one of our mappings. SA_RESETHAND restored the default action, which the repeated fault triggers.
         return;
     };
     write_to_stderr(b"strand: the file ");
     write_to_stderr(name.get(..length).unwrap_or(&name));
     write_to_stderr(
-        b" could not be read through its map (bad sector, or cut by somebody else). \
+        b" could not be read through its map (bad sector, or truncated by another process). \
           Stopping now; check the device, then start again: recovery will name the damaged byte.\n",
     );
     // SAFETY: `_exit` is async-signal-safe and runs no destructor.
@@ -171,6 +171,6 @@ extern "C" fn on_bus_error(
 
 fn write_to_stderr(bytes: &[u8]) {
     // SAFETY: `write` is async-signal-safe; pointer and length are those of a live slice. A short or failed
-    // write is left at that: there is nobody to tell.
+    // write is ignored: it cannot be reported.
     unsafe { libc::write(libc::STDERR_FILENO, bytes.as_ptr().cast(), bytes.len()) };
 }

@@ -1,4 +1,4 @@
-//! The disk that is one: a directory of the operating system's filesystem.
+//! A [`Disk`] backed by a directory of the operating system's filesystem.
 
 mod file;
 mod open_files;
@@ -20,16 +20,17 @@ use self::open_files::OpenFiles;
 use super::seam::{CacheId, DirectoryEntry, Disk, DiskFile};
 use super::{inner_path, linux};
 
-/// A large file is cut at multiples of this, in bytes: a filesystem syncs nothing during a cut. Whole pages leave the page cache as
-/// they are; the rest of a page would be zeroed, also in a socket that `sendfile` has given it to.
+/// Large files are truncated in steps at multiples of this, in bytes, because a filesystem syncs nothing during a
+/// truncation. Whole pages leave the page cache unchanged; a partial page would be zeroed, even in a socket that
+/// received it through `sendfile`.
 const CUT_BYTES: u64 = 16 << 20;
 
 /// A directory of the real filesystem. Nothing is touched before the first call; `create_directory` of the
 /// empty path makes the root itself.
 pub struct RealDisk {
     root: PathBuf,
-    /// Directories whose own names this process has synced: an earlier one may have been killed between
-    /// making a directory and syncing its name, so existing is not enough.
+    /// Directories whose entries this process has synced. Existence is not enough: an earlier process may have been
+    /// killed between creating a directory and syncing its parent.
     durable_directories: Mutex<HashSet<PathBuf>>,
     open_files: Arc<OpenFiles>,
     overwrites_in_place: OnceLock<bool>,
@@ -65,7 +66,7 @@ impl RealDisk {
         Ok(self.root.join(path))
     }
 
-    /// Makes one directory unless it exists, and its name durable unless this process did that already.
+    /// Creates one directory if needed, and syncs its parent once per process.
     fn create_one(&self, directory: PathBuf) -> io::Result<()> {
         if self.durable_directories.lock().contains(&directory) {
             return Ok(());
@@ -81,7 +82,7 @@ impl RealDisk {
         Ok(())
     }
 
-    /// The root may lie anywhere, below directories that are not ours to sync.
+    /// Creates the root and its missing ancestors. Existing ancestors are not ours to sync.
     fn create_root(&self) -> io::Result<()> {
         if self.durable_directories.lock().contains(&self.root) {
             return Ok(());
@@ -169,11 +170,11 @@ impl Disk for RealDisk {
         let path = self.inside(path)?;
         let file = OpenOptions::new().write(true).open(&path);
         fs::remove_file(&path)?;
-        // Without a handle left it goes at once.
+        // Without an open handle, the unlink frees the space at once.
         let Ok(file) = file else { return Ok(()) };
         let metadata = file.metadata()?;
         let mut length = metadata.len();
-        // A reader would miss its end, or die of it: then the space is free once the reader is done.
+        // Truncation would cause short reads or SIGBUS in a reader. The space is freed when the reader closes the file.
         if metadata.nlink() > 0 || self.open_files.may_have(metadata.ino()) {
             return Ok(());
         }
@@ -181,10 +182,10 @@ impl Disk for RealDisk {
             length = (length - 1) / CUT_BYTES * CUT_BYTES;
             let began = Instant::now();
             if file.set_len(length).is_err() {
-                // What is left is freed with the handle.
+                // Closing the handle frees the rest.
                 break;
             }
-            // Others sync meanwhile.
+            // Let other threads sync.
             thread::sleep(began.elapsed());
         }
         Ok(())

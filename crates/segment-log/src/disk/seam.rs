@@ -1,4 +1,4 @@
-//! The two traits of the seam. What they promise is what the conformance suite checks.
+//! The [`Disk`] and [`DiskFile`] traits. The conformance suite checks their contracts.
 
 use std::io::{self, IoSlice};
 use std::ops::Range;
@@ -20,16 +20,16 @@ pub struct DirectoryEntry {
     pub length: u64,
 }
 
-/// Where bytes live that are written and not synced: one boot of the machine, and one mounted filesystem. What was written
-/// under another id is there only as far as it was synced.
+/// Identifies the page cache that holds unsynced writes: one boot and one mounted filesystem. Data written under
+/// another id survives only if it was synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CacheId([u8; Self::BYTES]);
 
 impl CacheId {
-    /// The bytes of one.
+    /// Length of the encoded id.
     pub const BYTES: usize = 24;
 
-    /// Of a boot and a mounted filesystem.
+    /// Combines a boot id and a filesystem id.
     pub fn new(boot: u128, filesystem: u64) -> Self {
         let mut bytes = [0; Self::BYTES];
         let both = boot
@@ -40,12 +40,12 @@ impl CacheId {
         Self(bytes)
     }
 
-    /// From what [`CacheId::as_bytes`] gave.
+    /// The inverse of [`CacheId::as_bytes`].
     pub const fn from_bytes(bytes: [u8; Self::BYTES]) -> Self {
         Self(bytes)
     }
 
-    /// To be stored.
+    /// The encoded id.
     pub const fn as_bytes(&self) -> &[u8; Self::BYTES] {
         &self.0
     }
@@ -76,11 +76,11 @@ pub trait Disk: Send + Sync + 'static {
     /// Renames a file or directory; a file at `to` is replaced in one step.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
-    /// Unlinks a file. Slices and open handles of it go on working. `NotFound` if there is none.
+    /// Unlinks a file; its slices and open handles stay valid. `NotFound` if it does not exist.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
 
-    /// As [`remove_file`](Self::remove_file), but the space is freed in steps if the file has no reader, so that others sync
-    /// meanwhile. Blocks longer.
+    /// Like [`remove_file`](Self::remove_file), but frees the space in steps if the file has no reader, so that other
+    /// threads can sync in between. Blocks longer.
     fn remove_large_file(&self, path: &Path) -> io::Result<()> {
         self.remove_file(path)
     }
@@ -99,17 +99,16 @@ pub trait Disk: Send + Sync + 'static {
         true
     }
 
-    /// Where bytes live now that are written and not synced; `None` where the system does not say.
+    /// Identifies the current page cache; `None` if the system provides no id.
     fn cache_id(&self) -> io::Result<Option<CacheId>>;
 }
 
-/// One open file. All methods take `&self`: reads and syncs run beside writes; two writers of
-/// overlapping ranges must be kept apart by the caller.
+/// An open file. Reads and syncs may run concurrently with writes; the caller must serialize overlapping writes.
 pub trait DiskFile: Send + Sync + 'static {
     /// The file's length in bytes, as kept in memory (no system call).
     fn length(&self) -> u64;
 
-    /// Writes all parts, one behind the other, from `position` on; the file grows where they reach beyond
+    /// Writes all parts, in order, starting at `position`; the file grows if they extend past
     /// its end (a gap before `position` reads as zeros). Loops over short writes and the system's limit of
     /// parts per call. After an error any part of the bytes may have been written.
     ///
@@ -119,39 +118,39 @@ pub trait DiskFile: Send + Sync + 'static {
     /// Fills `buffer` from `position` on. `UnexpectedEof` where that reaches past the length.
     fn read_at(&self, position: FilePosition, buffer: &mut [u8]) -> io::Result<()>;
 
-    /// The bytes of `range` without copying them: a slice of the file's map, already read in, so that a
-    /// bad sector is an error here and not a signal later. `UnexpectedEof` past the length.
+    /// Returns `range` as a zero-copy slice of the file's mapping. The pages are read in first, so that a bad sector is
+    /// an error here rather than a signal later. `UnexpectedEof` past the length.
     ///
-    /// A slice lives on after the file is closed or unlinked. **The caller must slice only bytes that are
-    /// never cut or overwritten again** (committed ones): touching a slice over a range cut by
-    /// [`set_length`](Self::set_length) kills the process, and overwritten bytes change under the reader.
+    /// A slice outlives closing or unlinking the file. **The caller must slice only bytes that are never truncated or
+    /// overwritten** (committed ones): accessing a range removed by [`set_length`](Self::set_length) kills the process,
+    /// and overwritten bytes change under the reader.
     fn slice(&self, range: Range<u64>) -> io::Result<Bytes>;
 
-    /// As [`read_at`](Self::read_at), but only where no device has to be asked; whether that was so. Reads in any case where the
-    /// file cannot tell.
+    /// Like [`read_at`](Self::read_at), but reads only from the page cache, and returns whether it could. The default
+    /// implementation always reads.
     fn read_cached(&self, position: FilePosition, buffer: &mut [u8]) -> io::Result<bool> {
         self.read_at(position, buffer).map(|()| true)
     }
 
-    /// Whether any read since the last call may have had to ask the device. The kernel reads ahead, so any part of the file may
-    /// then have come from there.
+    /// Whether any read since the last call may have missed the page cache. Because of readahead, any part of the file
+    /// may then have been reloaded.
     fn take_cache_miss(&self) -> bool {
         false
     }
 
-    /// As [`slice`](Self::slice), but nothing is read in: for a caller that does not touch the bytes, and has the kernel send them
-    /// from [`descriptor`](Self::descriptor). `WouldBlock` where the page cache lacks any of them.
+    /// Like [`slice`](Self::slice), but reads nothing in. For callers that never touch the bytes and have the kernel
+    /// send them from [`descriptor`](Self::descriptor). `WouldBlock` if any of them is not cached.
     fn slice_unread(&self, range: Range<u64>) -> io::Result<Bytes> {
         self.slice(range)
     }
 
-    /// The file as the operating system knows it, for calls that read it themselves; `None` where there is none.
+    /// The file descriptor, if there is one.
     fn descriptor(&self) -> Option<BorrowedFd<'_>> {
         None
     }
 
-    /// Cuts the file to `length`, or extends it by zeros without reserving space for them. See
-    /// [`slice`](Self::slice) for what a cut does to slices beyond it.
+    /// Truncates the file to `length`, or extends it with zeros without reserving space. See [`slice`](Self::slice) for
+    /// the effect on existing slices.
     fn set_length(&self, length: u64) -> io::Result<()>;
 
     /// Makes `range` writable without growing the file or allocating: space is allocated first (a full disk
@@ -160,17 +159,16 @@ pub trait DiskFile: Send + Sync + 'static {
     /// shorter. Only the part of `range` beyond the length is touched: existing bytes are kept.
     fn reserve(&self, range: Range<u64>) -> io::Result<()>;
 
-    /// Finds free blocks for the first `length` bytes, so that writes there need not; the file's length stays. Does nothing where
-    /// the system cannot.
+    /// Allocates blocks for the first `length` bytes without changing the file's length. Does nothing if unsupported.
     fn allocate(&self, _length: u64) -> io::Result<()> {
         Ok(())
     }
 
-    /// Makes everything written so far durable, with the length. **An error is final**: what the failed
-    /// sync covered may be lost although it still reads back. Calls on several threads are fine: on a real file all
-    /// that come later fail too (the simulated one goes on, so that whoever tries again is found out).
+    /// Makes all writes and the length durable. **An error is final**: the data may be lost although it still reads
+    /// back. Concurrent calls are safe. On a real file all later syncs fail too; on a simulated one they succeed, to
+    /// expose callers that retry.
     fn sync(&self) -> io::Result<()>;
 
-    /// Drops the file's own map; slices handed out live on. The next `slice` maps anew.
+    /// Drops the file's mapping; existing slices stay valid. The next `slice` maps the file again.
     fn release_mapping(&self);
 }

@@ -1,7 +1,7 @@
-//! A disk in memory that keeps what was written apart from what was synced, and fails on demand.
+//! An in-memory disk that tracks written and synced data separately and injects faults.
 //!
-//! Every outcome of chance comes from the seed, so a run can be repeated. Harsher than a real disk: names
-//! and bytes survive a power cut independently of each other and of their order, in sectors of 512 bytes.
+//! All randomness comes from the seed, so runs are reproducible. It is harsher than a real disk: directory entries and
+//! 512-byte sectors survive a power cut independently and in any order.
 
 mod calls;
 mod chance;
@@ -23,12 +23,11 @@ use parking_lot::Mutex;
 use self::state::State;
 use super::seam::Disk;
 
-/// A handle of a simulated disk. Clones share the disk.
+/// A handle to a simulated disk. Clones share the disk.
 ///
-/// A handle lives in the epoch in which it was made. [`crash`](Self::crash) and [`kill`](Self::kill) begin a
-/// new one: the handle they are called on goes on in it, and so do clones made from it afterwards; every
-/// earlier clone, and every file opened before, answers `EIO` from then on, as a dead process cannot write.
-/// So give the code under test a clone ([`mount`](Self::mount)) and keep this one to script what happens.
+/// Each handle belongs to an epoch. [`crash`](Self::crash) and [`kill`](Self::kill) start a new epoch for the handle
+/// they are called on and its later clones. Earlier clones and open files then fail with `EIO`, because a dead process
+/// cannot write. Give the code under test a clone ([`mount`](Self::mount)) and keep this handle to inject faults.
 pub struct SimulatedDisk {
     state: Arc<Mutex<State>>,
     epoch: AtomicU64,
@@ -67,16 +66,16 @@ impl SimulatedDisk {
         self.epoch.store(state.reboot(), Ordering::Release);
     }
 
-    /// The process dies, the machine goes on: all that was written is there, synced or not. What a failed
-    /// sync dropped still reads back, and is still not on the platter.
+    /// Simulates a killed process: all writes survive, synced or not. Data dropped by a failed sync still reads back
+    /// and is still not durable.
     pub fn kill(&self) {
         let mut state = self.state.lock();
         state.names.close_all();
         self.epoch.store(state.reboot(), Ordering::Release);
     }
 
-    /// The next sync of a file or directory whose path ends so fails with `EIO`. What it should have made
-    /// durable never is, though reads go on showing it; later syncs succeed. Forgotten on a reboot.
+    /// Makes the next sync of a path with this suffix fail with `EIO`. The affected data still reads back but never
+    /// becomes durable; later syncs succeed. Cleared by a reboot.
     pub fn fail_next_sync(&self, path_suffix: &str) {
         self.state.lock().failing_syncs.push(path_suffix.to_owned());
     }
@@ -89,7 +88,7 @@ impl SimulatedDisk {
         Ok(())
     }
 
-    /// The file reads well again.
+    /// Clears the file's read faults.
     pub fn heal_reads(&self, path: &Path) -> io::Result<()> {
         let mut state = self.state.lock();
         let node = state.names.find(path)?;
@@ -97,12 +96,12 @@ impl SimulatedDisk {
         Ok(())
     }
 
-    /// The disk holds this many bytes in files from now on; more is `StorageFull`.
+    /// Limits the total size of all files; writes beyond it fail with `StorageFull`.
     pub fn set_capacity(&self, bytes: u64) {
         self.state.lock().capacity = Some(bytes);
     }
 
-    /// Nothing that was scripted will fail any more, and there is room; what has failed stays so.
+    /// Clears all pending faults and the capacity limit. Past failures keep their effects.
     pub fn heal(&self) {
         let mut state = self.state.lock();
         state.capacity = None;
@@ -123,7 +122,7 @@ impl SimulatedDisk {
         }
     }
 
-    /// A write that was meant for somewhere else: the medium holds `bytes` there. `UnexpectedEof` beyond the file's end.
+    /// Simulates a misdirected write of `bytes` at `position`. `UnexpectedEof` beyond the file's end.
     pub fn misdirect(&self, path: &Path, position: u64, bytes: &[u8]) -> io::Result<()> {
         let mut state = self.state.lock();
         let node = state.names.find(path)?;
@@ -138,7 +137,7 @@ impl SimulatedDisk {
         }
     }
 
-    /// What a read of the whole file would show, bad ranges or not; `None` where there is no such file.
+    /// The file's content, ignoring read faults; `None` if it does not exist.
     pub fn bytes(&self, path: &Path) -> Option<Vec<u8>> {
         let state = self.state.lock();
         let node = state.names.find(path).ok()?;
@@ -152,13 +151,13 @@ impl SimulatedDisk {
         self.state.lock().operations_left = Some(count);
     }
 
-    /// Of the calls from now on that need a file handle (`create`, `open`, `list`, `sync_directory`), those numbered so fail
-    /// with `EMFILE`, and do nothing; 0 is the next. Forgotten on a reboot.
+    /// Makes the given range of upcoming calls that need a file handle (`create`, `open`, `list`, `sync_directory`)
+    /// fail with `EMFILE`; 0 is the next call. Cleared by a reboot.
     pub fn lacks_handles(&self, calls: Range<u64>) {
         self.state.lock().without_handle = calls;
     }
 
-    /// Whether such a call is still to come.
+    /// Whether an `EMFILE` fault is still pending.
     pub fn will_lack_handles(&self) -> bool {
         !self.state.lock().without_handle.is_empty()
     }
@@ -169,7 +168,7 @@ impl SimulatedDisk {
         self.state.lock().operations
     }
 
-    /// The bytes of a file that a power cut now would certainly leave; `None` if its name might go.
+    /// The bytes of a file that are certain to survive a power cut; `None` if its name is not durable.
     pub fn durable_bytes(&self, path: &Path) -> Option<Vec<u8>> {
         let state = self.state.lock();
         let node = state.names.find_durable(path).ok()?;

@@ -12,7 +12,7 @@ fn open(disk: &SimulatedDisk) -> Result<(KeyedJournal, Values), JournalError> {
     KeyedJournal::open(disk.mount(), path())
 }
 
-/// Three synced frames, where each begins, and where the last one ends.
+/// Writes three synced frames; returns their start positions and the end of the last.
 fn three_frames() -> (SimulatedDisk, Vec<u64>) {
     let disk = SimulatedDisk::new(3);
     let (journal, _) = open(&disk).unwrap();
@@ -42,7 +42,7 @@ fn golden_bytes() {
 }
 
 #[test]
-fn a_journal_that_is_gone_or_has_lost_its_bytes_does_not_begin_anew() {
+fn a_journal_that_is_missing_or_empty_is_not_recreated() {
     let (disk, _) = three_frames();
     let mounted = disk.mount();
     mounted.create_directory(Path::new("lost+found")).unwrap();
@@ -56,7 +56,7 @@ fn a_journal_that_is_gone_or_has_lost_its_bytes_does_not_begin_anew() {
     mounted.remove_file(path()).unwrap();
     let gone = open(&disk).map(drop).unwrap_err();
     assert!(matches!(gone, JournalError::Lost { .. }), "{gone}");
-    assert!(gone.to_string().starts_with("votes is gone"), "{gone}");
+    assert!(gone.to_string().starts_with("votes is missing"), "{gone}");
     KeyedJournal::open_or_begin(disk.mount(), path()).unwrap();
     let file = disk.mount().open(path()).unwrap();
     file.set_length(0).unwrap();
@@ -85,7 +85,7 @@ fn a_torn_last_frame_is_cut_at_every_byte() {
     for cut in frames[2]..frames[3] {
         let (disk, _) = three_frames();
         let file = disk.mount().open(path()).unwrap();
-        // With and without the zeros that were reserved behind it.
+        // With and without the preallocated zeros after it.
         let length = file.length();
         file.set_length(cut).unwrap();
         if cut % 2 == 0 {
@@ -224,7 +224,8 @@ fn it_is_compacted_when_it_has_grown() {
     assert_eq!(open(&disk).unwrap().1.len(), 17);
 }
 
-/// Fills the journal until it is about to be rewritten, and goes on without some file handles. Whether they were missed.
+/// Fills the journal up to compaction, then continues while `calls` fail with `EMFILE`. Returns whether all faults
+/// fired.
 fn compact_without_handles(calls: Range<u64>) -> bool {
     let disk = SimulatedDisk::new(1);
     let (journal, _) = open(&disk).unwrap();
@@ -241,7 +242,7 @@ fn compact_without_handles(calls: Range<u64>) -> bool {
     for round in 0..20_u8 {
         fill();
         journal.append(b"vote", &[round]).unwrap();
-        // Whoever waits for a handle tries again.
+        // Callers retry when no handle is available.
         while let Err(error) = journal.sync() {
             let JournalError::Failed(failed) = error else {
                 panic!("{calls:?}: {error}");

@@ -1,4 +1,4 @@
-//! Appending: an entry gets its place at once; writing and syncing follow.
+//! Appends. An entry gets its position immediately; writing and syncing follow.
 
 use std::sync::Arc;
 
@@ -13,20 +13,22 @@ use crate::segment::{ActiveSegment, SegmentFacts, SegmentFile, SegmentName, Spar
 use crate::space::{NoSpace, SpaceReservation};
 use crate::term_table::TermStart;
 
-/// A `page-cache` log is synced in the background each time this much was written, in bytes.
+/// A `page-cache` log starts a background sync after this many written bytes.
 pub(super) const BACKGROUND_SYNC_BYTES: u64 = 32 << 20;
-/// Where the disk cannot keep up, appends to a `page-cache` log wait once this much was written since the last sync began, in
-/// bytes. It bounds what a power cut may take, and keeps the kernel from making the writing thread wait.
+/// Appends to a `page-cache` log wait once this many bytes were written since the last sync began. This limits the loss
+/// in a power cut, and keeps the kernel from throttling the writing thread.
 const UNSYNCED_BYTES_MAX: u64 = 256 << 20;
 
 impl Log {
-    /// Appends stamped entries from `first_index`, all or none. They can be read by index when this returns;
-    /// `on_durable` is called in the order of the appends, in `page-cache` mode before this returns, unless the log or
-    /// a term begins with them or its file must be opened: a sync thread does that. On a full disk both wait until there is space.
-    /// An empty log that was never purged takes any first index.
+    /// Appends stamped entries from `first_index`, all or none. They are readable by index on return. An empty log that
+    /// was never purged accepts any first index.
+    ///
+    /// Callbacks run in append order. In `page-cache` mode `on_durable` runs before this returns, unless the entries
+    /// start the log or a term, or the file must be opened; a sync thread handles those cases. On a full disk, both
+    /// modes wait for space.
     ///
     /// # Errors
-    /// [`AppendError`]; `on_durable` is then dropped, except after a failed write, which it is told.
+    /// `on_durable` is dropped without a call, except after a failed write, which is passed to it.
     pub fn append(
         &self,
         first_index: LogIndex,
@@ -36,10 +38,7 @@ impl Log {
         self.append_as(first_index, batches, on_durable, false)
     }
 
-    /// As [`Log::append`], but whatever the log's durability `on_durable` is called once the entries are synced.
-    ///
-    /// # Errors
-    /// [`AppendError`], as for [`Log::append`].
+    /// Like [`Log::append`], but calls `on_durable` only after a sync, regardless of the log's durability.
     pub fn append_synced(
         &self,
         first_index: LogIndex,
@@ -91,10 +90,10 @@ impl Log {
         Ok(appended)
     }
 
-    /// Promises `bytes` of disk space to a proposal or a received append, before it enters Raft.
+    /// Reserves `bytes` of disk space for a proposal or a received append before it enters Raft.
     ///
     /// # Errors
-    /// [`NoSpace`]: the disk is as good as full. It may be asked again at any time.
+    /// The disk is nearly full. The caller may retry at any time.
     pub fn reserve(&self, bytes: u64) -> Result<SpaceReservation, NoSpace> {
         let shared = &self.inner.shared;
         shared
@@ -103,7 +102,7 @@ impl Log {
     }
 }
 
-/// Whether all of the batches adjoin the log and each other.
+/// Checks that the batches continue the log's indexes, offsets and terms.
 fn check(state: &State, first_index: LogIndex, batches: &[Batch]) -> Result<(), AppendError> {
     let untouched = state.start.is_none() && state.first.index == state.end.index;
     if first_index != state.end.index && !untouched {
@@ -150,7 +149,7 @@ fn begin_at(state: &mut State, index: LogIndex) {
 }
 
 impl LogInner {
-    /// Gives a batch its place: segment, position, index entries, term.
+    /// Stages a batch: assigns its segment and position, and updates the index and the term table.
     fn place(&self, state: &mut State, batch: Batch, now: Timestamp) {
         let header = *batch.header();
         let index = state.end.index;
@@ -167,7 +166,7 @@ impl LogInner {
         });
         let position = active.place(&header, now, interval);
         let total = batch.total_bytes() as u64;
-        // What this process writes needs no check while it stays in the page cache.
+        // Bytes written by this process need no verification while they stay in the page cache.
         active.file.verified.lock().add(position..position + total);
         let segment = active.file.clone();
         if let Some(term) = header.term() {
@@ -206,7 +205,7 @@ impl LogInner {
         }
     }
 
-    /// Writes what is staged on the caller's thread and answers; syncing happens in the background.
+    /// Writes the staged entries and runs the callback on the caller's thread. A sync thread syncs later.
     fn write_inline(self: &Arc<Self>, end_index: LogIndex, on_durable: OnDurable) {
         let outcome = self.write_staged(&mut self.writer.lock());
         if let Err(failed) = &outcome {
@@ -230,7 +229,7 @@ impl LogInner {
         }
     }
 
-    /// Puts the log into the flush queue, once.
+    /// Adds the log to the flush queue, unless it is queued already.
     pub(super) fn kick(self: &Arc<Self>, state: &mut State) {
         if !state.queued {
             state.queued = true;

@@ -1,4 +1,4 @@
-//! Checkpoints at segment bases, and the snapshot: opaque bytes that live and die with the log.
+//! Checkpoints at segment bases, and the snapshot: opaque bytes stored and deleted with the log.
 //!
 //! ```text
 //! <base log index, 20 digits>.checkpoint, snapshot:   u64 index, then the bytes; frame of `small_file`, magic SLc1
@@ -25,12 +25,9 @@ pub(crate) fn file_name(at: LogIndex) -> String {
 }
 
 impl Log {
-    /// Stores the state as of a segment's base, durably; it goes when that segment goes. Blocks.
-    ///
-    /// # Errors
-    /// [`CheckpointError::NoSuchBase`], [`CheckpointError::Stopped`], [`CheckpointError::Io`].
+    /// Durably stores the state as of a segment's base. It is deleted with that segment. Blocks.
     pub fn write_checkpoint(&self, at: LogIndex, bytes: &[u8]) -> Result<(), CheckpointError> {
-        // Held, so that the segment cannot go meanwhile and leave its checkpoint behind.
+        // Keeps the segment from being deleted concurrently, which would orphan the checkpoint.
         let _cut = self.inner.cutting.lock();
         self.inner.state.lock().check()?;
         if !self.segment_bases().contains(&at) {
@@ -39,17 +36,14 @@ impl Log {
         self.inner.write_state_file(&file_name(at), at, bytes)
     }
 
-    /// The bases that have a checkpoint, ascending. Blocks.
-    ///
-    /// # Errors
-    /// [`CheckpointError::Io`].
+    /// The segment bases that have a checkpoint, ascending. Blocks.
     pub fn checkpoints(&self) -> Result<Vec<LogIndex>, CheckpointError> {
         let listed = self.inner.shared.disk.list(&self.inner.path);
         let listed = listed.map_err(|source| CheckpointError::Io {
             file: self.inner.path.clone(),
             source,
         })?;
-        // Those of purged segments are deleted later.
+        // Checkpoints of purged segments may not be deleted yet.
         let bases = self.segment_bases();
         let mut found: Vec<_> = listed
             .iter()
@@ -61,35 +55,26 @@ impl Log {
         Ok(found)
     }
 
-    /// The checkpoint at a base, if there is one. Blocks.
-    ///
-    /// # Errors
-    /// [`CheckpointError::Damaged`], [`CheckpointError::Io`].
+    /// Reads the checkpoint at a segment base, if any. Blocks.
     pub fn read_checkpoint(&self, at: LogIndex) -> Result<Option<Bytes>, CheckpointError> {
         self.inner.read_state_file(&file_name(at), at)
     }
 
-    /// Where the snapshot is, relative to the data directory.
+    /// The snapshot's path, relative to the data directory.
     pub fn snapshot_file(&self) -> PathBuf {
         self.inner.path.join(SNAPSHOT_FILE)
     }
 
     /// Replaces the snapshot durably. Blocks.
-    ///
-    /// # Errors
-    /// [`CheckpointError::Stopped`], [`CheckpointError::Io`].
     pub fn write_snapshot(&self, bytes: &[u8]) -> Result<(), CheckpointError> {
-        // Held, so that the log is not taken away meanwhile: another may have its directory then.
+        // Keeps the log from being released concurrently; its directory might then have a new owner.
         let _round = self.inner.round.lock();
         self.inner.state.lock().check()?;
         self.inner
             .write_state_file(SNAPSHOT_FILE, LogIndex::ZERO, bytes)
     }
 
-    /// The snapshot, if there is one. Blocks.
-    ///
-    /// # Errors
-    /// [`CheckpointError::Damaged`], [`CheckpointError::Io`].
+    /// Reads the snapshot, if any. Blocks.
     pub fn read_snapshot(&self) -> Result<Option<Bytes>, CheckpointError> {
         self.inner.read_state_file(SNAPSHOT_FILE, LogIndex::ZERO)
     }

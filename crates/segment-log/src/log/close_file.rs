@@ -20,7 +20,7 @@ impl LogInner {
     pub(crate) fn close_file(self: &Arc<Self>) -> bool {
         let _round = self.round.lock();
         self.state.lock().is_closing = true;
-        // A failure shows in the state below.
+        // A failure is visible in the state below.
         let _ = self.sync_in_round(true);
         let mut writer = self.writer.lock();
         let mut state = self.state.lock();
@@ -31,7 +31,7 @@ impl LogInner {
         if !is_synced && state.failed.is_none() && writer.current.is_some() {
             return false;
         }
-        // A log that has failed keeps its handle, and so does a full segment: it may be purged, and must still be sealed.
+        // A failed log keeps its handle. So does a full segment, which may be purged and must still be sealed.
         if let (Some(current), Some(active), None) = (&writer.current, &state.active, &state.failed)
             && Arc::ptr_eq(&current.segment, &active.file)
         {
@@ -45,7 +45,7 @@ impl LogInner {
         true
     }
 
-    /// Opens the file again if it was closed: before the log is written to, cut or sealed.
+    /// Reopens a closed file before a write, truncation or seal.
     pub(super) fn reopen_file(&self, writer: &mut Writer) -> Result<(), SyncFailed> {
         let state = self.state.lock();
         let Some(segment) = state.closed.clone() else {

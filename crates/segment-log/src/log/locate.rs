@@ -16,7 +16,6 @@ use crate::segment::scan::{Cursor, Depth, Visited, Walked, walk};
 use crate::segment::{IndexEntry, SegmentFacts, SegmentFile, SparseIndex};
 use crate::term_table::TermTable;
 
-/// What a read looks for.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Wanted {
     Index(LogIndex),
@@ -34,22 +33,22 @@ impl Wanted {
     }
 }
 
-/// A segment picked under the lock; what follows happens outside of it.
+/// A segment selected under the state lock, to be read outside it.
 pub(super) struct Located {
     pub(super) facts: SegmentFacts,
     pub(super) segment: Arc<SegmentFile>,
-    /// The entry, where the segment is active.
+    /// The sparse index entry, if the segment is active.
     active_entry: Option<Option<IndexEntry>>,
     pub(super) terms: Arc<TermTable>,
     interval: u64,
     cuts: u64,
 }
 
-/// A segment ready to be read, and where to begin.
+/// An open segment and the position to read from.
 pub(super) struct Opened {
     pub(super) file: Arc<dyn DiskFile>,
     pub(super) from: Cursor,
-    /// Behind the last written batch.
+    /// End position of the written batches.
     pub(super) limit: u64,
 }
 
@@ -59,13 +58,13 @@ impl Located {
         self.segment.is_open(self.active_entry.is_some())
     }
 
-    /// Marks the segment where a read has met damage: a repair begins with what is marked.
+    /// Marks the segment as damaged after a failed read. A repair starts with the marked segments.
     pub(super) fn mark(&self, error: &ReadLogError) {
         match error {
             ReadLogError::Damaged { file, byte, reason } => {
-                // It may have been sound when it was first read: from now on every read checks again.
+                // The bytes may have been valid on an earlier read; verify them again from now on.
                 self.segment.verified.lock().forget_from(*byte);
-                tracing::error!(file = %file.display(), byte, reason, "damage met");
+                tracing::error!(file = %file.display(), byte, reason, "read found a damaged segment");
             }
             ReadLogError::Io { source, .. } if passes(source) => return,
             ReadLogError::Io { file, source } => {
@@ -123,7 +122,7 @@ impl State {
 }
 
 impl LogInner {
-    /// Opens what was located. `None` where nothing of it is written yet.
+    /// Opens the located segment; `None` if nothing is written to it yet.
     pub(super) fn open(
         &self,
         at: &Located,
@@ -168,7 +167,7 @@ impl LogInner {
                 position: entry.position,
             },
         );
-        // A file shorter than its batches is damage that the walk would not meet.
+        // The scan would not detect a file that is shorter than its batches.
         if file.length() < limit {
             return Err(self.damage(
                 at,
@@ -179,7 +178,7 @@ impl LogInner {
         Ok(Some(Opened { file, from, limit }))
     }
 
-    /// Walks over what was opened, as far as it is sound.
+    /// Scans the opened segment up to the first invalid batch.
     pub(super) fn walk(
         &self,
         at: &Located,
@@ -201,7 +200,6 @@ impl LogInner {
         })
     }
 
-    /// The error for damage at a byte of a segment.
     pub(super) fn damage(&self, at: &Located, byte: u64, reason: String) -> ReadLogError {
         ReadLogError::Damaged {
             file: at.segment.path.clone(),
@@ -210,7 +208,8 @@ impl LogInner {
         }
     }
 
-    /// A failed read's outcome: nothing, where a truncation or purge came between; else the error.
+    /// Returns an empty result if a truncation or purge raced with the read. Otherwise returns `outcome`, marking the
+    /// segment on error.
     pub(super) fn unless_cut<T: Default>(
         &self,
         at: &Located,
@@ -227,12 +226,12 @@ impl LogInner {
         }
     }
 
-    /// Whether a truncation or purge came since.
+    /// Whether a truncation or purge happened since `at` was located.
     pub(super) fn is_cut(&self, at: &Located) -> bool {
         self.state.lock().cuts != at.cuts
     }
 
-    /// A file beside the log's segments.
+    /// The path of a file in the log's directory.
     pub(super) fn beside(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }

@@ -1,4 +1,5 @@
-//! Cutting the log at its front: the new start is durable before a file goes. Beyond the end it is a reset.
+//! Purges the front of the log. The new start is durable before any file is deleted. A purge beyond the end resets the
+//! log.
 
 use std::sync::Arc;
 
@@ -14,12 +15,12 @@ use crate::start_file::{LogStart, START_FILE};
 use crate::term_table::TermTable;
 
 impl Log {
-    /// Forgets entries up to and including `upto`, and deletes segments that hold no others. `offset_after` is the
-    /// offset behind that entry. Beyond the log's end, everything goes and the log continues there. Blocks.
-    /// At or below what is purged already, nothing happens.
+    /// Purges entries up to and including `upto`, and deletes segments that hold no others. `offset_after` is that
+    /// entry's end offset. If `upto` is beyond the end, the log is emptied and continues after it; if it is already
+    /// purged, nothing happens. Blocks.
     ///
     /// # Errors
-    /// [`PurgeError::Failed`]: the log has stopped, if it says so, else nothing was done.
+    /// A final failure stops the log; after any other, nothing has changed.
     pub fn purge(&self, upto: LogId, offset_after: Offset) -> Result<(), PurgeError> {
         let start = LogStart {
             purged: upto,
@@ -35,13 +36,13 @@ impl Log {
 }
 
 impl LogInner {
-    /// Moves the log's start. Appends, writes and syncs go on meanwhile, unless the log ends below it.
+    /// Moves the log start. Appends, writes and syncs continue concurrently, unless the log ends below it.
     fn move_start(&self, start: LogStart) -> Result<(), SyncFailed> {
         let (is_done, is_written) = {
             let state = self.state.lock();
             state.check()?;
             let index = start.purged.index;
-            // A log that did not begin at zero learns what stood before it.
+            // A log that did not begin at index zero learns the id of the preceding entry.
             let says_start = state.start.is_none() && state.first.index == index.next();
             let is_done = state.first.index > index && !says_start;
             (is_done, index < state.written.index)
@@ -63,14 +64,14 @@ impl LogInner {
             .map_err(|error| SyncFailed::of_write(&self.beside(START_FILE), error))
     }
 
-    /// Moves the start to or beyond the end of what is written: what is staged is written first; beyond the log's end
-    /// everything goes.
+    /// Moves the start to or beyond the written end. Writes staged entries first; beyond the log's end, drops
+    /// everything.
     fn move_start_beyond(&self, start: LogStart) -> Result<(), SyncFailed> {
         let _round = self.round.lock();
         let mut writer = self.writer.lock();
         let written = self.write_staged(&mut writer);
         let is_reset = start.purged.index >= self.state.lock().end.index;
-        // A reset frees space: it does not wait for entries that wait for space and are dropped.
+        // A reset frees space, so it does not wait for entries that lack space and will be dropped.
         if let Err(failed) = written
             && (failed.is_final || !is_reset)
         {
@@ -81,7 +82,7 @@ impl LogInner {
             self.trim(&mut writer, start);
             return Ok(());
         }
-        // Before any end beyond them is noted: they are no part of what follows.
+        // Delete purged segments before a later end is recorded: they are not part of the new log.
         let finished = self.shared.deletions.finish(&self.path);
         finished.map_err(|error| SyncFailed::of_names(&self.path, error))?;
         self.lower_noted(&writer, None)?;
@@ -89,14 +90,14 @@ impl LogInner {
         writer.current = None;
         writer.unsealed = Unsealed::default();
         let gone = self.reset(start);
-        // At once: no later name says that they are purged.
+        // Delete them now: no later segment name marks them as purged.
         for segment in &gone {
             self.remove_segment(segment)?;
             segment.close();
         }
         if !gone.is_empty() {
             match self.shared.disk.sync_directory(&self.path) {
-                // A power cut may bring them back, and then they go when the log is opened: its start is durable.
+                // If a power cut restores them, recovery deletes them, because the start is durable.
                 Err(error) if lacks_handle(&error) => {}
                 synced => synced.map_err(|error| self.failure(&self.path, error))?,
             }
@@ -133,7 +134,7 @@ impl LogInner {
         state.cuts += 1;
         state.start = Some(start);
         state.first = first;
-        // What is purged was committed: it needs no sync of ours any more.
+        // Purged entries are committed and need no local sync.
         state.durable = state.durable.max(first);
         let count = state
             .sealed
@@ -142,14 +143,14 @@ impl LogInner {
         let gone: Vec<_> = gone.collect();
         let is_gone = |closed: &mut _| gone.iter().any(|gone| Arc::ptr_eq(gone, closed));
         state.closed.take_if(is_gone);
-        // Entries below the start are still in the first segment, and walked over.
+        // The first segment still holds entries below the start, which scans pass over.
         let kept = state
             .facts()
             .next()
             .map_or(first.index, |facts| facts.name.base_index);
         Arc::make_mut(&mut state.terms).trim(kept);
         state.debug_check();
-        // After a power cut a file that is still there must be whole, unless the name of a later one says that it is purged.
+        // A file that survives a power cut must be complete, unless a later segment's name marks it as purged.
         if state.facts().next().is_some() {
             writer.unsealed.forget(gone.iter());
         }

@@ -1,5 +1,5 @@
-//! Reads by log index, for Raft: from memory where it can, else by `read_at`. Never through the map: what is read
-//! here may be uncommitted, and be cut off while it is read.
+//! Reads by log index, for Raft: from the tail cache if possible, otherwise with `read_at`. Never uses the mapping,
+//! because the entries may be uncommitted and truncated during the read.
 
 use std::io;
 use std::ops::{ControlFlow, Range};
@@ -15,12 +15,8 @@ use crate::error::ReadLogError;
 use crate::segment::scan::{Depth, Visited};
 
 impl Log {
-    /// Headers of entries from `range.start`, at most `max`: adjoining, and at least one if that entry is there.
-    /// Where a truncation or purge comes between: fewer, or none. What was not checked since the start is read whole
-    /// and checked.
-    ///
-    /// # Errors
-    /// [`ReadLogError`]: damage, or the disk refused.
+    /// Reads up to `max` contiguous headers from `range.start`, at least one if that entry exists. A concurrent
+    /// truncation or purge may yield fewer or none. Batches not yet verified are read in full and verified.
     pub fn read_headers(
         &self,
         range: Range<LogIndex>,
@@ -45,7 +41,8 @@ impl Log {
         self.inner.unless_cut(&at, outcome)
     }
 
-    /// As [`Log::read_headers`], but from memory alone, so that it never blocks: empty where the first one has left it.
+    /// Like [`Log::read_headers`], but only from the tail cache, so it never blocks. Empty if the first entry is not
+    /// cached.
     pub fn recent_headers(&self, range: Range<LogIndex>, max: usize) -> Vec<HeaderAt> {
         let state = self.inner.state.lock();
         let end = range.end.min(state.end.index);
@@ -55,7 +52,8 @@ impl Log {
         headers_in_memory(&state.tail, range.start..end, max)
     }
 
-    /// As [`Log::read_entries`], but from memory alone, so that it never blocks: empty where the first one has left it.
+    /// Like [`Log::read_entries`], but only from the tail cache, so it never blocks. Empty if the first entry is not
+    /// cached.
     pub fn recent_entries(
         &self,
         range: Range<LogIndex>,
@@ -69,11 +67,8 @@ impl Log {
         entries_in_memory(&state.tail, range.start..end, max_bytes)
     }
 
-    /// Entries from `range.start`, about `max_bytes` of them: adjoining, and at least one if that entry is there.
-    /// Where a truncation or purge comes between: fewer, or none. Checksums are checked.
-    ///
-    /// # Errors
-    /// [`ReadLogError`]: damage, or the disk refused.
+    /// Reads about `max_bytes` of contiguous entries from `range.start`, at least one if that entry exists. A
+    /// concurrent truncation or purge may yield fewer or none. Verifies checksums.
     pub fn read_entries(
         &self,
         range: Range<LogIndex>,
@@ -219,7 +214,7 @@ impl LogInner {
         let Some(mut opened) = self.open(at, Wanted::Index(range.start))? else {
             return Ok(Vec::new());
         };
-        // Bodies before the wanted entry are stepped over unread.
+        // Skip the bodies before the wanted entry.
         let skipped = self.walk(at, &opened, Depth::Headers, |visited| {
             if visited.index >= range.start {
                 return ControlFlow::Break(());
@@ -246,7 +241,7 @@ impl LogInner {
         self.at_least_one(at, found, &walked, range.start)
     }
 
-    /// What was found; nothing at all is damage, unless the entry is not written yet.
+    /// Returns `found`. An empty result is damage, unless the entry is not written yet.
     fn at_least_one<T>(
         &self,
         at: &Located,

@@ -1,6 +1,6 @@
-//! Reads by offset, for consumers: slices of the map, below the high watermark only, which is never truncated.
-//! They block on the disk where the range is not in memory. What a quorum has and this log has not yet written is
-//! served from memory, as a copy.
+//! Reads by offset, for consumers. Returns slices of the mapping, only below the high watermark, which is never
+//! truncated. Blocks if the range is not cached. Committed entries that this log has not written yet are copied from
+//! memory.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,11 +17,8 @@ use crate::file_part::FilePart;
 use crate::segment::scan::{Cursor, mismatch};
 
 impl Log {
-    /// Record batches from the one that holds `from`, none that ends above `up_to` (the high watermark), about
-    /// `max_bytes` of them. The first one is whole, however large. Blocks.
-    ///
-    /// # Errors
-    /// [`ReadFromError::BelowLogStart`], [`ReadFromError::AboveEnd`], damage, or the disk refused.
+    /// Reads about `max_bytes` of record batches, from the one containing `from` up to `up_to` (the high watermark).
+    /// The first batch is returned whole, however large. Blocks.
     pub fn read_from(
         &self,
         from: Offset,
@@ -38,7 +35,7 @@ impl Log {
                 let wanted = fetched.next_offset;
                 let log_start = state.offset_after_start();
                 if wanted < log_start {
-                    // What came between is a purge, if something was read already.
+                    // If something was already read, a concurrent purge moved the start.
                     return if fetched.bytes > 0 {
                         Ok(fetched)
                     } else {
@@ -65,20 +62,20 @@ impl Log {
             let before = fetched.next_offset;
             let outcome = self.inner.fetch(&at, up_to, max_bytes, &mut fetched);
             if let Err(error) = self.inner.unless_cut(&at, outcome) {
-                // What is sound is served; whoever reads on from there meets the error.
+                // Return the valid batches; the next read reports the error.
                 return match fetched.bytes {
                     0 => Err(error.into()),
                     _ => Ok(fetched),
                 };
             }
-            // Nothing, where a purge came between: what it has left is read again.
+            // No progress because of a concurrent purge: read again.
             if fetched.next_offset == before && !self.inner.is_cut(&at) {
                 return Ok(fetched);
             }
         }
     }
 
-    /// Whether a read from here meets what was appended a moment ago, and need not be moved to a blocking thread.
+    /// Whether `from` is within the recently appended entries, so that a read needs no blocking thread.
     pub fn is_hot(&self, from: Offset) -> bool {
         let state = self.inner.state.lock();
         let first = state.tail.first();
@@ -88,7 +85,7 @@ impl Log {
     }
 }
 
-/// Adds what is not in the file yet: memory holds all of it.
+/// Adds entries that are not written yet; the tail cache holds all of them.
 fn add_unwritten(state: &State, up_to: Offset, max_bytes: usize, fetched: &mut Fetched) {
     let mut index = state.written.index;
     while let Some(batch) = state.tail.get(index).and_then(|entry| entry.batch.as_ref()) {
@@ -133,14 +130,14 @@ impl LogInner {
         if let Some(run) = run {
             window.serve(run, fetched)?;
         }
-        // The end of a segment with only internal entries behind the last record.
+        // Skip internal entries at the end of the segment.
         if walked? >= at.facts.bytes && at.facts.end_offset > fetched.next_offset {
             fetched.next_offset = at.facts.end_offset;
         }
         Ok(())
     }
 
-    /// Goes over the batches, serves runs of them, and says how far it came, in bytes. The last run stays open.
+    /// Scans batches, adds completed runs to `fetched`, and returns the position reached. The last run stays in `run`.
     fn collect(
         &self,
         window: &mut MappedWindow<'_>,
@@ -182,7 +179,7 @@ impl LogInner {
     }
 }
 
-/// Adjoining batches to serve, in bytes of the file, and the offset behind them.
+/// The byte range and end offset of contiguous batches.
 struct Run {
     start: u64,
     end: u64,
@@ -205,7 +202,7 @@ struct MappedWindow<'a> {
 }
 
 impl MappedWindow<'_> {
-    /// The bytes of `range`, mapped anew when the slice at hand does not hold them.
+    /// The bytes of `range`. Takes a new slice if the current one does not cover them.
     fn get(&mut self, range: Range<u64>, ahead: u64) -> Result<Bytes, ReadLogError> {
         let held = self.start..self.start + self.bytes.len() as u64;
         if range.start < held.start || range.end > held.end {
@@ -215,7 +212,7 @@ impl MappedWindow<'_> {
                 .min(self.opened.limit);
             let file = &self.opened.file;
             let ahead = file.slice(range.start..end.max(range.end));
-            // A bad sector further on is no reason not to serve what lies before it.
+            // A bad sector further ahead must not fail the read of this range.
             let bytes = ahead.or_else(|_| file.slice(range.clone()));
             self.bytes = bytes.map_err(|source| ReadLogError::Io {
                 file: self.at.segment.path.clone(),
@@ -242,10 +239,10 @@ impl MappedWindow<'_> {
         }
     }
 
-    /// Reads a batch in, and checks its checksum if that has not been done since it came from the disk.
+    /// Reads a batch in and verifies its checksum, unless it was verified since it was loaded from disk.
     fn check(&mut self, cursor: &Cursor, header: &BatchHeader) -> Result<(), ReadLogError> {
         let range = cursor.position..cursor.position + header.total_bytes() as u64;
-        // Read in here, not with the whole run: an unreadable batch must not take those before it along.
+        // Read per batch, not per run: an unreadable batch must not fail the ones before it.
         let bytes = self.get(range.clone(), 0)?;
         if (self.at.segment.verified.lock()).still_covers(&range, &*self.opened.file) {
             return Ok(());
@@ -256,7 +253,7 @@ impl MappedWindow<'_> {
         Ok(())
     }
 
-    /// Adds a slice that outlives this window to what was fetched.
+    /// Adds a run to `fetched`, as a slice that outlives this window.
     fn serve(&mut self, run: Run, fetched: &mut Fetched) -> Result<(), ReadLogError> {
         fetched.batches.push(self.get(run.start..run.end, 0)?);
         fetched.files.push(Some(FilePart {

@@ -1,4 +1,4 @@
-//! Looks offsets up by timestamp: the time part of the sparse index, then a scan over headers.
+//! Looks up offsets by timestamp, using the sparse index and then a header scan.
 
 use std::ops::ControlFlow;
 
@@ -10,11 +10,8 @@ use crate::error::ReadLogError;
 use crate::segment::scan::Depth;
 
 impl Log {
-    /// The first record batch at or above the log start, ending at or below `up_to`, whose largest timestamp is
-    /// `wanted` or later: its base offset and that timestamp. Which record it is, the caller looks up. Blocks.
-    ///
-    /// # Errors
-    /// [`ReadLogError`]: damage, or the disk refused.
+    /// Finds the first record batch between the log start and `up_to` whose largest timestamp is at least `wanted`.
+    /// Returns its base offset and that timestamp; the caller finds the exact record. Blocks.
     pub fn offset_for_timestamp(
         &self,
         wanted: Timestamp,
@@ -61,7 +58,7 @@ impl Log {
                 return Ok(found);
             }
             if self.inner.is_cut(&at) {
-                // What a purge has left is looked through again.
+                // Search again after a concurrent purge.
                 above = above.max(self.ends().first_offset);
                 continue;
             }

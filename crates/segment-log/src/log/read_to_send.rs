@@ -1,5 +1,4 @@
-//! Reads by offset for those who have the kernel send the bytes from the file: of each batch the header is read, the rest is
-//! neither read in nor mapped to a page.
+//! Reads by offset for zero-copy sends. Only batch headers are read; the kernel sends the bytes from the file.
 
 use std::sync::atomic::Ordering;
 
@@ -11,10 +10,10 @@ use super::{Fetched, Log, LogInner};
 use crate::file_part::FilePart;
 use crate::segment::scan::{Cursor, mismatch};
 
-/// A header costs a system call here. Smaller batches are cheaper to read through the map, many at a time.
+/// Each header costs a system call here, so smaller batches are cheaper to read through the mapping.
 const BATCH_BYTES_MIN: usize = 16 << 10;
 
-/// Adjoining batches, in bytes of the file, and the offset behind them.
+/// The byte range and end offset of contiguous batches.
 struct Run {
     start: u64,
     end: u64,
@@ -22,11 +21,11 @@ struct Run {
 }
 
 impl Log {
-    /// What [`Log::read_from`] would answer, where nothing but headers has to be read for it: batches that are large, are in the page
-    /// cache and were checked since they came there. Else `None`. Does not block.
+    /// Like [`Log::read_from`], but reads only headers and does not block. Returns `None` unless the batches are large,
+    /// in the page cache, and verified since they were loaded.
     ///
-    /// The slices in `batches` say how long the runs are, and are to be sent from `files`: nothing of them was read in, and whoever
-    /// touches them may wait for the disk, or die of a bad sector.
+    /// The slices in `batches` give the lengths of the runs, which must be sent from `files`. They are not read in:
+    /// touching them may block on the disk or raise SIGBUS.
     pub fn read_to_send(&self, from: Offset, up_to: Offset, max_bytes: usize) -> Option<Fetched> {
         let mut fetched = Fetched {
             next_offset: from,
@@ -39,7 +38,7 @@ impl Log {
             }
             let at = {
                 let state = self.inner.state.lock();
-                // What is not written yet is served from memory.
+                // Unwritten entries are served from memory.
                 if wanted < state.offset_after_start() || up_to > state.written.offset {
                     return None;
                 }
@@ -47,7 +46,7 @@ impl Log {
             };
             let limits = (up_to, max_bytes);
             let is_full = self.inner.add_to_send(&at, limits, &mut fetched)?;
-            // A purge came between, or nothing is left.
+            // A concurrent purge, or nothing left to read.
             if self.inner.is_cut(&at) || (fetched.next_offset == wanted && !is_full) {
                 return None;
             }
@@ -60,14 +59,14 @@ impl Log {
 }
 
 impl LogInner {
-    /// Adds one segment's batches; whether the next one is too much, or may not be read yet.
+    /// Adds one segment's batches. Returns whether the next batch exceeds `max_bytes` or `up_to`.
     fn add_to_send(
         &self,
         at: &Located,
         (up_to, max_bytes): (Offset, usize),
         fetched: &mut Fetched,
     ) -> Option<bool> {
-        // Where damage was met, only a read that touches every byte can report it.
+        // In a damaged segment, only a read of every byte can report the damage.
         if !at.is_open() || at.segment.damaged.load(Ordering::Relaxed) {
             return None;
         }
@@ -112,7 +111,7 @@ impl LogInner {
         if let Some(run) = run {
             add_run(at, &opened, &run, fetched)?;
         }
-        // The end of a segment with only internal entries behind the last record.
+        // Skip internal entries at the end of the segment.
         if cursor.position >= at.facts.bytes && at.facts.end_offset > fetched.next_offset {
             fetched.next_offset = at.facts.end_offset;
         }
@@ -120,7 +119,7 @@ impl LogInner {
     }
 }
 
-/// The header of the batch at a place, where it is in the page cache and what must stand there.
+/// The header at `cursor`, if it is cached and has the expected offset, term and size.
 fn cached_header(at: &Located, opened: &Opened, cursor: &Cursor) -> Option<BatchHeader> {
     let room = opened.limit - cursor.position;
     let mut bytes = [0; HEADER_BYTES];
@@ -134,7 +133,7 @@ fn cached_header(at: &Located, opened: &Opened, cursor: &Cursor) -> Option<Batch
         .then_some(header)
 }
 
-/// Adds a run that is in the page cache, and was checked since it came there.
+/// Adds a run if it is cached and was verified since it was loaded.
 fn add_run(at: &Located, opened: &Opened, run: &Run, fetched: &mut Fetched) -> Option<()> {
     let range = run.start..run.end;
     let bytes = opened.file.slice_unread(range.clone()).ok()?;

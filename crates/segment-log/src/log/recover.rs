@@ -1,8 +1,9 @@
-//! Opening a log: what is bad above the noted end is a torn tail and cut, what is bad below it is damage and stays.
+//! Log recovery. Bad data above the recorded end is a torn tail and is truncated; below it, it is damage and is left
+//! untouched.
 //!
-//! Full segments are sealed in log order while appends go on behind them, and no end above one is noted before. So the
-//! log may end in any segment above the noted end: what follows the first one that is torn was acknowledged by nobody,
-//! or in `page-cache` mode only, and is deleted.
+//! Full segments are sealed in log order while appends continue in later ones, and no end above a segment is recorded
+//! before it is sealed. So the log may end in any segment above the recorded end. Segments after the first torn one
+//! were never acknowledged, or only in `page-cache` mode, and are deleted.
 
 use std::collections::VecDeque;
 use std::io;
@@ -42,18 +43,18 @@ struct Recovery<'a> {
     start: Option<LogStart>,
     terms: TermTable,
     noted: Option<End>,
-    /// Behind the segments that were found sound so far.
+    /// The end of the segments validated so far.
     end: Option<End>,
-    /// Whether there was no such log.
+    /// Whether the log did not exist.
     is_new: bool,
 }
 
-/// Notes whether the log may acknowledge what is not synced; whether it may.
+/// Records whether the log may acknowledge before syncing, and returns that.
 fn may_be_lax(shared: &Shared, path: &Path, durability: Durability, is_new: bool) -> bool {
     let runs = &shared.runs;
     let is_in_doubt = !is_new && runs.doubt_of(path).is_some();
     match durability {
-        // Everything that is here is synced now.
+        // Recovery has synced everything.
         Durability::Fsync if !is_in_doubt => {
             runs.forget(path);
             false
@@ -63,30 +64,30 @@ fn may_be_lax(shared: &Shared, path: &Path, durability: Durability, is_new: bool
         Durability::PageCache => {
             let noted = runs.settle(path, true);
             if let Err(error) = &noted {
-                tracing::warn!(log = %path.display(), %error, "every append is synced, for it cannot be noted that some are not");
+                tracing::warn!(log = %path.display(), %error, "recording page-cache mode failed, syncing every append");
             }
             noted.is_ok()
         }
     }
 }
 
-/// What a segment with a successor is found to be.
+/// The state of a segment that has a successor.
 enum Found {
     Whole(SealedSegment),
-    /// Sound up to the noted end at least, but not up to its successor: the log ends in it.
+    /// Valid at least up to the recorded end, but not up to its successor: the log ends here.
     Torn(Box<Scanned>),
 }
 
-/// A segment that was read through.
+/// The result of scanning a whole segment.
 struct Scanned {
     facts: SegmentFacts,
     index: SparseIndex,
     file: Arc<dyn DiskFile>,
-    /// Why the walk stopped, if not at zeros or the file's end.
+    /// Why the scan stopped, unless at zeros or the end of the file.
     bad: Option<String>,
     /// The time of its first entry.
     first_time: Option<Timestamp>,
-    /// Where the entry at the noted end begins, or would begin.
+    /// The position of the recorded end in the file.
     noted_position: Option<u64>,
 }
 
@@ -152,7 +153,7 @@ impl<'a> Recovery<'a> {
                 .map_err(|error| recovery.io(error))?;
             return Ok(recovery);
         }
-        // A process that was killed may have removed or renamed files and not synced that: what is seen must stay so.
+        // A killed process may have left removals or renames unsynced; make the visible state durable.
         disk.sync_directory(path)
             .map_err(|error| recovery.io(error))?;
         let start = LogStart::read(disk, path).map_err(|error| recovery.io(error))?;
@@ -168,7 +169,7 @@ impl<'a> Recovery<'a> {
         Ok(recovery)
     }
 
-    /// Where the log begins, as far as the start file says.
+    /// The log start according to the start file.
     fn first(&self) -> Option<End> {
         self.start.map(|start| End {
             index: start.purged.index.next(),
@@ -176,7 +177,7 @@ impl<'a> Recovery<'a> {
         })
     }
 
-    /// The sealed segments, and the last one, which is read through.
+    /// Returns the sealed segments and the scan of the last one.
     fn segments(&mut self) -> Result<(VecDeque<SealedSegment>, Option<Scanned>), OpenLogError> {
         let mut names = self.names()?;
         self.drop_purged(&mut names)?;
@@ -233,12 +234,12 @@ impl<'a> Recovery<'a> {
             })
             .count();
         let gone: Vec<_> = names.drain(..count).collect();
-        // At once: should those that follow turn out to be torn and go, no name would say any more that these are purged.
+        // Delete them now: if later segments prove torn and are deleted, no name would mark these as purged.
         self.remove(&gone)
     }
 
     fn check_first(&self, names: &[SegmentName]) -> Result<(), OpenLogError> {
-        // A log that was never purged starts with its first term, and no cut removes its first segment before others.
+        // A log that was never purged starts with its first term, and truncation removes the first segment last.
         let is_whole = self.start.is_none();
         let of_term = self.terms.starts().first().map(|start| start.index);
         let first = self.first().map(|first| first.index).or(of_term);
@@ -261,8 +262,8 @@ impl<'a> Recovery<'a> {
             .is_some_and(|noted| noted.index > name.base_index)
     }
 
-    /// Whether a segment begins where the one before ends. One that does not, above the noted end, is what a crash
-    /// left of a truncation or reset; below it, entries are missing.
+    /// Whether a segment starts where the previous one ends. A gap above the recorded end is a leftover of an
+    /// interrupted truncation or reset; below it, entries are missing.
     fn adjoins(&self, name: SegmentName) -> Result<bool, OpenLogError> {
         let Some(end) = self.end else {
             return Ok(true);
@@ -285,7 +286,7 @@ impl<'a> Recovery<'a> {
         Ok(false)
     }
 
-    /// What is known of the segment `name` before `next`: from its index if that is sound, else by reading it through.
+    /// Checks the segment `name` that precedes `next`, using its index if valid, otherwise a full scan.
     fn before(&self, next: SegmentName, name: SegmentName) -> Result<Found, OpenLogError> {
         let path = self.path.join(name.log_file());
         let index_path = self.path.join(name.index_file());
@@ -310,7 +311,7 @@ impl<'a> Recovery<'a> {
                 } else if facts.end() != next.base() {
                     return Ok(Found::Torn(Box::new(scanned)));
                 } else {
-                    // After a failed sync the page cache shows a cut that the disk does not have.
+                    // After a failed sync, the page cache shows a truncation that the disk lacks.
                     let cut = scanned.file.set_length(facts.bytes);
                     cut.map_err(|error| self.io(error))?;
                     // A process that was killed may have left it unsynced.
@@ -327,7 +328,7 @@ impl<'a> Recovery<'a> {
         }))
     }
 
-    /// Reads a segment through, checksums included, as far as it is sound.
+    /// Scans a segment up to the first invalid batch, verifying checksums.
     fn scan(&self, name: SegmentName) -> Result<Scanned, OpenLogError> {
         let file = self.shared.disk.open(&self.path.join(name.log_file()));
         let file = file.map_err(|error| self.io(error))?;
@@ -366,7 +367,7 @@ impl<'a> Recovery<'a> {
         );
         let walked = walked.map_err(|error| match passes(&error) {
             true => self.io(error),
-            // Of a sector that cannot be read, a repair must know the file: it may take it for sound by its index.
+            // Name the file with the unreadable sector: a repair might otherwise trust its index.
             false => {
                 let (at, first_missing) = (facts.bytes, facts.end_index);
                 self.damaged_at(&name.log_file(), at, error.to_string(), first_missing)
@@ -382,7 +383,7 @@ impl<'a> Recovery<'a> {
         })
     }
 
-    /// Deletes segments that hold nothing that was acknowledged.
+    /// Deletes segments that hold no acknowledged entries.
     fn remove(&self, names: &[SegmentName]) -> Result<(), OpenLogError> {
         let disk = &*self.shared.disk;
         for name in names.iter().rev() {
@@ -425,7 +426,7 @@ impl<'a> Recovery<'a> {
         }
     }
 
-    /// Checks the end against the noted one and puts the state together.
+    /// Checks the end against the recorded end and builds the log's state.
     fn finish(
         mut self,
         mut sealed: VecDeque<SealedSegment>,
@@ -453,8 +454,7 @@ impl<'a> Recovery<'a> {
             return Err(self.damaged(&missing.log_file(), 0, reason));
         }
         if found < end {
-            // A reset that a crash has interrupted, or purged entries that were never synced: nothing of the old segments
-            // counts any more.
+            // An interrupted reset, or purged entries that were never synced: the old segments are obsolete.
             let mut old: Vec<_> = sealed.drain(..).map(|segment| segment.facts.name).collect();
             old.extend(active.take().map(|(active, _)| active.facts.name));
             self.remove(&old)?;
@@ -477,7 +477,7 @@ impl<'a> Recovery<'a> {
         });
         let begins = first_segment.map(SegmentName::base);
         let first = self.first().or(begins).unwrap_or(end);
-        // What is not rewritten and synced is durable only as far as it was noted, or sealed.
+        // Data that was not rewritten and synced is durable only up to the recorded end or the last sealed segment.
         let synced = match (self.settings.durability, &active) {
             (Durability::PageCache, Some(active)) => {
                 let base = active.facts.name.base();
@@ -487,9 +487,9 @@ impl<'a> Recovery<'a> {
         };
         let terms_dirty = self.terms.truncate(end.index);
         match begins {
-            // Entries below the start are still in the first segment, and walked over.
+            // The first segment still holds entries below the start, which scans pass over.
             Some(begins) => self.terms.trim(begins.index),
-            // After a reset the file may still name later terms than those to come.
+            // After a reset, the file may still list terms later than those appended next.
             None => self.terms = TermTable::default(),
         }
         let mut tail = TailCache::default();

@@ -1,4 +1,4 @@
-//! Rolling by age, so that old data in a quiet topic can go too.
+//! Rolls segments by age, so that retention also works on idle topics.
 
 use model::Timestamp;
 
@@ -7,11 +7,7 @@ use super::{Log, LogInner};
 use crate::error::SyncFailed;
 
 impl Log {
-    /// Seals the active segment if its first append is `segment_age` old; an empty one never is. Blocks.
-    /// Says whether it did.
-    ///
-    /// # Errors
-    /// [`SyncFailed`]: the log has stopped.
+    /// Seals a non-empty active segment whose first append is `segment_age` old. Returns whether it did. Blocks.
     pub fn roll_if_due(&self, now: Timestamp) -> Result<bool, SyncFailed> {
         let due = {
             let state = self.inner.state.lock();
@@ -24,24 +20,21 @@ impl Log {
         if due { self.roll() } else { Ok(false) }
     }
 
-    /// Seals the active segment, unless there is none. Blocks.
-    ///
-    /// # Errors
-    /// [`SyncFailed`]: the log has stopped.
+    /// Seals the active segment, if there is one. Blocks.
     pub fn roll(&self) -> Result<bool, SyncFailed> {
         let inner = &self.inner;
         let _round = inner.round.lock();
         let rolled = match inner.end_active() {
             Ok(None) => Ok(false),
             Ok(Some(unsealed)) => match inner.seal_all(unsealed) {
-                // What passes is left for the next round.
+                // The next flush retries after a transient failure.
                 Err(failed) if !failed.is_final => Ok(true),
                 sealed => sealed.map(|()| true),
             },
             Err(failed) => Err(failed),
         };
         match &rolled {
-            // Not over yet: entries wait for space in it.
+            // The segment stays active: its entries are waiting for space.
             Err(failed) if !failed.is_final => return Ok(false),
             Err(failed) => inner.latch(failed),
             Ok(_) => {}
@@ -51,13 +44,13 @@ impl Log {
 }
 
 impl LogInner {
-    /// Ends the active segment, if there is one that has no entries still to be written. Returns what is to be sealed.
+    /// Ends the active segment unless it has unwritten entries. Returns the segments to seal.
     fn end_active(&self) -> Result<Option<Unsealed>, SyncFailed> {
         let mut writer = self.writer.lock();
         self.reopen_file(&mut writer)?;
         self.write_staged(&mut writer)?;
         let mut state = self.state.lock();
-        // Entries staged since have their place in this segment: it is not over yet.
+        // Entries staged in the meantime belong to this segment, so it stays active.
         if !state.staged.is_empty() {
             return Ok(None);
         }

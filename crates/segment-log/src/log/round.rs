@@ -1,6 +1,6 @@
-//! A round: write what is staged, sync, complete who waits, in order. And what happens when that fails.
+//! One flush: write staged batches, `fdatasync`, run callbacks in log order. Also handles failures.
 //!
-//! Rounds of several logs that write little are in [`super::round_of_many`].
+//! Group flushes of logs with small writes are in [`super::round_of_many`].
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -15,32 +15,32 @@ use crate::error::SyncFailed;
 use crate::noted_ends::End;
 use crate::planted::{self, Bug};
 
-/// How far a round has made the log durable.
+/// The end that a flush made durable.
 pub(super) struct Reached {
     pub(super) end: End,
-    /// Whether the segment files alone have it, without the append journal.
+    /// Whether it is durable in the segment files, without the append journal.
     pub(super) in_files: bool,
 }
 
 impl Log {
-    /// Makes everything appended so far durable, whatever the log's durability. Blocks.
+    /// Makes everything appended so far durable, regardless of the log's durability. Blocks.
     ///
     /// # Errors
-    /// [`SyncFailed`]; a final one then and for ever after, see [`SyncFailed::is_final`].
+    /// After a [final](SyncFailed::is_final) failure, every later call fails too.
     pub fn sync(&self) -> Result<(), SyncFailed> {
         self.inner.sync()
     }
 }
 
 impl LogInner {
-    /// What a sync thread does with a log from the queue.
+    /// Flushes a queued log on a sync thread.
     pub(crate) fn run_queued_round(self: &Arc<Self>) {
-        // A final failure has been told to everybody who waits.
+        // `sync` reports a final failure to all waiters.
         let outcome = self.sync();
         self.leave_queue(outcome);
     }
 
-    /// After a round: queues the log again, if there is more to do.
+    /// After a flush, queues the log again if work remains.
     pub(super) fn leave_queue(self: &Arc<Self>, outcome: Result<(), SyncFailed>) {
         let mut state = self.state.lock();
         state.queued = false;
@@ -53,7 +53,7 @@ impl LogInner {
         match outcome {
             Ok(()) => self.kick(&mut state),
             Err(error) => {
-                tracing::warn!(log = %self.path.display(), %error, "entries wait");
+                tracing::warn!(log = %self.path.display(), %error, "write failed, retrying in 100 ms");
                 state.queued = true;
                 self.shared.queue.push_later(self.clone());
             }
@@ -65,12 +65,12 @@ impl LogInner {
         self.sync_as(false)
     }
 
-    /// As [`LogInner::sync`], and without the append journal.
+    /// Like [`LogInner::sync`], but does not rely on the append journal.
     pub(crate) fn sync_files(self: &Arc<Self>) -> Result<(), SyncFailed> {
         self.sync_as(true)
     }
 
-    /// Whether nothing of the log is in the append journal alone.
+    /// Whether no entry is durable only in the append journal.
     pub(crate) fn is_in_files(&self) -> bool {
         let state = self.state.lock();
         state.synced == state.journaled
@@ -81,7 +81,7 @@ impl LogInner {
         self.sync_in_round(without_journal)
     }
 
-    /// The caller holds the round lock.
+    /// The caller holds the `round` lock.
     pub(super) fn sync_in_round(self: &Arc<Self>, without_journal: bool) -> Result<(), SyncFailed> {
         self.note_laxness();
         let reached = self.write_and_sync(without_journal);
@@ -97,14 +97,14 @@ impl LogInner {
         outcome
     }
 
-    /// Makes everything durable and refuses more.
+    /// Makes everything durable and refuses further appends.
     pub(crate) fn close(self: &Arc<Self>) -> Result<(), SyncFailed> {
         let outcome = self.sync_files();
         self.drop_spare(&mut self.writer.lock());
         let closed = std::io::Error::other("the data directory was closed");
         let closed = self.failure(&self.path, closed);
         self.state.lock().failed.get_or_insert(closed.clone());
-        // What was staged since is told that it will not be durable.
+        // Fail the appends staged since the sync.
         let waiting = std::mem::take(&mut self.state.lock().waiting);
         for waiting in waiting {
             (waiting.call)(Err(closed.clone()));
@@ -112,7 +112,7 @@ impl LogInner {
         outcome
     }
 
-    /// Under the round lock: returns the end that is durable now, and whether everything was written.
+    /// Returns the new durable end and the outcome of the write. The caller holds the `round` lock.
     fn write_and_sync(
         &self,
         without_journal: bool,
@@ -153,11 +153,11 @@ impl LogInner {
         Ok((Reached { end, in_files }, outcome))
     }
 
-    /// Under the round lock: answers the appends that are durable now.
+    /// Runs the callbacks of appends that are now durable. The caller holds the `round` lock.
     pub(super) fn complete(&self, Reached { end, in_files }: Reached) {
         let done: Vec<Waiting> = {
             let mut state = self.state.lock();
-            // A write on another thread may have failed meanwhile: then nothing completes any more.
+            // A write on another thread may have failed; then no append completes.
             if state.failed.is_some() {
                 return;
             }
@@ -178,7 +178,7 @@ impl LogInner {
         }
     }
 
-    /// Syncs the files of what is written, while a round can not.
+    /// Syncs the written segment files while the caller's locks exclude a flush.
     pub(super) fn sync_written(&self, writer: &Writer) -> Result<(), SyncFailed> {
         let current = writer.current.iter().map(|c| (&c.segment, &c.file));
         for (segment, file) in writer.unsealed.files().chain(current) {
@@ -190,25 +190,25 @@ impl LogInner {
         Ok(())
     }
 
-    /// Where the log is to acknowledge what is not synced, notes that durably; until that is done it goes on syncing.
+    /// Durably records that the log will acknowledge before syncing. Until that succeeds, every append is synced.
     fn note_laxness(&self) {
         let is_to_be = {
             let state = self.state.lock();
             state.settings.durability == Durability::PageCache && !state.may_be_lax
         };
-        // In doubt, it has acknowledged so before.
+        // A log in doubt already has such a record.
         if !is_to_be || self.shared.runs.doubt_of(&self.path).is_some() {
             return;
         }
         match self.shared.runs.settle(&self.path, true) {
             Ok(()) => self.state.lock().may_be_lax = true,
             Err(error) => {
-                tracing::warn!(log = %self.path.display(), %error, "every append is synced, for it cannot be noted that some are not");
+                tracing::warn!(log = %self.path.display(), %error, "recording page-cache mode failed, syncing every append");
             }
         }
     }
 
-    /// A log that is given up may hold bytes which a power cut takes although the run ends well.
+    /// Records that a released log has unsynced bytes, which a power cut may lose even after a clean shutdown.
     pub(crate) fn note_unsynced(&self) {
         let is_unsynced = {
             let state = self.state.lock();
@@ -219,24 +219,26 @@ impl LogInner {
         }
     }
 
-    /// Notes how far the log is durable now.
+    /// Records the end of the synced files.
     pub(crate) fn note_durable(&self) {
         let synced = self.state.lock().synced;
         self.note(synced);
     }
 
-    /// Notes the durable end; the note is synced later.
+    /// Records the durable end; the journal is synced later.
     pub(super) fn note(&self, end: End) {
         if self.shared.noted.of(&self.path) == Some(end) {
             return;
         }
         match self.shared.noted.note(&self.path, end) {
             Ok(()) => self.shared.queue.ends_moved(),
-            Err(error) => tracing::error!(log = %self.path.display(), %error, "end not noted"),
+            Err(error) => {
+                tracing::error!(log = %self.path.display(), %error, "durable end not journaled, the next flush retries")
+            }
         }
     }
 
-    /// After a final failure: stops the log for good and tells everybody who waits. The first failure stays.
+    /// On a final failure, stops the log and notifies all waiters. The first failure is kept.
     pub(super) fn latch(&self, failed: &SyncFailed) {
         if failed.is_final {
             self.stop(failed, || self.report_stop(failed));
@@ -247,14 +249,14 @@ impl LogInner {
         }
     }
 
-    /// Reports the failure that stops the log. A run with one cannot end cleanly.
+    /// Reports the failure that stops the log, and marks the run as unclean.
     pub(super) fn report_stop(&self, failed: &SyncFailed) {
         tracing::error!(log = %self.path.display(), error = %failed, "the log has stopped");
         self.shared.runs.sync_failed(&self.path);
         self.shared.meters.failed_syncs.increment(1);
     }
 
-    /// Refuses everything from now on; `first` is called where nothing had stopped the log before.
+    /// Stops the log and fails its waiters. Calls `first` unless it was already stopped.
     fn stop(&self, failed: &SyncFailed, first: impl FnOnce()) {
         let waiting = {
             let mut state = self.state.lock();

@@ -1,4 +1,4 @@
-//! One round of many logs that each write little: all of it is made durable by one sync of the append journal.
+//! Group flush: one sync of the append journal makes the small writes of many logs durable.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -12,10 +12,10 @@ use crate::append_journal::JournaledWrite;
 use crate::directory::Shared;
 use crate::noted_ends::End;
 
-/// With this much written, in bytes, a sync begins, and the other logs share the next one.
+/// A sync starts after this many written bytes; the remaining logs share the next one.
 const ROUND_BYTES: usize = 4 << 20;
 
-/// What a log has written to its segment file and not synced.
+/// The batches that a log has written to its segment file but not synced.
 struct WrittenRound<'a> {
     log: &'a Arc<LogInner>,
     _round: MutexGuard<'a, ()>,
@@ -23,7 +23,7 @@ struct WrittenRound<'a> {
     end: End,
 }
 
-/// Does a round of the logs that write little. Returns the others, which need a round of their own. Blocks.
+/// Flushes the logs with small writes as a group. Returns the logs that need their own flush. Blocks.
 pub(crate) fn round_of_many(shared: &Shared, logs: Vec<Arc<LogInner>>) -> Vec<Arc<LogInner>> {
     if logs.len() < shared.appends.settings.logs_min {
         return logs;
@@ -46,7 +46,7 @@ pub(crate) fn round_of_many(shared: &Shared, logs: Vec<Arc<LogInner>>) -> Vec<Ar
     others
 }
 
-/// Makes durable what was written, and answers the appends. Returns the logs that must sync their own files instead.
+/// Journals the writes and runs their callbacks. Returns the logs that must sync their own files instead.
 fn commit(shared: &Shared, written: Vec<WrittenRound<'_>>) -> Vec<Arc<LogInner>> {
     let writes: Vec<_> = written.iter().filter_map(WrittenRound::as_write).collect();
     if writes.is_empty() {
@@ -64,14 +64,15 @@ fn commit(shared: &Shared, written: Vec<WrittenRound<'_>>) -> Vec<Arc<LogInner>>
 }
 
 impl LogInner {
-    /// Whether a round of this log alone would be a short one that begins at once.
+    /// Whether this log's own flush would be short and start immediately.
     pub(crate) fn is_round_short(&self) -> bool {
         !self.round.is_locked() && self.state.lock().writes_little()
     }
 
-    /// Writes what is staged, if that is little and all there is to do. `None` where the log needs a round of its own, or has one.
+    /// Writes the staged batches if they are small and no other work is pending. `None` if the log needs, or is in, its
+    /// own flush.
     fn write_little(self: &Arc<Self>) -> Option<WrittenRound<'_>> {
-        // Waiting for it would hold up the other logs.
+        // Waiting for the lock would delay the other logs.
         let round = self.round.try_lock()?;
         let mut writer = self.writer.lock();
         let is_clean = writer.leftovers.is_none() && writer.unsealed.is_empty();
@@ -82,7 +83,7 @@ impl LogInner {
         writer.is_journaled = true;
         let staged = self.write_staged(&mut writer);
         writer.is_journaled = false;
-        // Its own round meets the same failure, and reports it.
+        // The log's own flush hits the same failure and reports it.
         let staged = staged.ok()?;
         let is_in_one = staged.iter().all(|s| Arc::ptr_eq(&s.segment, &segment));
         let end = staged.last()?.end;
@@ -92,7 +93,7 @@ impl LogInner {
             staged,
             end,
         };
-        // More may have been staged since it was looked at.
+        // More may have been staged since the check.
         (is_in_one && written.bytes() <= JOURNALED_BYTES_MAX).then_some(written)
     }
 }

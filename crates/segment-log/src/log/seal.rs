@@ -1,4 +1,4 @@
-//! Sealing: a full segment is synced, cut to its length and given its index while appends go on in its successor.
+//! Seals full segments: truncates, syncs and writes the index, while appends continue in the next segment.
 
 use std::io::IoSlice;
 use std::sync::Arc;
@@ -13,11 +13,11 @@ use crate::disk::{Disk, DiskFile};
 use crate::error::SyncFailed;
 use crate::segment::{SegmentFacts, SegmentFile};
 
-/// Segments that are full and not yet synced, ascending. Until they are sealed no end above them may be noted.
+/// Full segments that are not synced yet, ascending. No end above them may be recorded until they are sealed.
 #[derive(Default)]
 pub(super) struct Unsealed {
     segments: Vec<(Arc<SegmentFile>, Arc<dyn DiskFile>)>,
-    /// The name of a segment's successor is not durable yet.
+    /// A new segment's directory entry is not durable yet.
     names: bool,
 }
 
@@ -26,22 +26,21 @@ impl Unsealed {
         self.segments.is_empty() && !self.names
     }
 
-    /// Adds a segment to which the last byte was written.
+    /// Adds a completely written segment.
     pub(super) fn push(&mut self, segment: Arc<SegmentFile>, file: Arc<dyn DiskFile>) {
         self.segments.push((segment, file));
     }
 
-    /// Notes that a segment was created whose name is not durable yet.
+    /// Records that the directory needs a sync.
     pub(super) fn name_created(&mut self) {
         self.names = true;
     }
 
-    /// The files of the segments.
     pub(super) fn files(&self) -> impl Iterator<Item = (&Arc<SegmentFile>, &Arc<dyn DiskFile>)> {
         self.segments.iter().map(|(segment, file)| (segment, file))
     }
 
-    /// Forgets segments that were cut off, purged, or made active again.
+    /// Removes segments that were truncated, purged or made active again.
     pub(super) fn forget<'a>(&mut self, gone: impl Iterator<Item = &'a Arc<SegmentFile>> + Clone) {
         self.segments
             .retain(|(segment, _)| !gone.clone().any(|gone| Arc::ptr_eq(gone, segment)));
@@ -49,8 +48,8 @@ impl Unsealed {
 }
 
 impl LogInner {
-    /// Makes the names of new segments durable, then seals full ones in log order. The caller holds the round lock, not the
-    /// writer's. After a failure that passes, the rest is left for the next round.
+    /// Syncs the directory for new segments, then seals full ones in log order. The caller holds the `round` lock but
+    /// not `writer`. After a transient failure, the next flush does the rest.
     pub(super) fn seal_all(&self, mut unsealed: Unsealed) -> Result<(), SyncFailed> {
         if unsealed.names {
             let synced = self.shared.disk.sync_directory(&self.path);
@@ -73,7 +72,7 @@ impl LogInner {
 
     fn seal(&self, segment: &Arc<SegmentFile>, file: &dyn DiskFile) -> Result<(), SyncFailed> {
         let length = segment.written();
-        // Even where it is as long: blocks may be allocated after its end.
+        // Even if the length matches: blocks may be allocated past the end.
         let cut = file.set_length(length);
         cut.and_then(|()| file.sync())
             .map_err(|error| self.failure(&segment.path, error))?;
@@ -88,10 +87,10 @@ impl LogInner {
             facts
         };
         if let (Some(facts), Some(index)) = (facts, segment.index()) {
-            // It is checksummed and can be rebuilt: neither its sync nor its failure matters.
+            // The index is checksummed and can be rebuilt, so it needs no sync and a failure is harmless.
             let disk = &*self.shared.disk;
             if let Err(error) = write_index(disk, segment, &index.encode(&facts)) {
-                tracing::warn!(file = %segment.path.display(), %error, "its index is not written");
+                tracing::warn!(file = %segment.path.display(), %error, "writing the segment index failed, it will be rebuilt");
             }
             // A purge may have deleted the segment's files meanwhile.
             if self.state.lock().sealed_facts(segment).is_none() {

@@ -1,5 +1,5 @@
-//! The next segment's file, made by a sync thread with its blocks allocated. Without it the append that begins a segment
-//! waits while the filesystem looks for free blocks.
+//! The spare file: the next segment, preallocated by a sync thread. Without it, the append that starts a segment waits
+//! for block allocation.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,20 +11,20 @@ use super::truncate::remove_if_there;
 use super::write::Writer;
 use crate::disk::DiskFile;
 
-/// Its name until a segment begins in it. Recovery deletes one that is left.
+/// The file's name until it becomes a segment. Recovery deletes a leftover.
 pub(super) const SPARE_FILE: &str = "spare";
-/// The number of logs of a directory that have one: those that were busy last.
+/// Maximum number of spare files per directory; the most recently busy logs get them.
 const SPARES_MAX: usize = 16;
 
 impl LogInner {
-    /// Makes the next segment's file if appends will need it soon and there is much free space. The caller holds the round
-    /// lock. Blocks.
+    /// Creates the spare file if it will be needed soon and space is plentiful. The caller holds the `round` lock.
+    /// Blocks.
     pub(super) fn prepare_spare(self: &Arc<Self>) {
         let wanted = {
             let state = self.state.lock();
             let bytes = state.settings.segment_bytes;
             let active = state.active.as_ref().map_or(0, |active| active.facts.bytes);
-            // Only there an append itself writes. A log that has never filled a segment may never do so.
+            // Only `page-cache` appends write inline. A log that has never filled a segment may never do so.
             let is_busy = state.settings.durability == Durability::PageCache
                 && !state.sealed.is_empty()
                 && active >= bytes / 2;
@@ -53,13 +53,13 @@ impl LogInner {
         match made {
             Some(Ok(())) => self.writer.lock().has_spare = true,
             made => {
-                tracing::debug!(file = %path.display(), ?made, "no file is made ahead");
+                tracing::debug!(file = %path.display(), ?made, "spare segment file not created");
                 self.remove_spare();
             }
         }
     }
 
-    /// Begins a segment in the file made ahead; `None` where there is none.
+    /// Turns the spare file into a segment; `None` if there is none.
     pub(super) fn begin_in_spare(
         &self,
         writer: &mut Writer,
@@ -81,7 +81,7 @@ impl LogInner {
         opened.ok()
     }
 
-    /// Gives back the space of a file made ahead, if it is still there.
+    /// Deletes the spare file, if any.
     pub(super) fn drop_spare(&self, writer: &mut Writer) {
         if std::mem::take(&mut writer.has_spare) {
             self.remove_spare();
@@ -92,7 +92,7 @@ impl LogInner {
         self.forget_spare();
         let path = self.beside(SPARE_FILE);
         if let Err(error) = remove_if_there(&*self.shared.disk, &path) {
-            tracing::debug!(file = %path.display(), %error, "left until the log is opened again");
+            tracing::debug!(file = %path.display(), %error, "deleting the spare file failed, the next open retries");
         }
     }
 

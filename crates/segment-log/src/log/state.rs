@@ -16,24 +16,24 @@ use crate::start_file::LogStart;
 use crate::tail_cache::TailCache;
 use crate::term_table::TermTable;
 
-/// A larger round syncs its own file: writing its bytes twice would cost more than a sync, in bytes.
+/// Larger flushes sync their own file, because writing the bytes twice would cost more than a sync.
 pub(super) const JOURNALED_BYTES_MAX: usize = 64 << 10;
 
-/// An entry that has its place but is not written yet.
+/// An entry that has a position but is not written yet.
 pub(super) struct Staged {
     pub(super) segment: Arc<SegmentFile>,
     pub(super) position: u64,
     pub(super) batch: Batch,
-    /// Behind it.
+    /// The log's end after this entry.
     pub(super) end: End,
-    /// Counts its bytes as used until they are.
+    /// Counts the bytes as used space until they are written.
     pub(super) _unwritten: Unwritten,
 }
 
-/// Somebody who waits for an end to become durable.
+/// A callback waiting for `end_index` to become durable.
 pub(super) struct Waiting {
     pub(super) end_index: LogIndex,
-    /// Whether it is an append (to be dropped when cut off) or a sync of whatever there is.
+    /// Whether truncating the entries drops the callback.
     pub(super) is_append: bool,
     pub(super) call: OnDurable,
 }
@@ -44,18 +44,19 @@ pub(super) struct State {
     pub(super) first: End,
     pub(super) sealed: VecDeque<SealedSegment>,
     pub(super) active: Option<ActiveSegment>,
-    /// The segment written to last, while its file is [closed](super::close_file). Changes under the writer's lock.
+    /// The last written segment, while its file is [closed](super::close_file). Changed under the `writer` lock.
     pub(super) closed: Option<Arc<SegmentFile>>,
-    /// Its file is synced in order to be closed: appends wait for a sync thread, or a busy log would never get there.
+    /// The file is being synced for closing. Appends go through a sync thread meanwhile, or a busy log would never
+    /// catch up.
     pub(super) is_closing: bool,
     pub(super) end: End,
     pub(super) last: Option<LogId>,
     pub(super) written: End,
-    /// What is below survives a power cut, or is purged.
+    /// Entries below this survive a power cut or are purged.
     pub(super) durable: End,
-    /// The files are synced up to here. Only this may be noted: a purge raises the durable end without a sync.
+    /// The end of the synced files. Only this may be recorded, because a purge raises `durable` without a sync.
     pub(super) synced: End,
-    /// The files are synced up to here but for what is in the append journal.
+    /// Entries below this are synced in the segment files or in the append journal.
     pub(super) journaled: End,
     pub(super) terms: Arc<TermTable>,
     /// Whether the term table must be written before the next batch.
@@ -63,16 +64,15 @@ pub(super) struct State {
     pub(super) tail: TailCache,
     pub(super) staged: Vec<Staged>,
     pub(super) waiting: VecDeque<Waiting>,
-    /// Whether the log stands in the flush queue, or is being worked on.
+    /// Whether the log is in the flush queue or being flushed.
     pub(super) queued: bool,
-    /// Counts truncations and purges: a read that failed across one is no damage.
+    /// Counts truncations and purges. A read that fails concurrently with one does not indicate damage.
     pub(super) cuts: u64,
-    /// Whether it is noted durably that the log may acknowledge what is not synced: until then it does not.
+    /// Whether it is durably recorded that the log may acknowledge before syncing.
     pub(super) may_be_lax: bool,
     /// Written and not yet synced, in bytes: `page-cache` only.
     pub(super) unsynced_bytes: u64,
     pub(super) failed: Option<SyncFailed>,
-    /// Who is told once it has failed.
     pub(super) on_failure: Option<OnFailure>,
 }
 
@@ -129,7 +129,7 @@ impl State {
         self.failed.clone().map_or(Ok(()), Err)
     }
 
-    /// The order of the log's pointers; a breach is our bug.
+    /// Asserts the order of the log's positions.
     pub(super) fn debug_check(&self) {
         debug_assert!(self.first <= self.durable || self.first.index >= self.end.index);
         debug_assert!(
@@ -153,7 +153,7 @@ impl State {
         );
     }
 
-    /// Whether all that a round has to do is to write a few batches to the last segment.
+    /// Whether a flush only has to write a few batches to the last segment.
     pub(super) fn writes_little(&self) -> bool {
         let bytes = self.staged.iter().map(|staged| staged.batch.total_bytes());
         self.settings.durability == Durability::Fsync
@@ -163,7 +163,7 @@ impl State {
             && bytes.sum::<usize>() <= JOURNALED_BYTES_MAX
     }
 
-    /// The least term an appended entry may have.
+    /// The minimum term of the next appended entry.
     pub(super) fn last_term(&self) -> Term {
         self.last.map_or(Term::ZERO, |last| last.term)
     }

@@ -1,5 +1,5 @@
-//! Cutting the log at its end. The noted end is lowered durably before a byte is touched; what is cut reads as
-//! zeros afterwards, so that it can never come back.
+//! Truncates the log's tail. The recorded end is lowered durably before any byte changes, and truncated bytes are
+//! zeroed so that they can never reappear.
 
 use std::io::{self, IoSlice};
 use std::ops::ControlFlow;
@@ -20,7 +20,7 @@ use crate::segment::{ActiveSegment, SegmentFile, SparseIndex};
 
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 
-/// The place of a cut inside a segment, and what remains known of that segment.
+/// The truncation point within a segment, and the metadata of the remaining part.
 struct Cut {
     end: End,
     position: u64,
@@ -30,19 +30,17 @@ struct Cut {
     file: Option<Arc<dyn DiskFile>>,
 }
 
-/// What has to be done on disk for a cut.
+/// The disk work that remains for a truncation.
 pub(super) struct Leftovers {
     removed: Vec<Arc<SegmentFile>>,
     kept: Option<(Arc<SegmentFile>, Arc<dyn DiskFile>, u64)>,
 }
 
 impl Log {
-    /// Keeps entries up to and including `last` (`None`: none of those not purged). Blocks. Callbacks of appends
-    /// that are cut off are dropped.
+    /// Keeps entries up to and including `last` (`None` keeps none). Drops the callbacks of truncated appends. Blocks.
     ///
     /// # Errors
-    /// [`TruncateError::BelowPurge`]; damage where the cut is; [`TruncateError::Failed`], for good if it says so, else it can
-    /// be done again.
+    /// A [`TruncateError::Failed`] that is not final can be retried.
     pub fn truncate_after(&self, last: Option<LogIndex>) -> Result<(), TruncateError> {
         let _cut = self.inner.cutting.lock();
         let _round = self.inner.round.lock();
@@ -75,7 +73,7 @@ impl LogInner {
             if end >= state.end.index {
                 return Ok(());
             }
-            // Entries that wait for space need not be written to be cut off.
+            // Entries waiting for space can be truncated without being written.
             let is_passed = written.is_ok() || end <= state.written.index;
             written.or_else(|failed| match is_passed && !failed.is_final {
                 true => Ok(Vec::new()),
@@ -96,7 +94,7 @@ impl LogInner {
         Ok(self.finish_cut(writer)?)
     }
 
-    /// Does on disk what is left to be done of a cut, before anything else is written.
+    /// Completes a pending truncation on disk, before any other write.
     pub(super) fn finish_cut(&self, writer: &mut Writer) -> Result<(), SyncFailed> {
         if let Some(leftovers) = &writer.leftovers {
             self.clear(leftovers)?;
@@ -105,7 +103,7 @@ impl LogInner {
         Ok(())
     }
 
-    /// Lowers the noted end durably, before bytes above it are touched. What the append journal has of the log is forgotten.
+    /// Durably lowers the recorded end and invalidates the log's append journal records, before bytes above it change.
     pub(super) fn lower_noted(&self, writer: &Writer, end: Option<End>) -> Result<(), SyncFailed> {
         let shared = &self.shared;
         if shared.appends.knows(&self.path) {
@@ -140,7 +138,7 @@ impl LogInner {
         let Some(mut opened) = self.open(at, Wanted::Index(end))? else {
             return Ok(whole);
         };
-        // From the front: the largest timestamp of what remains is wanted too.
+        // Scan from the start, to recompute the largest timestamp of the remaining entries.
         opened.from = crate::segment::scan::Cursor {
             index: base.base_index,
             offset: base.base_offset,
@@ -172,7 +170,7 @@ impl LogInner {
         })
     }
 
-    /// Removes the files of whole segments, newest first, then zeroes the rest of the cut one.
+    /// Removes whole segments, newest first, then zeroes the tail of the truncated one.
     fn clear(&self, leftovers: &Leftovers) -> Result<(), SyncFailed> {
         let disk = &*self.shared.disk;
         let sync_names = || {
@@ -180,7 +178,7 @@ impl LogInner {
             synced.map_err(|error| SyncFailed::of_names(&self.path, error))
         };
         if self.state.lock().facts().next().is_none() {
-            // No later name will say any more that they are purged.
+            // No later segment name will mark them as purged.
             let finished = self.shared.deletions.finish(&self.path);
             finished.map_err(|error| SyncFailed::of_names(&self.path, error))?;
             sync_names()?;
@@ -212,7 +210,7 @@ impl LogInner {
 }
 
 impl State {
-    /// Forgets everything at the cut and above.
+    /// Drops all in-memory state at and above the truncation point.
     fn cut(&mut self, cut: Cut, writer: &mut Writer) -> Leftovers {
         self.cuts += 1;
         self.staged.clear();
@@ -243,7 +241,7 @@ impl State {
             removed.insert(0, sealed.file);
         }
         let kept = self.shorten(cut);
-        // A segment before the cut is still to be sealed, where its successor was never begun.
+        // The segment before the truncation point must still be sealed if its successor was never created.
         writer.current.take_if(|current| {
             let mut removed = removed.iter();
             removed.any(|removed| Arc::ptr_eq(removed, &current.segment))
@@ -257,13 +255,13 @@ impl State {
         Leftovers { removed, kept }
     }
 
-    /// Shortens the segment that the cut goes through, if it goes through one; a sealed one becomes active again.
+    /// Shortens the segment containing the truncation point, if any. A sealed one becomes active again.
     fn shorten(&mut self, cut: Cut) -> Option<(Arc<SegmentFile>, Arc<dyn DiskFile>, u64)> {
         let file = cut.file?;
         if self.active.is_none() {
             let sealed = self.sealed.pop_back()?;
             sealed.file.drop_index();
-            // It may have been closed since, to make room for others.
+            // The file may have been closed since, to free a handle.
             sealed.file.attach(file.clone());
             self.active = Some(ActiveSegment {
                 facts: sealed.facts,

@@ -1,4 +1,4 @@
-//! The scrub: reads sealed segments whole and checks everything that can be checked.
+//! The scrub: reads sealed segments in full and verifies them.
 
 use std::ops::{ControlFlow, Range};
 use std::path::PathBuf;
@@ -17,17 +17,15 @@ pub struct SegmentDamage {
     pub file: PathBuf,
     /// Where the first bad batch starts.
     pub byte: u64,
-    /// What is wrong there.
+    /// A description of the damage.
     pub reason: String,
     /// The entries that cannot be read, at worst.
     pub missing: Range<LogIndex>,
 }
 
 impl Log {
-    /// Checks the sealed segments that begin in `bases`: every checksum, offset and term. Blocks, for long.
-    ///
-    /// # Errors
-    /// [`ReadLogError::Io`] where the disk refused; damage is the outcome, not an error.
+    /// Verifies every checksum, offset and term of the sealed segments that start in `bases`. Damage is returned in the
+    /// list; only I/O failures are errors. Blocks for a long time.
     pub fn verify(&self, bases: Range<LogIndex>) -> Result<Vec<SegmentDamage>, ReadLogError> {
         let sealed: Vec<LogIndex> = {
             let infos = self.segments();
@@ -53,7 +51,7 @@ impl Log {
         let Some(at) = located.filter(|at| at.facts.name.base_index == base) else {
             return Ok(None);
         };
-        // Full in memory, but not yet on disk.
+        // Sealed in memory but not fully written yet.
         if at.segment.written() < at.facts.bytes {
             return Ok(None);
         }

@@ -1,4 +1,4 @@
-//! Writing: staged entries go to their segments in one `pwritev` per segment. Segments are created here.
+//! Writes staged entries with one `pwritev` per segment, and creates segment files.
 
 use std::io::{self, IoSlice};
 use std::path::Path;
@@ -19,32 +19,32 @@ use crate::space::is_full;
 use crate::tail_cache::TailLimits;
 use crate::term_table::{TERM_FILE, TermTable};
 
-/// The first step of zero-filling, in bytes: what an almost empty log costs.
+/// The first zero-fill step, in bytes: the disk usage of an almost empty log.
 const RESERVE_STEP_MIN: u64 = 64 << 10;
-/// Rounds larger than this are limited by bandwidth: zero-filling would write everything twice.
+/// Larger flushes are limited by bandwidth, and zero-filling would double their writes.
 const RESERVE_ROUND_BYTES_MAX: u64 = 256 << 10;
-/// What may be written with the ballast's space on a full disk, in bytes: Raft's own entries, which nothing was
-/// reserved for, are small.
+/// The largest write that may use the ballast on a full disk, in bytes. Raft's own entries have no reservation and are
+/// small.
 const BALLAST_WRITE_BYTES_MAX: u64 = 64 << 10;
 
-/// Where bytes are being written.
+/// The log's write state.
 #[derive(Default)]
 pub(super) struct Writer {
     /// The segment whose file is open for writing.
     pub(super) current: Option<Current>,
-    /// Of a cut for which there was no file handle: nothing is written before that is done.
+    /// A truncation left unfinished for lack of a file handle. It must complete before the next write.
     pub(super) leftovers: Option<Leftovers>,
     pub(super) unsealed: Unsealed,
-    /// The next segment's file is there already.
+    /// Whether the spare file exists.
     pub(super) has_spare: bool,
-    /// The append journal is synced, not the file: zeros ahead would gain nothing.
+    /// The append journal is synced instead of the file, so zero-filling gains nothing.
     pub(super) is_journaled: bool,
     /// The log is listed in [`WritableFiles`](crate::writable_files::WritableFiles).
     pub(super) is_counted: bool,
 }
 
 impl Writer {
-    /// Leaves the segment written to: a sync thread is to seal it.
+    /// Queues the current segment for sealing by a sync thread.
     pub(super) fn leave(&mut self) {
         if let Some(Current { segment, file, .. }) = self.current.take() {
             self.unsealed.push(segment, file);
@@ -55,7 +55,7 @@ impl Writer {
 pub(super) struct Current {
     pub(super) segment: Arc<SegmentFile>,
     pub(super) file: Arc<dyn DiskFile>,
-    /// How far the file is zero-filled, and by how much it will be next.
+    /// The end of the zero-filled part. `step` is the size of the next extension.
     pub(super) reserved_end: u64,
     step: u64,
 }
@@ -72,9 +72,10 @@ impl Current {
 }
 
 impl LogInner {
-    /// Writes everything staged, and returns it.
-    /// A final failure is latched while the writer is still held: who comes next must not take it for written. After
-    /// another one what was not written stays staged.
+    /// Writes and returns all staged entries.
+    ///
+    /// A final failure is latched before `writer` is released, so that the next caller does not assume the entries were
+    /// written. After a transient failure, unwritten entries stay staged.
     pub(super) fn write_staged(&self, writer: &mut Writer) -> Result<Vec<Staged>, SyncFailed> {
         let (mut staged, terms, settings) = {
             let mut state = self.state.lock();
@@ -164,7 +165,7 @@ impl LogInner {
         };
         self.shared.budget.note_write(&self.path, &written);
         written.map_err(|error| {
-            // What a full disk took of it is in the way of smaller writes; it was not told to anybody yet.
+            // A partial write would take space from smaller ones, and no reader has seen it.
             let _ = current.file.set_length(length);
             SyncFailed::of_write(&first.segment.path, error)
         })?;
@@ -186,13 +187,13 @@ impl LogInner {
             .min(affordable);
         let start = current.reserved_end.max(from);
         let target = (start + step).max(end).next_multiple_of(RESERVE_STEP_MIN);
-        // Space that others were promised is not there to be filled with zeros.
+        // Zero-filling must not take reserved space.
         if !budget.take_ahead(&*self.shared.disk, target - start) {
             return;
         }
         match current.file.reserve(start..target) {
             Ok(()) => current.reserved_end = target,
-            // Nothing is lost: the write itself was promised its space.
+            // Harmless: the write has its own reservation.
             Err(error) => {
                 tracing::debug!(file = %current.segment.path.display(), %error, "not zero-filled")
             }
@@ -203,7 +204,7 @@ impl LogInner {
             .min(step_max.max(RESERVE_STEP_MIN));
     }
 
-    /// Makes `segment` the one written to: its file is created, its predecessor left to be sealed.
+    /// Switches the writer to `segment`: creates its file and queues the previous one for sealing.
     fn enter<'w>(
         &self,
         writer: &'w mut Writer,
@@ -237,8 +238,8 @@ impl LogInner {
         }
     }
 
-    /// Creates a segment's file. The name of a log's first one is durable before its first byte, so that a log without it
-    /// is known to be damaged; those that follow are made durable before they are acknowledged.
+    /// Creates a segment file. The first segment's name is durable before any write, so that its absence means damage.
+    /// Later names become durable before their entries are acknowledged.
     fn create(
         &self,
         writer: &mut Writer,
@@ -253,7 +254,7 @@ impl LogInner {
         let file = file.map_err(|error| SyncFailed::of_write(path, error))?;
         if is_first {
             disk.sync_directory(&self.path).map_err(|error| {
-                // The name is free again for the next attempt; nothing was written under it.
+                // Free the name for the next attempt; the file is empty.
                 match disk.remove_file(path) {
                     Ok(()) if !is_full(&error) => SyncFailed::of_write(path, error),
                     _ => self.failure(path, error),

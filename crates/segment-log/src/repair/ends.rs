@@ -1,6 +1,6 @@
-//! What a leader's committed log says about a damaged one: another term from some entry on, another start, the terms.
+//! Applies a leader's committed log to a damaged one: truncation at a conflict, a new start, or a new term table.
 //!
-//! Who calls these has seen to it that a quorum confirms that leader.
+//! The caller must have had a quorum confirm that leader.
 
 use model::{LogId, LogIndex, Offset, Term};
 use thiserror::Error;
@@ -14,10 +14,10 @@ use crate::segment::SegmentName;
 use crate::start_file::{LogStart, START_FILE};
 use crate::term_table::{TERM_FILE, TermStart, TermTable};
 
-/// Why another's terms are not taken.
+/// Why another replica's terms are rejected.
 #[derive(Debug, Error)]
 pub enum AdoptError {
-    /// They make no table.
+    /// The terms do not form a valid table.
     #[error("the copied terms do not ascend, or are not all above {first}")]
     Senseless {
         /// Where the log starts.
@@ -29,11 +29,8 @@ pub enum AdoptError {
 }
 
 impl LogRepair {
-    /// Drops every entry from `index` on, a missing one: the committed log has another there. The durable end is
-    /// lowered, durably, before a byte is touched. Blocks.
-    ///
-    /// # Errors
-    /// [`RepairError`]; it can be done again.
+    /// Drops all entries from `index`, a missing entry that conflicts with the committed log. Durably lowers the
+    /// recorded end first. Blocks; can be retried after an error.
     pub fn cut_from(&mut self, index: LogIndex) -> Result<(), RepairError> {
         let ranges = self.missing();
         let Some(range) = ranges.iter().find(|range| range.first == index) else {
@@ -74,22 +71,22 @@ impl LogRepair {
         self.mend_what_needs_no_copies()
     }
 
-    /// Whether a segment that copies do not lead up to is what a crash has left of a truncation: all of it lies above the
-    /// noted end.
+    /// Whether a segment that the copies do not connect to is a leftover of an interrupted truncation: it lies entirely
+    /// above the recorded end.
     pub(super) fn is_leftover(&self, at: usize, begins: LogIndex) -> bool {
         let noted = self.noted.map_or(LogIndex::ZERO, |noted| noted.index);
         let piece = self.pieces.get(at);
         piece.is_some_and(|piece| piece.name.base_index == begins && begins >= noted)
     }
 
-    /// Drops every segment behind one: nothing tells any more where that one ends.
+    /// Drops all segments after the given one, whose end is then unknown.
     pub(super) fn drop_leftovers(&mut self, behind: usize) -> Result<(), RepairError> {
         while self.pieces.len() > behind + 1
             && let Some(last) = self.pieces.pop()
         {
             if last.is_there {
                 let file = self.path.join(last.name.log_file());
-                tracing::warn!(file = %file.display(), "a segment that is not of this log is deleted: a crash has left it");
+                tracing::warn!(file = %file.display(), "deleting a stale segment left by a crash");
                 self.remove_files(last.name)?;
             }
         }
@@ -102,10 +99,7 @@ impl LogRepair {
         Ok(())
     }
 
-    /// Forgets everything up to and including `upto`: a snapshot that stands there is stored. Blocks.
-    ///
-    /// # Errors
-    /// [`RepairError`]; it can be done again.
+    /// Purges up to and including `upto`, for which a snapshot is stored. Blocks; can be retried after an error.
     pub fn start_behind(&mut self, upto: LogId, offset_after: Offset) -> Result<(), RepairError> {
         let first = self.first_index();
         if self.lost_start.is_none() && upto.index < first {
@@ -119,18 +113,18 @@ impl LogRepair {
             offset: offset_after,
         };
         let disk = self.shared.disk.clone();
-        // Also where this log seems to end before: the table knows the terms of entries that cannot be told apart.
+        // Even if the log seems to end earlier: the table also has the terms of entries that cannot be identified.
         let here = self.terms.term_at(upto.index);
-        // What follows an entry that is not the committed one is not committed either.
+        // Entries after a conflicting entry are not committed either.
         let is_other = self.lost_terms.is_none() && here.is_some_and(|here| here != upto.term);
         let is_beyond = self.lost_terms.is_none() && upto.index.next() >= self.end_index();
         if is_other || is_beyond {
-            // A reset: the noted end names entries that are no longer needed.
+            // A reset: the recorded end refers to entries that are no longer needed.
             self.shared.noted.lower(&self.path, None)?;
             self.noted = None;
         }
         if is_other {
-            // First: a crash must not leave them behind the new start, where they would pass for what follows it.
+            // Delete them first: after a crash they would be mistaken for the entries after the new start.
             for name in self.names()?.into_iter().rev() {
                 self.remove_files(name)?;
             }
@@ -145,10 +139,7 @@ impl LogRepair {
         self.survey(&self.suspects())
     }
 
-    /// Puts another replica's terms in the place of a lost table. What is stored must match them. Blocks.
-    ///
-    /// # Errors
-    /// [`AdoptError`].
+    /// Replaces a lost term table with another replica's terms. The stored batches must match them. Blocks.
     pub fn adopt_terms(&mut self, terms: &[(Term, LogIndex, Offset)]) -> Result<(), AdoptError> {
         let first = self.first_index();
         let ascends = terms.is_sorted_by(|a, b| a.0 < b.0 && a.1 < b.1 && a.2 <= b.2);
@@ -170,7 +161,7 @@ impl LogRepair {
         written.map_err(io_error(&path))?;
         self.terms = table;
         self.lost_terms = None;
-        // Nothing was checked against these terms yet, nor are the segments before known to be sound.
+        // No segment has been verified against these terms yet.
         let all = self.all_files()?;
         Ok(self.survey(&all)?)
     }

@@ -1,4 +1,4 @@
-//! Reads a file whose device refuses some of its sectors: these come as bytes that no sound batch holds.
+//! Reads a file with bad sectors, substituting bytes that no valid batch contains.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::ops::Range;
@@ -11,13 +11,13 @@ use model::FilePosition;
 use crate::disk::DiskFile;
 use crate::error::passes;
 
-/// What is read at once where a larger read was refused, in bytes: the least that devices refuse alone.
+/// Read size after a larger read fails, in bytes: the smallest unit that fails on a device.
 const SECTOR_BYTES: u64 = 512;
 
-/// A file that can be read whole, whatever of it is unreadable.
+/// A file whose reads succeed despite bad sectors.
 pub(super) struct Patient {
     file: Arc<dyn DiskFile>,
-    /// Whether a sector was refused.
+    /// Whether a sector was unreadable.
     refused: AtomicBool,
 }
 
@@ -27,14 +27,14 @@ impl Patient {
         Self { file, refused }
     }
 
-    /// Whether some of what was read so far could not be.
+    /// Whether any read so far hit a bad sector.
     pub(super) fn was_refused(&self) -> bool {
         self.refused.load(Ordering::Relaxed)
     }
 }
 
-/// Stands for what cannot be read. Not zeros, nor any byte again and again: a batch may well hold these, and must not
-/// pass for readable.
+/// Fills an unreadable sector with pseudo-random bytes. Zeros or a repeated byte could match the real data and make the
+/// batch appear readable.
 fn fill(sector: &mut [u8], position: u64) {
     for (byte, at) in sector.iter_mut().zip(position..) {
         let [mixed, ..] = at.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes();

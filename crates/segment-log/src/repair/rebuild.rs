@@ -1,5 +1,5 @@
-//! Putting a segment together again: a new file of the old one's sound runs and of copied entries between them. It
-//! takes the old one's place once it is whole and synced.
+//! Rebuilds a segment from the old file's valid runs and copied entries. The new file replaces the old one once it is
+//! complete and synced.
 
 mod new_file;
 
@@ -21,21 +21,21 @@ use crate::segment::scan::Window;
 use crate::segment::{SegmentFacts, SegmentName, SparseIndex};
 use crate::term_table::TermTable;
 
-/// Behind a segment's name while it is put together. A leftover one is garbage.
+/// Suffix of a segment file being rebuilt. Leftovers can be deleted.
 const SUFFIX: &str = ".repair";
 /// How much of an old run is copied at once, in bytes.
 const COPY_BYTES: usize = 1 << 20;
 
-/// How far a fill has come.
+/// The progress of a fill.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Filled {
-    /// How many of the copied entries were taken. The rest lies behind what was missing.
+    /// The number of copied entries accepted. The rest lie after the missing range.
     pub taken: usize,
-    /// Where that file's next missing range begins; `None` once it is whole and in its place.
+    /// The file's next missing range; `None` once it is complete and installed.
     pub next: Option<MissingRange>,
 }
 
-/// A new file in the making.
+/// A segment file being rebuilt.
 pub(super) struct Build {
     path: PathBuf,
     out: Arc<dyn DiskFile>,
@@ -43,21 +43,21 @@ pub(super) struct Build {
     index: SparseIndex,
 }
 
-/// What a build needs to know of its log.
+/// The parts of the log's state that a rebuild needs.
 struct Around<'a> {
     shared: &'a Shared,
     path: &'a Path,
     terms: &'a TermTable,
     ends: [Option<End>; 2],
-    /// What the last segment must reach.
+    /// The index that the last segment must reach.
     durable: LogIndex,
-    /// Whether that is all that can have been acknowledged, also where the tail is hidden.
+    /// Whether `durable` covers all acknowledged entries, even if the tail is hidden.
     is_told: bool,
     interval: u64,
     segment_bytes: u64,
 }
 
-/// Of a repair, beside its pieces.
+/// Borrows a repair's fields other than `pieces`.
 macro_rules! around {
     ($repair:expr) => {
         Around {
@@ -73,21 +73,21 @@ macro_rules! around {
     };
 }
 
-/// What became of a copied entry.
+/// The outcome for one copied entry.
 enum Taken {
     Copied,
     /// The undamaged rest begins with it.
     Met,
-    /// The file was full: it is a segment of its own now.
+    /// The file was full and became a separate segment.
     Rolled(Box<Piece>),
 }
 
 impl LogRepair {
-    /// Takes copies of missing entries, from the first one of a missing range on. What is not missing any more is
-    /// left alone. Once a file is whole it is synced and in its place. Blocks.
+    /// Accepts copies of missing entries, starting at the first entry of a missing range. Ignores entries that are no
+    /// longer missing. A completed file is synced and installed. Blocks.
     ///
     /// # Errors
-    /// [`FillError`]: the copies are not what is missing, or the disk refused; then that file's repair begins anew.
+    /// The copies do not match the missing entries, or I/O failed, which restarts that file's repair.
     pub fn fill(&mut self, first: LogIndex, batches: &[Batch]) -> Result<Filled, FillError> {
         let begins_there = |piece: &Piece| match &piece.state {
             PieceState::Damaged(damaged) => damaged.first_missing() == first,
@@ -117,12 +117,9 @@ impl LogRepair {
         Ok(Filled { taken, next })
     }
 
-    /// Gives up the entry right before a missing one, of which others have another copy. A write that went to the wrong
-    /// place may begin in the midst of a batch: then the offset, which no checksum covers, is the old one, and all that
-    /// the checksum covers is foreign. False where that entry does not stand in a damaged file. Blocks.
-    ///
-    /// # Errors
-    /// [`RepairError`]: the disk refused.
+    /// Discards the entry just before a missing one, because other replicas hold a different copy. A misdirected write
+    /// may start inside a batch, leaving the old offset (not checksummed) in front of a foreign, checksummed body.
+    /// Returns false if that entry is not in a damaged file. Blocks.
     pub fn distrust_before(&mut self, first: LogIndex) -> Result<bool, RepairError> {
         let around = around!(self);
         for piece in &mut self.pieces {
@@ -145,7 +142,7 @@ impl LogRepair {
         Ok(false)
     }
 
-    /// `None` where the piece is whole, or goes on elsewhere than at `index`.
+    /// Returns `None` if the segment is complete or does not continue at `index`.
     fn fill_one(
         &mut self,
         at: usize,
@@ -184,7 +181,7 @@ impl LogRepair {
         taken
     }
 
-    /// Puts those files into their place that miss nothing: whose rest is garbage, or purged.
+    /// Rebuilds and installs the files that lack no entries, because their damaged part is garbage or purged.
     pub(super) fn mend_what_needs_no_copies(&mut self) -> Result<(), RepairError> {
         let nothing_missing: Vec<usize> = (0..)
             .zip(&self.pieces)
@@ -221,7 +218,7 @@ impl Build {
 }
 
 impl Damaged {
-    /// The first entry that is missing: behind the new file, or the runs that are going to be in it next.
+    /// The first missing entry: after the new file and the runs that directly follow it.
     fn first_missing(&self) -> LogIndex {
         let mut at = self.at();
         for run in self.runs.iter().skip(self.next_run) {
@@ -288,7 +285,7 @@ impl Around<'_> {
         })
     }
 
-    /// Whether the next run begins with this very entry. Runs that the copies have shown to be none are left out.
+    /// Whether the next run starts with this entry. Skips runs that the copies have proved spurious.
     fn meets(
         &self,
         name: SegmentName,
@@ -344,7 +341,7 @@ impl Around<'_> {
         }
     }
 
-    /// Adds the runs that follow without a gap; puts the file in its place when nothing is missing any more.
+    /// Appends the runs that follow without a gap, and installs the file once nothing is missing.
     fn go_on(&self, piece: &mut Piece) -> Result<(), FillError> {
         let name = piece.name;
         let PieceState::Damaged(damaged) = &mut piece.state else {
@@ -357,7 +354,7 @@ impl Around<'_> {
             let at = build.at();
             if run.index == Some(at.index) && run.offset == at.offset {
                 self.copy(name, run, build)?;
-                // It is not what it was when the runs were looked for.
+                // The run has become damaged since the survey.
                 let fell_short = run.end_index().is_some_and(|end| build.at().index < end);
                 damaged.is_unclear |= fell_short;
             } else if !run.is_behind(at) {
@@ -368,7 +365,7 @@ impl Around<'_> {
         let at = build.at();
         let is_whole = match damaged.end {
             Some(end) => at.index >= end.index,
-            // Sound entries behind what is noted were acknowledged, perhaps: copies must lead up to them.
+            // Valid entries after the recorded end may have been acknowledged, so the copies must reach them.
             None => {
                 let is_known = self.is_told || !damaged.hides_tail();
                 is_known && at.index >= self.durable && damaged.next_run >= damaged.runs.len()
@@ -382,7 +379,7 @@ impl Around<'_> {
 }
 
 impl Damaged {
-    /// An entry must not reach over the place where the rest begins.
+    /// Checks that an entry does not overlap the undamaged rest.
     fn check_end(&self, at: End, header: &BatchHeader) -> Result<(), FillError> {
         let run = self.runs.get(self.next_run);
         let run = run.and_then(|run| Some((run.index?, run.offset)));

@@ -1,4 +1,4 @@
-//! Finds where sound batches begin again behind bad bytes.
+//! Finds the next valid batch after damaged bytes.
 
 use std::io;
 
@@ -9,20 +9,20 @@ use super::runs::{Search, Start, Stop};
 use crate::segment::IndexEntry;
 use crate::segment::scan::Window;
 
-/// Where a header's magic byte stands.
+/// Position of the magic byte in a batch header.
 const MAGIC_AT: usize = 16;
-/// How much is looked through at once, in bytes.
+/// Bytes searched per read.
 const CHUNK_BYTES: u64 = 64 << 10;
 
-/// Looks behind one damage.
+/// Searches after one damaged range.
 pub(super) struct Resync<'a> {
     pub(super) search: &'a Search<'a>,
-    /// Behind the last record before the damage.
+    /// End offset of the records before the damage.
     pub(super) offset_min: Offset,
 }
 
 impl Resync<'_> {
-    /// Where the next run begins; `None` where nothing sound follows.
+    /// The start of the next run; `None` if no valid batch follows.
     pub(super) fn behind(&self, window: &mut Window, stop: &Stop) -> io::Result<Option<Start>> {
         let mut from = stop.position + 1;
         let length = self.search.file.length();
@@ -61,8 +61,8 @@ impl Resync<'_> {
         }))
     }
 
-    /// The first sound batch that begins in `range`. Internal entries count only where it is sure which one it is:
-    /// they take no offset, so nothing else tells them apart.
+    /// The first valid batch that starts in `range`. An internal entry counts only if its index is certain, because it
+    /// has no offset of its own to identify it.
     fn scan(
         &self,
         window: &mut Window,
@@ -110,8 +110,8 @@ impl Resync<'_> {
 }
 
 impl Stop {
-    /// The index of a batch that stands exactly where the bad one ends by its own header. The caller has seen that
-    /// nothing sound lies in between, so that header tells the truth.
+    /// The index of a batch located exactly where the bad batch's header says that one ends. The caller found nothing
+    /// valid in between, so that header is correct.
     fn linked(&self, position: u64, header: &BatchHeader) -> Option<LogIndex> {
         let (bad, index) = self.header.as_ref()?;
         let adjoins = self.position + bad.total_bytes() as u64 == position

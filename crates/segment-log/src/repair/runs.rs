@@ -1,9 +1,9 @@
-//! The sound batches of one damaged file, and which entries they are.
+//! Finds the valid batches of a damaged file and their log indexes.
 //!
-//! A batch says its offset and its term, but not its index. What stands before the first damage is counted from the
-//! file's name. Behind damage, the index of a run of batches is known from one batch of it whose index is known:
-//! one that the stored sparse index names, the first one of a term or of the log, or the one at the noted end. A run
-//! without any is known by its offset only, until whoever copies what is missing before it gets there.
+//! A batch stores its offset and term but not its index. Before the first damage, indexes are counted from the file
+//! name. After it, a run's indexes follow from any one batch whose index is known: one in the stored sparse index, the
+//! first of a term or of the log, or the one at the recorded end. Otherwise only the run's offset is known until the
+//! copied entries reach it.
 
 use std::io;
 
@@ -17,16 +17,16 @@ use crate::segment::scan::{Window, checked};
 use crate::segment::{IndexEntry, SegmentName};
 use crate::term_table::TermTable;
 
-/// A batch of a run whose place is known without reading.
+/// The known position of a batch within a run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Mark {
-    /// How many batches of the run stand before it.
+    /// The number of batches before it in the run.
     pub(super) nth: u64,
     pub(super) position: u64,
     pub(super) offset: Offset,
 }
 
-/// Adjoining sound batches of a file.
+/// Contiguous valid batches of a file.
 #[derive(Clone, Debug)]
 pub(super) struct Run {
     /// Its first entry; `None` while only the offset is known.
@@ -40,12 +40,12 @@ pub(super) struct Run {
 }
 
 impl Run {
-    /// Behind its last entry, where its first is known.
+    /// The end index (exclusive), if the first index is known.
     pub(super) fn end_index(&self) -> Option<LogIndex> {
         self.index.map(|index| index.plus(self.count))
     }
 
-    /// Whether all of it should stand before `at`: then it is none.
+    /// Whether the run starts before `at`, which makes it spurious.
     pub(super) fn is_behind(&self, at: End) -> bool {
         match self.index {
             Some(index) => index < at.index,
@@ -53,7 +53,7 @@ impl Run {
         }
     }
 
-    /// The mark to go on from to reach an entry.
+    /// The mark from which to scan for an entry.
     pub(super) fn mark_before(&self, index: LogIndex) -> Option<(LogIndex, Mark)> {
         let first = self.index?;
         let nth = index.get().checked_sub(first.get())?;
@@ -63,40 +63,37 @@ impl Run {
     }
 }
 
-/// What was found in a file.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Found {
     pub(super) runs: Vec<Run>,
-    /// Where the first bad byte range begins, and what is wrong there.
+    /// Position and description of the first damage.
     pub(super) damage: Option<(u64, String)>,
 }
 
-/// What is looked for in which file.
+/// The input of a search for runs in one file.
 pub(super) struct Search<'a> {
     pub(super) file: &'a dyn DiskFile,
     pub(super) name: SegmentName,
     pub(super) terms: &'a TermTable,
-    /// What a stored index says: ascending.
+    /// The entries of the stored sparse index, ascending.
     pub(super) anchors: &'a [IndexEntry],
-    /// The log's start and its noted end.
+    /// The log start and the recorded end.
     pub(super) ends: [Option<End>; 2],
-    /// No offset of the file is above this, where that is known.
+    /// Upper bound on the file's offsets, if known.
     pub(super) offset_max: Option<Offset>,
     pub(super) interval: u64,
 }
 
-/// Where a run begins.
 pub(super) struct Start {
     pub(super) position: u64,
     pub(super) offset: Offset,
     pub(super) index: Option<LogIndex>,
 }
 
-/// Where a run ends.
 pub(super) struct Stop {
     pub(super) position: u64,
     pub(super) reason: String,
-    /// The bad batch's header, if it is one and adjoins the run, and the index it would have.
+    /// The bad batch's header and presumed index, if the header parses and continues the run.
     pub(super) header: Option<(BatchHeader, Option<LogIndex>)>,
 }
 
@@ -138,7 +135,7 @@ impl Search<'_> {
         Ok(found)
     }
 
-    /// The batches from `from`, as far as they are sound and adjoin.
+    /// Collects the valid, contiguous batches starting at `from`.
     fn one_run(&self, window: &mut Window, from: Start) -> io::Result<(Run, Option<Stop>)> {
         let mut run = Run {
             index: from.index,
@@ -196,7 +193,7 @@ impl Search<'_> {
         Ok((run, None))
     }
 
-    /// The run but for its last batch; `None` where it has no other.
+    /// The run without its last batch; `None` if that leaves it empty.
     pub(super) fn without_last(&self, mut run: Run) -> io::Result<Option<Run>> {
         let last = run.count.saturating_sub(1);
         run.marks.retain(|mark| mark.nth < last);
@@ -235,7 +232,7 @@ impl Search<'_> {
                 return Ok(match BatchHeader::parse(&head) {
                     _ if head.iter().all(|byte| *byte == 0) => Err("zeros".to_owned()),
                     Err(error) => Err(error.to_string()),
-                    Ok(_) => Err("the batch ends behind the file".to_owned()),
+                    Ok(_) => Err("the batch extends past the end of the file".to_owned()),
                 });
             }
         };
@@ -261,7 +258,7 @@ impl Search<'_> {
         }))
     }
 
-    /// What of a header that no checksum covers is not what must stand there.
+    /// Describes a mismatch in the header fields that no checksum covers.
     fn misfit(
         &self,
         header: &BatchHeader,
@@ -303,7 +300,7 @@ impl Search<'_> {
         })
     }
 
-    /// The index of a batch, where something else than counting tells it.
+    /// The index of a batch, if it can be determined without counting.
     fn known_index(
         &self,
         header: &BatchHeader,
@@ -327,15 +324,15 @@ impl Search<'_> {
                 .filter(|start| start.offset == offset)
                 .map(|start| start.index);
         }
-        // With an internal entry on either side, such an end might lie before or behind it.
+        // Next to an internal entry, the offset does not determine the index.
         let is_sharp = !before.is_internal() && !header.is_internal();
         let mut ends = self.ends.iter().flatten().filter(|_| is_sharp);
         ends.find(|end| end.offset == offset).map(|end| end.index)
     }
 }
 
-/// Leaves out runs that cannot be where they were found: bytes of a record may look like a batch, and a misdirected
-/// write brings batches of another place. Those whose index is known are right.
+/// Drops implausible runs: record bytes may look like a batch, and a misdirected write brings in foreign batches. Runs
+/// with a known index take precedence.
 fn consistent(runs: Vec<Run>) -> Vec<Run> {
     let mut kept: Vec<Run> = Vec::with_capacity(runs.len());
     for run in runs {

@@ -1,4 +1,4 @@
-//! Reads of what is sound in a damaged log: other replicas may miss just that.
+//! Reads the valid entries of a damaged log, which other replicas may need for their own repair.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::segment::file::read_index;
 use crate::segment::scan::Window;
 use crate::segment::{SegmentFacts, SparseIndex};
 
-/// Where to begin to read, and where to stop.
+/// The start and end of a read.
 struct Place {
     index: LogIndex,
     offset: Offset,
@@ -24,11 +24,8 @@ struct Place {
 }
 
 impl LogRepair {
-    /// Sound entries from `range.start`, about `max_bytes` of them, adjoining; none where that one is missing. Every
-    /// checksum, offset and term is checked. Blocks.
-    ///
-    /// # Errors
-    /// [`RepairError`]: the disk refused.
+    /// Reads about `max_bytes` of contiguous valid entries from `range.start`; none if that entry is missing. Verifies
+    /// every checksum, offset and term. Blocks.
     pub fn read_entries(
         &mut self,
         range: Range<LogIndex>,
@@ -69,7 +66,7 @@ impl LogRepair {
                 header.base_offset() == offset && header.term() == self.terms.term_at(index)
             });
             let Some(batch) = sound else {
-                // Its index looked sound, its bytes are not.
+                // The index was valid but the data is not.
                 self.look_again(at)?;
                 break;
             };

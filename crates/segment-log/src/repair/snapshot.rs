@@ -1,5 +1,4 @@
-//! The snapshot beside a damaged log, and a start of the log further ahead, where the snapshot that replaces a lost one
-//! stands there.
+//! Replaces a damaged log's snapshot, and moves the log start back if the replacement is older.
 
 use std::path::PathBuf;
 
@@ -16,7 +15,7 @@ use crate::start_file::{LogStart, START_FILE};
 use crate::term_table::{TERM_FILE, TermStart, TermTable};
 
 impl LogRepair {
-    /// Takes the snapshot for lost where somebody could not use it.
+    /// Marks the snapshot as lost if it is among the suspects.
     pub(super) fn doubt_snapshot(&mut self, suspects: &[PathBuf]) {
         if suspects.contains(&self.path.join(SNAPSHOT_FILE)) {
             self.lost_snapshot = Some(match self.read_snapshot() {
@@ -27,39 +26,27 @@ impl LogRepair {
         }
     }
 
-    /// The snapshot beside the log, if there is one. Blocks.
-    ///
-    /// # Errors
-    /// [`CheckpointError::Damaged`], [`CheckpointError::Io`].
+    /// Reads the log's snapshot, if any. Blocks.
     pub fn read_snapshot(&self) -> Result<Option<Bytes>, CheckpointError> {
         read_state_file(&self.shared, &self.path, SNAPSHOT_FILE, LogIndex::ZERO)
     }
 
-    /// Replaces the snapshot durably. [`LogRepair::start_behind`] or [`LogRepair::start_before`] comes next. Blocks.
-    ///
-    /// # Errors
-    /// [`CheckpointError::Io`].
+    /// Replaces the snapshot durably. Call [`LogRepair::start_behind`] or [`LogRepair::start_before`] next. Blocks.
     pub fn write_snapshot(&mut self, bytes: &[u8]) -> Result<(), CheckpointError> {
         let (shared, path) = (&self.shared, &self.path);
         write_state_file(shared, path, SNAPSHOT_FILE, LogIndex::ZERO, bytes)
     }
 
-    /// Removes the snapshot durably: there is none where the log begins with its first entry. Blocks.
-    ///
-    /// # Errors
-    /// [`CheckpointError::Io`].
+    /// Removes the snapshot durably, for a log that starts at its first entry. Blocks.
     pub fn remove_snapshot(&mut self) -> Result<(), CheckpointError> {
         let file = self.path.join(SNAPSHOT_FILE);
         let removed = remove_file_durably(&*self.shared.disk, &file);
         removed.map_err(|source| CheckpointError::Io { file, source })
     }
 
-    /// Lets the log start further ahead, behind `start` or at the very beginning: the snapshot that is stored now stands
-    /// there. What was deleted since is missing then, and to be copied. `terms` are those of a log that holds it,
-    /// committed. Blocks.
-    ///
-    /// # Errors
-    /// [`AdoptError`]; it can be done again.
+    /// Moves the log start back to just after `start`, the position of the stored snapshot, or to the very beginning.
+    /// Entries purged since become missing and must be copied. `terms` come from a log that holds them as committed.
+    /// Blocks; can be retried after an error.
     pub fn start_before(
         &mut self,
         start: Option<(LogId, Offset)>,
@@ -70,7 +57,7 @@ impl LogRepair {
         let table = table.ok_or(AdoptError::Senseless { first })?;
         let disk = self.shared.disk.clone();
         let (terms_file, start_file) = (self.path.join(TERM_FILE), self.path.join(START_FILE));
-        // A table that says too much harms nothing, one that says too little does.
+        // Write the table first: extra terms are harmless, missing ones are not.
         let written = table.write(&*disk, &self.path);
         written.map_err(io_error(&terms_file))?;
         self.terms = table;
@@ -85,7 +72,7 @@ impl LogRepair {
         Ok(self.survey(&self.suspects())?)
     }
 
-    /// The terms of the log, and before them those that another has from `first` on.
+    /// The log's terms, preceded by another replica's terms from `first` on.
     fn longer_table(
         &self,
         first: LogIndex,

@@ -1,7 +1,7 @@
-//! Which segments a log has and should have, and where each one begins and ends.
+//! Determines which segments a log has and should have, and their bounds.
 //!
-//! A segment ends where its successor begins, or where its stored index says. The last one reaches at least to the
-//! noted end. A name that does not adjoin is a missing file below the noted end, and a leftover above it.
+//! A segment ends where its successor starts or where its stored index says. The last one reaches at least the recorded
+//! end. A gap between names is a missing file below the recorded end, and a leftover above it.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,6 @@ use crate::segment::{SegmentFacts, SegmentName, SparseIndex};
 use crate::start_file::{LogStart, START_FILE};
 use crate::term_table::{TERM_FILE, TermTable};
 
-/// One segment.
 pub(super) struct Piece {
     pub(super) name: SegmentName,
     /// Whether there is a file of this name.
@@ -30,23 +29,23 @@ pub(super) struct Piece {
 }
 
 pub(super) enum PieceState {
-    /// As far as is known.
+    /// No damage is known.
     Sound(SegmentFacts),
     Damaged(Damaged),
 }
 
-/// What remains of a segment, and how far its repair has come.
+/// The remains of a damaged segment, and the progress of its repair.
 pub(super) struct Damaged {
     pub(super) runs: Vec<Run>,
     pub(super) damage: (u64, String),
-    /// Where it must end; `None` for the last one, which must reach the noted end.
+    /// Its required end; `None` for the last segment, which must reach the recorded end.
     pub(super) end: Option<End>,
     /// Where its new file begins.
     pub(super) base: End,
     pub(super) build: Option<Build>,
     /// The first run that is not in the new file yet.
     pub(super) next_run: usize,
-    /// The device has refused some of it, or nothing tells which entries some of it are.
+    /// Part of it is unreadable, or holds entries that cannot be identified.
     pub(super) is_unclear: bool,
 }
 
@@ -108,17 +107,17 @@ impl Piece {
 }
 
 impl Damaged {
-    /// The least index that it must end at.
+    /// Its minimum end index.
     pub(super) fn end_index_min(&self, of: &LogRepair) -> LogIndex {
         self.end.map_or(of.durable_index(), |end| end.index)
     }
 
-    /// The last one: there may be entries that cannot be read, nor told by what is noted.
+    /// Whether this is the last segment and may hide unreadable entries above the recorded end.
     pub(super) fn hides_tail(&self) -> bool {
         self.is_unclear && self.end.is_none()
     }
 
-    /// Where its new file has come to.
+    /// The current end of its new file.
     pub(super) fn at(&self) -> End {
         self.build.as_ref().map_or(self.base, Build::at)
     }
@@ -133,7 +132,7 @@ impl LogRepair {
         (self.start, self.lost_start) = stored(start).map_err(io_error(&of(START_FILE)))?;
         let (terms, lost_terms) = stored(terms).map_err(io_error(&of(TERM_FILE)))?;
         (self.terms, self.lost_terms) = (terms.unwrap_or_default(), lost_terms);
-        // Durable before the first batch is: without it nothing was written, or it is gone.
+        // The table is durable before the first batch, so without it either nothing was written or it is lost.
         let is_gone = self.lost_terms.is_none() && self.terms.starts().is_empty();
         if is_gone
             && self
@@ -145,7 +144,7 @@ impl LogRepair {
         Ok(())
     }
 
-    /// Looks through all segments. With a small file lost there is nothing to check them against.
+    /// Surveys all segments. Does nothing while the start file or the term table is lost.
     pub(super) fn survey(&mut self, suspects: &[PathBuf]) -> Result<(), RepairError> {
         self.pieces.clear();
         if self.lost_start.is_some() || self.lost_terms.is_some() {
@@ -158,7 +157,7 @@ impl LogRepair {
             if let Some(end) = self.not_purged(end).filter(|end| *end < base) {
                 let begins_log = self.pieces.is_empty() && self.start.is_none();
                 if self.durable_index() <= end.index && !begins_log {
-                    // What a crash has left of a reset or a truncation: opening the log removes it.
+                    // Left by an interrupted reset or truncation; recovery removes it.
                     break;
                 }
                 self.pieces.push(self.absent(end, Some(base)));
@@ -170,7 +169,7 @@ impl LogRepair {
             if !piece.is_sound() && next.is_some_and(|next| next.index > self.durable_index()) {
                 let as_last = self.look_at(*name, None, is_suspect)?;
                 if let PieceState::Sound(facts) = &as_last.state {
-                    // A power cut tore it before it was sealed: opening the log removes those that follow.
+                    // Torn by a power cut before it was sealed; recovery removes the later segments.
                     end = Some(facts.end());
                     self.pieces.push(as_last);
                     break;
@@ -207,7 +206,7 @@ impl LogRepair {
         begins.filter(|begins| first.is_none_or(|name| name.base_index > begins.index))
     }
 
-    /// An end of segments, or the log's start where that is behind it.
+    /// The later of `end` and the log start.
     fn not_purged(&self, end: Option<End>) -> Option<End> {
         end.map(|end| self.first().map_or(end, |first| end.max(first)))
     }
@@ -260,7 +259,7 @@ impl LogRepair {
         Ok(names.map(|name| self.path.join(name.log_file())).collect())
     }
 
-    /// Reads a segment whole that only seemed sound.
+    /// Scans a segment that had only appeared intact.
     pub(super) fn look_again(&mut self, at: usize) -> Result<(), RepairError> {
         let Some(piece) = self.pieces.get(at) else {
             return Ok(());
@@ -319,7 +318,7 @@ impl LogRepair {
                 state: PieceState::Sound(*facts),
             });
         }
-        // An index that was stored before the segment was cut and went on says where its old part ended.
+        // An index stored before the segment was truncated and extended describes only the old part.
         let stored_end = stored.as_ref().map(|(facts, _)| *facts);
         let stored_end = stored_end.filter(|facts| facts.bytes >= length);
         let end = stored_end.map(|facts| facts.end()).or(next);
@@ -351,7 +350,7 @@ impl LogRepair {
         if let ([run], None) = (&found.runs[..], &found.damage)
             && end.is_some()
         {
-            // Sound to its last byte: what is missing before its successor was in a file of its own.
+            // Valid to the last byte: any entries missing before its successor were in another file.
             return PieceState::Sound(run_facts(name, run));
         }
         let base = name.base();
@@ -374,13 +373,13 @@ impl LogRepair {
         let sound_end = sound_end
             .and_then(Run::end_index)
             .unwrap_or(damaged.base.index);
-        // Nobody can read over a refused sector: it needs another file even where nothing is lost with it.
+        // Reads cannot skip a bad sector, so the file must be rebuilt even if no entry is lost.
         let is_torn_tail = end.is_none()
             && !file.was_refused()
             && damaged.base == base
             && sound_end >= self.durable_index().max(base.index);
         match damaged.runs.first() {
-            // Opening the log cuts what is behind.
+            // Recovery truncates the rest.
             Some(run) if is_torn_tail => PieceState::Sound(run_facts(name, run)),
             None if is_torn_tail => PieceState::Sound(SegmentFacts::empty(name)),
             _ => PieceState::Damaged(damaged),
@@ -389,7 +388,7 @@ impl LogRepair {
 }
 
 impl Damaged {
-    /// Leaves out what is purged. The new file begins with the run that holds the log's first entry, or with that.
+    /// Drops purged runs. The new file starts with the run that holds the log's first entry, or with that entry.
     fn clip(&mut self, first: End) {
         if self.base.index >= first.index {
             return;
@@ -427,7 +426,7 @@ fn run_facts(name: SegmentName, run: &Run) -> SegmentFacts {
     }
 }
 
-/// What a small file says, or why it is lost.
+/// A small file's value, or why it is lost.
 fn stored<T, E: ToString>(
     read: io::Result<Option<Result<T, E>>>,
 ) -> io::Result<(Option<T>, Option<String>)> {
@@ -436,12 +435,11 @@ fn stored<T, E: ToString>(
         Ok(Some(Ok(value))) => (Some(value), None),
         Ok(Some(Err(error))) => (None, Some(error.to_string())),
         Err(error) if passes(&error) => return Err(error),
-        // A bad sector.
         Err(error) => (None, Some(error.to_string())),
     })
 }
 
-/// An index that cannot be read is no loss.
+/// Ignores an unreadable index, which can be rebuilt.
 fn stored_index(
     read: io::Result<Option<(SegmentFacts, SparseIndex)>>,
     name: SegmentName,

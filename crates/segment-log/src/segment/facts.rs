@@ -1,10 +1,10 @@
-//! What is known about a segment without reading it: 80 bytes or so.
+//! The metadata of a segment that is kept in memory, about 80 bytes.
 
 use model::{LogIndex, Offset, Timestamp, batch::BatchHeader};
 
 use super::SegmentName;
 
-/// Where a segment begins and ends, in every count there is.
+/// A segment's bounds in offsets, indexes, bytes and time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SegmentFacts {
     pub(crate) name: SegmentName,
@@ -32,7 +32,7 @@ impl SegmentFacts {
         }
     }
 
-    /// Counts a batch behind the others.
+    /// Accounts for an appended batch.
     pub(crate) fn count(&mut self, header: &BatchHeader) {
         self.end_offset = header.end_offset();
         self.end_index = self.end_index.next();
@@ -44,7 +44,6 @@ impl SegmentFacts {
 }
 
 impl SegmentFacts {
-    /// Where it ends.
     pub(crate) fn end(&self) -> crate::noted_ends::End {
         crate::noted_ends::End {
             index: self.end_index,

@@ -1,4 +1,4 @@
-//! The file of one segment, opened when somebody reads it and closed again when others need the handle.
+//! A segment's file, opened on demand and closed when its handle is needed elsewhere.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -15,7 +15,7 @@ use crate::disk::{Disk, DiskFile, durable};
 use crate::error::passes;
 use crate::term_table::TermTable;
 
-/// Bounds what a damaged length makes us read: the index of a 128 MiB segment has about 1 MiB.
+/// Limits the read caused by a damaged length. The index of a 128 MiB segment is about 1 MiB.
 const INDEX_BYTES_MAX: usize = 1 << 30;
 
 /// An open file with its index in memory.
@@ -28,16 +28,17 @@ pub(crate) struct OpenSegment {
 #[derive(Default)]
 struct Held {
     file: Option<Arc<dyn DiskFile>>,
-    /// `None` while the segment is active: then the index is with the log's state.
+    /// `None` while the segment is active; the log's state then holds the index.
     index: Option<Arc<SparseIndex>>,
-    /// Whether the log writes through this handle: then it is not ours to close.
+    /// Whether the log writes through this handle, so that it must stay open.
     is_written_to: bool,
-    /// The log has closed its handle before the segment was sealed: there is no other copy of the index.
+    /// The log closed its handle before sealing the segment, so this is the only copy of the index.
     is_detached: bool,
 }
 
 impl Held {
-    /// The handle, and whether it was opened now. Readers and the writer share one: each handle keeps its own length.
+    /// Returns the handle and whether this call opened it. Readers and the writer share it, because each handle caches
+    /// its own length.
     fn open(&mut self, disk: &dyn Disk, path: &Path) -> io::Result<(Arc<dyn DiskFile>, bool)> {
         match &self.file {
             Some(file) => Ok((file.clone(), false)),
@@ -45,7 +46,7 @@ impl Held {
         }
     }
 
-    /// Takes what can be had again from the disk.
+    /// Takes what can be reloaded from disk.
     fn take(&mut self) -> Self {
         Self {
             file: self.file.take(),
@@ -54,7 +55,7 @@ impl Held {
         }
     }
 
-    /// Drops the handle and its map. That may take long, so it is not done under the lock.
+    /// Drops the handle and its mapping. This can be slow, so call it outside the lock.
     fn close(self) {
         if let Some(file) = self.file {
             file.release_mapping();
@@ -69,7 +70,7 @@ pub(crate) struct SegmentFile {
     held: Mutex<Held>,
     pub(crate) verified: Mutex<VerifiedRanges>,
     pub(crate) damaged: AtomicBool,
-    /// The bytes of batches that are in the file, behind those only staged.
+    /// Bytes of batches written to the file, excluding staged ones.
     written: AtomicU64,
     last_used: AtomicU64,
 }
@@ -112,13 +113,13 @@ impl SegmentFile {
         self.held.lock().file.clone()
     }
 
-    /// Whether it can be read without opening anything, and without waiting for somebody who does.
+    /// Whether a read needs neither to open anything nor to wait for a concurrent open.
     pub(crate) fn is_open(&self, is_active: bool) -> bool {
         let held = self.held.try_lock();
         held.is_some_and(|held| held.file.is_some() && (is_active || held.index.is_some()))
     }
 
-    /// Gives the handle that the log writes through.
+    /// Sets the handle that the log writes through.
     pub(crate) fn attach(&self, file: Arc<dyn DiskFile>) {
         let mut held = self.held.lock();
         held.file = Some(file);
@@ -141,7 +142,7 @@ impl SegmentFile {
         self.close_unless_written_to();
     }
 
-    /// Says that the last byte was written: the handle may be closed from now on.
+    /// Marks the segment as completely written, so that its handle may be closed.
     pub(crate) fn release(&self) {
         let mut held = self.held.lock();
         (held.is_written_to, held.is_detached) = (false, false);
@@ -167,13 +168,13 @@ impl SegmentFile {
         self.held.lock().index.clone()
     }
 
-    /// Drops the handle, the map and the index; slices handed out live on.
+    /// Drops the handle, the mapping and the index. Existing slices stay valid.
     pub(crate) fn close(&self) {
         let held = std::mem::take(&mut *self.held.lock());
         held.close();
     }
 
-    /// The index goes back to the log's state, when truncation makes the segment active again.
+    /// Drops the index when truncation makes the segment active again; the log's state takes it over.
     pub(crate) fn drop_index(&self) {
         self.held.lock().index = None;
     }
@@ -191,8 +192,7 @@ impl SegmentFile {
         self.held.lock().open(disk, &self.path)
     }
 
-    /// The open sealed segment; opened, and its index read or rebuilt, when it is not.
-    /// The flag says whether it was opened now.
+    /// Opens the sealed segment if needed, reading or rebuilding its index. The flag is whether this call opened it.
     pub(crate) fn open_sealed(
         &self,
         disk: &dyn Disk,
@@ -222,7 +222,7 @@ impl SegmentFile {
     }
 }
 
-/// The stored index, if it is there and sound. It can be rebuilt: a bad sector in it is no loss.
+/// Reads the stored index; `None` if it is missing, invalid or unreadable, since it can be rebuilt.
 pub(crate) fn read_index(
     disk: &dyn Disk,
     path: &Path,
@@ -237,13 +237,13 @@ pub(crate) fn read_index(
     Ok(bytes.and_then(|bytes| match SparseIndex::decode(&bytes) {
         Ok(found) => Some(found),
         Err(error) => {
-            tracing::warn!(file = %path.display(), %error, "index is unsound, rebuilding it");
+            tracing::warn!(file = %path.display(), %error, "index is invalid, rebuilding it");
             None
         }
     }))
 }
 
-/// Walks over the batches and notes what an index would hold. Stops early at damage: the reader will meet it.
+/// Rebuilds the index by scanning the batches. Stops at damage, which the reader then detects.
 pub(crate) fn rebuild_index(
     file: &dyn DiskFile,
     facts: &SegmentFacts,

@@ -22,7 +22,7 @@ impl SegmentName {
         format!("{:020}.{}.index", self.base_offset.get(), self.base_index)
     }
 
-    /// Where the segment begins, in both counts.
+    /// The segment's first index and offset.
     pub(crate) const fn base(self) -> End {
         End {
             index: self.base_index,
@@ -30,7 +30,7 @@ impl SegmentName {
         }
     }
 
-    /// The name that a `.log` file has; `None` for any other file.
+    /// Parses the name of a `.log` file; `None` for any other file.
     pub(crate) fn parse(file: &str) -> Option<Self> {
         let (offset, index) = file.strip_suffix(".log")?.split_once('.')?;
         let name = Self {

@@ -1,4 +1,4 @@
-//! Walks over a segment's batches by `read_at`: no map, hence safe above the high watermark.
+//! Scans a segment's batches with `read_at`. It uses no mapping, so it is safe above the high watermark.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -15,7 +15,7 @@ use crate::term_table::TermTable;
 /// How much is read at once, in bytes.
 const WINDOW_BYTES: u64 = 256 << 10;
 
-/// Where a walk stands: the next batch's place and what it must be.
+/// The position of the next batch, and its expected index and offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Cursor {
     pub(crate) index: LogIndex,
@@ -23,10 +23,10 @@ pub(crate) struct Cursor {
     pub(crate) position: u64,
 }
 
-/// How closely a walk looks.
+/// How much of each batch a scan verifies.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Depth<'a> {
-    /// Headers only: for positions, never for what is told to anybody.
+    /// Headers only. For finding positions, never for data returned to a caller.
     Headers,
     /// Headers, and the checksums of batches that these ranges do not hold yet.
     Checked(&'a Mutex<VerifiedRanges>),
@@ -34,24 +34,23 @@ pub(crate) enum Depth<'a> {
     Batches,
 }
 
-/// A batch that the walk came by.
 pub(crate) struct Visited {
     pub(crate) index: LogIndex,
     pub(crate) position: u64,
     pub(crate) header: BatchHeader,
-    /// The whole batch, where the walk has read it.
+    /// The whole batch, if the scan read it.
     pub(crate) batch: Option<Batch>,
 }
 
-/// How a walk ended. `at` is behind the last good batch.
+/// The outcome of a scan. `at` points after the last valid batch.
 #[derive(Debug)]
 pub(crate) struct Walked {
     pub(crate) at: Cursor,
-    /// Why it did not go on before its limit: `None` at the limit, at zeros, or where the visitor broke it off.
+    /// Why the scan stopped early; `None` at the limit, at zeros, or if the visitor stopped it.
     pub(crate) bad: Option<String>,
 }
 
-/// Walks from `from` up to the byte `limit`, or to zeros, or to the first batch that is not what must stand there.
+/// Scans from `from` up to position `limit`, zeros, or the first invalid batch.
 pub(crate) fn walk(
     file: &dyn DiskFile,
     from: Cursor,
@@ -115,7 +114,7 @@ pub(crate) fn walk(
     done(at, None)
 }
 
-/// What in a header, outside of its CRC, is not what must stand there.
+/// Describes a mismatch in the header fields that the CRC does not cover.
 pub(crate) fn mismatch(
     header: &BatchHeader,
     at: &Cursor,
@@ -141,14 +140,14 @@ pub(crate) fn mismatch(
     (total > room).then(|| format!("the batch has {total} bytes, there are {room}"))
 }
 
-/// The batch that these bytes are, checksum included.
+/// Parses a batch and verifies its checksum.
 pub(crate) fn checked(bytes: Bytes) -> Result<Batch, String> {
     let batch = Batch::parse(bytes).map_err(|error| error.to_string())?;
     batch.check_crc().map_err(|error| error.to_string())?;
     Ok(batch)
 }
 
-/// A piece of the file in memory.
+/// A read buffer over part of a file.
 #[derive(Default)]
 pub(crate) struct Window {
     start: u64,
@@ -156,7 +155,7 @@ pub(crate) struct Window {
 }
 
 impl Window {
-    /// `length` bytes at `position`, fewer only before `limit`.
+    /// Returns `length` bytes at `position`, cut short at `limit`.
     pub(crate) fn get(
         &mut self,
         file: &dyn DiskFile,

@@ -1,5 +1,5 @@
-//! The sparse index of a segment: about every 4 KiB, which entry stands where, and the largest
-//! timestamp before it. It answers for offsets, log indices and timestamps; a scan over headers does the rest.
+//! The sparse index of a segment: about every 4 KiB, an entry's position and the largest
+//! timestamp before it. Lookups by offset, log index or timestamp continue with a header scan.
 //!
 //! ```text
 //!   0  u64  base offset        32  u64  bytes of batches
@@ -18,7 +18,7 @@ use crate::small_file::{self, Fields, Unsound};
 
 const MAGIC: [u8; 4] = *b"SLi1";
 
-/// A batch and where it stands.
+/// A batch's index, offset and position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct IndexEntry {
     pub(crate) index: LogIndex,
@@ -35,7 +35,7 @@ pub(crate) struct SparseIndex {
 }
 
 impl SparseIndex {
-    /// Keeps the entry if it stands `interval` bytes or more behind the last one.
+    /// Adds the entry if it is at least `interval` bytes after the last one.
     pub(crate) fn note(&mut self, entry: IndexEntry, interval: u64) {
         let due = self
             .entries
@@ -70,7 +70,7 @@ impl SparseIndex {
         self.entries.get(behind.checked_sub(1)?).copied()
     }
 
-    /// Forgets entries at `position` and later.
+    /// Removes entries at `position` and later.
     pub(crate) fn truncate(&mut self, position: u64) {
         self.entries.retain(|entry| entry.position < position);
     }
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_timestamp_is_looked_for_behind_the_last_entry_that_has_only_earlier_ones_before() {
+    fn a_timestamp_search_starts_at_the_last_entry_preceded_only_by_earlier_timestamps() {
         let mut index = SparseIndex::default();
         index.note(entry(0, 0, None), 1);
         index.note(entry(1, 10, Some(5)), 1);

@@ -1,4 +1,4 @@
-//! Which byte ranges of a segment have been CRC-checked since they came from the disk.
+//! Tracks the byte ranges of a segment whose CRCs were verified since they were loaded from disk.
 
 use std::ops::Range;
 
@@ -9,8 +9,8 @@ use crate::disk::DiskFile;
 pub(crate) struct VerifiedRanges(Vec<Range<u64>>);
 
 impl VerifiedRanges {
-    /// Whether a range of `file` that was just read needs no check. What has left the page cache may come back with a flipped
-    /// bit, so after any read from the disk everything is checked again.
+    /// Whether a just-read range of `file` needs no verification. Evicted pages may come back corrupted, so any cache
+    /// miss invalidates all ranges.
     pub(crate) fn still_covers(&mut self, range: &Range<u64>, file: &dyn DiskFile) -> bool {
         if file.take_cache_miss() {
             self.0.clear();

@@ -1,5 +1,5 @@
-//! Space kept back in a file of zeros: given up on a full disk, so that the small writes which nothing was reserved
-//! for (log starts, terms, snapshots, Raft's own entries) still work, above all those that free space.
+//! The ballast: a file of zeros that is emptied on a full disk, so that small unreserved writes (log starts, terms,
+//! snapshots, Raft's own entries) still succeed, especially those that free space.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,29 +9,29 @@ use parking_lot::Mutex;
 use crate::disk::{Disk, DiskFile};
 
 const BALLAST_FILE: &str = "ballast";
-/// How large it is, in bytes: two small files for each of 256 logs.
+/// Enough for two small files for each of 256 logs.
 const BALLAST_BYTES: u64 = 2 << 20;
-/// It takes no larger part of what is free.
+/// The ballast takes at most this fraction (1/N) of the free space.
 const PART_OF_FREE: u64 = 32;
-/// It is filled again where this many times its size is free.
+/// The ballast is refilled when this multiple of its size is free.
 const PLENTY: u64 = 4;
 
 #[derive(Default)]
 pub(crate) struct Ballast {
     file: Option<Arc<dyn DiskFile>>,
-    /// How many bytes it holds.
+    /// Its current size in bytes.
     held: Mutex<u64>,
 }
 
 impl Ballast {
-    /// Fills the file where there is space. A disk that refuses gets none: it is a help, not a need.
+    /// Opens the file and fills it if there is space. The ballast is optional, so failures are only logged.
     pub(crate) fn open(disk: &dyn Disk) -> Self {
         let path = Path::new(BALLAST_FILE);
         let opened = match disk.exists(path) {
             Ok(true) => disk.open(path),
             _ => disk.create(path),
         };
-        let file = opened.inspect_err(|error| tracing::warn!(%error, "no space is kept back"));
+        let file = opened.inspect_err(|error| tracing::warn!(%error, "opening the ballast file failed, continuing without it"));
         let file = file.ok();
         let held = file.as_ref().map_or(0, |file| file.length());
         let ballast = Self {
@@ -42,7 +42,7 @@ impl Ballast {
         ballast
     }
 
-    /// Empties it; says whether there was anything in it.
+    /// Empties the file. Returns whether that freed space.
     pub(crate) fn release(&self) -> bool {
         let mut held = self.held.lock();
         let released = match &self.file {
@@ -50,13 +50,10 @@ impl Ballast {
             _ => return false,
         };
         if let Err(error) = &released {
-            tracing::warn!(%error, "the space kept back is not given up");
+            tracing::warn!(%error, "releasing the ballast failed");
             return false;
         }
-        tracing::warn!(
-            bytes = *held,
-            "the disk is full: gave up the space kept back"
-        );
+        tracing::warn!(bytes = *held, "the disk is full, released the ballast");
         *held = 0;
         true
     }
@@ -73,7 +70,7 @@ impl Ballast {
             return;
         }
         if let Err(error) = file.reserve(0..bytes) {
-            tracing::debug!(%error, "no space is kept back");
+            tracing::debug!(%error, "filling the ballast failed");
             return;
         }
         *held = bytes;

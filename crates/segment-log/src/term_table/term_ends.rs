@@ -1,4 +1,4 @@
-//! Where terms end, against a model: the whole history of a log, of which replicas remember different parts.
+//! Checks term ends against a model: a log's full history, of which replicas retain different parts.
 
 use model::{LogIndex, Offset, Term};
 use rand::rngs::StdRng;
@@ -9,7 +9,7 @@ use super::{TermEnd, TermStart, TermTable};
 const SEED: u64 = 7;
 const HISTORIES: usize = 500;
 
-/// A log: the term of each entry, and how many records it has. The first of each term is its leader's own, which has none.
+/// The term and record count of each entry. Each term starts with its leader's own entry, which has no records.
 struct History {
     entries: Vec<(Term, u64)>,
 }
@@ -19,7 +19,7 @@ impl History {
         let mut entries = Vec::new();
         let mut term = 0;
         for _ in 0..chance.random_range(1..8) {
-            // Some terms elect nobody.
+            // Some terms elect no leader.
             term += chance.random_range(1..3);
             let term = Term::new(term).unwrap();
             entries.push((term, 0));
@@ -29,7 +29,7 @@ impl History {
         Self { entries }
     }
 
-    /// The offset behind so many entries.
+    /// The end offset of the first `entries` entries.
     fn offset(&self, entries: usize) -> Offset {
         let records = self
             .entries
@@ -39,7 +39,7 @@ impl History {
         Offset::new(records.sum())
     }
 
-    /// What a replica knows of terms that has the entries from `first` on: it came by a snapshot.
+    /// The term table of a replica that installed a snapshot and holds the entries from `first` on.
     fn table_from(&self, first: usize) -> TermTable {
         let mut table = TermTable::default();
         for (at, (term, _)) in self.entries.iter().enumerate().skip(first) {
@@ -54,7 +54,7 @@ impl History {
         table
     }
 
-    /// Where the model says that a term ends: behind its last entry, or that of the last term before it.
+    /// The model's end of a term, or of the last term before it.
     fn end_of(&self, wanted: Term) -> TermEnd {
         let behind = self.entries.partition_point(|(term, _)| *term <= wanted);
         TermEnd {
@@ -65,7 +65,7 @@ impl History {
         }
     }
 
-    /// All that a consumer may know: an offset, and the epoch of the record before it, or of the one there.
+    /// Every position a consumer can hold: an offset with the epoch of the record before it or at it.
     fn positions(&self) -> Vec<(Offset, Term)> {
         let mut positions = Vec::new();
         for (at, (term, records)) in self.entries.iter().enumerate() {
@@ -80,7 +80,7 @@ impl History {
 }
 
 #[test]
-fn a_log_that_remembers_all_says_of_every_term_what_the_model_says() {
+fn a_complete_table_matches_the_model_for_every_term() {
     let mut chance = StdRng::seed_from_u64(SEED);
     for _ in 0..HISTORIES {
         let history = History::random(&mut chance);
@@ -97,13 +97,13 @@ fn a_log_that_remembers_all_says_of_every_term_what_the_model_says() {
 }
 
 #[test]
-fn nobody_is_told_that_what_was_read_is_gone_whatever_a_replica_has_forgotten() {
+fn a_term_never_ends_before_a_consumed_offset_whatever_was_purged() {
     let mut chance = StdRng::seed_from_u64(SEED + 1);
     for _ in 0..HISTORIES {
         let history = History::random(&mut chance);
         let entries = history.entries.len();
         let log_end = history.offset(entries);
-        // The newest leader's own entry is there in any case: before, it answers nobody.
+        // The newest leader's own entry is always present: it serves no requests before that.
         let newest = history.entries.last().unwrap().0;
         let own = history.entries.partition_point(|(term, _)| *term < newest);
         let by_snapshot = history.table_from(chance.random_range(0..=own));
@@ -117,7 +117,7 @@ fn nobody_is_told_that_what_was_read_is_gone_whatever_a_replica_has_forgotten() 
                     "{epoch} read up to {offset}: {told:?} of {table:?}"
                 );
             }
-            // Nor where an offset and its epoch were looked up, at the end of the log, too.
+            // The same holds for a looked-up offset and epoch, including the log end.
             for offset in (0..=log_end.get()).map(Offset::new) {
                 let Some(epoch) = table.term_of(offset) else {
                     continue;

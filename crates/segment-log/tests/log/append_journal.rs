@@ -1,4 +1,4 @@
-//! Many logs that write little share a sync, and lose nothing by it.
+//! Logs with small writes share a sync without losing data.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -56,7 +56,7 @@ impl Subject {
         self.acknowledged.fetch_min(length, Ordering::SeqCst);
     }
 
-    /// Checks a log that was opened again: it has what was acknowledged, and nothing that was cut.
+    /// Checks that a reopened log has all acknowledged entries and no truncated ones.
     fn adopt(&mut self, again: Self) {
         let acknowledged = self.acknowledged.load(Ordering::SeqCst);
         let found = again.entries.len() as u64;
@@ -71,7 +71,7 @@ fn opened(directory: &LogDirectory, count: usize, settings: &LogSettings) -> Vec
     (0..count).map(open).collect()
 }
 
-/// Appends to each log, and has the sync threads' work done.
+/// Appends to each log and runs the flush work.
 fn append_to_all(logs: &mut [Subject], directory: &LogDirectory, time: u64) {
     logs.iter_mut().for_each(|log| log.append(time));
     directory.run_round();
@@ -196,7 +196,7 @@ fn where_the_journal_fails_or_finds_no_space_logs_sync_their_own_files() {
                 assert_eq!(log.acknowledged.load(Ordering::SeqCst), round + 1);
             }
         }
-        // What is cut now must not come back, although the journal's file takes nothing more.
+        // Truncated entries must not reappear, although the journal file accepts no more frames.
         logs[0].truncate(1);
         disk.set_capacity(1 << 40);
         disk.crash();
@@ -212,7 +212,7 @@ fn a_frame_whose_sync_failed_brings_nothing_back_and_the_journal_begins_again() 
     let mut logs = opened(&first, 4, &LogSettings::default());
     append_to_all(&mut logs, &first, 0);
     append_to_all(&mut logs[..2], &first, 1);
-    // The other two come to the journal with this frame, and the page cache keeps it.
+    // This frame holds the other two logs' first records, and stays in the page cache.
     let failed = journal(&disk).remove(0);
     disk.fail_next_sync(&failed);
     append_to_all(&mut logs[2..], &first, 2);
@@ -361,7 +361,7 @@ fn a_file_that_could_not_be_begun_is_no_damage_after_a_crash() {
         disk.lacks_handles(call..call + 1);
         append_to_all(&mut logs, &first, 2);
         disk.heal();
-        // Each cut adds a frame to the full file.
+        // Each truncation adds a frame to the full file.
         logs[0].truncate(1);
         logs[1].truncate(1);
         append_to_all(&mut logs, &first, 3);

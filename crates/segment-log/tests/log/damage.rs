@@ -1,4 +1,4 @@
-//! Bytes that are not what was written: below the noted end damage, above it a torn tail.
+//! Corrupted bytes are damage below the recorded end and a torn tail above it.
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ fn first_file() -> PathBuf {
     path().join("00000000000000000000.0.log")
 }
 
-/// A log of two durable entries, noted or not, and one more that is only written.
+/// A log with two durable entries, recorded or not, and one unsynced entry.
 fn written(is_noted: bool) -> (SimulatedDisk, u64, u64) {
     let disk = SimulatedDisk::new(1);
     let directory = directory(disk.mount());
@@ -29,7 +29,7 @@ fn written(is_noted: bool) -> (SimulatedDisk, u64, u64) {
 }
 
 #[test]
-fn the_last_batch_cut_at_every_byte_is_cut_off_and_the_log_goes_on() {
+fn the_last_batch_cut_at_every_byte_is_cut_off_and_the_log_continues() {
     let (_, two, three) = written(true);
     for cut in two..three {
         let (disk, ..) = written(true);
@@ -216,7 +216,7 @@ fn entries_that_do_not_adjoin_are_refused_and_nothing_is_kept() {
 }
 
 #[test]
-fn damage_that_a_truncation_meets_is_known_to_who_repairs() {
+fn damage_found_by_a_truncation_is_marked_for_repair() {
     for is_refused in [false, true] {
         let disk = SimulatedDisk::new(1);
         let log = open(&disk, &LogSettings::default()).unwrap();

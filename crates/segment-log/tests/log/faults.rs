@@ -1,4 +1,4 @@
-//! Syncs that fail, disks that are full, readers that ask for what is not there.
+//! Failed syncs, full disks and out-of-range reads.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,7 +14,7 @@ use crate::harness::{
 };
 
 #[test]
-fn a_failed_sync_is_final_and_reads_below_the_durable_end_go_on() {
+fn a_failed_sync_is_final_and_reads_below_the_durable_end_continue() {
     let disk = SimulatedDisk::new(1);
     let log = open(&disk, &LogSettings::default()).unwrap();
     fill(&log, 2);
@@ -26,7 +26,7 @@ fn a_failed_sync_is_final_and_reads_below_the_durable_end_go_on() {
     log.append(LogIndex::new(2), vec![batch.clone()], done)
         .unwrap();
     assert!(log.sync().is_err());
-    // The disk would sync again; the log does not ask it to.
+    // The disk would sync again, but the log must not retry.
     assert!(log.sync().is_err());
     assert!(log.failed().is_some());
     assert_eq!(acknowledged.load(Ordering::SeqCst), 0);
@@ -88,7 +88,7 @@ fn an_empty_log_takes_no_file_and_a_log_of_one_entry_no_more_than_64_kib() {
 }
 
 #[test]
-fn a_reader_below_the_start_or_above_the_end_is_told_both_offsets() {
+fn a_reader_below_the_start_or_above_the_end_gets_both_offsets() {
     let disk = SimulatedDisk::new(1);
     let log = open(&disk, &small_segments()).unwrap();
     fill(&log, 30);
@@ -247,7 +247,7 @@ fn a_restart_does_not_make_a_segment_young_again() {
     log.sync().unwrap();
     drop(log);
     disk.kill();
-    // The clock says 1000 again.
+    // The clock is back at 1000.
     let log = open(&disk, &LogSettings::default()).unwrap();
     let segment = &log.segments()[0];
     assert_eq!(segment.first_append, Some(Timestamp::from_millis(400)));

@@ -1,4 +1,4 @@
-//! A full disk stops nothing for good: what was not promised waits, what was promised fits, what frees space works.
+//! A full disk is not fatal: unreserved writes wait, reserved ones fit, and operations that free space work.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -81,7 +81,7 @@ fn what_fitted_before_the_disk_was_full_is_acknowledged() {
 }
 
 #[test]
-fn a_waiting_log_goes_on_by_itself() {
+fn a_waiting_log_resumes_automatically() {
     let disk = SimulatedDisk::new(1);
     let clock = Arc::new(SimulatedClock::new(Timestamp::from_millis(1_000)));
     let directory =
@@ -99,7 +99,7 @@ fn a_waiting_log_goes_on_by_itself() {
 }
 
 #[test]
-fn a_directory_can_be_closed_while_entries_wait_and_they_are_told() {
+fn a_directory_can_be_closed_while_entries_wait_and_their_callbacks_fail() {
     let disk = SimulatedDisk::new(1);
     let directory = directory(disk.mount());
     let log = directory.open_log(path(), LogSettings::default()).unwrap();
@@ -144,7 +144,7 @@ fn segments_are_purged_and_cut_on_a_disk_without_a_byte_left() {
     log.sync().unwrap();
     directory.note_ends();
     disk.set_capacity(used_bytes(&disk));
-    // More than fits, waiting.
+    // Exceeds the free space, so it waits.
     log.append(
         LogIndex::new(60),
         vec![records(60, 1, 1, 4 << 20, 0)],

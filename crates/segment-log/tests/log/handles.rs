@@ -1,4 +1,4 @@
-//! No file handle is left for a while: whatever call that hits, the log goes on once there is one, and has lost nothing.
+//! Whichever call runs out of file handles, the log resumes without loss once one is available.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ fn directory_of_one_file(disk: &SimulatedDisk) -> Arc<LogDirectory> {
     directory_writing(disk.mount(), AppendJournalSettings::default(), 1).unwrap()
 }
 
-/// Tries again for as long as something passes.
+/// Retries while the failure is transient.
 fn until_done(calls: &Range<u64>, act: impl Fn() -> Result<(), SyncFailed>) {
     while let Err(failed) = act() {
         assert!(!failed.is_final, "{calls:?}: {failed}");
@@ -48,7 +48,7 @@ fn truncate(calls: &Range<u64>, log: &segment_log::Log, last: u64) {
     }
 }
 
-/// Lives through everything that may happen to a log while these calls find no handle. Whether they were met.
+/// Runs every log operation while `calls` fail with `EMFILE`. Returns whether the faults fired.
 fn live_without(calls: Range<u64>, is_closed: bool) -> bool {
     let disk = SimulatedDisk::new(1);
     let directory = directory_of_one_file(&disk);
@@ -84,7 +84,7 @@ fn live_without(calls: Range<u64>, is_closed: bool) -> bool {
 }
 
 #[test]
-fn a_log_goes_on_and_loses_nothing_whichever_calls_find_no_file_handle() {
+fn a_log_resumes_and_loses_nothing_whichever_calls_find_no_file_handle() {
     for (count, is_closed) in [(1, false), (2, false), (5, false), (1, true), (5, true)] {
         let met = (0..).take_while(|from| live_without(*from..from + count, is_closed));
         assert!(met.count() > 20);
@@ -92,7 +92,7 @@ fn a_log_goes_on_and_loses_nothing_whichever_calls_find_no_file_handle() {
 }
 
 #[test]
-fn a_segment_is_sealed_though_the_first_batch_behind_it_was_cut_off_before_it_was_written() {
+fn a_segment_is_sealed_though_the_first_batch_after_it_was_cut_off_before_it_was_written() {
     let disk = SimulatedDisk::new(1);
     let directory = directory(disk.mount());
     let log = directory.open_log(path(), small_segments()).unwrap();

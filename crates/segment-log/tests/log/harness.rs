@@ -1,4 +1,4 @@
-//! Batches to append, a disk to reopen, and a seeded source of chance.
+//! Test batches, directories and a seeded random number generator.
 
 use std::io::IoSlice;
 use std::num::NonZeroUsize;
@@ -89,7 +89,7 @@ pub(crate) fn directory_writing(
     LogDirectory::open(disk, clock, settings).ok()
 }
 
-/// Has a directory of one writable file close the file of its log, by opening others.
+/// Makes a directory limited to one writable file close its log's file, by opening other logs.
 pub(crate) fn crowd_out(directory: &LogDirectory) {
     let open = |name| directory.open_log(Path::new(name), LogSettings::default());
     drop((open("neighbour"), open("another")));
@@ -123,7 +123,7 @@ fn stamped(mut batch: Batch, offset: u64, term: u64) -> Batch {
     batch
 }
 
-/// A callback that notes the end which it was told to be durable.
+/// A callback that stores `end` once it is acknowledged.
 pub(crate) fn acknowledging(acknowledged: &Arc<AtomicU64>, end: u64) -> OnDurable {
     let acknowledged = acknowledged.clone();
     Box::new(move |outcome| {
@@ -163,13 +163,13 @@ pub(crate) fn entries(log: &Log) -> Vec<Batch> {
     found
 }
 
-/// What a disk with a limit says is gone.
+/// The used bytes of a disk with a capacity limit.
 pub(crate) fn used_bytes(disk: &SimulatedDisk) -> u64 {
     disk.set_capacity(1 << 40);
     (1 << 40) - disk.mount().free_bytes().unwrap()
 }
 
-/// Writes these bytes into a file, durably, whatever stood there.
+/// Durably overwrites part of a file.
 pub(crate) fn overwrite(disk: &SimulatedDisk, file: &Path, position: u64, bytes: &[u8]) {
     let file = disk.mount().open(file).unwrap();
     let at = FilePosition::new(position);

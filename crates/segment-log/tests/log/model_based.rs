@@ -1,4 +1,4 @@
-//! The log against a plain list of batches, through everything that may happen to it.
+//! Compares the log with a plain list of batches under random operations and faults.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -100,7 +100,7 @@ fn run_all(durability: Durability) {
                 ..small_segments()
             },
             journal: match seed % 2 {
-                // Every small round goes through the append journal.
+                // Every small flush goes through the append journal.
                 1 => AppendJournalSettings {
                     logs_min: 1,
                     file_bytes: 2000,
@@ -162,7 +162,7 @@ impl Run {
     }
 
     fn append(&mut self) -> bool {
-        // After a cut, entries of the term before may come, as well as later ones.
+        // After a truncation, entries of an earlier or a later term may follow.
         self.term = match self.chance.below(3) {
             0 => self.model.last_term(),
             _ => self.term.max(self.model.last_term()),
@@ -259,7 +259,7 @@ impl Run {
         self.reopen(candidates);
     }
 
-    /// Opens the log and adopts the candidate that it matches: an operation cut short happened or did not.
+    /// Opens the log and adopts the matching candidate: an interrupted operation may or may not have taken effect.
     fn reopen(&mut self, candidates: &[Model]) {
         let directory =
             directory_writing(self.disk.mount(), self.journal, 1).expect("the directory opens");

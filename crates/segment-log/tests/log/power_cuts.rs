@@ -1,4 +1,4 @@
-//! What a `page-cache` log may have forgotten: known after a power cut, and until it is settled.
+//! A power cut puts a `page-cache` log in doubt until the doubt is cleared.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ fn page_cache() -> LogSettings {
     }
 }
 
-/// One run: the log with so many entries more, of which all but the first are written only; its directory still open.
+/// Starts a run and appends `more` entries, syncing only the first. The directory stays open.
 fn run(disk: &SimulatedDisk, settings: &LogSettings, more: u64) -> (Arc<LogDirectory>, Log) {
     let directory = directory(disk.mount());
     let log = directory.open_log(path(), settings.clone()).unwrap();
@@ -77,7 +77,7 @@ fn a_doubt_outlives_every_restart_until_it_is_settled() {
     let again = directory(disk.mount());
     again.close().unwrap();
     assert_eq!(doubt(&disk, &page_cache()), Some(2));
-    // Another power cut is another doubt: who settles the first one has not settled this.
+    // A second power cut is a new doubt, which clearing the first does not cover.
     disk.crash();
     assert_eq!(doubt(&disk, &page_cache()), Some(6));
     let (again, log) = run(&disk, &page_cache(), 0);
@@ -91,14 +91,14 @@ fn a_doubt_outlives_every_restart_until_it_is_settled() {
 
 #[test]
 fn what_the_topic_says_now_does_not_matter_but_what_was_acknowledged() {
-    // Made strict after it had acknowledged what was not synced: in doubt.
+    // Switched to `fsync` after unsynced acknowledgements: in doubt.
     let disk = SimulatedDisk::new(1);
     let (directory, log) = run(&disk, &page_cache(), 5);
     log.update_settings(LogSettings::default());
     drop((directory, log));
     disk.crash();
     assert_eq!(doubt(&disk, &LogSettings::default()), Some(2));
-    // Opened as a strict one since then: not in doubt.
+    // Opened in `fsync` mode since then: not in doubt.
     let disk = SimulatedDisk::new(2);
     drop(run(&disk, &page_cache(), 5));
     disk.kill();
@@ -110,7 +110,7 @@ fn what_the_topic_says_now_does_not_matter_but_what_was_acknowledged() {
 }
 
 #[test]
-fn a_log_made_lax_while_it_runs_notes_that_before_it_acknowledges_what_is_not_synced() {
+fn a_log_switched_to_page_cache_records_that_before_it_acknowledges_what_is_not_synced() {
     let disk = SimulatedDisk::new(1);
     let (directory, log) = run(&disk, &LogSettings::default(), 5);
     log.sync().unwrap();
@@ -122,7 +122,7 @@ fn a_log_made_lax_while_it_runs_notes_that_before_it_acknowledges_what_is_not_sy
         log.append(LogIndex::new(index), vec![batch], done).unwrap();
         acknowledged.load(Ordering::SeqCst)
     };
-    // Not before the note is durable, and with it what was appended.
+    // No acknowledgement until the record, and with it the append, is durable.
     assert_eq!(append(5), 0);
     directory.run_round();
     assert_eq!(acknowledged.load(Ordering::SeqCst), 6);
@@ -142,7 +142,7 @@ fn what_must_be_synced_is_acknowledged_once_it_is() {
     log.append_synced(LogIndex::new(1), vec![batch], done)
         .unwrap();
     assert_eq!(acknowledged.load(Ordering::SeqCst), 0);
-    // What comes behind it waits too: acknowledgements come in order.
+    // Later appends wait too, because acknowledgements are ordered.
     let done = acknowledging(&acknowledged, 3);
     let batch = records(2, 1, 1, 10, 0);
     log.append(LogIndex::new(2), vec![batch], done).unwrap();
@@ -157,14 +157,14 @@ fn what_must_be_synced_is_acknowledged_once_it_is() {
 
 #[test]
 fn a_run_that_has_left_something_unsynced_does_not_end_cleanly() {
-    // Its process was killed, and the next run, which ends well, has not opened it.
+    // The process was killed, and the next run shuts down without opening the log.
     let disk = SimulatedDisk::new(1);
     drop(run(&disk, &page_cache(), 5));
     disk.kill();
     directory(disk.mount()).close().unwrap();
     disk.crash();
     assert_eq!(doubt(&disk, &page_cache()), Some(3));
-    // It was given up unsynced, and the run went on.
+    // The log was released unsynced, and the run continued.
     for releases in [true, false] {
         let disk = SimulatedDisk::new(2);
         let (directory, log) = run(&disk, &page_cache(), 5);
@@ -186,7 +186,7 @@ fn a_log_closed_unsynced_and_opened_again_lets_the_run_end_cleanly() {
     let (directory, first) = run(&disk, &page_cache(), 5);
     directory.release_log(path());
     let again = directory.open_log(path(), page_cache()).unwrap();
-    // Who still reads from the first one drops it late.
+    // A reader drops the first handle late.
     drop(first);
     directory.close().unwrap();
     drop((directory, again));
@@ -200,7 +200,7 @@ fn a_log_closed_unsynced_and_opened_again_lets_the_run_end_cleanly() {
 fn after_a_failed_sync_no_later_one_lets_the_run_end_cleanly() {
     let disk = SimulatedDisk::new(1);
     let (directory, first) = run(&disk, &page_cache(), 5);
-    // The failed log itself will be found damaged: how the run ended shows in another.
+    // The failed log will be reported as damaged, so a second log shows how the run ended.
     let other = Path::new("partitions/topic/1");
     let sound = directory.open_log(other, page_cache()).unwrap();
     fill(&sound, 1);
@@ -295,7 +295,7 @@ fn wherever_the_power_goes_what_was_acknowledged_is_there_or_in_doubt() {
 }
 
 #[test]
-fn on_real_files_a_process_that_is_started_anew_has_forgotten_nothing() {
+fn on_real_files_a_process_restart_loses_nothing() {
     let temporary = tempfile::tempdir().unwrap();
     let open = || {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::new(temporary.path()));
@@ -308,7 +308,7 @@ fn on_real_files_a_process_that_is_started_anew_has_forgotten_nothing() {
     drop((first, log));
     let second = open();
     let log = second.open_log(path(), page_cache()).unwrap();
-    // Without a name for where its bytes live, nobody could tell.
+    // Without a cache id, a restart is indistinguishable from a power cut.
     assert_eq!(log.doubt().is_some(), !cfg!(target_os = "linux"));
 }
 
@@ -355,7 +355,7 @@ fn a_full_segment_that_the_power_took_before_it_was_sealed_is_a_torn_tail_and_it
         let (directory, log) = run(&disk, &settings, 5);
         log.sync().unwrap();
         directory.note_ends();
-        // Three segments and more that no sync has met.
+        // At least three unsynced segments.
         fill(&log, 50);
         let written = entries(&log);
         let bases = log.segment_bases().len();

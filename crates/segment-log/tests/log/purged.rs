@@ -1,4 +1,4 @@
-//! Damage among entries that were purged and are still in the file: those behind them are kept, whatever is noted.
+//! Damage in purged entries that are still in the file never loses later entries, wherever the recorded end is.
 
 use std::path::PathBuf;
 
@@ -24,7 +24,7 @@ struct Purged {
 }
 
 impl Purged {
-    /// What `append` puts into it is durable, and noted up to `noted`.
+    /// The entries that `append` adds are durable, and recorded up to `noted`.
     fn new(noted: u64, end: u64, append: impl Fn(&Log, u64)) -> Self {
         let disk = SimulatedDisk::new(1);
         let directory = directory(disk.mount());
@@ -79,11 +79,11 @@ fn one_record(log: &Log, index: u64) {
 }
 
 #[test]
-fn a_flipped_bit_in_a_purged_entry_costs_none_of_those_behind_it() {
+fn a_flipped_bit_in_a_purged_entry_costs_none_of_those_after_it() {
     let positions = Purged::new(12, 16, one_record).positions;
     let mut refused = 0;
     for byte in 0..positions[PURGED as usize] {
-        // What is noted reaches behind the start of the log, or not even there.
+        // The recorded end is above or below the log start.
         let noted = if byte % 2 == 0 { 12 } else { PURGED - 1 };
         let log = Purged::new(noted, 16, one_record);
         log.disk.flip_bit(&file(), byte, (byte % 8) as u32).unwrap();
@@ -94,7 +94,7 @@ fn a_flipped_bit_in_a_purged_entry_costs_none_of_those_behind_it() {
             Ok(_) if is_above_noted => {}
             Ok(_) => log.check(&format!("byte {byte}")),
             Err(OpenLogError::Damaged { .. }) => {
-                // Nothing tells any more that what follows the last purged entry is the first one of the log.
+                // The entry after the last purged one can no longer be identified as the log's first.
                 assert!(byte >= positions[PURGED as usize - 1], "byte {byte}");
                 assert_eq!(log.disk.durable_bytes(&file()), before, "byte {byte}");
                 refused += 1;
@@ -105,7 +105,7 @@ fn a_flipped_bit_in_a_purged_entry_costs_none_of_those_behind_it() {
     assert!(refused < 30, "{refused}");
 }
 
-/// Entries that take no offset stand on either side of the log's start.
+/// Puts internal entries on both sides of the log start.
 fn internal_around_the_start(log: &Log, index: u64) {
     let offset = log.ends().end_offset.get();
     let batch = match (PURGED - 1..=PURGED).contains(&index) {
@@ -117,9 +117,9 @@ fn internal_around_the_start(log: &Log, index: u64) {
 }
 
 #[test]
-fn entries_that_nothing_tells_apart_behind_damage_are_neither_dropped_nor_guessed() {
+fn unidentifiable_entries_after_damage_are_neither_dropped_nor_guessed() {
     let log = Purged::new(PURGED, 16, internal_around_the_start);
-    // Its header and with it its length are gone.
+    // Destroy its header, including the length.
     let at = log.positions[3];
     log.disk.misdirect(&file(), at, &[0xa5; 61]).unwrap();
     let before = log.disk.durable_bytes(&file());

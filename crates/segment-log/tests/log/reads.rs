@@ -1,4 +1,4 @@
-//! What readers get around damage, unwritten entries and restarts: every sound record, no unsound one.
+//! Around damage, unwritten entries and restarts, reads return every valid record and no invalid one.
 
 use std::path::PathBuf;
 
@@ -26,7 +26,7 @@ fn flipped(byte: u64) -> segment_log::Log {
 }
 
 #[test]
-fn a_read_between_the_high_watermark_and_the_end_is_empty_and_only_one_behind_the_end_is_refused() {
+fn a_read_between_the_high_watermark_and_the_end_is_empty_and_only_one_past_the_end_is_refused() {
     let disk = SimulatedDisk::new(1);
     let log = open(&disk, &small_segments()).unwrap();
     fill(&log, 30);
@@ -164,7 +164,7 @@ fn what_a_quorum_has_before_it_is_written_here_is_read_from_memory() {
     let log = open(&disk, &small_segments()).unwrap();
     fill(&log, 10);
     log.sync().unwrap();
-    // Nobody writes these.
+    // These stay unwritten.
     fill(&log, 15);
     let read = |from: u64, up_to: u64, max_bytes: usize| {
         let mut found = Vec::new();
@@ -203,7 +203,7 @@ fn a_record_that_is_kept_is_found_by_offset_and_time_however_many_purges_cut_acr
     log.sync().unwrap();
     drop(log);
     disk.kill();
-    // Opened anew, so that nothing is read from memory.
+    // Reopen, so that nothing is read from the tail cache.
     let log = open(&disk, &settings).unwrap();
     let purging = log.clone();
     let purged = std::thread::spawn(move || {
@@ -222,7 +222,7 @@ fn a_record_that_is_kept_is_found_by_offset_and_time_however_many_purges_cut_acr
         assert_eq!(found, Some((kept, time)));
         let fetched = log.read_from(kept, end, 1).unwrap();
         assert_eq!(fetched.next_offset, Offset::new(396));
-        // What is about to go is there, or said to be gone.
+        // An entry about to be purged is either returned or reported as below the log start.
         let first = log.ends().first_offset;
         let read = log.read_from(first, end, 1);
         let is_gone = matches!(read, Err(ReadFromError::BelowLogStart { .. }));

@@ -122,7 +122,7 @@ fn a_busy_log_finds_its_next_segment_made_and_keeps_no_block_that_it_does_not_us
 }
 
 #[test]
-fn a_deleted_file_is_cut_only_once_nobody_reads_it() {
+fn a_deleted_file_is_truncated_only_once_it_has_no_reader() {
     const BYTES: usize = 40 << 20;
     let root = tempfile::tempdir().unwrap();
     let disk = RealDisk::new(root.path());
@@ -146,7 +146,7 @@ fn a_deleted_file_is_cut_only_once_nobody_reads_it() {
         let at = FilePosition::new(BYTES as u64 - 1);
         assert!(file.is_none_or(|file| file.read_at(at, &mut end).is_ok()));
     }
-    // A handle that the disk does not know of shows that a file without readers is cut.
+    // An untracked handle shows that a file without readers is truncated.
     drop(disk.create(name).unwrap());
     let seen = std::fs::OpenOptions::new()
         .write(true)

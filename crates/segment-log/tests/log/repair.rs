@@ -1,4 +1,4 @@
-//! Damage of every kind, and a log that holds the same bytes as before once the missing entries were copied.
+//! After any kind of damage, copying the missing entries restores the original bytes.
 
 mod random;
 
@@ -26,12 +26,12 @@ struct Original {
     terms: Vec<(Term, LogIndex, Offset)>,
     entries: Vec<Batch>,
     files: BTreeMap<String, Vec<u8>>,
-    /// Entries below are durable by right.
+    /// Entries below this must be durable.
     noted: u64,
 }
 
 impl Original {
-    /// What stands in the log now, all of it durable, most of it noted.
+    /// Captures the log's content, all durable and recorded up to `noted`.
     fn of(disk: SimulatedDisk, log: &Log, noted: u64) -> Self {
         let ends = log.ends();
         let files = log_files(&*disk.mount());
@@ -57,7 +57,7 @@ impl Original {
         rest.take(count).cloned().collect()
     }
 
-    /// Whatever is read is what was written.
+    /// Checks that every served entry matches the original.
     fn check_served(&self, repair: &mut LogRepair, chance: &mut Chance) {
         let from = LogIndex::new(self.first + chance.below(self.entries.len() as u64));
         let read = repair
@@ -91,7 +91,7 @@ impl Original {
         let copies = self.copies(range.first, 1 + chance.below(5) as usize);
         assert!(!copies.is_empty(), "{range:?}");
         match repair.fill(range.first, &copies) {
-            // A gap behind one whose size is not known yet.
+            // A gap after another of unknown size.
             Err(FillError::NotMissing { .. }) => {
                 let range = &missing[0];
                 done(repair.fill(range.first, &self.copies(range.first, 3)))
@@ -153,7 +153,7 @@ impl Original {
         }
     }
 
-    /// Reads all that is stored; the files in which damage was met.
+    /// Reads everything and returns the damaged files.
     fn scrub(&self) -> Vec<PathBuf> {
         let directory = directory(self.disk.mount());
         let log = match directory.open_log(path(), self.settings.clone()) {
@@ -205,7 +205,7 @@ impl Original {
         if let Some((purged, offset)) = self.purged {
             assert_eq!((ends.purged, ends.first_offset), (Some(purged), offset));
         }
-        // It goes on.
+        // The log accepts appends again.
         let next = internal(ends.end_offset.get(), 1_000, b"");
         log.append(ends.end_index, vec![next], ignore()).unwrap();
         log.sync().unwrap();
@@ -333,14 +333,14 @@ fn a_bad_sector_in_a_last_segment_with_an_index_is_named_for_the_repair() {
 }
 
 #[test]
-fn a_missing_file_takes_none_of_those_behind_it_along() {
+fn a_missing_file_loses_no_later_file() {
     let disk = SimulatedDisk::new(1);
     let directory = directory(disk.mount());
     let log = directory.open_log(path(), small_segments()).unwrap();
     fill(&log, 15);
     log.sync().unwrap();
     directory.note_ends();
-    // Durable, acknowledged, and not noted yet.
+    // Durable and acknowledged, but not recorded yet.
     fill(&log, 30);
     log.sync().unwrap();
     let bases = log.segment_bases();
@@ -358,9 +358,9 @@ fn a_missing_file_takes_none_of_those_behind_it_along() {
 }
 
 #[test]
-fn durable_entries_behind_the_noted_end_are_kept_where_damage_lies_before_them() {
+fn durable_entries_after_the_recorded_end_are_kept_where_damage_lies_before_them() {
     let original = ten(2);
-    // What a misdirected write leaves: nothing tells any more at which entry the sound rest begins.
+    // A misdirected write hides the index at which the valid rest begins.
     let file = file_at(&original.files, LogIndex::ZERO);
     let bytes: usize = original.entries[..2].iter().map(Batch::total_bytes).sum();
     overwrite(&original.disk, &file, 0, &vec![0; bytes]);
@@ -369,7 +369,7 @@ fn durable_entries_behind_the_noted_end_are_kept_where_damage_lies_before_them()
 }
 
 #[test]
-fn durable_entries_behind_the_noted_end_that_the_device_refuses_are_not_dropped() {
+fn durable_entries_after_the_recorded_end_that_are_unreadable_are_not_dropped() {
     let original = ten(2);
     let file = file_at(&original.files, LogIndex::ZERO);
     let sound: usize = original.entries[..4].iter().map(Batch::total_bytes).sum();
@@ -380,7 +380,7 @@ fn durable_entries_behind_the_noted_end_that_the_device_refuses_are_not_dropped(
     original.check_files();
 }
 
-/// A write that went to the wrong place begins behind the offset of entry 3, which no checksum covers, and ends in entry 5.
+/// A misdirected write starts after the offset of entry 3, which no checksum covers, and ends in entry 5.
 #[test]
 fn a_foreign_batch_under_the_old_offset_beside_damage_is_given_up_once_others_have_another() {
     let original = ten(10);
@@ -453,7 +453,7 @@ fn a_segment_that_a_crash_has_left_of_a_truncation_does_not_say_where_a_damaged_
     assert!(!original.disk.mount().exists(&other).unwrap());
 }
 
-/// One segment of ten durable entries, of which so many are noted.
+/// One segment of ten durable entries, `noted` of them recorded.
 fn ten(noted: u64) -> Original {
     let disk = SimulatedDisk::new(1);
     let directory = directory(disk.mount());
@@ -474,7 +474,7 @@ fn ten(noted: u64) -> Original {
     Original::of(disk.clone(), &log, noted)
 }
 
-/// Some sealed segments and an active one, all noted.
+/// Several sealed segments and an active one, all recorded.
 fn sealed() -> Original {
     let disk = SimulatedDisk::new(1);
     let directory = directory(disk.mount());

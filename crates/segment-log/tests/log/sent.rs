@@ -1,4 +1,4 @@
-//! What is sent from its file without being read is what would have been read.
+//! Zero-copy reads return the same bytes as ordinary reads.
 
 use std::io;
 

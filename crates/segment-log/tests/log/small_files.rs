@@ -1,4 +1,4 @@
-//! The small files beside the segments: their bytes, and what becomes of a log when one of them is damaged.
+//! The formats of a log's small files, and the effect of damage to each.
 
 use std::path::PathBuf;
 
@@ -69,7 +69,7 @@ fn golden_bytes_of_a_checkpoint_and_a_snapshot() {
 }
 
 #[test]
-fn a_flipped_bit_in_any_small_file_is_told_or_mended_and_loses_nothing() {
+fn a_flipped_bit_in_any_small_file_is_reported_or_repaired_and_loses_nothing() {
     let (disk, _, _) = stored();
     let names = small_files(&*disk.mount());
     for kind in ["start", "terms", "snapshot", ".index", ".checkpoint"] {
@@ -87,7 +87,7 @@ fn flip(name: &str, byte: u64) {
     let (disk, kept, bases) = stored();
     let file: PathBuf = path().join(name);
     disk.flip_bit(&file, byte, (byte % 8) as u32).unwrap();
-    // Told when the log is opened, or nothing is missing.
+    // Either opening reports the damage, or nothing is missing.
     let Ok(log) = open(&disk, &small_segments()) else {
         return;
     };
@@ -107,7 +107,7 @@ fn flip(name: &str, byte: u64) {
 }
 
 #[test]
-fn who_has_lost_a_log_to_another_writes_no_state_into_its_directory() {
+fn a_released_log_writes_no_state_into_its_directory() {
     let disk = SimulatedDisk::new(1);
     let directory = directory(disk.mount());
     let before = directory.open_log(path(), small_segments()).unwrap();

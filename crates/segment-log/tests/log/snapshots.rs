@@ -1,4 +1,4 @@
-//! A snapshot that is lost together with the entries before it: another takes its place, wherever it stands.
+//! Replacing a lost snapshot whose entries are purged, with one at any position.
 
 use std::path::{Path, PathBuf};
 
@@ -41,7 +41,7 @@ fn suspects() -> Vec<PathBuf> {
     vec![path().join("snapshot")]
 }
 
-/// One attempt to begin the log behind `start`; why it failed.
+/// Tries once to start the log after `start`.
 fn begin(
     disk: &SimulatedDisk,
     start: Option<u64>,
@@ -82,8 +82,7 @@ fn check(disk: &SimulatedDisk, start: Option<u64>, whole: &[Batch]) {
 }
 
 #[test]
-fn where_another_snapshot_stands_further_ahead_the_log_starts_there_and_what_was_deleted_is_missing()
- {
+fn with_an_older_snapshot_the_log_starts_there_and_what_was_deleted_is_missing() {
     for start in [None, Some(4), Some(13), Some(PURGED - 1)] {
         let (disk, whole, terms) = purged();
         begin(&disk, start, &whole, &terms).unwrap();
@@ -114,7 +113,7 @@ fn a_power_cut_at_any_write_leaves_a_log_that_the_next_attempt_begins_there() {
 }
 
 #[test]
-fn another_snapshot_that_stands_at_the_start_or_behind_it_needs_no_copies() {
+fn another_snapshot_at_or_after_the_start_needs_no_copies() {
     for upto in [PURGED, PURGED + 5, 60] {
         let (disk, whole, _) = purged();
         let directory = directory(disk.mount());
@@ -160,8 +159,8 @@ fn segment() -> PathBuf {
     path().join("00000000000000000000.0.log")
 }
 
-/// A log of 20 entries of term 1, and 30 of `deposed`, whose leader nobody followed: ten records each. Something is wrong
-/// with one of these.
+/// A log of 20 entries of term 1 and 30 uncommitted entries of term `deposed`, ten records each. One of the latter is
+/// damaged.
 fn with_a_deposed_leaders_tail(
     deposed: u64,
     damage: fn(&SimulatedDisk, &Path, u64),
@@ -189,7 +188,7 @@ fn with_a_deposed_leaders_tail(
 #[test]
 fn nothing_that_a_deposed_leader_wrote_is_taken_for_what_follows_a_snapshot_far_ahead() {
     let damages: [fn(&SimulatedDisk, &Path, u64); 2] = [
-        // Nothing tells any more which entries follow: one of them begins at the snapshot's offset.
+        // The following entries can no longer be identified; one of them starts at the snapshot's offset.
         |disk, file, at| overwrite(disk, file, at, &[0; 60]),
         |disk, file, at| disk.flip_bit(file, at + 80, 3).unwrap(),
     ];
@@ -223,7 +222,7 @@ fn nothing_that_a_deposed_leader_wrote_is_taken_for_what_follows_a_snapshot_far_
 }
 
 #[test]
-fn a_power_cut_while_the_log_begins_behind_a_snapshot_leaves_no_entry_of_an_earlier_term_there() {
+fn a_power_cut_while_the_log_restarts_after_a_snapshot_leaves_no_entry_of_an_earlier_term_there() {
     let other = LogId {
         term: Term::new(2).unwrap(),
         index: LogIndex::new(30),

@@ -1,5 +1,5 @@
-//! The term table must say what the stored batches say, also where a new leader's log holds lower terms than the
-//! entries that were cut off.
+//! The term table must match the stored batches, even if a new leader's entries have lower terms than the truncated
+//! ones.
 
 use model::{LogId, LogIndex, Offset, Term};
 use segment_log::disk::SimulatedDisk;

@@ -18,7 +18,7 @@ use super::super::mapping::{self, Mapping};
 use super::super::seam::DiskFile;
 use super::OpenFile;
 
-/// Zeros are written ahead from this, several times per call.
+/// Source buffer for zero-filling, repeated within one call.
 static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
 const ZERO_PARTS_PER_CALL: u64 = 16;
 
@@ -27,21 +27,22 @@ const READ_IN_BYTES: usize = 256 << 10;
 
 pub(super) struct RealFile {
     file: File,
-    /// For the messages of errors and signals.
+    /// For error and SIGBUS messages.
     path: PathBuf,
     length: AtomicU64,
-    /// The map of the file as long as it was at some time; replaced when a slice needs more.
+    /// Covers the file's length at the time of mapping; replaced when a slice needs more.
     mapping: Mutex<Option<Arc<Mapping>>>,
-    /// See [`DiskFile::take_cache_miss`]. Set before the read, so that whoever finds its pages in the cache sees it.
+    /// See [`DiskFile::take_cache_miss`]. Set before the read, so that any thread that finds the pages cached also sees
+    /// the flag.
     has_missed_cache: AtomicBool,
-    /// In every map, too.
+    /// Also held by every mapping.
     open: Arc<OpenFile>,
-    /// Held during a sync; why one has failed. The kernel tells a failed write-back once per open file: of two threads
-    /// that sync at once, or one after the other, the second would be told that all is well.
+    /// Locked during a sync; stores the first failure. The kernel reports a write-back error once per open file, so a
+    /// concurrent or later sync would otherwise succeed.
     failed_sync: Mutex<Option<Failure>>,
 }
 
-/// An error that can be told more than once.
+/// An I/O error that can be returned repeatedly.
 struct Failure {
     kind: ErrorKind,
     number: Option<i32>,
@@ -91,7 +92,7 @@ impl RealFile {
         is_cached
     }
 
-    /// A slice of the map, as `take` takes it; it is told whether the page cache holds the range.
+    /// Slices the mapping with `take`, whose last argument is whether the range is in the page cache.
     fn mapped(
         &self,
         range: Range<u64>,
@@ -113,7 +114,7 @@ impl RealFile {
             return Ok(());
         }
         let text = format!(
-            "bytes {}..{} of {} were asked for, it has {length}",
+            "bytes {}..{} of {} were requested, the file has {length}",
             range.start,
             range.end,
             self.path.display()
@@ -158,7 +159,7 @@ impl DiskFile for RealFile {
                 Ok(())
             }
             Err(error) => {
-                // A part of the bytes may have made the file longer: what we keep in memory must say so.
+                // A partial write may have extended the file; update the cached length.
                 if let Ok(metadata) = self.file.metadata() {
                     self.length.fetch_max(metadata.len(), Ordering::AcqRel);
                 }
@@ -208,7 +209,7 @@ impl DiskFile for RealFile {
     fn set_length(&self, length: u64) -> io::Result<()> {
         let mut mapping = self.mapping.lock();
         if length < self.length() {
-            // Lowered first, so that no slice beyond the cut begins while it happens.
+            // Lower the length first, so that no slice past it starts during the truncation.
             self.length.store(length, Ordering::Release);
             *mapping = None;
         }
@@ -230,7 +231,7 @@ impl DiskFile for RealFile {
         let result = linux::allocate(&self.file, start, range.end - start)
             .and_then(|()| self.write_zeros(start..range.end));
         if let Err(error) = result {
-            // Gives back what was allocated beyond the end; the first error is the one that tells.
+            // Free the blocks allocated past the end; report the first error.
             let _ = self.file.set_len(length);
             return Err(error);
         }
@@ -247,7 +248,7 @@ impl DiskFile for RealFile {
         if let Some(failure) = &*failed {
             return Err(failure.again());
         }
-        // On Linux fdatasync; on macOS std asks for F_FULLFSYNC.
+        // `fdatasync` on Linux, `F_FULLFSYNC` on macOS.
         self.file
             .sync_data()
             .inspect_err(|error| *failed = Some(Failure::of(error)))
@@ -279,7 +280,7 @@ impl Failure {
 fn write_all_parts(file: &File, position: u64, parts: &mut [IoSlice<'_>]) -> io::Result<()> {
     let mut position = position;
     let mut left = parts;
-    // Empty parts in front would make a call that writes nothing look like a device that takes nothing.
+    // Skip leading empty parts: a call that writes nothing would look like a failed device.
     IoSlice::advance_slices(&mut left, 0);
     while !left.is_empty() {
         match linux::write_parts(file, position, left) {
@@ -306,7 +307,7 @@ mod tests {
 
     #[test]
     fn after_a_failed_sync_every_sync_of_the_file_fails_alike() {
-        // A device that cannot be synced; then, as after a write-back error was told once, one that can.
+        // First a device that cannot be synced, then one that can, as after a write-back error was reported once.
         let refusing = || Ok((File::open("/dev/null").unwrap(), 0));
         let (refusing, open) = Arc::new(OpenFiles::default()).open(refusing).unwrap();
         let mut file = RealFile::new(refusing, 0, PathBuf::from("null"), open);

@@ -1,5 +1,5 @@
-//! The files of one [`RealDisk`](super::RealDisk) that are open or mapped, by inode: a deleted file may be cut only once it has no
-//! reader.
+//! Tracks the open or mapped files of a [`RealDisk`](super::RealDisk) by inode. A deleted file may be truncated only
+//! when it has no reader.
 
 use std::collections::HashMap;
 use std::io;
@@ -11,18 +11,18 @@ use parking_lot::{Mutex, RwLock};
 pub(super) struct OpenFiles {
     /// Handles and their maps, for each inode.
     counts: Mutex<HashMap<u64, usize>>,
-    /// Shared while a file is opened and not counted yet.
+    /// Read-locked while a file is being opened and not yet counted.
     opening: RwLock<()>,
 }
 
-/// Counts a file as open for as long as it lives: in its handle, and in each map made through that.
+/// Guard that counts a file as open. Held by the handle and by each of its mappings.
 pub(in super::super) struct OpenFile {
     files: Arc<OpenFiles>,
     inode: u64,
 }
 
 impl OpenFiles {
-    /// Opens a file by its name, and counts it with what `open` returns as its inode.
+    /// Runs `open` and counts the inode it returns.
     pub(super) fn open<T>(
         self: &Arc<Self>,
         open: impl FnOnce() -> io::Result<(T, u64)>,
@@ -34,9 +34,9 @@ impl OpenFiles {
         Ok((file, OpenFile { files, inode }))
     }
 
-    /// Whether a file without a name may be open or mapped. It cannot be opened any more.
+    /// Whether an unlinked file may still be open or mapped.
     pub(super) fn may_have(&self, inode: u64) -> bool {
-        // A file that is just being opened, by the name it had, is not counted yet.
+        // A file being opened under its former name is not counted yet.
         let Some(_none_opening) = self.opening.try_write() else {
             return true;
         };

@@ -1,4 +1,4 @@
-//! The calls of the seam on a simulated disk.
+//! The [`Disk`] implementation of the simulated disk.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use super::handle::SimulatedFile;
 use super::names::{DirectoryNode, FileNode, Node, NodeId, Place};
 use super::state::State;
 
-/// What a disk without a set capacity says is free: 1 TiB.
+/// Free space reported without a capacity limit: 1 TiB.
 const FREE_BYTES_UNLIMITED: u64 = 1 << 40;
 
 impl SimulatedDisk {
@@ -163,7 +163,7 @@ impl Disk for SimulatedDisk {
     }
 }
 
-/// Unlinks what a directory holds, the deepest first; a power cut may find it half done.
+/// Unlinks a directory's contents, deepest first. A power cut may interrupt this.
 fn remove_below(state: &mut State, directory: NodeId) -> io::Result<()> {
     let entries = state.names.directory(directory)?.cached.clone();
     for (name, node) in entries {

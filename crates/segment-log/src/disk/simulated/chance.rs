@@ -1,4 +1,4 @@
-//! The one source of chance of a simulated disk: the same seed gives the same power cuts.
+//! The simulated disk's seeded random number generator.
 
 /// SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014).
 pub(super) struct Chance(u64);

@@ -1,15 +1,13 @@
-//! The bytes of one simulated file: what reads show, what the platter holds, and what lies between.
-//!
-//! It knows neither names nor handles.
+//! The content of a simulated file: cached bytes, durable bytes and unsynced changes.
 
 use std::io::{self, ErrorKind};
 use std::ops::Range;
 
 use super::chance::Chance;
 
-/// What a device writes as a whole or not at all.
+/// The unit of an atomic device write.
 const SECTOR_BYTES: u64 = 512;
-/// A file longer than this is a mistake of a test, not something to keep in memory.
+/// A longer file indicates a bug in the test.
 const LENGTH_MAX: u64 = 1 << 30;
 
 enum Change {
@@ -22,10 +20,9 @@ enum Change {
     Length(u64),
 }
 
-/// One file's bytes.
 #[derive(Default)]
 pub(super) struct Content {
-    /// What reads show: every write so far.
+    /// The bytes that reads return, including unsynced writes.
     cached: Vec<u8>,
     /// What is certain to survive a power cut.
     durable: Vec<u8>,
@@ -58,7 +55,7 @@ impl Content {
         Ok(())
     }
 
-    /// As a write of zeros that makes the file longer.
+    /// Extends the file by writing zeros.
     pub(super) fn write_zeros(&mut self, range: Range<u64>) -> io::Result<()> {
         if range.end > LENGTH_MAX {
             return Err(ErrorKind::FileTooLarge.into());
@@ -78,7 +75,7 @@ impl Content {
         Ok(())
     }
 
-    /// Everything written so far is on the platter, but for what an earlier failed sync dropped.
+    /// Makes all writes durable, except those dropped by an earlier failed sync.
     pub(super) fn sync(&mut self) {
         for change in self.unsynced.drain(..) {
             match change {
@@ -89,13 +86,13 @@ impl Content {
         }
     }
 
-    /// A sync that fails: its data never reaches the platter, while the cache goes on showing it and holds
-    /// it for written (what Linux does: LWN 752063, "fsyncgate").
+    /// Simulates a failed sync: the data never becomes durable, but the cache keeps it and marks it clean, as Linux
+    /// does (LWN 752063, "fsyncgate").
     pub(super) fn fail_sync(&mut self) {
         self.unsynced.clear();
     }
 
-    /// A power cut: each unsynced change survives, is lost or is torn, whatever became of the others.
+    /// Simulates a power cut: each unsynced change independently survives, is lost or is torn.
     pub(super) fn lose_power(&mut self, chance: &mut Chance) {
         for change in std::mem::take(&mut self.unsynced) {
             match change {
@@ -113,7 +110,7 @@ impl Content {
                 Change::Zeros(range) => match chance.below(4) {
                     0 => put_zeros(&mut self.durable, range),
                     1 => {}
-                    // What lay there before a lost truncation survives in some sectors.
+                    // Data from before a lost truncation survives in some sectors.
                     2 => {
                         let zeros = vec![0; (range.end - range.start) as usize];
                         tear(&mut self.durable, range.start, &zeros, chance);
@@ -133,7 +130,7 @@ impl Content {
         self.cached.clone_from(&self.durable);
     }
 
-    /// Damages the medium: cache and platter alike. `false` beyond the end.
+    /// Flips a bit in both the cached and the durable bytes. Returns false beyond the end.
     pub(super) fn flip_bit(&mut self, byte: u64, bit: u32) -> bool {
         let Ok(index) = usize::try_from(byte) else {
             return false;
@@ -151,7 +148,7 @@ impl Content {
         }
     }
 
-    /// Damages the medium: cache and platter alike hold other bytes. `false` beyond the end.
+    /// Overwrites both the cached and the durable bytes. Returns false beyond the end.
     pub(super) fn overwrite(&mut self, position: u64, bytes: &[u8]) -> bool {
         let range = position..position.saturating_add(bytes.len() as u64);
         let Some(range) = index_range(range).filter(|range| range.end <= self.cached.len()) else {

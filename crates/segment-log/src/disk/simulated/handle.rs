@@ -39,7 +39,7 @@ impl SimulatedFile {
 }
 
 impl DiskFile for SimulatedFile {
-    /// 0 once the disk was rebooted: whoever still asks is dead.
+    /// Returns 0 for a handle from an earlier epoch.
     fn length(&self) -> u64 {
         let state = self.state.lock();
         if state.epoch != self.epoch {
@@ -60,7 +60,7 @@ impl DiskFile for SimulatedFile {
                 bytes.truncate(kept as usize);
             }
             let length = state.names.file(self.node)?.content.length();
-            // As a full disk does it: what fits is written, then comes the error.
+            // Like a real full disk: write what fits, then fail.
             let end_max = state
                 .free_bytes()
                 .map_or(u64::MAX, |free| length.saturating_add(free));

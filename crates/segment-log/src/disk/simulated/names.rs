@@ -1,6 +1,4 @@
-//! Names and the nodes behind them: the tree as calls see it, and the tree a power cut would leave.
-//!
-//! It knows no bytes beyond holding each file's content.
+//! The simulated directory tree, in two versions: cached and durable.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
@@ -19,7 +17,7 @@ pub(super) const ROOT: NodeId = NodeId(0);
 
 #[derive(Default)]
 pub(super) struct FileNode {
-    /// As it was created or last renamed.
+    /// The path at creation or after the last rename.
     pub(super) path: PathBuf,
     pub(super) content: Content,
     /// Ranges that cannot be read.
@@ -46,7 +44,7 @@ pub(super) struct Place {
     pub(super) name: String,
 }
 
-/// A change of names that `sync_directory` has not covered yet.
+/// A directory change that `sync_directory` has not made durable yet.
 enum Change {
     Link(Place, NodeId),
     Unlink(Place, NodeId),
@@ -72,20 +70,19 @@ impl Change {
     }
 }
 
-/// The whole tree.
 pub(super) struct Names {
     nodes: BTreeMap<NodeId, Node>,
     next: u64,
     unsynced: Vec<Change>,
-    /// How often names went since nodes were dropped last.
+    /// Number of names removed since the last garbage collection.
     gone: u32,
 }
 
-/// So often names go before the nodes behind them do: a look at all of them costs more than they do.
+/// Removals between garbage collections; scanning all nodes costs more than keeping a few.
 const GONE_MAX: u32 = 64;
 
 impl Names {
-    /// Every file can be read again.
+    /// Clears all read faults.
     pub(super) fn heal_reads(&mut self) {
         for node in self.nodes.values_mut() {
             if let Node::File(file) = node {
@@ -209,8 +206,8 @@ impl Names {
         Ok(())
     }
 
-    /// Makes the changes of a directory durable. A move to or from another directory is one step in the
-    /// filesystem's journal, so what came before it goes with it.
+    /// Makes a directory's changes durable. A move between directories is one transaction in the filesystem's journal,
+    /// so all earlier changes become durable with it.
     pub(super) fn sync(&mut self, directory: NodeId) {
         let whole = self
             .unsynced
@@ -231,7 +228,7 @@ impl Names {
         }
     }
 
-    /// Whether a power cut could take back a name in this directory.
+    /// Whether this directory has unsynced changes.
     pub(super) fn is_unsynced(&self, directory: NodeId) -> bool {
         self.unsynced.iter().any(|change| change.touches(directory))
     }
@@ -255,7 +252,7 @@ impl Names {
         self.forget_unreachable();
     }
 
-    /// The process dies: no file is open any more.
+    /// Closes all files, as when the process dies.
     pub(super) fn close_all(&mut self) {
         for node in self.nodes.values_mut() {
             if let Node::File(file) = node {

@@ -1,4 +1,4 @@
-//! What all handles of one simulated disk share: the tree, the scripted faults, and which epoch lives.
+//! State shared by all handles of a simulated disk: the tree, injected faults and the current epoch.
 
 use std::io;
 use std::ops::Range;
@@ -12,20 +12,20 @@ use super::names::Names;
 pub(super) struct State {
     pub(super) names: Names,
     pub(super) chance: Chance,
-    /// Grows with every crash and kill; handles of an earlier one are dead.
+    /// Incremented by every crash and kill; handles of earlier epochs fail.
     pub(super) epoch: u64,
-    /// Grows with every crash: what was written before is there only as far as it was synced.
+    /// Incremented by every crash; only synced data survives it.
     pub(super) boot: u64,
     /// Mutating operations so far, failed ones included.
     pub(super) operations: u64,
     pub(super) capacity: Option<u64>,
-    /// Ends of paths whose next sync fails.
+    /// Suffixes of paths whose next sync fails.
     pub(super) failing_syncs: Vec<String>,
     /// Mutating operations left until the one that fails.
     pub(super) operations_left: Option<u64>,
-    /// Which of the next calls that need a file handle find none.
+    /// The upcoming calls that fail with `EMFILE`.
     pub(super) without_handle: Range<u64>,
-    /// The last operation of this epoch is being done or was done.
+    /// The operation chosen as the crash point has started.
     pub(super) is_dying: bool,
 }
 
@@ -45,7 +45,7 @@ impl State {
         }
     }
 
-    /// `EMFILE` where it is scripted that no handle is left.
+    /// Fails with `EMFILE` if that fault is due.
     pub(super) fn take_handle(&mut self) -> io::Result<()> {
         let Range { start, end } = self.without_handle;
         self.without_handle = start.saturating_sub(1)..end.saturating_sub(1);
@@ -64,8 +64,8 @@ impl State {
         }
     }
 
-    /// Counts and does one mutating operation. The scripted last one fails, and may have been done all the
-    /// same: so it is with the call during which the power goes.
+    /// Counts and runs one mutating operation. The operation at the crash point fails but may still take effect, like a
+    /// call interrupted by a power cut.
     pub(super) fn mutate<T>(
         &mut self,
         epoch: u64,
@@ -91,7 +91,7 @@ impl State {
         Err(Errno::IO.into())
     }
 
-    /// Whether the next sync of this path is scripted to fail; it then no longer is.
+    /// Consumes the injected sync failure for this path, if any.
     pub(super) fn take_failing_sync(&mut self, path: &Path) -> bool {
         let path = path.to_string_lossy();
         let found = self
@@ -107,7 +107,7 @@ impl State {
         Some(capacity.saturating_sub(self.names.used_bytes()))
     }
 
-    /// The next epoch begins: old handles are dead, what was scripted against the old process is forgotten.
+    /// Starts the next epoch: invalidates old handles and clears the faults aimed at the old process.
     pub(super) fn reboot(&mut self) -> u64 {
         self.epoch += 1;
         self.is_dying = false;

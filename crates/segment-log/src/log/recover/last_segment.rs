@@ -1,4 +1,4 @@
-//! The last segment of a log being opened: its torn tail is cut, its kept tail made durable.
+//! Recovers the last segment: truncates a torn tail and makes the rest durable.
 
 use std::io::{self, IoSlice};
 use std::sync::Arc;
@@ -13,11 +13,11 @@ use crate::segment::{ActiveSegment, SegmentFile};
 /// How much is read and rewritten at once, in bytes.
 const STEP_BYTES: u64 = 1 << 20;
 
-/// The segment that is appended to, and its file.
+/// The active segment and its file.
 pub(super) type ToGoOn = (ActiveSegment, Arc<dyn DiskFile>);
 
 impl Recovery<'_> {
-    /// The segment to go on with; `None` where nothing sound is in it.
+    /// Returns the segment to append to; `None` if it holds no valid batch.
     pub(super) fn last_segment(
         &mut self,
         scanned: Scanned,
@@ -31,7 +31,7 @@ impl Recovery<'_> {
             noted_position,
         } = scanned;
         let noted = self.noted.map_or(LogIndex::ZERO, |noted| noted.index);
-        // Also among purged entries: those behind them may be needed.
+        // Also applies to damage among purged entries: later entries may be needed.
         if facts.end_index < noted {
             let reason = bad.unwrap_or_else(|| "zeros where a batch should be".to_owned());
             let file = facts.name.log_file();
@@ -50,7 +50,7 @@ impl Recovery<'_> {
         }
         self.end = Some(facts.end());
         let now = self.shared.clock.now();
-        // The age of a segment must not begin anew with each restart, or a quiet one would never be sealed.
+        // A restart must not reset the segment's age, or an idle segment would never be sealed.
         facts.first_append = first_time.map(|first| first.min(now));
         facts.last_append = Some(now);
         let segment = Arc::new(SegmentFile::new(self.path, facts.name, facts.bytes));
@@ -64,9 +64,9 @@ impl Recovery<'_> {
         Ok(Some((active, file)))
     }
 
-    /// Cuts what is behind the last sound batch; zeros too, for the page cache may show zeros of a truncation that
-    /// the disk does not have. On `fsync` logs, rewrites what is above the noted end: after a failed sync the page
-    /// cache shows entries that the disk does not have. Syncs in any case, for a killed process may not have.
+    /// Truncates after the last valid batch, including zeros: the page cache may show zeros from a truncation that the
+    /// disk lacks. For `fsync` logs, rewrites the data above the recorded end, because after a failed sync the page
+    /// cache shows entries that the disk lacks. Always syncs, because a killed process may not have.
     pub(super) fn make_sound(
         &self,
         file: &dyn DiskFile,

@@ -1,4 +1,4 @@
-//! The new file of a segment: begun beside the old one, written, and put into its place.
+//! Creates, writes and installs the replacement file of a segment.
 
 use std::io::{self, IoSlice};
 
@@ -15,7 +15,7 @@ use crate::segment::scan::Window;
 use crate::segment::{IndexEntry, SegmentFacts, SegmentName, SparseIndex};
 
 impl Around<'_> {
-    /// Begins the new file, unless it is begun, with the run that the old one begins with.
+    /// Creates the new file if needed, and copies the old file's leading run.
     pub(super) fn open(&self, piece: &mut Piece) -> Result<(), FillError> {
         let PieceState::Damaged(damaged) = &mut piece.state else {
             return Ok(());
@@ -41,7 +41,7 @@ impl Around<'_> {
         self.go_on(piece)
     }
 
-    /// Copies a run, as far as it is still sound.
+    /// Copies a run up to its first invalid batch.
     pub(super) fn copy(
         &self,
         name: SegmentName,
@@ -60,7 +60,7 @@ impl Around<'_> {
                 .batch(&mut window, position)
                 .map_err(io_error(&path))?;
             let Some(batch) = batch.ok().filter(|b| b.header().base_offset() == offset) else {
-                tracing::error!(file = %path.display(), byte = position, "damage met while repairing");
+                tracing::error!(file = %path.display(), byte = position, "repair found further damage");
                 break;
             };
             position += batch.total_bytes() as u64;
@@ -76,7 +76,7 @@ impl Around<'_> {
         self.write(build, &[&bytes], &headers)
     }
 
-    /// Writes whole batches behind those there are.
+    /// Appends whole batches to the new file.
     pub(super) fn write(
         &self,
         build: &mut Build,
@@ -109,7 +109,7 @@ impl Around<'_> {
         Ok(())
     }
 
-    /// A missing file is as large as a segment may be: it takes its place, and the rest goes into another.
+    /// Installs the replacement of a missing file that has reached the segment size, and starts another for the rest.
     pub(super) fn roll(&self, piece: &mut Piece) -> Result<Taken, FillError> {
         let PieceState::Damaged(damaged) = &mut piece.state else {
             return Ok(Taken::Met);
@@ -132,7 +132,7 @@ impl Around<'_> {
         Ok(Taken::Rolled(Box::new(full)))
     }
 
-    /// The new file takes the old one's place.
+    /// Replaces the old file with the new one.
     pub(super) fn finish(&self, piece: &mut Piece) -> Result<(), RepairError> {
         let old = piece.is_there.then_some(piece.name);
         let PieceState::Damaged(damaged) = &mut piece.state else {
@@ -164,7 +164,7 @@ impl Around<'_> {
         let name = build.facts.name;
         let path = self.path.join(name.log_file());
         build.out.sync().map_err(io_error(&build.path))?;
-        // A stored index may be of other bytes. Without one the segment is read through.
+        // The stored index may describe other bytes. Without one, the segment is scanned.
         let index = self.path.join(name.index_file());
         remove_if_there(disk, &index).map_err(io_error(&index))?;
         let placed = disk.rename(&build.path, &path);
@@ -176,7 +176,7 @@ impl Around<'_> {
                 .create(&index)
                 .and_then(|file| file.write_at(FilePosition::ZERO, &[IoSlice::new(&bytes)]));
             if let Err(error) = written {
-                tracing::warn!(file = %index.display(), %error, "an index is not written");
+                tracing::warn!(file = %index.display(), %error, "writing the segment index failed, it will be rebuilt");
             }
         }
         Ok(())
@@ -192,13 +192,13 @@ impl Around<'_> {
         disk.sync_directory(self.path).map_err(io_error(self.path))
     }
 
-    /// What is in the new file is not sure any more.
+    /// Discards the new file, whose content is no longer reliable.
     pub(super) fn give_up(&self, piece: &mut Piece) {
         if let PieceState::Damaged(damaged) = &mut piece.state
             && let Some(build) = damaged.build.take()
         {
             damaged.next_run = 0;
-            // The failure before is the one that tells.
+            // Report the earlier failure.
             let _ = remove_if_there(&*self.shared.disk, &build.path);
         }
     }

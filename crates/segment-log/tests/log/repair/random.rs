@@ -1,4 +1,4 @@
-//! Random logs, and random harm done to them.
+//! Random logs and random damage.
 
 use super::*;
 
@@ -19,7 +19,7 @@ pub(super) fn random(seed: u64, chance: &mut Chance) -> Original {
         }
         let offset = log.ends().end_offset.get();
         let batch = match chance.below(4) {
-            // Of the same bytes, again and again.
+            // Identical bytes every time.
             0 => internal(offset, term, b""),
             1 => internal(offset, term, &chance.next().to_be_bytes()),
             _ => {
@@ -65,7 +65,7 @@ pub(super) fn random(seed: u64, chance: &mut Chance) -> Original {
     original
 }
 
-/// Does something bad to the medium. What it was, for the log of a failing test.
+/// Damages the disk, and returns a description for the test's failure message.
 pub(super) fn damage(original: &Original, chance: &mut Chance) -> String {
     let disk = original.disk.mount();
     let listed = disk.list(path()).unwrap();
@@ -96,7 +96,7 @@ pub(super) fn damage(original: &Original, chance: &mut Chance) -> String {
             overwrite(&original.disk, &file, at, &vec![0; length as usize]);
         }
         5 => {
-            // A write that was meant for another place.
+            // A misdirected write.
             let source = logs[chance.below(logs.len() as u64) as usize];
             let stored = durable::read_small_file(&*disk, &path().join(&source.name), 1 << 24);
             let Ok(Some(bytes)) = stored else {
