@@ -1,7 +1,6 @@
-//! Whole brokers: they form a cluster, register, place, move and drain, on the same simulated disks, clocks and network.
+//! Simulates whole brokers: cluster formation, registration, placement, moves and drains.
 //!
-//! What one group does under every fault the rest of the simulation is after. Here it is what lies above: the metadata
-//! and who follows it.
+//! The rest of the simulation tests one group under every fault. This part tests the metadata and its followers.
 
 mod clients;
 mod fleet;
@@ -33,19 +32,19 @@ use hearsay::Hearsay;
 use members::Simulated;
 use pipelined::{Library, Link};
 
-/// How soon after the healing every partition takes records.
+/// Time after faults end within which every partition must accept records.
 const PROGRESS_WITHIN: Duration = Duration::from_secs(10);
-/// How long clients go on after the healing.
+/// How long clients keep running after faults end.
 const AFTER_HEALING: Duration = Duration::from_secs(12);
 /// How long members of the consumer group live, about.
 const MEMBERS_LIVE: Duration = Duration::from_secs(15);
-/// How long until everything rests where it is to be.
+/// Timeout for the cluster to converge.
 const CONVERGE_WITHIN: Duration = Duration::from_secs(120);
 
-/// How many kinds of things befall the brokers, or are done there.
+/// The number of kinds of faults and operator actions.
 pub(crate) const DEEDS: usize = 16;
 
-/// From this seed on the only harm is that leaders change all the time, under many producers with poor links.
+/// From this seed on, the only fault is constant leadership transfer, under many producers with poor links.
 pub(crate) const HANDOVER_SEEDS: u64 = 1 << 32;
 
 /// The topic that clients use.
@@ -53,7 +52,7 @@ fn topic() -> TopicName {
     TopicName::new("t").unwrap()
 }
 
-/// Whether the run is to be one of these.
+/// Whether this run simulates whole brokers.
 pub(crate) fn are_wanted() -> bool {
     std::env::var("STRAND_SIM_BROKERS").is_ok()
 }
@@ -148,7 +147,7 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     let network = &fleet.world.network;
     network.mend();
     network.change_weather(|now| *now = Weather::fair());
-    // Whoever is paused or down is back within this time.
+    // Paused and stopped brokers are back within this time.
     sleep(Duration::from_secs(3)).await;
     network.mend();
     recorder.invoke(u32::MAX, Action::Heal);
@@ -175,7 +174,7 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     judge(seed, &fleet, &recorder)
 }
 
-/// Has the leaders of all partitions hand over, again and again.
+/// Repeatedly transfers the leadership of all partitions.
 async fn hand_around(fleet: &Fleet, partitions: u32, lasts: Duration) {
     let end = Instant::now() + lasts;
     while Instant::now() < end {
@@ -186,7 +185,7 @@ async fn hand_around(fleet: &Fleet, partitions: u32, lasts: Duration) {
     }
 }
 
-/// Reads a partition whole, from each of its replicas: they lead one after the other.
+/// Reads the whole partition from each replica, making each the leader in turn.
 async fn read_all_copies(fleet: &Fleet, client: &mut Client, partition: u32) {
     let index = PartitionIndex::new(partition);
     let described = fleet
@@ -212,7 +211,7 @@ async fn read_all_copies(fleet: &Fleet, client: &mut Client, partition: u32) {
     }
 }
 
-/// Creates the topic, as soon as somebody can.
+/// Creates the topic, retrying until it succeeds.
 async fn create(fleet: &Fleet, chance: &mut Chance, partitions: u32) {
     loop {
         sleep(Duration::from_millis(200)).await;
@@ -231,7 +230,7 @@ async fn create(fleet: &Fleet, chance: &mut Chance, partitions: u32) {
     }
 }
 
-/// Waits until everybody keeps up, nothing moves any more, and all know the same of the cluster.
+/// Waits until all replicas are in sync, no move is pending, and all brokers have the same metadata.
 async fn settle(fleet: &Fleet) {
     let settled = async {
         while !is_calm(fleet) || known(fleet).len() > 1 {
@@ -246,7 +245,7 @@ async fn settle(fleet: &Fleet) {
     }
 }
 
-/// What the brokers know of topics, each different view once.
+/// The brokers' distinct views of the topics.
 fn known(fleet: &Fleet) -> BTreeSet<String> {
     let known = fleet.up().into_iter().map(|found| {
         let topics = found.broker.describe_topics(None).topics;
@@ -260,7 +259,7 @@ fn known(fleet: &Fleet) -> BTreeSet<String> {
     known.collect()
 }
 
-/// What the operator was told of topics is so.
+/// Checks that topics exist as the operator's responses reported.
 fn compare_topics(fleet: &Fleet) {
     let told = fleet.lock().topics.clone();
     for found in fleet.up() {

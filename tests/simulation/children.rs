@@ -10,21 +10,21 @@ use crate::run::Outcome;
 
 /// A run that takes longer than this hangs.
 const RUN_WITHIN: Duration = Duration::from_secs(900);
-/// Before the outcome in what a child prints.
+/// Prefix of the outcome in a child's output.
 pub(crate) const MARK: &str = "OUTCOME ";
 
-/// What the children are told beside the seed.
+/// A child's parameters other than the seed.
 #[derive(Default)]
 pub(crate) struct Wanted {
     /// A bug to plant.
     pub(crate) bug: Option<String>,
-    /// The faults to choose from, in the place of the seed's.
+    /// Overrides the seed's set of faults.
     pub(crate) faults: Option<String>,
     /// Which faults are to meet which steps.
     pub(crate) aims: Option<String>,
-    /// A directed schedule, in the place of chance.
+    /// A directed schedule instead of random faults.
     pub(crate) schedule: Option<Schedule>,
-    /// Whole brokers, in the place of one group.
+    /// Simulates whole brokers instead of one group.
     pub(crate) brokers: bool,
 }
 
@@ -43,9 +43,7 @@ impl Wanted {
     }
 }
 
-/// Runs all seeds, as many at a time as there are cores, and hands on what came of each.
-///
-/// `done` says whether to go on.
+/// Runs the seeds, one per core at a time, and passes each outcome to `done`, which returns whether to continue.
 pub(crate) fn run_all(
     seeds: impl IntoIterator<Item = u64>,
     wanted: &Wanted,

@@ -13,7 +13,7 @@ use crate::ledger::Replica;
 use crate::node::{Boot, Damage, Failed, Node, World};
 use crate::trace::note;
 
-/// All nodes, and what the metadata says of the group. Clones are the same one.
+/// All nodes and the group's metadata. Clones share state.
 #[derive(Clone)]
 pub(crate) struct Cluster(Arc<Mutex<State>>);
 
@@ -21,7 +21,7 @@ pub(crate) struct State {
     pub(crate) world: World,
     pub(crate) nodes: Vec<Node>,
     pub(crate) plan: Assignment,
-    /// What was done to replicas' files and is not repaired yet.
+    /// Unrepaired damage, by replica.
     pub(crate) damaged: BTreeMap<ReplicaId, Vec<Harm>>,
     /// Replicas that could not read something.
     pub(crate) unreadable: BTreeSet<ReplicaId>,
@@ -29,11 +29,10 @@ pub(crate) struct State {
     pub(crate) shown: BTreeMap<u64, u64>,
     /// Replicas whose power was cut, and that may have forgotten what they acknowledged.
     pub(crate) forgetful: BTreeSet<ReplicaId>,
-    /// By idempotent producers that go on: an offset that their last batch is not below.
+    /// For each active idempotent producer, a lower bound on the offset of its last batch.
     pub(crate) producing: BTreeMap<u64, u64>,
     /// Trims that forgot silent producers.
     pub(crate) forgetful_trims: u64,
-    /// What nobody asked for.
     pub(crate) violations: Vec<String>,
     /// Every replica that holds the group, for repairs and readmissions under way.
     holders: Arc<Mutex<BTreeSet<ReplicaId>>>,
@@ -50,7 +49,7 @@ pub(crate) struct Assignment {
     pub(crate) wanted: Members,
     /// Members before, until the move is done.
     pub(crate) leaving: BTreeSet<ReplicaId>,
-    /// One of those has lost its disk, and what it held is on fewer disks until the move is done.
+    /// A leaving member lost its disk, so its data has fewer copies until the move completes.
     pub(crate) has_lost_a_disk: bool,
 }
 
@@ -160,7 +159,7 @@ impl State {
         self.nodes[at].start(start);
     }
 
-    /// What a supervisor and the metadata's followers do: restarts what has stopped, opens, removes and repairs groups.
+    /// Acts as supervisor and metadata follower: restarts stopped nodes and opens, removes and repairs groups.
     pub(crate) fn look_after(&mut self) {
         *self.holders.lock().unwrap() = self.plan.holders();
         for at in 0..self.nodes.len() {
@@ -237,7 +236,7 @@ impl State {
         self.start(at);
     }
 
-    /// Whether something was done to what a replica has stored.
+    /// Whether the replica's storage was damaged or made unreadable.
     pub(crate) fn may_be_bad(&self, replica: ReplicaId) -> bool {
         self.damaged.contains_key(&replica) || self.unreadable.contains(&replica)
     }
@@ -256,7 +255,7 @@ impl State {
         self.nodes[at].repair(start, others, suspects);
     }
 
-    /// Who else holds the group, whenever that is asked.
+    /// A callback that returns the group's other current replicas.
     fn others_than(&self, replica: ReplicaId) -> OtherReplicas {
         let holders = self.holders.clone();
         Arc::new(move || {
@@ -273,7 +272,7 @@ impl State {
         self.nodes[at].kill(power_cut);
     }
 
-    /// Whether the power of a node may be cut: what is not synced is safe as long as most of the replicas remember it.
+    /// Whether a node may lose power: unsynced data is safe only while a majority of replicas retains it.
     pub(crate) fn may_lose_power(&mut self, at: usize) -> bool {
         if !self.world.is_page_cache() {
             return true;
@@ -294,7 +293,7 @@ impl State {
         self.forgetful.is_empty()
     }
 
-    /// Looks through the sealed segments of all that are damaged, as each broker's scrub does now and then.
+    /// Verifies the sealed segments of damaged replicas, as a broker's scrub does.
     pub(crate) fn scrub(&mut self) {
         for at in 0..self.nodes.len() {
             let node = &self.nodes[at];
@@ -305,7 +304,7 @@ impl State {
             if node.is_paused() || !self.damaged.contains_key(&node.replica) {
                 continue;
             }
-            // A disk that refuses is looked through later.
+            // If the read fails, a later scrub retries.
             let found = group.log().verify(LogIndex::ZERO..LogIndex::new(u64::MAX));
             let files: Vec<_> = found
                 .into_iter()
@@ -333,7 +332,7 @@ impl State {
         let replica = self.nodes[at].replica;
         match failed {
             Failed::Passing(_) => self.restart(at),
-            // What lies beside the segments may be beyond repair; they never are.
+            // Files other than segments may be beyond repair; segments never are.
             Failed::Final(_)
                 if self.is_harmed_beside(replica) && !self.ledger_may_lose(replica) => {}
             Failed::Final(reason) if self.is_harmed_beside(replica) => {
@@ -358,7 +357,7 @@ impl State {
         self.nodes[at].down_because = Some(reason);
     }
 
-    /// Whoever serves knows all that was committed before its term.
+    /// Checks that a serving leader's high watermark covers everything committed in earlier terms.
     pub(crate) fn watermarks_only_grow(&mut self, up: &[Found]) {
         for found in up {
             let (term, watermark) = (found.status.term.get(), found.status.high_watermark.get());
@@ -377,12 +376,12 @@ impl State {
         }
     }
 
-    /// Where the log ends at the least, as far as anybody was shown.
+    /// The highest high watermark seen, a lower bound on the log end.
     pub(crate) fn known_end(&self) -> u64 {
         self.shown.values().copied().max().unwrap_or(0)
     }
 
-    /// What is acknowledged is on the disks of most of the voters, unless they are being changed.
+    /// Checks that acknowledged records are durable on a majority of voters, except during a move.
     pub(crate) fn acknowledged(&mut self, voters: &BTreeSet<ReplicaId>, end: u64) {
         if self.plan.is_moving() || voters.is_empty() || self.world.is_page_cache() {
             return;
@@ -417,7 +416,7 @@ impl State {
             && self.plan.wanted.voters.len() > 2
     }
 
-    /// An empty disk in the place of one: a new replica, which takes the other's place in the group.
+    /// Replaces a disk with an empty one, whose new replica replaces the old one in the group.
     pub(crate) fn replace_disk(&mut self, at: usize) {
         let old = self.nodes[at].replica;
         let new = ReplicaId::new(self.next_replica);

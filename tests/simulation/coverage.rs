@@ -10,7 +10,6 @@ use crate::cluster::State;
 use crate::ledger_truth::LedgerTruth;
 use crate::node::{Boot, Node};
 
-/// What is done to the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Fault {
     Kill,
@@ -24,11 +23,11 @@ pub(crate) enum Fault {
     Reset,
     /// Messages take long.
     Delay,
-    /// Urgent requests overtake others: more order than that the seam does not promise.
+    /// Urgent requests overtake others, as the transport's contract allows.
     Reordering,
     /// Requests of Raft arrive twice.
     Duplication,
-    /// What is copied from one replica to another arrives with a bit turned, or cut.
+    /// Replicated data arrives truncated or with a flipped bit.
     Corruption,
     Pause,
     ClockJump,
@@ -36,7 +35,7 @@ pub(crate) enum Fault {
     FailingReads,
     FullDisk,
     SlowDisk,
-    /// A bit turns.
+    /// A stored bit flips.
     Damage,
     MisdirectedWrite,
     ReplacedDisk,
@@ -74,12 +73,12 @@ impl Fault {
     ];
 }
 
-/// What the cluster was about when it happened.
+/// What the cluster was doing when a fault hit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Step {
     /// Entries wait for their quorum.
     AppendPending,
-    /// Nobody serves.
+    /// No leader serves.
     Election,
     /// A snapshot is on its way.
     SnapshotInstall,
@@ -90,13 +89,13 @@ pub(crate) enum Step {
     Recovery,
     /// A replica's log is being repaired.
     Repair,
-    /// A replica has just taken entries back.
+    /// A replica has just truncated its log.
     Truncation,
-    /// A replica that may have forgotten what it acknowledged is given it back.
+    /// A replica recovers acknowledged entries that it may have lost.
     Readmission,
     /// Proposals to the state group wait for their answer.
     Proposal,
-    /// Nobody serves the state group.
+    /// No leader serves the state group.
     StateElection,
     /// A follower hibernates.
     Hibernation,
@@ -123,11 +122,11 @@ impl Step {
 /// How often each fault met each step.
 pub(crate) type Counts = BTreeMap<(Fault, Step), u64>;
 
-/// What the operator is about.
+/// The operator's running actions.
 #[derive(Clone, Default)]
 pub(crate) struct Activity(Arc<Mutex<BTreeMap<Step, u64>>>, Arc<Mutex<LedgerTruth>>);
 
-/// An action that goes on.
+/// Marks an action as running until dropped.
 pub(crate) struct GoingOn(Activity, Step);
 
 impl Activity {
@@ -148,13 +147,13 @@ impl Activity {
             .is_some_and(|count| *count > 0)
     }
 
-    /// What goes on now.
+    /// The steps in progress.
     pub(crate) fn steps(&self, state: &State) -> Vec<Step> {
         let now = |step: &Step| self.is_met(*step, state);
         Step::ALL.into_iter().filter(now).collect()
     }
 
-    /// Where a step goes on now that is one node's own.
+    /// The node on which a node-local step is in progress.
     pub(crate) fn node_of(step: Step, state: &State) -> Option<usize> {
         let mut nodes = state.nodes.iter();
         match step {
@@ -166,7 +165,7 @@ impl Activity {
         }
     }
 
-    /// Whether this goes on now.
+    /// Whether `step` is in progress.
     pub(crate) fn is_met(&self, step: Step, state: &State) -> bool {
         let serving = || state.up().filter(|found| found.status.serves);
         match step {

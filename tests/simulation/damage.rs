@@ -1,8 +1,8 @@
-//! Damage of the medium: bits that turn, and writes that land where they were not meant to.
+//! Media damage: bit flips and misdirected writes.
 //!
-//! Every committed entry must stay whole on somebody's disk, for nobody can bring back what is damaged everywhere. So
-//! a second replica is damaged only in segments whose entries are whole wherever else they are, and any replica
-//! only below an end that was noted long ago: above the noted end, in whichever segment, damage cannot be told from a torn write.
+//! Every committed entry must stay intact on some disk, or repair is impossible. So a second replica is damaged only in
+//! segments whose entries are intact everywhere else. Any replica is damaged only below a durable end journaled long
+//! ago: above it, in any segment, damage is indistinguishable from a torn write.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -12,9 +12,9 @@ use strandline_tests::chance::Chance;
 
 use crate::node::group_path;
 
-/// What a disk writes as a whole.
+/// The unit of atomic disk writes.
 const SECTOR_BYTES: u64 = 512;
-/// The batch's length field counts from behind itself.
+/// The batch's length field counts the bytes after it.
 const BEFORE_LENGTH: usize = 8;
 const BEFORE_BODY: usize = 12;
 
@@ -23,21 +23,21 @@ const BEFORE_BODY: usize = 12;
 pub(crate) struct Harm {
     pub(crate) path: PathBuf,
     pub(crate) position: u64,
-    /// What lies there now.
+    /// The damaged bytes.
     bad: Vec<u8>,
     /// The entries that it may hide; `None` for a file beside the segments.
     pub(crate) entries: Option<Range<u64>>,
 }
 
 impl Harm {
-    /// Whether other bytes lie there now, or the file is gone.
+    /// Whether the bytes were overwritten or the file was deleted.
     pub(crate) fn is_healed(&self, disk: &SimulatedDisk) -> bool {
         let range = self.position as usize..self.position as usize + self.bad.len();
         let bytes = disk.bytes(&self.path).unwrap_or_default();
         bytes.get(range) != Some(&self.bad[..])
     }
 
-    /// Whether some of its bytes are others' too. What comes upon damage may be what lay there before.
+    /// Whether the byte ranges overlap. Damaging a byte twice could restore it.
     fn covers(&self, other: &Self) -> bool {
         let range = |harm: &Self| harm.position..harm.position + harm.bad.len() as u64;
         let (one, another) = (range(self), range(other));
@@ -53,7 +53,7 @@ impl Harm {
     }
 }
 
-/// A place where a replica may be damaged.
+/// A file range that may be damaged.
 struct Place {
     path: PathBuf,
     /// Bytes of which damage is always noticed.
@@ -61,8 +61,8 @@ struct Place {
     entries: Option<Range<u64>>,
 }
 
-/// Looks for a place in the group's files; entries below `settled` were durable long ago. Unless the disk is sure
-/// to note ends, only whole segments of them count.
+/// Lists damageable ranges in the group's files. Entries below `settled` have long been durable. Unless durable ends
+/// are certain to be journaled, only whole segments of such entries qualify.
 fn places(disk: &SimulatedDisk, (settled, notes): (u64, bool)) -> Vec<Place> {
     let Ok(files) = disk.list(&group_path()) else {
         return Vec::new();
@@ -166,7 +166,7 @@ pub(crate) fn harm(
     done.ok().map(|()| harm)
 }
 
-/// Some sectors of one of the group's segments, for a place where others lie.
+/// Picks sectors from one of the group's segments, and a position to overwrite with them.
 fn misdirected_write(
     disk: &SimulatedDisk,
     place: &Place,

@@ -1,5 +1,4 @@
-//! Schedules that are too rare for chance: the same parts, set up on purpose. Only when exactly things happen follows
-//! from the seed.
+//! Scripted schedules that random faults rarely produce. The seed determines only their timing.
 
 use std::time::Duration;
 
@@ -25,17 +24,17 @@ mod losses;
 /// A schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Schedule {
-    /// An election while followers have not synced what they were sent, and lose.
+    /// An election while followers hold unsynced entries, which they then lose.
     VoteBeforeSync,
     /// A power cut after a sync has failed, with entries committed elsewhere.
     CommittedBeyondTheDisk,
-    /// A crash right after durable entries were taken back.
+    /// A crash right after durable entries were truncated.
     CrashAfterTruncation,
-    /// A leader that is heard by all, and hears nobody.
+    /// A leader that can send but not receive.
     DeafLeader,
     /// A power cut of all after a sync has failed everywhere.
     FailedSyncs,
-    /// Damage while nobody has copies who is there.
+    /// Damage while the only replica with copies is down.
     DamageWithoutCopies,
 }
 
@@ -50,14 +49,14 @@ impl Schedule {
     ];
 }
 
-/// Between two looks at a condition.
+/// Poll interval.
 const LOOK: Duration = Duration::from_millis(1);
 const PATIENCE: Duration = Duration::from_secs(20);
-/// So slow is a disk that is to be slow.
+/// The latency of a slow disk.
 const SLOW: std::ops::Range<Duration> = Duration::from_secs(4)..Duration::from_secs(5);
-/// How long clients go on once nothing disturbs any more.
+/// How long clients keep running after faults end.
 const AFTERWARDS: Duration = Duration::from_secs(2);
-/// Where most replicas hear each other, somebody takes records after so many election timeouts at the latest.
+/// Election timeouts within which a connected majority must accept records.
 const TIMEOUTS_MAX: u32 = 5;
 
 struct Stage {
@@ -191,8 +190,9 @@ impl Stage {
         }
     }
 
-    /// Both followers have an entry and sync it slowly. Then one stands for election, and the leader hears of it late. As
-    /// soon as that takes the entry for committed, which it may do only once another one has synced it, both lose power.
+    /// Both followers receive an entry and sync it slowly. One then starts an election, which the leader learns of
+    /// late. Both lose power as soon as the leader considers the entry committed, which requires that a follower has
+    /// synced it.
     async fn vote_before_sync(&mut self) -> Option<()> {
         let leader = self.leader(None).await?;
         self.send(&leader);
@@ -209,7 +209,7 @@ impl Stage {
                 .duration(Duration::ZERO, Duration::from_millis(20)),
         )
         .await;
-        // The disks wait with what they were given; what comes from now on is quick.
+        // Pending I/O stays slow; later I/O is fast.
         self.slow(&[&one, &other], false);
         for to in [&one, &other] {
             self.network.cut(leader.replica, to.replica);
@@ -218,7 +218,7 @@ impl Stage {
         let watermark = || leader.group.status().high_watermark;
         let shown = watermark();
         let commits = self.when(|_| (watermark() > shown).then_some(()));
-        // Not at all where the followers are quicker to elect another one.
+        // Times out if the followers elect a new leader first.
         let _ = timeout(Duration::from_secs(6), commits).await;
         for follower in [&one, &other] {
             let (at, _) = self.disk(follower.replica);
@@ -232,14 +232,14 @@ impl Stage {
         Some(())
     }
 
-    /// A follower knows that entries are committed which it has not synced, notes it, and loses them.
+    /// A follower journals a commit index that covers entries it has not synced, then loses them.
     async fn committed_beyond_the_disk(&mut self) -> Option<()> {
         let leader = self.leader(None).await?;
         let [one, _] = self.others(leader.replica);
         let (at, disk) = self.disk(one.replica);
         self.send(&leader);
         sleep(Duration::from_millis(300)).await;
-        // The flusher begins a round that takes long; what comes from now on is quick.
+        // The flusher starts a slow flush; later I/O is fast.
         self.slow(&[&one], true);
         let before = one.group.log().ends().end_index;
         self.send(&leader);
@@ -247,7 +247,7 @@ impl Stage {
         self.when(|_| has(&one).then_some(())).await?;
         sleep(Duration::from_millis(2)).await;
         self.slow(&[&one], false);
-        // Before a state is stored, the log is synced: that fails, and how far the group has committed is noted.
+        // The log is synced before a state is stored. That sync fails, and the commit index is journaled.
         disk.fail_next_sync(".log");
         let bases = || one.group.log().segment_bases().len();
         let rolled = bases();
@@ -266,7 +266,7 @@ impl Stage {
         Some(())
     }
 
-    /// A leader that was cut off comes back, takes back what nobody else has, and crashes.
+    /// A partitioned leader rejoins, truncates its unreplicated entries, and crashes.
     async fn crash_after_truncation(&mut self) -> Option<()> {
         let old = self.leader(None).await?;
         self.send(&old);
@@ -299,8 +299,8 @@ impl Stage {
         Some(())
     }
 
-    /// Nothing reaches a leader, and all that it says reaches the others: they must not wait for it. Whoever leads then
-    /// takes records, and knows what the deaf one had acknowledged.
+    /// A leader can send but not receive. The others must elect a new leader, which accepts records and has everything
+    /// the old one acknowledged.
     async fn deaf_leader(&mut self) -> Option<()> {
         let deaf = self.leader(None).await?;
         self.send(&deaf);
@@ -321,7 +321,7 @@ impl Stage {
             let what = format!("a deaf leader holds the others up for {took:?}");
             self.cluster.violation(what);
         }
-        // As long as it hears nobody, it disturbs nobody.
+        // The old leader must not trigger further elections.
         sleep(timeout * TIMEOUTS_MAX).await;
         let still = new.group.status();
         if still.term != new.status.term || !still.serves {

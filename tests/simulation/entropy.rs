@@ -18,10 +18,10 @@ pub(crate) fn simulate() {
     SIMULATED.store(true, Ordering::SeqCst);
 }
 
-/// Takes the place of the C library's function of this name, in this test alone.
+/// Replaces libc's `getrandom` in this test binary.
 ///
 /// # Safety
-/// `buffer` has room for `length` bytes.
+/// `buffer` must be valid for writes of `length` bytes.
 #[unsafe(no_mangle)]
 pub(crate) unsafe extern "C" fn getrandom(
     buffer: *mut c_void,
@@ -29,7 +29,7 @@ pub(crate) unsafe extern "C" fn getrandom(
     flags: c_uint,
 ) -> isize {
     if !SIMULATED.load(Ordering::SeqCst) {
-        // SAFETY: the caller's promise is handed on.
+        // SAFETY: the caller guarantees that `buffer` holds `length` bytes.
         return unsafe { libc::syscall(libc::SYS_getrandom, buffer, length, flags) as isize };
     }
     for at in 0..length {

@@ -1,4 +1,4 @@
-//! Does harm, by a seeded schedule, and takes note of what it hit.
+//! Injects faults on a seeded schedule and records the steps they hit.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -19,10 +19,9 @@ use crate::trace::{Trace, note};
 pub(crate) mod aim;
 mod disk;
 
-/// As long an ambush waits for its step.
+/// How long a deferred fault waits for its step.
 const AMBUSH_WITHIN: Duration = Duration::from_secs(3);
 
-/// The one who does harm.
 #[derive(Clone)]
 pub(crate) struct Injector {
     pub(crate) cluster: Cluster,
@@ -30,23 +29,22 @@ pub(crate) struct Injector {
     pub(crate) trace: Trace,
     pub(crate) activity: Activity,
     pub(crate) chance: Chance,
-    /// What this run may do.
+    /// The faults enabled in this run.
     pub(crate) faults: Vec<Fault>,
-    /// What this run is after: these faults during these steps.
+    /// The fault and step pairs that this run targets.
     pub(crate) aims: Vec<(Fault, Step)>,
-    /// The longest pause between two deeds.
+    /// The longest pause between two faults.
     pub(crate) pause_max: Duration,
     pub(crate) counts: Arc<Mutex<Counts>>,
     /// The node at which a step was waited for.
     pub(crate) focus: Option<usize>,
-    /// Whether an ambush waits.
+    /// Whether a deferred fault is waiting.
     pub(crate) lies_in_wait: Arc<AtomicBool>,
-    /// From now on what was begun does no more harm.
+    /// Once set, pending faults are not injected.
     pub(crate) calm: Arc<AtomicBool>,
 }
 
 impl Injector {
-    /// Until it is told to stop.
     pub(crate) async fn run(mut self, stop: watch::Receiver<bool>) {
         while !*stop.borrow() {
             let pause = self
@@ -84,7 +82,7 @@ impl Injector {
         }
     }
 
-    /// Harm that waits for a rare step, while other harm is done; one at a time.
+    /// Defers a fault until a rare step occurs, while other faults continue. At most one is deferred at a time.
     fn ambush(&mut self, fault: Fault) {
         let rare = [
             Step::SnapshotInstall,
@@ -114,7 +112,7 @@ impl Injector {
         });
     }
 
-    /// Cuts a leader off for so long that another one leads: what it has written meanwhile it takes back.
+    /// Isolates the leader until another is elected, so that it must truncate what it wrote meanwhile.
     async fn leave_entries_behind(&self) {
         let (leader, replicas) = {
             let state = self.cluster.lock();
@@ -132,7 +130,7 @@ impl Injector {
         self.network.mend();
     }
 
-    /// Waits for a step. Whether it has come.
+    /// Waits for a step; returns whether it occurred.
     async fn wait_for(&mut self, step: Step, within: Duration) -> bool {
         let look = Duration::from_millis(2);
         for _ in 0..within.as_millis() / look.as_millis() {
@@ -196,8 +194,8 @@ impl Injector {
             Fault::Reassignment => match other_members(&self.cluster, &mut self.chance) {
                 Some(members) => {
                     let mut state = self.cluster.lock();
-                    // Of two voters, neither can be given anything back without the other: an operator would have to
-                    // accept the loss.
+                    // With two voters, neither can be readmitted without the other: an operator would have to accept
+                    // the loss.
                     let may = members.voters.len() > 2 || state.all_remember();
                     if may {
                         state.reassign(members);
@@ -217,7 +215,7 @@ impl Injector {
         }
     }
 
-    /// Any node, and more often the one that leads, or the one that is about something.
+    /// A random node, biased towards the leader and the node in `focus`.
     fn any_node(&mut self) -> usize {
         if let Some(focus) = self.focus.filter(|_| self.chance.below(4) > 0) {
             return focus;
@@ -257,7 +255,7 @@ impl Injector {
         });
     }
 
-    /// The power goes during one of the next writes.
+    /// Cuts the power during one of the next writes.
     fn crash_while_writing(&mut self) -> bool {
         let at = self.any_node();
         let writes = 1 + self.chance.below(30);
@@ -311,7 +309,7 @@ impl Injector {
             _ => split >> (replica.get() % 64) & 1 == 0,
         };
         if fault == Fault::OneWayPartition && self.chance.below(2) == 0 {
-            // Any ways at all: A may reach C only through B, and hear of it only from D.
+            // Cut arbitrary links: A may reach C only through B, and hear from it only through D.
             for from in &replicas {
                 for to in &replicas {
                     if from != to && self.chance.below(4) == 0 {
@@ -371,7 +369,7 @@ impl Injector {
         tokio::spawn(async move {
             sleep(pause).await;
             process.resume();
-            // Whichever process runs by now, it does not stand still.
+            // The node may have restarted; its current process is not paused either way.
             if let Some(running) = cluster.lock().nodes[at].running.as_mut() {
                 running.paused = false;
             }

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 const ID: u16 = 1;
 const NAME: &str = "ledger";
 
-/// How soon it is opened again where that may pass.
+/// Retry delay after a transient open failure.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// The entries in the order in which they were applied.
@@ -22,7 +22,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 pub(crate) struct Ledger(pub(crate) Vec<u64>);
 
 impl StateMachine for Ledger {
-    /// Adds the entry that the first eight bytes number, and answers at which place it stands.
+    /// Appends the number in the first eight bytes and returns its position.
     fn apply(&mut self, command: &[u8]) -> Result<Bytes, String> {
         let number = command.first_chunk().map_or(0, |n| u64::from_be_bytes(*n));
         self.0.push(number);
@@ -54,7 +54,7 @@ pub(crate) enum Replica {
     Refused(String),
 }
 
-/// Who founds the ledger, and who holds it.
+/// The ledger's founding and current replicas.
 #[derive(Clone)]
 pub(crate) struct Holders {
     founders: Arc<[ReplicaId]>,
@@ -71,7 +71,6 @@ impl Holders {
         }
     }
 
-    /// A new disk takes the place of one.
     pub(crate) fn replace(&self, old: ReplicaId, new: ReplicaId) {
         let mut now = self.now.lock().unwrap();
         now.iter_mut().filter(|r| **r == old).for_each(|r| *r = new);

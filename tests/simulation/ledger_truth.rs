@@ -1,5 +1,5 @@
-//! Who writes to the ledger, who moves its replicas, and what must hold of it: what was acknowledged stands where that
-//! was said, once, on every replica, and in the order in which one thing happened after the other.
+//! The ledger's writer, membership changes and invariants: each acknowledged entry is at its reported position, exactly
+//! once, on every replica, in real-time order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -22,12 +22,12 @@ const STEP_WITHIN: Duration = Duration::from_secs(3);
 /// So large that a few make a segment, and a snapshot.
 const COMMAND_BYTES_MAX: u64 = 120_000;
 
-/// What has been seen of the ledger.
+/// The observed state of the ledger.
 #[derive(Default)]
 pub(crate) struct LedgerTruth {
     /// The longest ledger that any replica had.
     entries: Vec<u64>,
-    /// What was acknowledged, by its place.
+    /// Acknowledged entries by position.
     acknowledged: BTreeMap<u64, u64>,
     refused: BTreeSet<u64>,
     /// Proposals under way.
@@ -58,13 +58,12 @@ impl State {
         })
     }
 
-    /// Who serves the ledger.
     pub(crate) fn ledger_leader(&self) -> Option<ReplicaId> {
         let mut leaders = self.ledgers().filter(|found| found.status.serves);
         leaders.next().map(|found| found.replica)
     }
 
-    /// Whether a node's disk may be lost: everybody else has what was acknowledged.
+    /// Whether this replica's disk may be lost: all others have every acknowledged entry.
     pub(crate) fn ledger_may_lose(&self, replica: ReplicaId) -> bool {
         let Some(holders) = &self.world.ledger else {
             return true;
@@ -113,7 +112,7 @@ impl LedgerTruth {
         (self.next, self.acknowledged.keys().next_back().copied())
     }
 
-    /// `after`: the last place that was acknowledged before it was proposed.
+    /// `after` is the last position acknowledged before this proposal.
     fn end(&mut self, number: u64, after: Option<u64>, place: Option<u64>) -> Option<String> {
         self.open -= 1;
         let place = place?;
@@ -125,7 +124,7 @@ impl LedgerTruth {
         before.map(|other| format!("entries {other} and {number} both stand at place {place}"))
     }
 
-    /// What is wrong at the end, when every replica has been compared.
+    /// Returns the violations, once every replica has been compared.
     fn judge(&self) -> Vec<String> {
         let mut wrong = Vec::new();
         for (place, number) in &self.acknowledged {
@@ -206,7 +205,7 @@ async fn write_once(
     place.is_some()
 }
 
-/// Brings the ledger's members to what is wanted, as long as the run lasts.
+/// Reconfigures the ledger towards its target members until aborted.
 pub(crate) async fn move_ledger(cluster: Cluster, mut chance: Chance, trace: Trace) {
     loop {
         sleep(chance.duration(Duration::from_millis(50), Duration::from_millis(400))).await;
@@ -231,7 +230,7 @@ pub(crate) async fn move_ledger(cluster: Cluster, mut chance: Chance, trace: Tra
     }
 }
 
-/// Waits, when nothing disturbs any more, until all replicas are the same and the ledger takes entries; then judges.
+/// After faults end, waits until the ledger accepts entries and all replicas converge, then checks it.
 pub(crate) async fn settle_ledger(
     cluster: &Cluster,
     truth: &Arc<Mutex<LedgerTruth>>,

@@ -38,8 +38,7 @@ use std::collections::BTreeMap;
 use directed::Schedule;
 use tally::Tally;
 
-/// How many seeds the normal tests run, about a quarter of a second of a core each, before those that are after what these
-/// have not met.
+/// Default number of seeds, about 0.25 s of CPU each. Targeted runs then cover the remaining pairs.
 const SEEDS: u64 = 200;
 fn number(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
@@ -72,7 +71,7 @@ fn one_seed_in_this_process() {
     );
 }
 
-/// A run that goes wild must not take the machine with it.
+/// Keeps a runaway simulation from exhausting the machine's memory.
 fn limit_memory() {
     let limit = rustix::process::Rlimit {
         current: Some(4 << 30),
@@ -153,7 +152,7 @@ fn no_seed_breaks_a_promise_and_every_fault_meets_every_step() {
     let first = number("STRAND_SIM_FIRST").unwrap_or(1);
     let mut tally = Tally::begin();
     tally.run(first..first + count, &children::Wanted::default());
-    // Fewer are for a quick look.
+    // Shorter runs skip the coverage checks.
     let is_whole = count >= SEEDS;
     if is_whole {
         tally.run_until_all_is_met(first + count);

@@ -31,7 +31,7 @@ pub(crate) use weather::Weather;
 /// Most bytes that wait for one replica.
 const QUEUE_BYTES_MAX: usize = 256 << 10;
 
-/// The whole network. Clones are the same one.
+/// The simulated network. Clones share state.
 #[derive(Clone)]
 pub(crate) struct Network(Arc<Shared>);
 
@@ -103,7 +103,7 @@ impl Network {
         let (arrived, mut arriving) = mpsc::unbounded_channel::<Arrived>();
         let inboxes = Inboxes::default();
         let open = inboxes.clone();
-        // As the process: nothing arrives while it stands still.
+        // Runs in the process, so nothing arrives while it is paused.
         process.spawn(async move {
             while let Some(Arrived {
                 from,
@@ -135,7 +135,7 @@ impl Network {
         })
     }
 
-    /// The replica's process is gone, and all connections with it.
+    /// Disconnects a replica whose process has died.
     pub(crate) fn leave(&self, replica: ReplicaId) {
         let mut state = self.0.state.lock().unwrap();
         if let Some(host) = state.hosts.remove(&replica) {
@@ -163,7 +163,7 @@ impl Network {
         self.0.state.lock().unwrap().cut.insert((from, to));
     }
 
-    /// All ways are open again. What waits arrives, or is lost with its connection.
+    /// Restores all links. Queued messages arrive, or are lost with their connection.
     pub(crate) fn mend(&self) {
         let mut state = self.0.state.lock().unwrap();
         let cut = std::mem::take(&mut state.cut);
@@ -197,7 +197,7 @@ impl Network {
         self.0.state.lock().unwrap().delivered.clone()
     }
 
-    /// How many messages of each kind have arrived harmed.
+    /// Corrupted messages, by kind.
     pub(crate) fn harmed(&self) -> BTreeMap<RequestKind, u64> {
         self.0.state.lock().unwrap().harmed.clone()
     }
@@ -216,7 +216,7 @@ impl Network {
         state.connections.get(&(from, to)).copied().unwrap_or(0)
     }
 
-    /// Harms what is copied, now and then.
+    /// Occasionally corrupts replicated entries.
     fn corrupt(&self, kind: RequestKind, entries: &mut [Bytes]) {
         let mut state = self.0.state.lock().unwrap();
         let State {
@@ -230,7 +230,7 @@ impl Network {
         note!(self.0.trace, "net harms {kind:?}: {harm}");
     }
 
-    /// The request has arrived: hands it to its host's process. The slot's answer goes the way back.
+    /// Delivers a request to its host's process and routes the reply back.
     fn arrive(&self, from: ReplicaId, to: ReplicaId, sent: Sent) {
         let Sent {
             request,
@@ -255,7 +255,7 @@ impl Network {
         let (network, alive) = (self.clone(), host.alive.clone());
         let (group, kind) = (request.group, request.kind);
         let reply = ReplySlot::new(move |answered| {
-            // A dead process answers nothing, also not by dropping what it held.
+            // A dead process sends no reply, not even for a dropped slot.
             if !alive.load(Ordering::Acquire) {
                 return;
             }
@@ -280,7 +280,7 @@ impl Network {
             request,
             reply,
         };
-        // Where it is gone, the slot is dropped, and says nothing.
+        // If the process is dead, the slot is dropped without a reply.
         let _ = host.arrived.send(arrived);
     }
 
@@ -433,7 +433,7 @@ impl Peers for Endpoint {
     }
 }
 
-/// Counts a request as on its way until its reply is there or forgotten.
+/// Counts a request as in flight until its reply arrives or is abandoned.
 struct OnItsWay(Network, RequestKind);
 
 impl Drop for OnItsWay {
@@ -443,7 +443,7 @@ impl Drop for OnItsWay {
     }
 }
 
-/// What Raft takes twice without harm.
+/// Whether Raft tolerates duplicates of this request.
 fn is_raft(kind: RequestKind) -> bool {
     matches!(
         kind,

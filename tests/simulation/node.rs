@@ -29,10 +29,10 @@ use open::{Opener, failed};
 /// When the simulated world begins.
 const BEGINNING: Timestamp = Timestamp::from_millis(1_700_000_000_000);
 
-/// An end that was durable so long ago is noted durably too, unless the disk refuses.
+/// A durable end this old has also been journaled, unless the disk fails.
 const SETTLED_AFTER: Duration = Duration::from_secs(2);
 
-/// As long a truncation is news: then the noted end has followed.
+/// How long a truncation counts as recent. By then the journaled end has followed.
 const CUT_LATELY: Duration = Duration::from_millis(150);
 
 /// The group's topic.
@@ -77,7 +77,7 @@ impl Clock for NodeClock {
     }
 }
 
-/// What all nodes have in common.
+/// The environment shared by all nodes.
 #[derive(Clone)]
 pub(crate) struct World {
     pub(crate) trace: Trace,
@@ -108,15 +108,15 @@ pub(crate) struct Node {
     pub(crate) down_because: Option<String>,
     /// Grows each time the group is opened or removed.
     pub(crate) incarnation: u64,
-    /// Behind the last record that was seen to be synced here.
+    /// End offset of the records seen synced here (exclusive).
     pub(crate) durable: u64,
-    /// Behind what was seen to be both committed and synced here: nothing but a removal may take it away.
+    /// End offset of the records seen both committed and synced here. Only removing the replica may drop them.
     held: Arc<AtomicU64>,
-    /// What was found to be taken away all the same.
+    /// Violations of `held`.
     pub(crate) forgotten: Arc<Mutex<Vec<String>>>,
     /// When how many entries were durable, in this incarnation.
     settling: VecDeque<(Instant, u64)>,
-    /// The last entry of the log at the last look, in this incarnation.
+    /// The log's last entry at the previous check, in this incarnation.
     last: Option<LogId>,
     /// When the log was seen to be cut.
     cut: Option<Instant>,
@@ -132,7 +132,7 @@ pub(crate) struct Running {
     ledger: Arc<Mutex<Replica>>,
 }
 
-/// How far a process has come.
+/// A process's startup state.
 #[derive(Clone)]
 pub(crate) enum Boot {
     /// The directory and the group are being opened.
@@ -153,7 +153,6 @@ pub(crate) enum Boot {
     Failed(Failed),
 }
 
-/// What was said of it.
 #[derive(Clone, Debug)]
 pub(crate) struct Damage {
     pub(crate) suspects: Vec<PathBuf>,
@@ -165,7 +164,7 @@ pub(crate) struct Damage {
 /// Why a group or its directory could not be opened.
 #[derive(Clone, Debug)]
 pub(crate) enum Failed {
-    /// It may pass.
+    /// A transient failure.
     Passing(#[allow(dead_code, reason = "printed")] String),
     /// Anything else.
     Final(String),
@@ -308,12 +307,12 @@ impl Node {
         self.running.as_ref().is_some_and(|running| running.paused)
     }
 
-    /// Takes note of how far the log goes.
+    /// Samples the log's ends.
     pub(crate) fn look(&mut self) {
         let Some(group) = self.group() else { return };
         let ends = group.log().ends();
         self.durable = ends.durable_offset.get();
-        // What was taken back may be followed by other entries already.
+        // New entries may already have replaced the truncated ones.
         let last = self.last.filter(|last| last.index >= ends.first_index);
         if last.is_some_and(|last| group.log().term_at(last.index) != Some(last.term)) {
             self.cut = Some(Instant::now());
@@ -335,7 +334,7 @@ impl Node {
         }
     }
 
-    /// Whether entries were taken back just now.
+    /// Whether the log was truncated recently.
     pub(crate) fn was_cut_lately(&self) -> bool {
         self.cut.is_some_and(|when| when.elapsed() < CUT_LATELY)
     }
@@ -371,7 +370,7 @@ impl Node {
         });
     }
 
-    /// Has the log repaired from what others hold, and opens the group again when that is done.
+    /// Repairs the log from other replicas, then reopens the group.
     pub(crate) fn repair(
         &mut self,
         start: GroupStart,
@@ -381,7 +380,7 @@ impl Node {
         note!(self.world.trace, "repair {}: {suspects:?}", self.replica);
         let state = self.running.as_ref().map(|running| running.boot.clone());
         self.change(|opener, before| async move {
-            // The group's handle goes before the repair begins.
+            // Drop the group's handle before the repair starts.
             let (replication, directory) = match before {
                 Boot::Up(replication, directory, _) => (replication, directory),
                 Boot::Damaged(replication, directory, _) => (replication, directory),
@@ -405,7 +404,7 @@ impl Node {
         });
     }
 
-    /// Has the replica given back what it may have forgotten since a run, and opens the group again when that is done.
+    /// Restores what the replica may have lost since a given run, then reopens the group.
     pub(crate) fn readmit(&mut self, start: GroupStart, others: OtherReplicas) {
         note!(self.world.trace, "readmit {}", self.replica);
         let state = self.running.as_ref().map(|running| running.boot.clone());
@@ -417,7 +416,7 @@ impl Node {
                 *state.lock().unwrap() = Boot::Readmitting;
             }
             loop {
-                // Where it waits already, that is no news.
+                // Repeating the request is harmless.
                 let (settings, others) = (opener.settings.clone(), others.clone());
                 replication.readmit_log_group(topic(), PARTITION, settings, others, (since, 0));
                 sleep(Duration::from_millis(100)).await;

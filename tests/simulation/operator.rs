@@ -1,4 +1,4 @@
-//! What an operator and the metadata's leader do: move replicas, hand leadership over, trim.
+//! Actions of the operator and the metadata leader: move replicas, transfer leadership, trim.
 
 use std::time::Duration;
 
@@ -11,12 +11,12 @@ use crate::cluster::{Cluster, Found, State};
 use crate::coverage::{Activity, Step};
 use crate::trace::{Trace, note};
 
-/// How long is waited for one step.
+/// Timeout for one step.
 const STEP_WITHIN: Duration = Duration::from_secs(3);
 /// Silent for longer than this, a producer may be forgotten at any trim.
 const SILENCE_MAX: Duration = Duration::from_secs(4);
 
-/// Brings the members to what is wanted, as long as the run lasts.
+/// Reconfigures the group towards its target members until aborted.
 pub(crate) async fn move_replicas(cluster: Cluster, mut chance: Chance) {
     loop {
         sleep(chance.duration(Duration::from_millis(50), Duration::from_millis(400))).await;
@@ -65,7 +65,7 @@ pub(crate) fn other_members(cluster: &Cluster, chance: &mut Chance) -> Option<Me
     (wanted != state.plan.wanted).then_some(wanted)
 }
 
-/// Asks a leader to hand over to another voter.
+/// Transfers leadership to another voter.
 pub(crate) async fn transfer(
     cluster: &Cluster,
     activity: &Activity,
@@ -139,8 +139,8 @@ pub(crate) async fn trim(
     });
 }
 
-/// Since when a producer must have been silent to be forgotten, by the clock of the leader's node, which may jump. Whoever
-/// may still repeat a batch is not silent: outside of here, producers are remembered for longer than anybody repeats.
+/// The idle cutoff for expiring producers, by the leader's clock, which may jump. A producer that may still retry is
+/// never expired: in production, producer state outlives any retry.
 fn silent_since(
     state: &State,
     leader: ReplicaId,

@@ -1,11 +1,11 @@
-//! Brokers broken on purpose: the simulation must find each bug within a bounded number of seeds.
+//! Planted bugs, each of which the simulation must find within a bounded number of seeds.
 //!
-//! Beside each bug stands a seed that found it, which is tried first. When the code changes, that seed may have another
-//! course and find nothing: then others are searched, and the test prints which one to store.
+//! Each bug has a stored seed that found it, which is tried first. If a code change makes that seed miss, the test
+//! searches others and prints the one to store.
 //!
-//! `TrustCommitted` is not seen here: what is committed is noted right behind a sync, and a simulated process does both
-//! in one step. The schedule that loses most in between does not show it; the test of the log store
-//! `what_is_said_to_be_committed_at_a_start_is_never_ahead_of_the_log`, in `replication`, does.
+//! `TrustCommitted` is not detected here: the commit index is journaled right after a sync, and a simulated process
+//! does both in one step. Even the schedule that loses most in between misses it. The log store test
+//! `what_is_said_to_be_committed_at_a_start_is_never_ahead_of_the_log` in `replication` covers it.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -29,12 +29,12 @@ pub(crate) fn plant_by_name(name: &str) {
     }
 }
 
-/// Who must find a bug.
+/// What must detect a bug.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum By {
     /// The checker: it knows what clients saw, and nothing else.
     Checker,
-    /// Anybody who looks on, also into the brokers.
+    /// Any check, including those of broker internals.
     Anybody,
 }
 
@@ -60,7 +60,7 @@ fn is_found_in(bug: Bug, stored: u64, by: By, wanted: Wanted) {
     let Some((seed, what)) = find(1..=SEEDS_MAX, by, &wanted) else {
         panic!("{SEEDS_MAX} seeds do not find {bug:?}");
     };
-    // Past the test runner's capture: the test passes, and slowly until somebody stores the seed.
+    // Bypass output capture: the test passes, but stays slow until the seed is stored.
     let line = format!("{bug:?}: found by seed {seed}, not by {stored}: store {seed}. {what}\n");
     let _ = std::io::stderr().lock().write_all(line.as_bytes());
 }
@@ -114,7 +114,7 @@ macro_rules! found_on_schedule {
     };
 }
 
-// What the checker is to find at the least.
+// The checker alone must find at least this many bugs.
 const _: () = assert!(FOUND_BY_THE_CHECKER.len() >= 10);
 
 found_by_the_checker! {
@@ -143,7 +143,7 @@ found! {
 }
 
 found_on_schedule! {
-    a_noted_end_that_stays_is_found: KeepNotedEnd in 1 by CrashAfterTruncation,
+    a_stale_journaled_end_is_found: KeepNotedEnd in 1 by CrashAfterTruncation,
 }
 
 #[test]

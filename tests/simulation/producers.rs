@@ -15,22 +15,20 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use crate::cluster::{Cluster, Found};
 use crate::recorder::{Open, Recorder};
 
-/// How long a client waits for an answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// As many batches a broker takes from an idempotent producer at a time.
+/// Batches that a broker accepts in flight from one idempotent producer.
 const IN_FLIGHT_MAX: u64 = 5;
 
-/// Between the ids that one client has, one after the other.
+/// Distance between a client's successive producer ids.
 const IDS_APART: u64 = 1_000;
 
-/// What a client needs.
 #[derive(Clone)]
 pub(crate) struct Client {
     pub(crate) cluster: Cluster,
     pub(crate) recorder: Recorder,
     pub(crate) process: u32,
     pub(crate) chance: Chance,
-    /// Says when to begin nothing new.
+    /// Signals the client to start no new operations.
     pub(crate) stop: watch::Receiver<bool>,
 }
 
@@ -69,7 +67,7 @@ impl Client {
         let mut pending: VecDeque<Pending> = VecDeque::new();
         let mut is_known = false;
         loop {
-            // Of a producer that is not known yet any batch is taken, also one that overtakes another.
+            // A broker accepts any sequence from an unknown producer, even out of order.
             let wanted = match is_known {
                 true => 1 + self.chance.below(IN_FLIGHT_MAX),
                 false => 1,
@@ -136,7 +134,7 @@ impl Client {
         let mut earlier_done = true;
         let mut done = VecDeque::new();
         for (batch, answer) in pending.drain(..).zip(answers) {
-            // An answer can be lost on its way.
+            // Simulate a lost response.
             let lost = self.chance.below(25) == 0;
             match answer {
                 Attempt::Done(offset) if !lost => {
@@ -238,7 +236,7 @@ struct Answers(Mutex<BTreeMap<u64, oneshot::Sender<ProduceOutcome>>>);
 impl AnswerSink for Answers {
     fn answer(&self, tag: u64, outcome: ProduceOutcome) {
         if let Some(sender) = self.0.lock().unwrap().remove(&tag) {
-            // Whoever gave up does not want to know.
+            // The receiver may have timed out.
             let _ = sender.send(outcome);
         }
     }
@@ -250,7 +248,7 @@ async fn propose(found: &Found, batches: Vec<Batch>) -> Vec<Attempt> {
     let count = batches.len();
     let sink = Arc::new(Answers::default());
     let (group, answers) = (found.group.clone(), sink.clone());
-    // In the broker's process: it stands still and dies with it.
+    // Runs in the broker's process, so it pauses and dies with it.
     let proposing = found.process.spawn(async move {
         let sink: Arc<dyn AnswerSink> = answers.clone();
         let mut waiting = Vec::new();

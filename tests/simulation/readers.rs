@@ -1,4 +1,4 @@
-//! Clients that read on and on, and ask for ends.
+//! Clients that tail the partition and list offsets.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub(crate) enum Polled {
 }
 
 impl Client {
-    /// Polls from wherever it is; jumps where what it wants is gone.
+    /// Tails the partition, skipping to the log start if records were deleted.
     pub(crate) async fn consume(mut self, pause: Duration, jumpers: u32) {
         let mut from = 0;
         let mut jumps = 0;
@@ -147,10 +147,8 @@ async fn read(group: LogGroup, from: u64, bytes: usize, confirmed: bool) -> Poll
     }
 }
 
-/// The records of whole batches from an offset on: the first one may begin before.
-///
-/// # Errors
-/// A batch is damaged: what turned bad after its first reading is left to whoever receives it.
+/// The records from offset `from`; the first batch may begin earlier. Fails on a bad CRC: the receiver must detect
+/// damage that occurs after a batch's first read.
 pub(crate) fn records_in(runs: Vec<Bytes>, from: u64) -> Result<Vec<(u64, String)>, InvalidBatch> {
     let mut records = Vec::new();
     for mut run in runs {

@@ -1,4 +1,4 @@
-//! Writes the history down, in simulated time.
+//! Records the history in simulated time.
 
 use std::sync::{Arc, Mutex};
 
@@ -6,7 +6,7 @@ use checker::history::{Action, Event, Kind};
 
 use crate::trace::{Trace, note};
 
-/// Takes events. Clones are the same one.
+/// Clones share the history.
 #[derive(Clone)]
 pub(crate) struct Recorder {
     trace: Trace,

@@ -1,4 +1,4 @@
-//! One run: a cluster, clients, harm, healing, judgement. All of it follows from the seed.
+//! One seeded run: start a cluster and clients, inject faults, heal, check.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -33,19 +33,19 @@ use crate::recorder::Recorder;
 use crate::trace::{Trace, note};
 use crate::truth::{Truth, compare_at_rest};
 
-/// How soon after the healing everything goes on.
+/// Timeout for progress after faults end.
 const PROGRESS_WITHIN: Duration = Duration::from_secs(5);
-/// So many terms there are at most, however the network is cut. A run has some 20 s, and an election timeout 600 ms.
+/// Maximum terms under any partitioning. A run lasts about 20 s, an election timeout 600 ms.
 const TERMS_MAX: u64 = 40;
-/// How long clients go on after the healing.
+/// How long clients keep running after faults end.
 const AFTER_HEALING: Duration = Duration::from_secs(6);
-/// How long replicas may take to have the same, once nothing is written any more.
+/// Timeout for replicas to converge after writes stop.
 const CONVERGE_WITHIN: Duration = Duration::from_secs(20);
 
-/// A scrub goes over what is damaged so often.
+/// Supervisor polls between scrubs.
 const LOOKS_PER_SCRUB: u64 = 25;
 
-/// What is not done to topics that are not synced.
+/// Faults that are not injected with page-cache durability.
 pub(crate) const NOT_WITHOUT_SYNCS: [Fault; 4] = [
     Fault::PowerCutOfAll,
     Fault::FailingSync,
@@ -53,15 +53,14 @@ pub(crate) const NOT_WITHOUT_SYNCS: [Fault; 4] = [
     Fault::MisdirectedWrite,
 ];
 
-/// So begins what the checker finds; its rule's number follows.
+/// Prefix of the checker's violations; the rule number follows.
 pub(crate) const BY_CHECKER: &str = "rule ";
 
-/// What came of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Outcome {
     pub(crate) seed: u64,
     pub(crate) violations: Vec<String>,
-    /// Of the whole trace.
+    /// Hash of the whole trace.
     pub(crate) hash: u64,
     pub(crate) events: u64,
     pub(crate) acknowledged: u64,
@@ -71,11 +70,11 @@ pub(crate) struct Outcome {
     pub(crate) counts: Vec<(Fault, Step, u64)>,
     /// Requests that arrived, by kind.
     pub(crate) delivered: BTreeMap<String, u64>,
-    /// Messages that arrived harmed, by kind.
+    /// Corrupted messages, by kind.
     pub(crate) harmed: BTreeMap<String, u64>,
     /// Trims that forgot silent producers.
     pub(crate) forgetful: u64,
-    /// What befell whole brokers, or was done there, and how often.
+    /// Counts of faults and operator actions on whole brokers.
     pub(crate) done: BTreeMap<String, u64>,
 }
 
@@ -109,7 +108,7 @@ pub(crate) fn run(seed: u64, prints: bool) -> Outcome {
     outcome
 }
 
-/// What a seed decides at the beginning.
+/// Run parameters drawn from the seed.
 struct Scale {
     founders: usize,
     spares: usize,
@@ -128,7 +127,7 @@ impl Scale {
     fn draw(chance: &mut Chance) -> Self {
         let aims = aim::wanted(chance);
         let durability = match aims.first() {
-            // Nobody else is ever readmitted.
+            // Only page-cache replicas are ever readmitted.
             Some((_, Step::Readmission)) => Durability::PageCache,
             Some(_) => Durability::Fsync,
             None if chance.below(4) == 0 => Durability::PageCache,
@@ -144,11 +143,11 @@ impl Scale {
         }
         faults.extend(aims.iter().map(|(fault, _)| *fault));
         if durability == Durability::PageCache {
-            // One power cut at a time. And where nothing waits for a sync, nothing tells what had to withstand damage.
+            // One power cut at a time. Without syncs, it is also unknown which data must survive damage.
             faults.retain(|fault| !NOT_WITHOUT_SYNCS.contains(fault));
             faults.extend([Fault::PowerCut, Fault::PowerCut]);
         }
-        // What makes snapshots and moves is in every run.
+        // Every run includes the actions that cause snapshots and moves.
         faults.extend([
             Fault::Trim,
             Fault::Trim,
@@ -181,7 +180,7 @@ pub(crate) fn hibernate_after(chance: &mut Chance, is_sleepy: bool) -> Duration 
     }
 }
 
-/// The faults that `STRAND_SIM_FAULTS` names, in the place of the seed's.
+/// Overrides the seed's faults with those in `STRAND_SIM_FAULTS`.
 fn wanted_faults() -> Option<Vec<Fault>> {
     let names = std::env::var("STRAND_SIM_FAULTS").ok()?;
     let is_named = |fault: &Fault| names.split(',').any(|name| name == format!("{fault:?}"));
@@ -340,7 +339,7 @@ async fn harm(
     counts.lock().unwrap().clone()
 }
 
-/// Nothing disturbs any more, and every node runs.
+/// Ends all faults and restarts stopped nodes.
 fn heal(cluster: &Cluster, network: &Network) {
     network.mend();
     network.change_weather(|now| *now = Weather::fair());
@@ -356,11 +355,11 @@ fn heal(cluster: &Cluster, network: &Network) {
         } else if node.down_because.is_none() {
             state.start(at);
         }
-        // What nobody has noticed yet in the segment that is written to is found at a start, elsewhere by a scrub.
+        // Startup finds undetected damage in the active segment; the scrub finds the rest.
         let replica = state.nodes[at].replica;
         let is_unnoticed =
             state.damaged.contains_key(&replica) && state.nodes[at].group().is_some();
-        // What a repair could not read it takes for damage, until it begins anew.
+        // A repair treats unreadable data as damaged until it restarts.
         let is_given_up = state.unreadable.contains(&replica)
             && matches!(state.nodes[at].boot(), Some(Boot::Repairing));
         if is_unnoticed || is_given_up {
@@ -383,7 +382,7 @@ pub(crate) async fn settle(cluster: &Cluster) {
             let ends = |at: usize| {
                 let status = &up[at].status;
                 let last = up[at].group.log().ends();
-                // Who does not wait for syncs may lag behind with them.
+                // With page-cache durability, durable ends may lag.
                 let durable = (!state.world.is_page_cache()).then_some(last.durable_index);
                 (
                     last.end_index,
@@ -510,7 +509,7 @@ pub(crate) fn judge(
     }
 }
 
-/// What the checker finds in what clients saw, and how many batches were acknowledged.
+/// Returns the checker's violations and the number of acknowledged batches.
 pub(crate) fn judge_history(recorder: &Recorder, progress_within: Duration) -> (Vec<String>, u64) {
     let events = recorder.events();
     let found = match check(&events, Expectations { progress_within }) {

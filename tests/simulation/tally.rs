@@ -1,4 +1,4 @@
-//! What came of many runs, taken together, and which faults have yet to meet which steps.
+//! Totals over many runs, including coverage of fault and step pairs.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -8,12 +8,11 @@ use crate::coverage::{Counts, Fault, Step};
 use crate::faults::aim;
 use crate::run::{NOT_WITHOUT_SYNCS, Outcome};
 
-/// So many seeds in a row are after the same pairs.
+/// Consecutive seeds that target the same pairs.
 const SEEDS_PER_ROUND: u64 = 8;
 /// Most rounds. Some five are needed; where these are not enough, a step or a fault no longer happens at all.
 const ROUNDS_MAX: u64 = 40;
 
-/// What came of many runs.
 pub(crate) struct Tally {
     began: Instant,
     finished: u64,
@@ -27,7 +26,7 @@ pub(crate) struct Tally {
     terms: u64,
     term_max: (u64, u64),
     delivered: BTreeMap<String, u64>,
-    /// What was copied and harmed on its way, by kind.
+    /// Corrupted messages, by kind.
     harmed: BTreeMap<String, u64>,
 }
 
@@ -56,7 +55,7 @@ impl Tally {
         });
     }
 
-    /// Runs seeds that are after what was never met, until all was.
+    /// Runs targeted seeds until every pair is covered.
     pub(crate) fn run_until_all_is_met(&mut self, first: u64) {
         for round in 0..ROUNDS_MAX {
             let missing = self.missing();
@@ -65,7 +64,7 @@ impl Tally {
             }
             println!("round {round}: {} pairs were never met", missing.len());
             let from = first + 2 * round * SEEDS_PER_ROUND;
-            // Only topics on page-cache know readmissions; and they know little else.
+            // Only page-cache topics have readmissions, and they exclude several faults.
             let (lax, strict): (Vec<_>, Vec<_>) = missing
                 .into_iter()
                 .partition(|(_, step)| *step == Step::Readmission);
@@ -83,7 +82,7 @@ impl Tally {
         }
     }
 
-    /// Runs seeds of the faults that copy and harm messages, until each kind was harmed.
+    /// Runs corruption seeds until every kind of message with entries was corrupted.
     pub(crate) fn run_until_all_is_harmed(&mut self, first: u64) {
         let wanted = Wanted {
             faults: Some("Corruption,Damage,Kill".to_owned()),
@@ -98,7 +97,7 @@ impl Tally {
         }
     }
 
-    /// A kind of message with entries that was never harmed on its way.
+    /// A kind of message with entries that was never corrupted.
     pub(crate) fn unharmed(&self) -> Option<&'static str> {
         let mut kinds = ["Append", "Snapshot", "ReadEntries"].into_iter();
         kinds.find(|kind| !self.harmed.contains_key(*kind))
@@ -136,7 +135,7 @@ impl Tally {
         }
     }
 
-    /// What never met, though it can.
+    /// Possible pairs that are not covered yet.
     pub(crate) fn missing(&self) -> Vec<(Fault, Step)> {
         let all = Fault::ALL
             .into_iter()

@@ -1,11 +1,11 @@
-//! Everything that happens, in order: a hash of it tells whether two runs are the same, and a replay prints it.
+//! The ordered events of a run. Their hash identifies the run, and a replay prints them.
 
 use std::fmt::{self, Write};
 use std::sync::{Arc, Mutex};
 
 use tokio::time::Instant;
 
-/// The trace of one run. Clones are the same one.
+/// Clones share the trace.
 #[derive(Clone)]
 pub(crate) struct Trace(Arc<Inner>);
 
@@ -37,7 +37,7 @@ impl Trace {
         self.0.began.elapsed().as_nanos() as u64
     }
 
-    /// Takes note of something that happened now.
+    /// Records an event at the current time.
     pub(crate) fn note(&self, what: fmt::Arguments<'_>) {
         let now = self.now();
         let mut state = self.0.state.lock().unwrap();
@@ -68,7 +68,7 @@ impl Write for Fnv<'_> {
     }
 }
 
-/// Notes an event, formatted as by `format!`.
+/// Records an event, formatted as by `format!`.
 macro_rules! note {
     ($trace:expr, $($what:tt)*) => { $trace.note(format_args!($($what)*)) };
 }

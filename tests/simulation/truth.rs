@@ -1,4 +1,4 @@
-//! What must hold at every moment, and among all replicas at the end.
+//! Invariants, checked continuously and across all replicas at the end.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ pub(crate) struct Truth {
     /// By base offset: end offset, term and checksum of each batch.
     batches: BTreeMap<u64, (u64, u64, u32)>,
     leaders: BTreeMap<u64, ReplicaId>,
-    /// By process start: up to where its batches were compared, and its ends when it was looked at last.
+    /// By replica and incarnation: how far its batches were compared, and its ends at the last check.
     seen: BTreeMap<(ReplicaId, u64), Seen>,
     pub(crate) compared: u64,
     /// Whether the replica that is looked at was damaged.
@@ -33,7 +33,7 @@ struct Seen {
 }
 
 impl Truth {
-    /// Looks at every replica that is up.
+    /// Checks every running replica.
     pub(crate) fn check(&mut self, cluster: &Cluster) {
         let mut wrong = Vec::new();
         let up: Vec<_> = {
@@ -138,7 +138,7 @@ impl Truth {
     }
 }
 
-/// What a leader has committed is durable on most of its voters, where all of them can be asked.
+/// Checks that committed records are durable on a majority of voters, if all voters are up.
 fn quorum_is_durable(cluster: &Cluster, up: &[Found]) -> Option<String> {
     let leader = up.iter().find(|found| found.status.serves)?;
     let watermark = leader.status.high_watermark;

@@ -1,4 +1,4 @@
-//! A seeded source of chance, so that a failing run can be had again.
+//! A seeded random number generator, for reproducible runs.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

@@ -1,5 +1,5 @@
-//! Runs `strand`: as a broker on free loopback ports with a data directory of its own, and as a command with its
-//! input, output and a time limit. Everything it starts it also ends, by its process id, whatever a test does.
+//! Runs `strand` as a broker (free loopback ports, its own data directory) or as a command with a timeout. The harness
+//! always ends the processes it starts, by process id.
 
 mod api;
 mod ballast;

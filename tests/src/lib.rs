@@ -3,7 +3,7 @@
 //!
 //! It knows the broker from outside only: its command line, its gRPC API, its files' names.
 
-// A harness that cannot go on fails its test: it panics, and says why.
+// The harness fails a test by panicking.
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 
 pub mod chance;

@@ -1,5 +1,4 @@
-//! Load: producers of every kind and consumers that go on through whatever happens to the brokers, and write down
-//! what they see.
+//! Producers and consumers that keep running through broker faults and record a history.
 
 mod crowd;
 mod members;

@@ -1,8 +1,7 @@
-//! Members of a consumer group as applications are: they join, share the partitions, commit what they have read, leave, die
-//! without a word, stand still, and come back. What each processes is laid open, so that two who process one partition are caught
-//! in the act; the rest is for the checker.
+//! Consumer group members that behave like applications: they join, read, commit, leave, crash, stall and rejoin. A
+//! shared table detects two members processing one partition at once; the checker verifies the rest.
 //!
-//! How they reach their coordinator is for the test to say: over the network, or within a simulation.
+//! The test supplies the transport to the coordinator: the network or a simulation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,46 +13,46 @@ use tokio::time::{Instant, sleep};
 
 use crate::chance::Chance;
 
-/// How long a member may be silent.
+/// The session timeout.
 pub const SESSION: Duration = Duration::from_secs(6);
 
 /// The group's name.
 pub const GROUP: &str = "readers";
 
-/// What a member was told: its generation, and the partitions that it may process.
+/// A member's assignment.
 #[derive(Clone, Debug, Default)]
 pub struct Told {
-    /// To be named from now on.
+    /// The generation to send in later requests.
     pub generation: u32,
     /// All that it may process.
     pub partitions: BTreeSet<u32>,
 }
 
-/// Why there is no good answer.
+/// Why a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Setback {
     /// The group does not know the member, or not any more.
     Unknown,
     /// It was certainly not done.
     Refused,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unanswered,
 }
 
-/// Where a reader goes on.
+/// Where a reader resumes.
 #[derive(Clone, Copy, Debug)]
 pub struct Next {
     /// The next offset.
     pub offset: u64,
-    /// Whether records in between are gone for everybody.
+    /// Whether the records in between were deleted.
     pub is_jump: bool,
 }
 
-/// One member's ways to the cluster, and into the history.
+/// A member's transport to the cluster and its history recorder.
 pub trait Door: Send {
     /// Joins the group.
     fn join(&mut self, member: &str) -> impl Future<Output = Result<Told, Setback>> + Send;
-    /// Says what the member holds.
+    /// Sends a heartbeat with the partitions that the member holds.
     fn heartbeat(
         &mut self,
         member: &str,
@@ -74,40 +73,40 @@ pub trait Door: Send {
         partition: u32,
         offset: u64,
     ) -> impl Future<Output = Result<(), Setback>> + Send;
-    /// Reads some records as this process, and writes that down.
+    /// Fetches records as `process` and records the poll.
     fn poll(
         &mut self,
         process: u32,
         partition: u32,
         from: u64,
     ) -> impl Future<Output = Option<Next>> + Send;
-    /// Writes down that something has begun and ended, given when that was: before the answer is looked at.
+    /// Records an invocation.
     fn begin(&mut self, process: u32, action: Action);
-    /// It has ended.
+    /// Records its completion.
     fn end(&mut self, kind: Kind, action: Action);
-    /// A reader's number, nobody else's.
+    /// Allocates a unique process number.
     fn new_process(&self) -> u32;
-    /// Something happened that must not.
+    /// Reports a violated invariant.
     fn violation(&self, what: String);
-    /// What the member decides by.
+    /// The member's random number generator.
     fn chance(&mut self) -> &mut Chance;
     /// Whether the test is over.
     fn stops(&self) -> bool;
 }
 
-/// Who processes what at this moment, whatever the brokers believe. Who has not heard from its group for a session's time processes
-/// nothing more, though it may stand still and not know that yet.
+/// Which member actually processes each partition, regardless of the brokers' view. A member without a heartbeat
+/// response for a session timeout counts as stopped, even if it is stalled and has not noticed.
 #[derive(Clone, Debug, Default)]
 pub struct Floor {
     taken: Arc<Mutex<Taken>>,
     is_calm: Arc<AtomicBool>,
 }
 
-/// By partition: who processes it, and until when that is certain.
+/// By partition: the processing member and the expiry of its claim.
 type Taken = BTreeMap<u32, (String, Instant)>;
 
 impl Floor {
-    /// From now on nobody leaves or dies.
+    /// Stops members from leaving or crashing.
     pub fn calm_down(&self) {
         self.is_calm.store(true, Ordering::Relaxed);
     }
@@ -121,21 +120,21 @@ impl Floor {
         self.lock().len()
     }
 
-    /// Waits until so many are.
+    /// Waits until at least `partitions` partitions are processed.
     pub async fn are_taken(&self, partitions: usize) {
         while self.taken() < partitions {
             sleep(Duration::from_millis(50)).await;
         }
     }
 
-    /// Somebody begins with a partition; who else is at it still.
+    /// Claims a partition and returns any other member that still processes it.
     fn take(&self, partition: u32, name: &str, until: Instant) -> Option<String> {
         let before = self.lock().insert(partition, (name.to_owned(), until));
         let before = before.filter(|(other, until)| other != name && *until > Instant::now());
         before.map(|(other, _)| other)
     }
 
-    /// Somebody has heard from its group.
+    /// Extends a member's claims after a heartbeat response.
     fn renew(&self, name: &str, until: Instant) {
         for (owner, certain) in self.lock().values_mut() {
             if owner == name {
@@ -163,7 +162,7 @@ impl Floor {
 struct Held {
     next: u64,
     committed: u64,
-    /// In the history whoever is given a partition is another reader.
+    /// Each assignment is a new process in the history.
     process: u32,
 }
 
@@ -174,11 +173,12 @@ struct Run<'a, D> {
     name: String,
     told: Told,
     held: BTreeMap<u32, Held>,
-    /// When the last heartbeat was sent that had an answer.
+    /// Send time of the last successful heartbeat.
     heard_at: Instant,
 }
 
-/// One member after the other, until the end. Between two things that one does lie about `pause`; each lives for about `life`.
+/// Runs successive members until the test ends. `pause` sets the delay between steps; each member lives for about
+/// `life`.
 pub async fn share(mut door: impl Door, floor: Floor, pause: Duration, life: Duration) {
     let first = door.new_process();
     let mut runs = 0;
@@ -212,7 +212,7 @@ pub async fn share(mut door: impl Door, floor: Floor, pause: Duration, life: Dur
 }
 
 impl<D: Door> Run<'_, D> {
-    /// Takes part until its time is over, or the group has it no longer. Whether it is to say that it leaves.
+    /// Runs until `until` or until the member is evicted. Returns whether to leave gracefully.
     async fn live(&mut self, pause: Duration, until: Instant) -> bool {
         while !self.door.stops() && (Instant::now() < until || self.floor.is_calm()) {
             self.begin_what_is_new().await;
@@ -236,7 +236,7 @@ impl<D: Door> Run<'_, D> {
         self.door.stops() || self.door.chance().below(2) == 0
     }
 
-    /// Whether the group certainly has it still.
+    /// Whether the session is certainly still valid.
     fn is_certain(&self) -> bool {
         self.heard_at + SESSION > Instant::now()
     }
@@ -248,10 +248,10 @@ impl<D: Door> Run<'_, D> {
         }
     }
 
-    /// Sends a heartbeat; whether it belongs to the group still.
+    /// Sends a heartbeat and returns whether the member is still in the group.
     async fn beat(&mut self) -> bool {
         let sent = Instant::now();
-        // What it was told last it may have begun with.
+        // The member may already have started on its last assignment.
         let mut holds = self.told.partitions.clone();
         holds.extend(self.held.keys());
         let generation = self.told.generation;
@@ -266,7 +266,7 @@ impl<D: Door> Run<'_, D> {
         }
     }
 
-    /// Begins with partitions that are new where the group has come to.
+    /// Starts newly assigned partitions at their committed offsets.
     async fn begin_what_is_new(&mut self) {
         for partition in self.told.partitions.clone() {
             if self.held.contains_key(&partition) {
@@ -314,7 +314,7 @@ impl<D: Door> Run<'_, D> {
         };
         self.door.begin(process, action.clone());
         self.door.end(Kind::Ok, action);
-        // By the history's clock it does nothing with it before.
+        // Makes the assignment strictly precede its first use in the history.
         sleep(Duration::from_millis(1)).await;
     }
 

@@ -1,4 +1,4 @@
-//! What a history may not show.
+//! Violations that the checker reports.
 
 use thiserror::Error;
 
@@ -218,7 +218,7 @@ pub enum Anomaly {
         member: String,
         owner: Option<String>,
     },
-    /// Rule 15, a commit that is gone.
+    /// Rule 15, a lost commit.
     #[error(
         "group {group}, partition {partition}: op {op} found {found:?} committed, but {committed:?} was"
     )]

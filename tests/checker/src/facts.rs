@@ -1,32 +1,30 @@
-//! What the rules look at: operations sorted by partition, and which value was seen where.
+//! The rules' input: operations by partition, and the offsets at which each value was seen.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::history::{Action, End, Finish, Operation, Seen};
 
-/// A history, gathered.
 pub(super) struct Facts<'a> {
     pub(super) operations: &'a [Operation],
     pub(super) partitions: BTreeMap<u32, Partition<'a>>,
 }
 
-/// What happened to one partition, each list in the order in which things began.
+/// The operations on one partition, each list in invocation order.
 #[derive(Default)]
 pub(super) struct Partition<'a> {
     pub(super) sends: Vec<Send<'a>>,
     pub(super) polls: Vec<Poll<'a>>,
     pub(super) ends: Vec<ToldEnd<'a>>,
-    /// Which send a value is of, and its place in that batch.
+    /// For each value, its send and its position in that batch.
     pub(super) sent: HashMap<&'a str, (usize, u64)>,
     /// The version order: what polls saw at each offset, and what acknowledgements promise there.
     pub(super) versions: BTreeMap<u64, BTreeSet<&'a str>>,
     /// At which offsets polls saw a value.
     pub(super) seen: HashMap<&'a str, BTreeSet<u64>>,
-    /// The highest log start that anybody was told: records below it may be gone.
+    /// The highest log start reported to any client. Records below it may be deleted.
     pub(super) log_start: u64,
 }
 
-/// A batch that somebody sent.
 pub(super) struct Send<'a> {
     pub(super) operation: &'a Operation,
     pub(super) values: &'a [String],
@@ -41,7 +39,7 @@ pub(super) struct Poll<'a> {
     pub(super) seen: &'a Seen,
 }
 
-/// An end of the partition that somebody was told.
+/// A log start or high watermark reported to a client.
 pub(super) struct ToldEnd<'a> {
     pub(super) operation: &'a Operation,
     pub(super) end: End,

@@ -1,5 +1,5 @@
-//! What clients did and what they were told, as one list of events under one monotonic clock: the only thing that
-//! the [checker](crate) sees. On disk a history is JSON Lines, one [`Event`] each.
+//! Client requests and responses as one list of events under one monotonic clock: the [checker](crate)'s only input.
+//! Stored as JSON Lines, one [`Event`] per line.
 
 mod event;
 mod operation;

@@ -1,4 +1,4 @@
-//! Judges a [history]: did the cluster keep what it promised?
+//! Checks a [history] against the cluster's guarantees.
 //!
 //! It is written from the rules alone and shares no code with the broker. The rules have the numbers that the
 //! project's reliability notes give them:
@@ -8,18 +8,18 @@
 //! | 1 | two values at one offset |
 //! | 2 | one value at two offsets |
 //! | 3 | a value is read whose send certainly failed |
-//! | 4 | a lost write: others behind it were read, it never was; or the last reading misses it |
+//! | 4 | a lost write: later records were read, it never was; or the final read misses it |
 //! | 5 | an acknowledgement names another offset than the one the value is read at |
 //! | 6 | one process's sends are out of order |
 //! | 7 | a batch is torn: its values are not adjacent and in order |
 //! | 8, 9 | a consumer's next poll goes back, or skips |
 //! | 10 | the same within one poll |
-//! | 11 | a value is read before anybody sent it |
+//! | 11 | a value is read before it was sent |
 //! | 12 | an end that goes back, or does not cover what was acknowledged before |
-//! | 13 | a send that began after another one's acknowledgement lies in front of it |
-//! | 14 | replicas hold different entries at one place of the log ([`diverging`]: from their disks, not from a history) |
-//! | 15 | a consumer group: a partition with two owners in one generation, a commit by who does not own it any more, one that is gone, or one of what no member has read |
-//! | 16 | no progress once nobody disturbs |
+//! | 13 | a send that began after another one's acknowledgement has a lower offset |
+//! | 14 | replicas hold different entries at one log index ([`diverging`]: from their disks, not from a history) |
+//! | 15 | a consumer group: a partition with two owners in one generation, a commit by a non-owner, a lost commit, or a commit of unread records |
+//! | 16 | no progress after faults end |
 //!
 //! Not applicable: 17 (cycles) needs transactions.
 
@@ -39,17 +39,15 @@ pub use replicas::{ReplicaEntries, diverging};
 use crate::history::{BadHistory, Event, operations};
 use facts::Facts;
 
-/// What depends on the test.
+/// Test-specific limits.
 #[derive(Clone, Copy, Debug)]
 pub struct Expectations {
-    /// How soon after the last `heal` every partition takes a send, and how long an operation may go on from then.
+    /// Time after the last `heal` within which every partition must accept a send. Also bounds each operation from then
+    /// on.
     pub progress_within: Duration,
 }
 
-/// Every anomaly of the history; none: it is good.
-///
-/// # Errors
-/// [`BadHistory`]: the events are no history.
+/// Returns every anomaly in the history.
 pub fn check(events: &[Event], expectations: Expectations) -> Result<Vec<Anomaly>, BadHistory> {
     let operations = operations(events)?;
     let facts = Facts::gather(&operations);

@@ -1,4 +1,4 @@
-//! Judges histories that others have written: `checker FILE..`, each a history in JSON Lines.
+//! `checker FILE..` checks histories stored as JSON Lines.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use checker::{Expectations, check, history};
 
-/// Whoever writes a history says when nobody disturbs any more; from then on this is enough.
+/// The progress timeout counts from the history's last `heal` event.
 const EXPECTATIONS: Expectations = Expectations {
     progress_within: Duration::from_secs(60),
 };

@@ -1,6 +1,5 @@
-//! "The highest number that anybody knew at a time": built once, asked often.
+//! A running maximum over time, built once and queried often.
 
-/// Numbers that became known one after the other.
 pub(super) struct RunningMax {
     /// When, and the highest number known from then on; both rise.
     steps: Vec<(u64, u64)>,

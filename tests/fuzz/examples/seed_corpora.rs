@@ -1,5 +1,5 @@
-//! Writes inputs for each target into `corpus/<target>`, from which the fuzzer starts: a few sound ones, and those that long runs
-//! found (`kept/<target>.txt`, a line of hex digits for each).
+//! Writes each target's seed inputs to `corpus/<target>`: a few valid ones, and those found by long runs
+//! (`kept/<target>.txt`, one hex line each).
 
 use std::fs;
 use std::io;
@@ -64,7 +64,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     )?;
     write("segment_name", "sound", b"00000000000000000042.7.log")?;
     write("segment_dump", "records", &all)?;
-    // A term table, and a segment that holds a sound batch.
+    // A term table, and a segment with a valid batch.
     let files = [&[0, 0, 0, 0, 0, 0, 3, 0, 24], &term[..], &[5, 0, 0]].concat();
     write("log_directory", "one-batch", &files)?;
     let torn = [

@@ -1,4 +1,4 @@
-//! A client's or a file's bytes as batches, one behind the other, validated as a broker does.
+//! Parses bytes as consecutive batches and validates them as a broker does.
 
 use bytes::Bytes;
 use model::batch::{Batch, HEADER_BYTES, ProduceLimits, validate_produced};
@@ -25,7 +25,7 @@ pub fn run(data: &[u8]) {
     }
 }
 
-/// What passes the broker's check has as many records as offsets, and no bit that a client may not set.
+/// A validated batch has as many records as offsets, and no flag that clients may not set.
 fn check_validation(batch: &Batch) {
     let limits = ProduceLimits {
         batch_bytes_max: 1 << 20,
@@ -42,7 +42,7 @@ fn check_validation(batch: &Batch) {
     }
 }
 
-/// The broker's own change leaves a batch with a sound CRC.
+/// Setting the append time leaves a valid CRC.
 fn check_append_time(mut batch: Batch) {
     batch.set_append_time(Timestamp::from_millis(1));
     assert_eq!(batch.check_crc(), Ok(()));

@@ -1,4 +1,5 @@
-//! A keyed journal: arbitrary bytes, and sound frames of arbitrary records. What is replayed fits its limits.
+//! Replays a keyed journal from arbitrary bytes and from valid frames of arbitrary records. The result must fit its
+//! limits.
 
 use segment_log::fuzzing::{framed, journal};
 

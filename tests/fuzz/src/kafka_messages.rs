@@ -1,5 +1,4 @@
-//! A Kafka client's bytes: two bytes say which message of which version, the rest is the message. What is read writes and reads
-//! the same.
+//! Round-trips Kafka messages. Two bytes select the API and version; the rest is the message.
 
 use bytes::Bytes;
 use kafka_wire::{Api, Form, Reader, Request, RequestHeader, Visitor, Wire, Writer};
@@ -16,7 +15,7 @@ pub fn run(data: &[u8]) {
     api.visit(Messages(bytes.slice(2..), form));
 }
 
-/// Reads a request, and what answers it.
+/// Decodes the input as a request and as its response.
 struct Messages(Bytes, Form);
 
 impl Visitor for Messages {

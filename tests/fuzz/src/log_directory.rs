@@ -33,11 +33,11 @@ const FILES: [(&str, Option<[u8; 4]>); 9] = [
 /// Its frames begin with the same eight bytes, and the first one has no more.
 const APPENDS: &str = "appends.1.0";
 
-/// One input: per file `u8 what, u16 length, bytes`. Bit 0: there is such a file; bit 1: in a sound frame; bit 2: a
-/// sound batch in front.
+/// One input: per file `u8 what, u16 length, bytes`. Bit 0: the file exists; bit 1: wrap it in a valid frame; bit 2:
+/// prepend a valid batch.
 pub fn run(data: &[u8]) {
     let disk = SimulatedDisk::new(1);
-    // Small, so that little is kept back in it.
+    // A small disk keeps the reserved space small.
     disk.set_capacity(4 << 20);
     lay_out(&disk, data);
     for _ in 0..2 {

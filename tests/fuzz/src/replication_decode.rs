@@ -1,5 +1,5 @@
-//! What Raft's groups store and send: votes, members, producers, answers, log starts, positions, snapshots, messages.
-//! What decodes encodes to something that decodes the same.
+//! Round-trips the formats of Raft groups: votes, members, producers, answers, log starts, positions, snapshots,
+//! messages.
 
 use bytes::Bytes;
 use metadata::ClusterState;

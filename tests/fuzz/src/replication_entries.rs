@@ -1,5 +1,5 @@
-//! A log's entries, applied to a partition and to a state group: batches one behind the other; and one entry of each
-//! kind whose payload is the input.
+//! Applies log entries to a partition and a state group: the input as consecutive batches, then as the payload of each
+//! kind of entry.
 
 use model::Timestamp;
 use model::batch::control::{self, ControlKind};

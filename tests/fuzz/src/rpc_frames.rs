@@ -1,4 +1,4 @@
-//! A stream's bytes, in frames of any size: the first byte says of which. The messages found are the same.
+//! Splits a stream into frames, sized by the first byte. The parsed messages must not depend on the frame size.
 
 use bytes::Bytes;
 use rpc::framing::MessageParser;

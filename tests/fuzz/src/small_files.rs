@@ -1,4 +1,4 @@
-//! A log's small files: start, terms, sparse index; as they are, and in a sound frame.
+//! A log's small files (start, terms, sparse index), raw and in a valid frame.
 
 use segment_log::fuzzing::{MAGICS, framed, small_files};
 

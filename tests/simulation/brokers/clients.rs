@@ -1,4 +1,4 @@
-//! Clients of whole brokers: they ask any of them who leads, and go there.
+//! Clients of whole brokers. They look up the leader at any broker.
 
 use std::time::Duration;
 
@@ -20,10 +20,8 @@ use crate::producers::{build, send_to, values};
 use crate::readers::records_in;
 use crate::recorder::Recorder;
 
-/// How long a client waits for an answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
-/// What a client needs.
 #[derive(Clone)]
 pub(super) struct Client {
     pub(super) fleet: Fleet,
@@ -31,7 +29,7 @@ pub(super) struct Client {
     pub(super) process: u32,
     pub(super) chance: Chance,
     pub(super) partitions: u32,
-    /// Says when to begin nothing new.
+    /// Signals the client to start no new operations.
     pub(super) stop: watch::Receiver<bool>,
 }
 
@@ -87,7 +85,7 @@ impl Client {
                     continue;
                 };
                 let attempt = write(&found, partition, &values, Some(stamp)).await;
-                // An answer can be lost on its way.
+                // Simulate a lost response.
                 let is_lost = self.chance.below(25) == 0;
                 match attempt {
                     Attempt::Done(offset) if !is_lost => {
@@ -116,7 +114,7 @@ impl Client {
         }
     }
 
-    /// Asks until it is given one. Nobody else has it.
+    /// Requests a producer id until one is issued, and checks that it is unique.
     pub(super) async fn producer_id(&mut self) -> Option<ProducerId> {
         while !self.stops() {
             sleep(Duration::from_millis(100)).await;
@@ -159,7 +157,7 @@ impl Client {
         }
     }
 
-    /// Reads a partition on and on; jumps where what it wants is gone.
+    /// Tails a partition, skipping to the log start if records were deleted.
     pub(super) async fn consume(mut self, pause: Duration) {
         let partition = self.partition();
         let mut from = 0;
@@ -195,7 +193,7 @@ impl Client {
         self.fleet.violation(what);
     }
 
-    /// Reads once: where to go on, and the end; `None` where nobody answers.
+    /// Fetches once and returns the next position and the high watermark; `None` on failure.
     pub(super) async fn poll(
         &mut self,
         partition: u32,
@@ -272,7 +270,7 @@ impl Client {
         Some((next, fetched.high_watermark.get()))
     }
 
-    /// Asks for ends.
+    /// Polls the partitions' high watermarks.
     pub(super) async fn list_latest(mut self, pause: Duration) {
         while !self.stops() {
             sleep(self.chance.duration(pause / 4, pause)).await;

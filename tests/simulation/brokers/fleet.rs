@@ -24,10 +24,10 @@ const CLUSTER: ClusterId = ClusterId::from_bytes([0xc1; 16]);
 /// How long a broker may take to stop.
 const STOP_WITHIN: Duration = Duration::from_secs(2);
 
-/// How soon it is looked who is to start again.
+/// The supervisor's poll interval.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// What all brokers have in common.
+/// The environment shared by all brokers.
 #[derive(Clone)]
 pub(super) struct World {
     pub(super) hibernate_after: Duration,
@@ -37,7 +37,7 @@ pub(super) struct World {
     pub(super) clock: Arc<NodeClock>,
 }
 
-/// All brokers. Clones are the same ones.
+/// All brokers. Clones share state.
 #[derive(Clone)]
 pub(super) struct Fleet {
     pub(super) world: World,
@@ -49,9 +49,9 @@ pub(super) struct State {
     pub(super) violations: Vec<String>,
     /// The ids that were issued.
     pub(super) producers: BTreeSet<ProducerId>,
-    /// Whether topics exist, as an operator was told; `None` where an answer did not come.
+    /// Whether each topic exists, as reported to the operator; `None` if unknown.
     pub(super) topics: BTreeMap<TopicName, Option<bool>>,
-    /// What befell the brokers, or was done there, and how often.
+    /// Counts of faults and operator actions.
     pub(super) done: BTreeMap<String, u64>,
     disks: u8,
     /// The last reader that was given a number.
@@ -79,7 +79,7 @@ struct Running {
     boot: Arc<Mutex<Boot>>,
 }
 
-/// How far a process has come.
+/// A process's startup state.
 #[derive(Clone)]
 enum Boot {
     Opening,
@@ -96,7 +96,7 @@ pub(super) struct Found {
 }
 
 impl Fleet {
-    /// So many brokers, which form a cluster once they start.
+    /// Creates `count` brokers, which form a cluster once started.
     pub(super) fn new(world: World, count: u32, chance: &mut Chance) -> Self {
         let members = (0..count).map(|id| {
             let device = Duration::from_micros(200 + chance.below(8_000));
@@ -136,7 +136,7 @@ impl Fleet {
         self.state.lock().unwrap()
     }
 
-    /// A number for a reader that nobody else has in the history.
+    /// Allocates a unique process number for the history.
     pub(super) fn new_process(&self) -> u32 {
         let mut state = self.lock();
         state.processes += 1;
@@ -148,7 +148,7 @@ impl Fleet {
         self.lock().violations.push(what);
     }
 
-    /// Starts whoever is down, when its time has come.
+    /// Restarts stopped brokers when they are due.
     pub(super) async fn supervise(self) {
         loop {
             let count = self.lock().members.len();
@@ -226,13 +226,13 @@ impl Fleet {
             let broker = match started {
                 Ok(broker) => broker,
                 Err(reason) => {
-                    // No disk refuses anything here.
+                    // Disks never fail in this simulation.
                     fleet.violation(format!("broker {id} does not start: {reason}"));
                     return *state_of_it.lock().unwrap() = Boot::Failed(reason);
                 }
             };
             *state_of_it.lock().unwrap() = Boot::Up(broker.clone());
-            // Nobody ever runs under another one's number.
+            // No broker here runs under another's id, so none may be evicted.
             let why = broker.cast_out().await;
             fleet.violation(format!("broker {id} was cast out: {why}"));
         });
@@ -271,12 +271,11 @@ impl Fleet {
         let stopping = found
             .process
             .spawn(async move { broker.shutdown(deadline).await });
-        // One that stands still is killed in the end.
+        // A paused broker is killed after the timeout.
         let _ = timeout(2 * STOP_WITHIN, stopping).await;
         self.kill(at, false, away);
     }
 
-    /// The process stands still for a while.
     pub(super) fn pause(&self, at: usize, lasts: Duration) {
         let state = self.lock();
         let Some(running) = &state.members[at].running else {

@@ -1,4 +1,4 @@
-//! What befalls the brokers, and what their operator does meanwhile.
+//! Broker faults and concurrent operator actions.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use crate::trace::note;
 /// How long an operator waits.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
-/// As long a new disk's broker must have been back before another one is replaced: the metadata needs a quorum, too.
+/// Minimum time between disk replacements: the metadata needs a quorum too.
 const BETWEEN_DISKS: Duration = Duration::from_secs(5);
 
-/// Does harm for a while.
+/// Injects faults for `lasts`.
 pub(super) async fn harm(fleet: &Fleet, mut chance: Chance, lasts: Duration) {
     let end = Instant::now() + lasts;
     let count = fleet.lock().members.len() as u64;
@@ -30,10 +30,10 @@ pub(super) async fn harm(fleet: &Fleet, mut chance: Chance, lasts: Duration) {
         let lasts = chance.duration(Duration::from_millis(50), Duration::from_millis(2_500));
         let may_replace = replaced.is_none_or(|at: Instant| at.elapsed() > BETWEEN_DISKS);
         let what = match chance.below(14) {
-            // What stands on two disks only must not lose another one.
+            // Data with only two copies left must not lose another.
             0..3 if may_replace && is_calm(fleet) => {
-                // It waits until the cluster has issued a replica id: with answers that take longer than a heartbeat's
-                // interval no leader is confirmed, and the weather changes here only.
+                // `replace_disk` waits for a replica id. No leader is confirmed while responses take longer than the
+                // heartbeat interval, and only this loop changes network conditions, so reset them first.
                 let fair = Weather::fair();
                 fleet.world.network.change_weather(|now| *now = fair);
                 fleet.replace_disk(at, &mut chance).await;
@@ -82,7 +82,7 @@ pub(super) async fn harm(fleet: &Fleet, mut chance: Chance, lasts: Duration) {
     }
 }
 
-/// One broker hears the others no more, they it, or both.
+/// Partitions one broker from the others, in one or both directions.
 fn cut_off(fleet: &Fleet, at: usize, chance: &mut Chance, lasts: Duration) {
     let replicas: Vec<ReplicaId> = {
         let state = fleet.lock();
@@ -109,7 +109,7 @@ fn cut_off(fleet: &Fleet, at: usize, chance: &mut Chance, lasts: Duration) {
     });
 }
 
-/// Whether everything runs, keeps up and rests where it is to be.
+/// Whether all brokers are ready, all replicas are in sync and no move is pending.
 pub(super) fn is_calm(fleet: &Fleet) -> bool {
     let up = fleet.up();
     up.len() == fleet.lock().members.len()
@@ -121,7 +121,7 @@ pub(super) fn is_calm(fleet: &Fleet) -> bool {
         })
 }
 
-/// Moves things about until it is aborted. What is refused or fails is no reason to stop.
+/// Runs random operator actions until aborted, ignoring failures.
 pub(super) async fn operate(fleet: Fleet, mut chance: Chance, partitions: u32) {
     let brokers = fleet.lock().members.len() as u64;
     for round in 0_u64.. {
@@ -131,14 +131,14 @@ pub(super) async fn operate(fleet: Fleet, mut chance: Chance, partitions: u32) {
         let Some(found) = fleet.any(&mut chance) else {
             continue;
         };
-        // What only the leader does is passed on.
+        // Leader-only actions go to the leader.
         let leader = task.partition().map(|of| leader(&fleet, of));
         let Some(found) = leader.unwrap_or(Some(found)) else {
             continue;
         };
         note!(fleet.world.trace, "operator, at {}: {task:?}", found.id);
         let (name, topic) = (task.name(), task.topic());
-        // Until there is an answer nobody knows.
+        // The topic's state is unknown until the response arrives.
         let told = topic.map(|(topic, exists)| {
             let before = fleet.lock().topics.insert(topic.clone(), None);
             (topic, before.unwrap_or(Some(false)), exists)
@@ -155,7 +155,7 @@ pub(super) async fn operate(fleet: Fleet, mut chance: Chance, partitions: u32) {
         if is_done {
             state.count(name);
         }
-        // What nobody knows the end of may come to one later.
+        // An action of unknown outcome may still take effect later.
         if let Some((topic, Some(before), exists)) = told
             && (is_done || is_refused)
         {
@@ -165,14 +165,14 @@ pub(super) async fn operate(fleet: Fleet, mut chance: Chance, partitions: u32) {
     }
 }
 
-/// The broker that leads a partition, as the first one says that runs.
+/// The partition's leader according to the first running broker.
 fn leader(fleet: &Fleet, partition: PartitionIndex) -> Option<Found> {
     let up = fleet.up();
     let leader = up.first()?.broker.leader_of(&topic(), partition)?;
     up.into_iter().find(|found| found.id == leader)
 }
 
-/// Has another broker lead a partition. Who leads now, as far as that is known.
+/// Transfers a partition's leadership and returns the new leader, if known.
 pub(super) async fn hand_over(
     fleet: &Fleet,
     partition: PartitionIndex,
@@ -208,7 +208,7 @@ impl From<ChangeError> for Told {
     }
 }
 
-/// What an operator wants.
+/// An operator action.
 #[derive(Debug)]
 enum Task {
     Reassign(PartitionIndex, Vec<BrokerId>),
@@ -306,7 +306,7 @@ impl Task {
     }
 }
 
-/// A topic of so many partitions, three replicas each. Nothing is deleted there but by an operator: what is lost must show.
+/// A topic with three replicas and no retention, so that any lost record is detected.
 pub(super) fn wanted(name: TopicName, partitions: u32) -> CreateTopic {
     CreateTopic {
         name,

@@ -1,4 +1,4 @@
-//! What brokers tell each other beside Raft. It arrives at once, as long as the ways between them are open.
+//! Simulated gossip between brokers. It arrives instantly unless the link is cut.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -8,14 +8,14 @@ use model::{BrokerId, GroupId, ReplicaId};
 
 use crate::network::Network;
 
-/// What all have told. Clones are the same one.
+/// The gossip of all brokers. Clones share state.
 #[derive(Clone)]
 pub(super) struct Hearsay {
     network: Network,
     told: Arc<Mutex<BTreeMap<BrokerId, Told>>>,
 }
 
-/// What a broker that runs has told.
+/// A running broker's latest gossip.
 #[derive(Clone)]
 struct Told {
     replica: ReplicaId,
@@ -31,7 +31,7 @@ impl Hearsay {
         }
     }
 
-    /// A broker begins to listen, and has told nothing yet.
+    /// Registers a broker, with no gossip yet.
     pub(super) fn join(&self, broker: BrokerId, replica: ReplicaId) -> Arc<dyn Neighbours> {
         let told = Told {
             replica,
@@ -45,20 +45,19 @@ impl Hearsay {
         })
     }
 
-    /// Nobody hears of a broker any more.
     pub(super) fn leave(&self, broker: BrokerId) {
         self.told.lock().unwrap().remove(&broker);
     }
 }
 
-/// One broker's.
+/// One broker's view of the gossip.
 struct Ear {
     broker: BrokerId,
     hearsay: Hearsay,
 }
 
 impl Ear {
-    /// What the brokers have told that are heard here, this one among them.
+    /// The gossip of all reachable brokers, including this one.
     fn heard(&self) -> Vec<(BrokerId, Told)> {
         let told = self.hearsay.told.lock().unwrap();
         let Some(here) = told.get(&self.broker).map(|told| told.replica) else {
@@ -74,7 +73,7 @@ impl Ear {
 
     fn tell(&self, change: impl FnOnce(&mut Told)) {
         let mut told = self.hearsay.told.lock().unwrap();
-        // One that was killed just now says nothing more.
+        // A broker that was just killed has no entry.
         if let Some(told) = told.get_mut(&self.broker) {
             change(told);
         }

@@ -1,4 +1,4 @@
-//! The members' door within the simulation: they ask brokers directly, as their connections do.
+//! Group member transport in the simulation: direct calls to brokers.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,11 +19,11 @@ use super::fleet::Found;
 use super::topic;
 use crate::recorder::Open;
 
-/// How long a member waits for an answer, beside what the answer waits for news.
+/// Response timeout, on top of the long-poll wait.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 const NEWS_WAIT: Duration = Duration::from_secs(1);
 
-/// A client, and whom it takes for the coordinator.
+/// A client and its cached coordinator.
 pub(super) struct Simulated {
     pub(super) client: Client,
     pub(super) coordinator: Option<BrokerId>,
@@ -93,7 +93,7 @@ impl Door for Simulated {
         let (group, member) = (group(), member(id));
         let request = LeaveGroup { group, member };
         let leave = async move |broker: Arc<Broker>| broker.leave_group(request).await;
-        // Where that comes to nothing, its session ends by itself.
+        // If this fails, the session expires.
         let _ = self.ask(leave).await;
     }
 

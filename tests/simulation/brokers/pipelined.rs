@@ -1,7 +1,7 @@
-//! Idempotent producers as Kafka's libraries have them: five batches on their way over one connection.
+//! Idempotent producers modelled on Kafka's clients: five batches in flight on one connection.
 //!
-//! They differ in what they make of `OUT_OF_ORDER_SEQUENCE_NUMBER`. Java's sends the batch again, unless it is the oldest.
-//! librdkafka raises its epoch and sends all again that has no acknowledgement: what was written already is then there twice.
+//! They differ on `OUT_OF_ORDER_SEQUENCE_NUMBER`. Java resends the batch unless it is the oldest. librdkafka bumps its
+//! epoch and resends all unacknowledged batches, which duplicates those already written.
 
 use std::time::Duration;
 
@@ -21,13 +21,13 @@ use crate::trace::note;
 /// `max.in.flight.requests.per.connection`.
 const IN_FLIGHT: usize = 5;
 
-/// After so long without an answer the connection is given up.
+/// Response timeout, after which the connection is dropped.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 /// How far apart batches come over a poor link, at most.
 const APART_MAX: Duration = Duration::from_millis(150);
 
-/// Whose habits a producer has.
+/// The client library to imitate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Library {
     Librdkafka,
@@ -42,7 +42,7 @@ pub(super) enum Link {
     Poor,
 }
 
-/// Sends batches to one partition, each until it is acknowledged. The history's checker finds what is there twice.
+/// Sends batches to one partition, each until it is acknowledged. The checker detects duplicates.
 pub(super) async fn produce(mut client: Client, like: Library, link: Link, pause: Duration) {
     let partition = client.partition();
     let Some(id) = client.producer_id().await else {

@@ -7,13 +7,13 @@ use tokio::time::{sleep, timeout};
 use super::Stage;
 use crate::damage::{Harm, harm};
 
-/// So long after a batch it is noted everywhere that it is durable.
+/// Time after which every replica has journaled a batch as durable.
 const NOTED_AFTER: Duration = Duration::from_secs(3);
-/// So long a replica is away that others need.
+/// How long the needed replica stays down.
 const AWAY: Duration = Duration::from_secs(3);
 
 impl Stage {
-    /// One sync fails on every disk, and then all lose their power. Nobody may have acknowledged what was to be synced.
+    /// One sync fails on every disk, then all lose power. No replica may have acknowledged the unsynced data.
     pub(super) async fn failed_syncs(&mut self) -> Option<()> {
         let leader = self.leader(None).await?;
         self.send(&leader);
@@ -31,8 +31,8 @@ impl Stage {
         Some(())
     }
 
-    /// A replica lags behind, another one is damaged, and the only one that has copies is away: the two are most of the
-    /// three, and must wait for it all the same.
+    /// One replica lags, one is damaged, and the only one with copies is down. The first two form a majority but must
+    /// still wait for the third.
     pub(super) async fn damage_without_copies(&mut self) -> Option<()> {
         let leader = self.leader(None).await?;
         self.send(&leader);
@@ -52,7 +52,7 @@ impl Stage {
             state.start(damaged);
             state.start(lags);
         }
-        // What they would take then is told to clients like any other.
+        // Anything they accepted now would be acknowledged to clients as usual.
         if let Ok(Some(found)) = timeout(AWAY, self.leader(None)).await {
             self.send(&found);
             sleep(Duration::from_millis(500)).await;

@@ -1,5 +1,4 @@
-//! Brings about what seldom happens by itself, and does harm in the midst of it: a run can be told which faults are still
-//! to meet which steps.
+//! Provokes rare steps and injects faults during them, to cover given fault and step pairs.
 
 use std::time::Duration;
 
@@ -9,10 +8,10 @@ use tokio::time::sleep;
 use super::{AMBUSH_WITHIN, Injector};
 use crate::coverage::{Fault, Step};
 
-/// Most pairs that one run is after: each takes a second or so.
+/// Maximum pairs per run; each takes about a second.
 const AIMS_MAX: usize = 8;
 
-/// Those of the pairs that `STRAND_SIM_AIMS` names, as in `Kill@Repair,Pause@Trim`, which a run is after.
+/// Picks this run's target pairs from `STRAND_SIM_AIMS`, such as `Kill@Repair,Pause@Trim`.
 pub(crate) fn wanted(chance: &mut Chance) -> Vec<(Fault, Step)> {
     let names = std::env::var("STRAND_SIM_AIMS").unwrap_or_default();
     let all = Fault::ALL
@@ -32,7 +31,7 @@ pub(crate) fn shown((fault, step): &(Fault, Step)) -> String {
 }
 
 impl Injector {
-    /// One of the pairs that this run is after and has not seen yet.
+    /// A target pair that this run has not covered yet.
     pub(super) fn aim(&mut self) -> Option<(Fault, Step)> {
         let counts = self.counts.lock().unwrap();
         self.aims.retain(|aim| !counts.contains_key(aim));
@@ -82,7 +81,7 @@ impl Injector {
         leader.unwrap_or_else(|| self.any_node())
     }
 
-    /// A replica is down while the log moves on and its beginning goes.
+    /// Keeps a replica down while the log start advances.
     async fn leave_behind(&mut self) {
         let at = self.any_node();
         {

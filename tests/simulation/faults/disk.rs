@@ -1,4 +1,4 @@
-//! Disks that fail, are slow or full, and what they hold goes bad.
+//! Disk faults: I/O errors, latency, no space, corruption.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::damage::{Harm, harm};
 use crate::node::group_path;
 use crate::trace::note;
 
-/// What a disk holds that is never full.
+/// A capacity that is never reached.
 const NO_LIMIT: u64 = 1 << 40;
 
 impl Injector {
@@ -59,7 +59,7 @@ impl Injector {
                         running.process.set_device_delay(node.device_delay.clone());
                     }
                 }
-                // The file may be gone by now.
+                // The file may have been deleted.
                 _ => harmed
                     .iter()
                     .for_each(|path| drop(node.disk.heal_reads(path))),
@@ -68,15 +68,15 @@ impl Injector {
         true
     }
 
-    /// Something of what is stored goes bad.
+    /// Corrupts stored data.
     pub(super) fn damage(&mut self, fault: Fault) -> bool {
         let at = self.any_node();
-        // Where ends cannot be noted, damage near the end cannot be told from a torn write.
+        // If durable ends cannot be journaled, damage near the end is indistinguishable from a torn write.
         let notes =
             !self.faults.contains(&Fault::FailingSync) && !self.faults.contains(&Fault::FullDisk);
         let mut state = self.cluster.lock();
-        // Of two voters, one alone may hold the last entries: where these go bad nobody else has them, nor says that they
-        // were never committed.
+        // With two voters, only one may hold the last entries. If they are damaged, no replica can supply them or prove
+        // that they were never committed.
         let voters = state.up().map(|found| found.status.voters.len());
         let fewest = voters.filter(|voters| *voters > 0).min();
         if state.plan.has_lost_a_disk || fewest.is_none_or(|voters| voters < 3) {

@@ -1,4 +1,4 @@
-//! One way between two replicas: in order, bounded in bytes.
+//! One direction between two replicas: ordered, bounded in bytes.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -18,7 +18,7 @@ pub(super) enum Way {
     Back,
 }
 
-/// A way. Clones are the same one.
+/// Clones share the queue.
 #[derive(Clone)]
 pub(super) struct Lane(Arc<Inner>);
 
@@ -44,7 +44,7 @@ impl Lane {
             pushed: Notify::new(),
         }));
         let this = lane.clone();
-        // Outside of every process: the network belongs to nobody.
+        // Spawned outside any simulated process, so it survives their crashes.
         tokio::spawn(async move { this.run(network, from, to, way).await });
         lane
     }
@@ -75,7 +75,7 @@ impl Lane {
         self.0.pushed.notify_one();
     }
 
-    /// Lets in as many requests as there is room for; who no longer waits for room takes its request back.
+    /// Admits requests up to the byte limit, and drops those whose caller has stopped waiting.
     fn admit(&self) {
         let mut queue = self.0.queue.lock().unwrap();
         let mut bytes = 0;
@@ -117,7 +117,7 @@ impl Lane {
             }
             self.admit();
             match item {
-                // Its answer is dropped, which says that it was lost.
+                // Dropping the reply channel signals the loss.
                 _ if lost() => {}
                 Item::Request(sent) => network.arrive(from, to, *sent),
                 Item::Reply { reply, answer, .. } => drop(answer.send(reply)),

@@ -1,4 +1,4 @@
-//! How the network behaves: what is late, lost, doubled or harmed on its way.
+//! Network conditions: delay, loss, duplication and corruption.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -9,17 +9,16 @@ use strandline_tests::chance::Chance;
 
 use crate::coverage::Fault;
 
-/// How the network behaves now.
 #[derive(Clone, Debug)]
 pub(crate) struct Weather {
     pub(crate) delay: Range<Duration>,
-    /// So much longer takes what is not urgent.
+    /// Extra delay for non-urgent requests.
     pub(crate) hold_up: Range<Duration>,
     /// In a million messages, how many break their connection.
     pub(crate) resets: u64,
     /// In a million requests of Raft, how many arrive twice.
     pub(crate) duplicates: u64,
-    /// In a million appends, how many are harmed; of what is copied whole, and seldom, ten times as many.
+    /// Corruptions per million appends. The rarer snapshots and entry reads get ten times the rate.
     pub(crate) corruptions: u64,
 }
 
@@ -46,7 +45,7 @@ impl Weather {
         }
     }
 
-    /// In the respect that a fault is about, it becomes as `other` is.
+    /// Copies the parameter that `fault` affects from `other`.
     pub(crate) fn turn(&mut self, fault: Fault, other: &Self) {
         match fault {
             Fault::Delay => self.delay = other.delay.clone(),
@@ -57,7 +56,7 @@ impl Weather {
         }
     }
 
-    /// Harms what is copied from one replica to another, now and then: what was done.
+    /// Occasionally corrupts replicated entries, and returns a description.
     pub(super) fn harm(
         &self,
         kind: RequestKind,

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 use super::{Boot, Damage, Failed, PARTITION, topic};
 
-/// A device that refuses is tried again.
+/// Classifies I/O errors as transient.
 pub(super) fn failed(error: &dyn std::fmt::Display) -> Failed {
     let text = error.to_string();
     match text.contains("os error") || text.contains("storage") {
@@ -45,13 +45,13 @@ impl Opener {
             Ok(group) => {
                 let held = self.held.load(Ordering::Relaxed);
                 let ends = group.log().ends();
-                // What is there is not synced anew where nobody waits for that.
+                // With page-cache durability, opening does not sync the log again.
                 let here = match self.settings.durability {
                     Durability::Fsync => ends.durable_offset.get(),
                     Durability::PageCache => ends.end_offset.get(),
                 };
                 if here < held {
-                    // It goes on as a broker would, which knows nothing of this: clients may notice, too.
+                    // Continue as a real broker would, unaware of the loss, so that clients may notice it too.
                     self.forgotten.lock().unwrap().push(format!(
                         "replica {} held all that was committed below {held}, and now has the log up to {here}",
                         self.replica
@@ -88,7 +88,7 @@ impl Opener {
         replication: Arc<Replication>,
         directory: Arc<LogDirectory>,
     ) -> Boot {
-        // Nobody counts on it any more, however far the removal comes.
+        // The replica's data may be lost from here on, even if the removal fails.
         self.held.store(0, Ordering::Relaxed);
         match replication.remove_log_group(topic(), PARTITION).await {
             Ok(()) => Boot::Empty(replication, directory),

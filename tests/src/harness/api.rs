@@ -1,4 +1,4 @@
-//! A client of the gRPC API with nothing in between: the generated types.
+//! A raw gRPC client over the generated types.
 
 use std::time::Duration;
 
@@ -35,9 +35,6 @@ pub struct Api {
 
 impl Api {
     /// Connects to a broker's gRPC address.
-    ///
-    /// # Errors
-    /// Nobody listens there.
     pub async fn connect(address: &str) -> Result<Self, tonic::transport::Error> {
         let endpoint = Endpoint::from_shared(format!("http://{address}"))?
             .connect_timeout(Duration::from_secs(5));
@@ -54,10 +51,7 @@ impl Api {
         })
     }
 
-    /// Produces one batch and waits for what becomes of it.
-    ///
-    /// # Errors
-    /// The call as a whole failed.
+    /// Produces one batch and waits for its result.
     pub async fn produce(&mut self, batch: ProduceBatch) -> Result<ProduceResult, Status> {
         let request = ProduceRequest {
             batches: vec![batch],
@@ -69,10 +63,7 @@ impl Api {
             .ok_or_else(|| Status::internal("a batch without a result"))
     }
 
-    /// Fetches from one partition, waiting up to `max_wait` for something to come.
-    ///
-    /// # Errors
-    /// The call as a whole failed.
+    /// Fetches from one partition, waiting up to `max_wait` for records.
     pub async fn fetch(
         &mut self,
         from: FetchPartition,

@@ -33,7 +33,7 @@ impl Ballast {
         ballast
     }
 
-    /// Takes also what has been given free since.
+    /// Takes any space freed since the last fill.
     #[track_caller]
     pub fn top_up(&mut self) {
         let mut piece = PIECE_BYTES_MAX;

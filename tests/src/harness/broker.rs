@@ -261,7 +261,7 @@ fn spawn(plan: &Plan, data: &Path, log: &Path) -> (Running, Addresses) {
     }
 }
 
-/// The first line that comes; the rest is read and dropped, so that nobody blocks on a full pipe.
+/// Returns the first line and drains the rest, so that the broker never blocks on a full pipe.
 fn first_line(stdout: ChildStdout) -> Result<String, RecvTimeoutError> {
     let (told, line) = mpsc::channel();
     thread::spawn(move || {

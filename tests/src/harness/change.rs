@@ -1,4 +1,4 @@
-//! What is done to a broker of a cluster while it does not run: another disk, an older copy of its disk, another address.
+//! Changes to a stopped broker: a new disk, an older copy of its disk, a new address.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ impl Cluster {
         fs::remove_dir_all(&self.at_rest(id).data).expect("the data directory is removed");
     }
 
-    /// Copies the broker's disk, beside it: where to.
+    /// Copies the broker's data directory and returns the copy's path.
     #[track_caller]
     pub fn copy_disk(&mut self, id: u32) -> PathBuf {
         let data = &self.at_rest(id).data;

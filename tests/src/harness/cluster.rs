@@ -27,20 +27,20 @@ pub struct Cluster {
     home: TempDir,
 }
 
-/// Where a broker of a cluster lives, where that is not the loopback interface and a temporary directory.
+/// Overrides a broker's default location: loopback and a temporary directory.
 #[derive(Clone, Debug, Default)]
 pub struct Place {
     /// Its data directory.
     pub data: Option<PathBuf>,
     /// Its host's address.
     pub host: Option<String>,
-    /// What clients are told that its host is called, where that is not its address.
+    /// The advertised host name, if it differs from the address.
     pub name: Option<String>,
     /// What to run it under, such as `ip netns exec …`; it must keep the process id.
     pub under: Vec<String>,
 }
 
-/// A broker: what stays of it when its process has ended.
+/// A broker's state across restarts.
 #[derive(Debug)]
 pub(super) struct Member {
     pub(super) data: PathBuf,
@@ -52,7 +52,7 @@ pub(super) struct Member {
     /// Another `strand` than the one that is tested.
     binary: Option<PathBuf>,
     pub(super) ports: Ports,
-    /// Where it looks for others, where that is not the list of the initial brokers as it is now.
+    /// Overrides the default peer list, the initial brokers' current addresses.
     pub(super) peers: Option<String>,
     running: Option<Running>,
 }
@@ -77,7 +77,7 @@ impl Ports {
 }
 
 impl Cluster {
-    /// So many brokers, all running and ready.
+    /// Starts `brokers` brokers and waits until they are ready.
     #[track_caller]
     pub fn start(brokers: u32) -> Self {
         Self::start_with(brokers, &[])
@@ -94,7 +94,7 @@ impl Cluster {
         cluster
     }
 
-    /// So many brokers, of which none runs yet.
+    /// Configures `brokers` brokers without starting them.
     pub fn plan(brokers: u32, flags: &[&str]) -> Self {
         let home = tempfile::Builder::new()
             .prefix("strandline-cluster-")
@@ -112,7 +112,7 @@ impl Cluster {
         cluster
     }
 
-    /// A broker at each of these places, all running and ready, each with these flags.
+    /// Starts one broker per location with these flags and waits until all are ready.
     #[track_caller]
     pub fn start_at(places: Vec<Place>, flags: &[&str]) -> Self {
         let brokers = u32::try_from(places.len()).expect("few brokers");
@@ -127,8 +127,8 @@ impl Cluster {
         cluster
     }
 
-    /// A broker at each of these places, none of them running yet. They find each other by one name, which stands for
-    /// the hosts of all of them; so their peer listeners share a port.
+    /// Configures one broker per location without starting any. They discover each other through one name that resolves
+    /// to all hosts, so they use the same peer port.
     #[track_caller]
     pub fn plan_by_name(places: Vec<Place>, name: &str) -> Self {
         let brokers = u32::try_from(places.len()).expect("few brokers");
@@ -143,7 +143,7 @@ impl Cluster {
         cluster
     }
 
-    /// One more broker, which does not run yet; with flags of its own. Its number.
+    /// Adds a stopped broker with its own flags and returns its id.
     pub fn add(&mut self, flags: &[&str]) -> u32 {
         let id = u32::try_from(self.members.len()).expect("few brokers");
         self.members.push(Member {
@@ -161,7 +161,7 @@ impl Cluster {
         id
     }
 
-    /// The same, at a place of its own.
+    /// Adds a stopped broker at this location and returns its id.
     pub fn add_at(&mut self, place: Place) -> u32 {
         let id = self.add(&[]);
         self.member_mut(id).stand_at(place);
@@ -274,12 +274,12 @@ impl Cluster {
         }
     }
 
-    /// What a broker says of how ready it is.
+    /// The broker's `/readyz` response.
     pub fn readiness(&self, id: u32) -> Option<HttpAnswer> {
         get(&self.http(id), "/readyz")
     }
 
-    /// Who leads a partition, if a broker that answers knows.
+    /// The partition's leader, if a reachable broker knows it.
     pub fn leader(&self, topic: &str, partition: usize) -> Option<u32> {
         let described = self.strand(&["topic", "describe", topic, "--json"]);
         if described.code != 0 {
@@ -289,7 +289,7 @@ impl Cluster {
         u32::try_from(leader).ok()
     }
 
-    /// Waits until somebody leads a partition: who.
+    /// Waits until the partition has a leader and returns it.
     #[track_caller]
     pub fn await_leader(&self, topic: &str, partition: usize) -> u32 {
         eventually(&format!("a leader of {topic}-{partition}"), || {
@@ -384,7 +384,7 @@ impl Cluster {
         &self.member(id).data
     }
 
-    /// What a broker has logged so far, in all its lives.
+    /// The broker's log output, across restarts.
     pub fn log(&self, id: u32) -> String {
         fs::read_to_string(&self.member(id).log).unwrap_or_default()
     }

@@ -1,4 +1,4 @@
-//! More lines than a command takes that gets rid of none.
+//! Floods a command's stdin to test backpressure.
 
 use std::io::Write;
 use std::process::ChildStdin;
@@ -8,9 +8,8 @@ use std::thread::{self, JoinHandle};
 
 use super::wait::eventually;
 
-/// Of a line.
 const LINE_BYTES: usize = 1_000;
-/// So often in a row, 20 ms apart, nothing may have been taken.
+/// Consecutive polls, 20 ms apart, without progress that count as blocked.
 const STILL: u32 = 50;
 
 /// Writes lines to a command, numbered from 0.
@@ -21,7 +20,7 @@ pub struct Flood {
 }
 
 impl Flood {
-    /// Begins to write so many lines, or as many as the command lives to read.
+    /// Starts writing `lines` lines; stops early if the command exits.
     pub fn begin(mut input: ChildStdin, lines: u64) -> Self {
         let taken = Arc::<AtomicU64>::default();
         let counter = taken.clone();
@@ -54,7 +53,7 @@ impl Flood {
         );
     }
 
-    /// Waits until all is taken; for what is to come behind it.
+    /// Waits until all lines are written and returns stdin for further input.
     pub fn end(self) -> ChildStdin {
         self.writer.join().expect("writing does not panic")
     }

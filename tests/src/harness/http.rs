@@ -1,4 +1,4 @@
-//! The least of HTTP that reads a health check.
+//! A minimal HTTP client for health checks.
 
 use std::io::{Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::running::TIMEOUT;
 
-/// What a GET was answered.
+/// An HTTP response.
 #[derive(Debug)]
 pub struct HttpAnswer {
     /// The status code.
@@ -17,12 +17,12 @@ pub struct HttpAnswer {
     pub body: String,
 }
 
-/// GETs `path` from `address`; `None` where nobody answers.
+/// GETs `path` from `address`; `None` if there is no response.
 pub fn get(address: &str, path: &str) -> Option<HttpAnswer> {
     get_within(address, path, TIMEOUT)
 }
 
-/// The same, where an answer begins within `limit`: a host that is cut off does not even refuse.
+/// Like `get`, with a timeout: a partitioned host does not even refuse the connection.
 pub(super) fn get_within(address: &str, path: &str, limit: Duration) -> Option<HttpAnswer> {
     let resolved = address.to_socket_addrs().ok()?.next()?;
     let mut stream = TcpStream::connect_timeout(&resolved, limit).ok()?;

@@ -17,7 +17,7 @@ pub fn frame<R: Request>(request: &R, version: i16) -> Vec<u8> {
     frame.expect("it can be written").concat()
 }
 
-/// Asks over a new connection.
+/// Sends a request over a new connection and returns the response.
 pub fn ask<R: Request>(address: &str, request: &R, version: i16) -> R::Response {
     let mut stream = TcpStream::connect(address).expect("the port is open");
     let limited = stream.set_read_timeout(Some(TIMEOUT));
@@ -55,7 +55,7 @@ pub fn produce(topic: &str, value: &[u8]) -> ProduceRequest {
     }
 }
 
-/// Asks for these topics, and has none created.
+/// A metadata request for these topics, without auto-creation.
 pub fn metadata(topics: impl IntoIterator<Item = impl Into<String>>) -> MetadataRequest {
     let topics = topics.into_iter().map(|name| MetadataRequestTopic {
         name: Some(name.into()),

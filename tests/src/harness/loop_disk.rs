@@ -1,7 +1,7 @@
-//! A disk of its own for a broker, whose power can be cut: a file system in a file, mounted through a loop device.
+//! A broker disk that supports power cuts: a file system image on a loop device.
 //!
-//! Cutting the power is the file system's own emergency stop (`EXT4_IOC_SHUTDOWN` without a flush of its journal): from
-//! then on every operation fails, and what was not synced is gone once it is mounted again.
+//! A power cut is `EXT4_IOC_SHUTDOWN` without a journal flush. Every later operation fails, and unsynced data is lost
+//! on remount.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -25,10 +25,7 @@ pub struct LoopDisk {
 }
 
 impl LoopDisk {
-    /// Makes and mounts one.
-    ///
-    /// # Errors
-    /// What the machine lacks for it.
+    /// Creates and mounts a disk. The error names what the machine lacks.
     pub fn make(mebibytes: u64) -> Result<Self, String> {
         if !is_root() {
             return Err("mounting a file system needs root".into());
@@ -61,16 +58,16 @@ impl LoopDisk {
         &self.mounted
     }
 
-    /// Nothing reaches the disk any more, and what was not synced never will. Who runs on it is to be frozen before: of the
-    /// syncs that are under way at that moment, some return success although the journal is gone (seen without any broker,
-    /// in 2 of 60 cuts), and whoever goes on without power acknowledges them.
+    /// Stops all writes and discards unsynced data. Freeze the disk's users first: some in-flight syncs return success
+    /// although the journal is lost (seen without a broker in 2 of 60 cuts), and a running broker would acknowledge
+    /// them.
     #[track_caller]
     pub fn cut_power(&self) {
         let mut cut = Command::new("python3");
         succeeds(cut.args(["-c", CUT]).arg(&self.mounted)).expect("the power is cut");
     }
 
-    /// The power is back: the disk shows what it holds. Nobody may use it meanwhile.
+    /// Remounts the disk. It must not be in use.
     #[track_caller]
     pub fn restore_power(&self) {
         // A process that was killed a moment ago may still hold it.

@@ -1,8 +1,6 @@
-//! A network made for one test: a namespace for each host and a router between them, where any direction between two
-//! hosts can be cut without a word to either.
+//! A per-test network: one namespace per host and a router that can silently drop either direction between two hosts.
 //!
-//! The test itself must be in the router's namespace to reach the hosts: [`Network::inside`] runs it there, as a process
-//! of its own.
+//! Only the router's namespace reaches the hosts, so [`Network::inside`] reruns the test there in a child process.
 
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -115,18 +113,18 @@ impl Network {
         format!("10.77.{host}.2")
     }
 
-    /// What runs a command on a host; it keeps the process id.
+    /// A command prefix that runs on `host` and keeps the process id.
     pub fn run_on(&self, host: u32) -> Vec<String> {
         vec!["nsenter".to_owned(), within(&self.host(host))]
     }
 
-    /// From now on nothing gets from one host to another; the other way is as it was.
+    /// Drops all packets from `from` to `to`, in that direction only.
     #[track_caller]
     pub fn cut(&self, from: u32, to: u32) {
         self.rule("add", from, to).expect("the way is cut");
     }
 
-    /// The way from one host to another is open again.
+    /// Undoes [`Network::cut`].
     #[track_caller]
     pub fn mend(&self, from: u32, to: u32) {
         self.rule("del", from, to).expect("the way is mended");

@@ -1,4 +1,4 @@
-//! Ports that must be known before anybody listens on them: brokers name each other's.
+//! Allocates ports before brokers bind them, since each broker needs its peers' ports.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -12,7 +12,7 @@ const APART: u32 = 331;
 
 static NEXT: AtomicU32 = AtomicU32::new(0);
 
-/// A loopback port on which nobody listens, and which this process gives out once.
+/// A free loopback port that this process has not returned before.
 pub fn free_port() -> u16 {
     let begin = std::process::id().wrapping_mul(APART);
     for _ in 0..COUNT {

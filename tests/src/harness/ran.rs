@@ -1,4 +1,4 @@
-//! A command that runs to its end, within a time.
+//! Runs a command to completion with a timeout.
 
 use std::ffi::OsStr;
 use std::io::{Read, Write};
@@ -21,7 +21,7 @@ pub struct Ran {
     pub code: i32,
     /// What it printed.
     pub stdout: Vec<u8>,
-    /// What it complained.
+    /// Its error output.
     pub stderr: String,
     /// How long it ran.
     pub took: Duration,
@@ -103,10 +103,7 @@ pub fn run(command: Command, stdin: &[u8], limit: Duration) -> Ran {
     attempt(command, stdin, limit).unwrap_or_else(|hung| panic!("{hung}"))
 }
 
-/// The same; where it does not end within `limit` it is killed, and what it printed until then is told.
-///
-/// # Errors
-/// It took longer.
+/// Like `run`, but on timeout kills the command and returns its output so far as the error.
 pub(super) fn attempt(mut command: Command, stdin: &[u8], limit: Duration) -> Result<Ran, String> {
     without_settings(&mut command);
     command
@@ -119,7 +116,7 @@ pub(super) fn attempt(mut command: Command, stdin: &[u8], limit: Duration) -> Re
     let (stdout, stderr) = (read_all(pipes.stdout), read_all(pipes.stderr));
     let mut input = pipes.stdin.expect("stdin is piped");
     let bytes = stdin.to_vec();
-    // A command may end without reading all of it; then writing fails, which is no news.
+    // The write fails if the command exits without reading all input, which is fine.
     let writer = thread::spawn(move || drop(input.write_all(&bytes)));
     let status = child.wait(limit);
     let took = began.elapsed();
@@ -150,7 +147,7 @@ pub(super) fn attempt(mut command: Command, stdin: &[u8], limit: Duration) -> Re
     })
 }
 
-/// A child must not inherit settings that whoever runs the tests has set for brokers of their own.
+/// Keeps the developer's own broker settings out of the child's environment.
 pub(super) fn without_settings(command: &mut Command) {
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("STRAND_") || name == "RUST_LOG" {

@@ -1,4 +1,4 @@
-//! A child process that is never left behind.
+//! A child process that is killed on drop.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::wait::eventually;
 
-/// How long anything may take that should be quick, on a busy machine.
+/// Timeout for operations that should be quick, allowing for a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A child that runs. Dropping it kills it.
@@ -22,14 +22,14 @@ pub struct Running {
     status: Option<ExitStatus>,
 }
 
-/// The ends of a child's pipes, where it has such.
+/// A child's pipes, if configured.
 #[derive(Debug)]
 pub struct Pipes {
     /// What it reads.
     pub stdin: Option<ChildStdin>,
     /// What it prints.
     pub stdout: Option<ChildStdout>,
-    /// What it complains.
+    /// Its error output.
     pub stderr: Option<ChildStderr>,
 }
 
@@ -48,7 +48,7 @@ impl Running {
         let (told, ended) = mpsc::channel();
         thread::spawn(move || {
             if let Ok(status) = child.wait() {
-                // Nobody waits any more where the test is over.
+                // The receiver is closed if the test has ended.
                 let _ = told.send(status);
             }
         });
@@ -67,7 +67,7 @@ impl Running {
         self.pid.as_raw_nonzero().get().unsigned_abs()
     }
 
-    /// Waits until it ends; `None` where it goes on for longer than `limit`.
+    /// Waits for the exit; `None` after `limit`.
     pub fn wait(&mut self, limit: Duration) -> Option<ExitStatus> {
         if self.status.is_none() {
             self.status = self.ended.recv_timeout(limit).ok();
@@ -78,7 +78,7 @@ impl Running {
     /// Sends it a signal, unless it has ended.
     pub fn signal(&mut self, signal: Signal) {
         if self.wait(Duration::ZERO).is_none() {
-            // It may end at this very moment: then there is nobody to signal.
+            // Fails if the process has just exited.
             let _ = kill_process(self.pid, signal);
         }
     }
@@ -110,9 +110,9 @@ impl Drop for Running {
     }
 }
 
-/// What a thread does: `R` runs, `S` waits, `D` waits for a disk, `T` is stopped. `None` where it is gone.
+/// A thread's state: `R` running, `S` sleeping, `D` waiting for I/O, `T` stopped. `None` if it has exited.
 fn state_of(task: &Path) -> Option<char> {
     let stat = fs::read_to_string(task.join("stat")).ok()?;
-    // Behind the name, which may hold anything, in brackets.
+    // The state follows the parenthesized name, which may contain any character.
     stat.rsplit_once(") ")?.1.chars().next()
 }

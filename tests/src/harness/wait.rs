@@ -1,11 +1,11 @@
-//! Waiting for what other processes do, which nobody can be told of.
+//! Polling for conditions in other processes, and skipping tests.
 
 use std::thread;
 use std::time::{Duration, Instant};
 
 use super::running::TIMEOUT;
 
-/// Asks again and again until there is an answer; fails where none comes in time.
+/// Polls `ask` until it returns a value; panics on timeout.
 #[track_caller]
 pub fn eventually<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
     let began = Instant::now();
@@ -21,8 +21,8 @@ pub fn eventually<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// Says, where everybody sees it, that a test does not run on this machine. Where `STRAND_TEST_NO_SKIPS` is set, that is a
-/// failure: then the machine is known to allow everything, and what is missing is only to be installed.
+/// Prints that a test is skipped on this machine. Panics if `STRAND_TEST_NO_SKIPS` is set: such a machine permits
+/// everything, so a missing tool should be installed.
 #[track_caller]
 pub fn skip(test: &str, reason: &str) {
     let must_run = std::env::var_os("STRAND_TEST_NO_SKIPS").is_some();

@@ -1,4 +1,4 @@
-//! What every broker says of itself and of the others, for the text of a failure.
+//! Collects each broker's view of the cluster for failure messages.
 
 use std::fmt::Write as _;
 use std::process::Command;
@@ -11,7 +11,7 @@ use super::http::get_within;
 use super::ran::attempt;
 use super::strand_binary;
 
-/// How long each question may take: a broker that is stuck must not hide what the others say.
+/// Timeout per request, so that a stuck broker does not hide the others' responses.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 impl Cluster {
@@ -38,7 +38,7 @@ impl Cluster {
         said
     }
 
-    /// The names of the topics, where this broker tells them.
+    /// The topic names, or none if the broker does not respond.
     fn topics(&self, id: u32) -> Vec<String> {
         let listed: Option<Value> =
             serde_json::from_str(&self.asked(id, &["topic", "list", "--json"])).ok();

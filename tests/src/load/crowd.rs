@@ -1,4 +1,4 @@
-//! Everybody who produces and consumes.
+//! The load's producer and consumer tasks.
 
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -35,7 +35,7 @@ impl Crowd {
         }
     }
 
-    /// Ends it: what is under way is finished.
+    /// Stops the load after in-flight requests finish.
     pub async fn stop(mut self) {
         self.stage.stopping.send_replace(true);
         let all = async {

@@ -1,4 +1,4 @@
-//! The members' door over the network: plain gRPC to any of the brokers.
+//! Group member transport over gRPC, to any broker.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::chance::Chance;
 use crate::harness::Api;
 use crate::members::{Door, Floor, GROUP, Next, SESSION, Setback, Told, share};
 
-/// How long an answer is waited for, beside what it waits for news: a broker that is paused or cut off gives none.
+/// Response timeout, on top of the long-poll wait. A paused or partitioned broker never responds.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 const NEWS_WAIT: Duration = Duration::from_secs(1);
 
@@ -30,7 +30,7 @@ struct Remote {
     open: Option<Open>,
 }
 
-/// One member of the group after the other, until the load ends. Now and then one stands still for longer than its session.
+/// Runs successive group members until the load stops. A member occasionally stalls beyond its session timeout.
 pub async fn take_part(stage: Stage, floor: Floor, chance: Chance, life: Duration) {
     let door = Remote {
         api: stage.connect().await,
@@ -104,7 +104,7 @@ impl Door for Remote {
         holds: &BTreeSet<u32>,
     ) -> Result<Told, Setback> {
         if self.chance.below(400) == 0 {
-            // The whole process stands still.
+            // Simulate a stalled process.
             sleep(SESSION + Duration::from_secs(1)).await;
         }
         let request = HeartbeatRequest {
@@ -125,7 +125,7 @@ impl Door for Remote {
             member: member.to_owned(),
         };
         let mut api = self.api.group.clone();
-        // Where that comes to nothing, its session ends by itself.
+        // If this fails, the session expires.
         let _ = self.ask(api.leave_group(request)).await;
     }
 

@@ -20,13 +20,13 @@ use tonic::Request;
 use super::payload::bytes_of;
 use super::stage::Stage;
 
-/// How long an answer is waited for: a broker that is paused or cut off gives none.
+/// Response timeout. A paused or partitioned broker never responds.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(15);
 
 /// Batches in flight without sequence numbers.
 const WINDOW: usize = 8;
 
-/// Batches in flight with them: as many as the broker remembers, so that it knows each one that comes again.
+/// Batches in flight with sequence numbers: as many as the broker can deduplicate.
 const NUMBERED_WINDOW: usize = 5;
 
 /// A batch that has no result yet.
@@ -45,7 +45,8 @@ struct Producer {
     chance: Chance,
     id: Option<i64>,
     sent: i32,
-    /// Whether the partition has taken a batch of it: until then it takes any, also one that overtakes another.
+    /// Whether the partition has accepted a batch from this producer. Until then it accepts any sequence, even out of
+    /// order.
     is_known: bool,
 }
 
@@ -120,8 +121,8 @@ impl Producer {
         }
     }
 
-    /// Behind a batch of unknown outcome it goes on as another process: the batch may yet be written, behind those that
-    /// are sent from now on.
+    /// After a batch of unknown outcome the producer continues as a new process, because that batch may still be
+    /// written after later ones.
     fn end(&mut self, pending: &Pending, kind: Kind, offset: Option<u64>) {
         self.stage
             .recorder
@@ -237,7 +238,7 @@ async fn one_stream(api: &mut Api, producer: &mut Producer, window: &mut VecDequ
                 Some(error) => {
                     let kind = kind_of(&producer.stage, error);
                     if pending.sequence.is_some() {
-                        // It is sent again, in a new stream, with everything behind it.
+                        // Resend this batch and all later ones in a new stream.
                         return;
                     }
                     producer.end(pending, kind, None);

@@ -1,4 +1,4 @@
-//! Consumers: one that reads along, one that comes anew, one that asks for the ends.
+//! Consumers: one tails, one reads to the end, one lists offsets.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use super::stage::{PARTITIONS, Stage};
 
-/// How long an answer is waited for: a broker that is paused or cut off gives none.
+/// Response timeout. A paused or partitioned broker never responds.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Reads along, through all restarts, without a gap.
@@ -55,7 +55,7 @@ pub async fn read_to_end(
     read
 }
 
-/// One fetch, written down; `None` where it failed in a way that a new connection may cure.
+/// Fetches once and records it; `None` on a failure that reconnecting may fix.
 pub(super) async fn poll(
     stage: &Stage,
     api: &mut Api,

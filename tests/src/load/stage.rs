@@ -1,4 +1,4 @@
-//! What producers and consumers know together.
+//! State shared by the load's producers and consumers.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,7 +15,7 @@ const CONNECT_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Partitions of the topic.
 pub const PARTITIONS: u32 = 2;
 
-/// What everybody shares.
+/// Shared state of a load.
 #[derive(Clone, Debug)]
 pub struct Stage {
     /// The topic.
@@ -51,12 +51,12 @@ impl Stage {
         }
     }
 
-    /// The same, with a load that is steady however long a trial takes: each producer rests before each new batch.
+    /// Makes each producer sleep for `pace` before each batch, for a steady load.
     pub fn at_pace(self, pace: Duration) -> Self {
         Self { pace, ..self }
     }
 
-    /// The same for others, who do not rest, and end when they are told to.
+    /// A copy without pacing and with its own stop signal.
     pub fn without_rest(&self) -> Self {
         Self {
             pace: Duration::ZERO,
@@ -72,7 +72,7 @@ impl Stage {
         }
     }
 
-    /// The brokers are to be found elsewhere now.
+    /// Replaces the brokers' addresses.
     pub fn moved_to(&self, addresses: Vec<String>) {
         self.addresses.send_replace(addresses);
     }
@@ -86,13 +86,13 @@ impl Stage {
             if let Ok(Ok(api)) = timeout(CONNECT_WAIT_MAX, Api::connect(address)).await {
                 return api;
             }
-            // Either they move or they come up; only the first can be waited for.
+            // An address change can be awaited, but a restart has to be polled.
             let mut moved = self.addresses.subscribe();
             let _ = timeout(Duration::from_millis(50), moved.changed()).await;
         }
     }
 
-    /// A process number that nobody else has.
+    /// Allocates a unique process number.
     pub fn new_process(&self) -> u32 {
         let mut number = 0;
         self.processes.send_modify(|last| {
@@ -102,7 +102,7 @@ impl Stage {
         number
     }
 
-    /// Ends the load: what is under way is finished.
+    /// Stops the load after in-flight requests finish.
     pub fn stop(&self) {
         self.stopping.send_replace(true);
     }

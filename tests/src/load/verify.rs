@@ -8,7 +8,7 @@ use crate::harness::TIMEOUT;
 use checker::history::save;
 use checker::{Expectations, check};
 
-/// Whatever had been acknowledged is read by a consumer that comes anew, from where the last one has stopped.
+/// Asserts that a new consumer reads every acknowledged record, starting where the previous check stopped.
 pub async fn verify(stage: &Stage, verified: &mut [u64]) {
     for (partition, verified) in (0..).zip(verified) {
         let acknowledged = stage.acknowledged_from(partition, *verified);

@@ -2,19 +2,19 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Something that a client began, or how it ended.
+/// The invocation or completion of an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
     /// Nanoseconds of the history's monotonic clock.
     pub t: u64,
-    /// Who: does one thing after the other. A consumer that jumps is a new process.
+    /// A sequential client. A consumer that seeks becomes a new process.
     pub process: u32,
     /// Which operation: the same number when it begins and when it ends.
     pub op: u64,
     /// Whether it begins, or how it ended.
     #[serde(rename = "type")]
     pub kind: Kind,
-    /// What it is.
+    /// The request, and its response once completed.
     #[serde(flatten)]
     pub action: Action,
 }
@@ -39,7 +39,7 @@ pub enum Kind {
 pub enum Action {
     /// Produces one batch.
     Send {
-        /// Where to.
+        /// The target partition.
         partition: u32,
         /// The records, in order; no value occurs twice in a history.
         values: Vec<String>,
@@ -49,18 +49,18 @@ pub enum Action {
     },
     /// Fetches.
     Poll {
-        /// Where from.
+        /// The partition to read.
         partition: u32,
         /// The first offset wanted.
         from: u64,
-        /// Whether it belongs to the last reading, which everything acknowledged must show up in.
+        /// Whether it is part of the final read, which must return every acknowledged record.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         last_reading: bool,
         /// What was read; in an `ok`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         seen: Option<Seen>,
     },
-    /// Asks where a partition ends.
+    /// Requests the log start or high watermark.
     ListOffsets {
         /// Which partition.
         partition: u32,
@@ -70,14 +70,14 @@ pub enum Action {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         offset: Option<u64>,
     },
-    /// Is given a partition as a member of a consumer group, from the `ok` on. A new process of the same member is given it
-    /// anew.
+    /// Assigns a partition to a group member, effective from the `ok`. Each new process of a member needs its own
+    /// assignment.
     Assign {
-        /// The group; one that is deleted and made anew has another name here.
+        /// The group. A deleted and recreated group gets another name here.
         group: String,
         /// Which partition.
         partition: u32,
-        /// Who is given it.
+        /// The new owner.
         member: Member,
     },
     /// Commits that a group has processed a partition. A group that begins elsewhere than at the log start has an
@@ -87,14 +87,14 @@ pub enum Action {
         group: String,
         /// Which partition.
         partition: u32,
-        /// Who commits; absent for an operator.
+        /// The committing member; absent for an operator.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         member: Option<Member>,
-        /// Up to where: the offset of the next record to process. Absent where what was committed is deleted.
+        /// The offset of the next record to process. Absent if the commit is deleted.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         offset: Option<u64>,
     },
-    /// Asks what a group has committed.
+    /// Fetches a group's committed offset.
     Committed {
         /// The group.
         group: String,
@@ -104,7 +104,7 @@ pub enum Action {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         offset: Option<u64>,
     },
-    /// From here on nobody disturbs the cluster: it must make progress.
+    /// Fault injection ends; the cluster must make progress from here on.
     Heal,
 }
 
@@ -124,10 +124,10 @@ pub struct Seen {
     pub records: Vec<(u64, String)>,
     /// The first offset there is.
     pub log_start: u64,
-    /// The offset behind the last record that may be read.
+    /// End offset of the readable records (exclusive).
     pub high_watermark: u64,
-    /// Whether the broker had a quorum confirm, since the poll began, that it leads. Only then are the ends certain to
-    /// be the newest.
+    /// Whether a quorum confirmed the broker's leadership after the poll began. Only then are the ends certainly
+    /// current.
     #[serde(default = "confirmed")]
     pub confirmed: bool,
 }
@@ -142,6 +142,6 @@ fn confirmed() -> bool {
 pub enum End {
     /// The first offset there is.
     Earliest,
-    /// The offset behind the last record that may be read.
+    /// End offset of the readable records (exclusive).
     Latest,
 }

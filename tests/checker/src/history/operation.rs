@@ -1,4 +1,4 @@
-//! Events paired: what began with how it ended.
+//! Pairs invocations with their completions.
 
 use std::collections::HashMap;
 
@@ -9,7 +9,7 @@ use super::event::{Action, Event, Kind};
 /// Something that a client did.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
-    /// Who did it.
+    /// The client process.
     pub process: u32,
     /// Its number.
     pub op: u64,
@@ -19,7 +19,7 @@ pub struct Operation {
     pub finish: Finish,
     /// When it ended, or when the history did.
     pub ended: u64,
-    /// What it was; with the answer, where it was done.
+    /// The request, and its response if it succeeded.
     pub action: Action,
 }
 
@@ -30,9 +30,9 @@ pub enum Finish {
     Ok,
     /// It was certainly not done.
     Fail,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Info,
-    /// It was still going on at the history's end: nobody knows either.
+    /// Still pending at the end of the history; the outcome is unknown.
     Open,
 }
 
@@ -46,7 +46,7 @@ pub enum BadHistory {
         index: usize,
         /// Its time.
         t: u64,
-        /// The time of the event in front of it.
+        /// The time of the previous event.
         before: u64,
     },
     /// An end without a beginning, or two of either.
@@ -69,10 +69,7 @@ pub enum BadHistory {
     },
 }
 
-/// The operations of a history, in the order in which they began. `Heal` counts as an operation that takes no time.
-///
-/// # Errors
-/// [`BadHistory`]: whoever recorded it made a mistake.
+/// The operations of a history in invocation order. `Heal` counts as an instantaneous operation.
 pub fn operations(events: &[Event]) -> Result<Vec<Operation>, BadHistory> {
     let mut found: Vec<Operation> = Vec::new();
     let mut going_on: HashMap<(u32, u64), usize> = HashMap::new();

@@ -1,4 +1,4 @@
-//! Writes a history down while it happens.
+//! Records a history.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, BufWriter, Write};
@@ -38,7 +38,7 @@ impl Default for Recorder {
 }
 
 impl Recorder {
-    /// `process` begins something: to be called before the first byte leaves.
+    /// Records an invocation. Call it before sending the request.
     pub fn invoke(&self, process: u32, action: Action) -> Open {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         taken.operations += 1;
@@ -54,7 +54,7 @@ impl Recorder {
         Open { process, op }
     }
 
-    /// It ended: to be called once the answer is there. `action` holds the answer, where there is one.
+    /// Records a completion. Call it after the response arrives; `action` holds the response, if any.
     pub fn end(&self, open: &Open, kind: Kind, action: Action) {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let t = self.now();
@@ -82,9 +82,6 @@ impl Recorder {
 }
 
 /// Writes events as JSON Lines.
-///
-/// # Errors
-/// What the file system says.
 pub fn save(events: &[Event], path: &Path) -> std::io::Result<()> {
     let mut file = BufWriter::new(File::create(path)?);
     for event in events {
@@ -94,10 +91,7 @@ pub fn save(events: &[Event], path: &Path) -> std::io::Result<()> {
     file.flush()
 }
 
-/// Reads what [`save`] wrote.
-///
-/// # Errors
-/// What the file system says, or the first line that is not an event.
+/// Reads what [`save`] wrote. Fails at the first line that is not an event.
 pub fn load(path: &Path) -> std::io::Result<Vec<Event>> {
     BufReader::new(File::open(path)?)
         .lines()

@@ -1,4 +1,4 @@
-//! Rule 15: a consumer group passes over nothing that it commits, and its commits are kept.
+//! Rule 15: a consumer group commits only records that it has read, and its commits persist.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -6,20 +6,19 @@ use crate::Anomaly;
 use crate::facts::Facts;
 use crate::history::{Action, Finish, Member, Operation};
 
-/// What a group did with one partition, each list in the order in which things began.
+/// A group's operations on one partition, each list in invocation order.
 #[derive(Default)]
 struct Claim<'a> {
-    /// Who was given it.
     assigned: Vec<(&'a Operation, &'a Member)>,
     commits: Vec<Commit<'a>>,
-    /// What was found committed, where that was answered.
+    /// The results of successful offset fetches.
     found: Vec<(&'a Operation, Option<u64>)>,
 }
 
 /// A commit that was not certainly refused.
 struct Commit<'a> {
     operation: &'a Operation,
-    /// Who has made it; an operator is none.
+    /// `None` for an operator.
     member: Option<&'a Member>,
     /// `None` deletes what was committed.
     offset: Option<u64>,
@@ -94,7 +93,7 @@ impl Claim<'_> {
             .collect()
     }
 
-    /// Whoever does not own the partition, or not any more, commits nothing.
+    /// Only the current owner of a partition may commit.
     fn not_the_owners(&self, group: &str, partition: u32) -> Vec<Anomaly> {
         let judge = |commit: &Commit<'_>| {
             let (at, member) = (commit.operation, commit.member?);
@@ -124,7 +123,7 @@ impl Claim<'_> {
         self.acked().filter_map(judge).collect()
     }
 
-    /// What is found committed is the last commit, or one that goes on at the same time. Lower ones are legal.
+    /// A fetched offset must come from the last commit or a concurrent one. Commits may lower the offset.
     fn forgotten(&self, group: &str, partition: u32) -> Vec<Anomaly> {
         let is_wrong = |(asked, found): &&(&Operation, Option<u64>)| {
             let mut known = self
@@ -154,8 +153,8 @@ impl Claim<'_> {
             .collect()
     }
 
-    /// Whether another commit had certainly taken the place of this one before somebody asked. One without an answer may
-    /// land late, but for that of a member whose generation is over.
+    /// Whether another commit certainly superseded this one before `asked` began. An unanswered commit may apply late,
+    /// unless its member's generation has ended.
     fn is_over(&self, commit: &Commit<'_>, asked: &Operation) -> bool {
         let generation = |of: &Commit<'_>| of.member.map(|member| member.generation);
         let mut later = self
@@ -168,8 +167,8 @@ impl Claim<'_> {
         })
     }
 
-    /// What a member commits was read before, by it or another one, from the log start on. What lies below an operator's
-    /// commit is done with.
+    /// Members must have read every record from the log start to a member's commit, except those below an operator's
+    /// commit.
     fn passed_over(&self, group: &str, partition: u32, facts: &Facts<'_>) -> Vec<Anomaly> {
         let Some(about) = facts.partitions.get(&partition) else {
             return Vec::new();

@@ -14,7 +14,7 @@ pub(crate) fn check(facts: &Facts<'_>) -> Vec<Anomaly> {
     found
 }
 
-/// Values that nobody read, though something behind their batch was read.
+/// Values that were never read although a record after their batch was.
 fn never_read(partition: u32, about: &Partition<'_>) -> Vec<Anomaly> {
     let read = about.polls.iter().flat_map(|poll| &poll.seen.records);
     let Some(bound) = read.map(|(offset, _)| *offset).max() else {

@@ -1,4 +1,4 @@
-//! Rule 11: nothing is read that nobody had begun to send.
+//! Rule 11: no value is read before its send begins.
 
 use crate::Anomaly;
 use crate::facts::Facts;

@@ -1,4 +1,4 @@
-//! Rule 16: once nobody disturbs, everything goes on.
+//! Rule 16: the cluster makes progress after faults end.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Rules 12 and 13: what was told before a request began binds its answer.
+//! Rules 12 and 13: a response must be consistent with all responses that preceded its request.
 
 use crate::Anomaly;
 use crate::facts::{Facts, Partition};

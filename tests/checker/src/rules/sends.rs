@@ -1,4 +1,4 @@
-//! Rules 3, 5, 6 and 7: what became of sends.
+//! Rules 3, 5, 6 and 7: the outcomes of sends.
 
 use std::collections::HashMap;
 
@@ -37,7 +37,7 @@ fn aborted(partition: u32, about: &Partition<'_>, send: &Send<'_>) -> Vec<Anomal
         .collect()
 }
 
-/// Rules 5 and 7: a batch is one entry, so its values lie one behind the other from where the acknowledgement says.
+/// Rules 5 and 7: a batch is one entry, so its values are consecutive from the acknowledged offset.
 fn misplaced(partition: u32, about: &Partition<'_>, send: &Send<'_>) -> Vec<Anomaly> {
     let Some(base) = about.base_of(send) else {
         return Vec::new();

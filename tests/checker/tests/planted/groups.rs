@@ -37,8 +37,8 @@ fn committed(offset: impl Into<Option<u64>>) -> Action {
     }
 }
 
-/// Four batches of three. Member `a`, process 2, reads two and commits; `b`, process 3, owns the next generation and goes on
-/// from there.
+/// Four batches of three. Member `a` (process 2) reads two and commits; `b` (process 3) resumes there in the next
+/// generation.
 fn good() -> Story {
     let mut story = Story::default();
     for number in 0..4 {
@@ -64,7 +64,7 @@ fn assert_only(story: &Story, expected: impl Fn(&Anomaly) -> bool) {
 }
 
 #[test]
-fn a_group_that_hands_partitions_on_has_no_anomaly() {
+fn a_group_that_reassigns_partitions_has_no_anomaly() {
     let mut story = good();
     story.done(3, committed(9));
     // Going back is legal, and so is what an operator sets or deletes, without any member.
@@ -74,7 +74,7 @@ fn a_group_that_hands_partitions_on_has_no_anomaly() {
         story.done(4, commit(None, set));
         story.done(4, committed(set));
     }
-    // Whoever has no answer may have committed or not.
+    // An unanswered commit may or may not have been applied.
     let eight = commit(member("b", 2), 8);
     let unknown = story.invoke(3, eight.clone());
     story.push(3, unknown, Kind::Info, eight);
@@ -98,7 +98,7 @@ fn rule_15_finds_two_owners_of_a_partition_in_one_generation() {
 }
 
 #[test]
-fn rule_15_finds_commits_by_who_does_not_own_the_partition() {
+fn rule_15_finds_commits_by_a_non_owner() {
     let late = commit(member("a", 1), 5);
     let mut story = good();
     let refused = story.invoke(2, late.clone());
@@ -124,7 +124,7 @@ fn rule_15_finds_commits_by_who_does_not_own_the_partition() {
 }
 
 #[test]
-fn rule_15_finds_a_commit_that_is_gone() {
+fn rule_15_finds_a_lost_commit() {
     for found in [None, Some(6), Some(4)] {
         let mut story = good();
         story.done(5, committed(found));

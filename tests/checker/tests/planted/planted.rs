@@ -77,7 +77,7 @@ fn rule_3_finds_a_read_of_a_failed_send() {
 }
 
 #[test]
-fn rule_4_finds_an_acknowledged_record_that_nobody_reads() {
+fn rule_4_finds_an_acknowledged_record_that_is_never_read() {
     let mut story = Story::default();
     story.send(1, &values(0), Kind::Ok, Some(0));
     story.send(1, &values(1), Kind::Ok, Some(3));
@@ -267,7 +267,7 @@ fn rule_10_finds_a_poll_that_skips_within_itself() {
 }
 
 #[test]
-fn rule_11_finds_a_value_that_nobody_sent() {
+fn rule_11_finds_a_value_that_was_never_sent() {
     let mut story = good();
     story.poll(7, vec![(30, "from nowhere".to_owned())], 31, false);
     assert_found(&story.events, 11, |anomaly| {
@@ -349,7 +349,7 @@ fn rule_12_finds_a_log_start_that_goes_back() {
 }
 
 #[test]
-fn rule_12_finds_a_record_behind_the_high_watermark() {
+fn rule_12_finds_a_record_above_the_high_watermark() {
     let events = with_poll(1, |seen| seen.high_watermark = 5);
     assert_found(&events, 12, |anomaly| {
         matches!(anomaly, Anomaly::OutsideOfEnds { offset: 5, .. })
@@ -410,7 +410,7 @@ fn rule_16_finds_an_operation_that_does_not_end() {
 }
 
 #[test]
-fn events_that_make_no_history_are_refused() {
+fn malformed_histories_are_rejected() {
     let mut events = good().events;
     events.swap(0, 1);
     assert_eq!(

@@ -34,7 +34,7 @@ fn rule_14_finds_an_entry_that_differs_or_is_missing() {
     let mut replicas = equal();
     replicas.get_mut("b").unwrap().insert(4, 7);
     replicas.get_mut("c").unwrap().remove(&6);
-    // Outside of what all of them have: nobody can tell.
+    // Outside the common range, so it is not compared.
     replicas.get_mut("a").unwrap().insert(0, 7);
     assert_eq!(found(&replicas), [4, 6]);
     assert_eq!(diverging(0, &replicas)[0].rule(), 14);
