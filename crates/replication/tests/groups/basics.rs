@@ -53,7 +53,7 @@ async fn the_only_voter_leads_at_once_and_waits_for_no_timeout() {
         settings.heartbeat_interval = Duration::from_secs(600);
         settings.election_timeout = Duration::from_secs(3600);
     });
-    // Not the one that is to lead a new group first: that one stands for election again and again.
+    // Not the preferred first leader of a new group, which would campaign repeatedly.
     let group = process.open_as(&small_segments(), GroupStart::Join).await;
     assert!(serving(&group.unwrap()).await.serves);
     process.stop().await;
@@ -100,7 +100,7 @@ async fn a_log_start_inside_a_segment_hides_records_and_deletes_the_segments_bef
     let to = Offset::new(31);
     let cutoff = model::Timestamp::from_millis(0);
     assert_eq!(group.set_log_start(to, cutoff).await, Ok(to));
-    // Never back, never above the high watermark.
+    // The log start never decreases and never exceeds the high watermark.
     assert_eq!(group.set_log_start(Offset::new(3), cutoff).await, Ok(to));
     match group.read(Offset::new(30), 1) {
         Err(ReadFromError::BelowLogStart { wanted, log_start }) => {
@@ -123,7 +123,7 @@ async fn a_log_start_inside_a_segment_hides_records_and_deletes_the_segments_bef
 }
 
 #[tokio::test]
-async fn records_and_trims_wake_who_watches_and_internal_entries_do_not() {
+async fn records_and_trims_wake_watchers_and_internal_entries_do_not() {
     let (_directory, disk) = real_disk();
     let process = Process::start(disk);
     let group = process.serve(&LogSettings::default()).await;
@@ -153,7 +153,7 @@ async fn more_than_a_group_may_hold_is_refused_but_a_single_batch_never() {
     let answers = Arc::new(crate::harness::Answers::default());
     let sink: Arc<dyn replication::AnswerSink> = answers.clone();
     group.propose(batch(&large, 1), &sink, 0).await.unwrap();
-    // This task has not let go of the thread, but another core may have answered meanwhile.
+    // This task has not yielded, but another core may have responded meanwhile.
     match group.propose(batch(&large, 1), &sink, 1).await {
         Err(replication::ProposeError::TooManyUncommitted { bytes, limit }) => {
             assert!(bytes > 1_000);

@@ -1,4 +1,4 @@
-//! Replicas that were away: from the tail cache, from sealed segments, or from the snapshot.
+//! Replicas catch up after downtime: from the tail cache, sealed segments or the snapshot.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -41,7 +41,7 @@ pub(crate) async fn trim(cluster: &Cluster, to: u64) {
 }
 
 #[tokio::test]
-async fn a_replica_that_was_away_for_too_long_gets_the_snapshot_and_goes_on() {
+async fn a_replica_that_was_down_too_long_catches_up_from_the_snapshot() {
     let mut cluster = Cluster::of_three().await;
     cluster.produce(stamped(3, 0, 0, 1)).await;
     let leader = cluster.leader().await;
@@ -50,7 +50,7 @@ async fn a_replica_that_was_away_for_too_long_gets_the_snapshot_and_goes_on() {
     for n in 0..100 {
         cluster.produce(batch(&format!("value {n}"), 1)).await;
     }
-    // The log is not kept for the one that is away.
+    // The log is not retained for the stopped replica.
     trim(&cluster, 80).await;
     cluster.start(away).await;
     cluster.caught_up(101).await;
@@ -58,14 +58,14 @@ async fn a_replica_that_was_away_for_too_long_gets_the_snapshot_and_goes_on() {
     let sound = read_all(cluster.group(leader), Offset::new(80));
     assert_eq!(sound.len(), 21);
     assert_eq!(read_all(cluster.group(away), Offset::new(80)), sound);
-    // It knows the producers that only the snapshot told it of.
+    // The replica restored the producer state from the snapshot.
     cluster.hand_over(away).await;
     let again = produce(cluster.group(away), stamped(3, 0, 0, 1)).await;
     let duplicate = replication::ProduceOutcome::Duplicate {
         base_offset: Offset::ZERO,
     };
     assert_eq!(again, Ok(duplicate));
-    // And survives a restart as what it is now.
+    // The restored state survives a restart.
     cluster.stop(away).await;
     cluster.start(away).await;
     cluster.produce(batch("after", 1)).await;
@@ -92,7 +92,7 @@ async fn a_follower_that_is_fed_too_slowly_for_the_log_to_go_is_cut_off_and_sent
         sent.fetch_add(usize::from(is_snapshot), Ordering::Relaxed);
     });
     cluster.network.slow_down(slow);
-    // Far more than is on its way to a follower at a time.
+    // Far more than can be in flight to one follower.
     let value = "x".repeat(64 << 10);
     for _ in 0..400 {
         cluster.produce(batch(&value, 1)).await;

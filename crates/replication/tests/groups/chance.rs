@@ -1,4 +1,4 @@
-//! A seeded source of chance. The tests print their seeds.
+//! A seeded random number generator. Tests print their seeds.
 
 /// SplitMix64.
 pub(crate) struct Chance(pub(crate) u64);

@@ -1,4 +1,4 @@
-//! Power cuts at random moments: what was acknowledged is found, once, where it was said to be.
+//! Power cuts at random moments: every acknowledged batch is found once, at its acknowledged offset.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use segment_log::disk::SimulatedDisk;
 use crate::chance::{Chance, seeds};
 use crate::harness::{Answers, Process, batch, read_all, small_segments};
 
-/// What clients were told over all lives of the broker.
+/// What was acknowledged to clients over all runs of the broker.
 #[derive(Default)]
 struct Told {
     /// Batch by base offset.
@@ -83,7 +83,7 @@ async fn live(
     let first = told.next;
     for _ in 0..chance.below(40) {
         let text = format!("<{}", told.next);
-        // One record each, so that a batch's offset tells all.
+        // One record per batch, so the offset identifies it.
         let proposed = group.propose(batch(&format!("{text}>"), 1), &sink, told.next);
         proposed.await.unwrap();
         match chance.below(8) {
@@ -101,7 +101,7 @@ async fn live(
         }
         told.next += 1;
     }
-    // In the middle of whatever is going on.
+    // Crash with work in flight.
     for _ in 0..chance.below(20) {
         tokio::task::yield_now().await;
     }
@@ -140,7 +140,7 @@ async fn lives(durability: Durability, seed: u64) {
 }
 
 #[tokio::test]
-async fn what_was_acknowledged_is_found_once_where_it_was_said_after_any_power_cut() {
+async fn acknowledged_batches_keep_their_offsets_after_any_power_cut() {
     for seed in seeds(12) {
         lives(Durability::Fsync, seed).await;
     }

@@ -56,7 +56,7 @@ impl States {
         Ok(())
     }
 
-    /// Opens a damaged replica, and has it repaired. Returns what was wrong.
+    /// Opens a damaged replica and starts its repair. Returns the error.
     async fn open_damaged(&mut self, replica: usize) -> String {
         let error = self.open(replica).await.expect_err("is damaged");
         assert!(error.is_damage(), "{error}");
@@ -73,7 +73,7 @@ impl States {
         error.to_string()
     }
 
-    /// Opens the groups of these replicas, each as soon as its repair lets it: the others may need it.
+    /// Opens each group as soon as its repair allows, since the other repairs may need it.
     async fn repaired(&mut self, replicas: &[usize]) {
         let give_up = std::time::Instant::now() + PATIENCE;
         while replicas.iter().any(|one| self.group(*one).is_none()) {
@@ -145,7 +145,7 @@ impl States {
         }
     }
 
-    /// Flips a bit amid what a segment holds, the first or the last one.
+    /// Flips a bit in the middle of the first or last segment.
     fn damage_log(&self, replica: usize, is_last: bool) -> PathBuf {
         delete_purged(&self.disks[replica], &Path::new("state").join(NAME));
         let mut files = self.files(replica, ".log");

@@ -1,4 +1,5 @@
-//! `page-cache` replicas after a power cut: who may have forgotten what it acknowledged takes no part until it has it again.
+//! `page-cache` replicas after a power cut: one that may have lost acknowledged entries stays out until it recovers
+//! them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use segment_log::disk::SimulatedDisk;
 use crate::harness::{PATIENCE, Process, TOPIC, batch, read_all, small_segments, until};
 use crate::trio::Cluster;
 
-/// Segments so large that nothing is synced by the way.
+/// Segments so large that no roll triggers a sync.
 fn page_cache() -> LogSettings {
     LogSettings {
         durability: Durability::PageCache,
@@ -32,7 +33,7 @@ impl Cluster {
         end
     }
 
-    /// Starts a replica after a power cut, and has it wait for its readmission; the run since which it is in doubt.
+    /// Starts a replica after a power cut and requests readmission. Returns the run since which it is in doubt.
     async fn start_in_doubt(&mut self, replica: u64, accepted: u64) -> u64 {
         match self.start_damaged(replica).await {
             OpenGroupError::InDoubt { since, .. } => {
@@ -78,7 +79,7 @@ impl Cluster {
         }
     }
 
-    /// Opens the group of a replica once it is let.
+    /// Opens a replica's group once it is readmitted.
     async fn readmitted(&mut self, replica: u64) {
         let give_up = std::time::Instant::now() + PATIENCE;
         while let Err(error) = self.reopen(replica).await {
@@ -114,7 +115,7 @@ async fn a_replica_that_forgot_does_not_help_a_lagging_one_to_lead() {
     cluster.start_in_doubt(1, 0).await;
     cluster.is_refused(1).await;
     assert!(!cluster.group(2).status().serves);
-    // With the one that remembers they are three again.
+    // The replica with the intact log restores the group.
     cluster.network.heal();
     cluster.readmitted(1).await;
     let end = cluster.acknowledge(1).await;
@@ -125,7 +126,7 @@ async fn a_replica_that_forgot_does_not_help_a_lagging_one_to_lead() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_holds_the_partition_by_now_is_asked_to_readmit() {
+async fn readmission_is_requested_from_the_current_replicas() {
     let mut cluster = Cluster::of_page_cache().await;
     let before = cluster.acknowledge(10).await;
     cluster.caught_up(before).await;
@@ -168,7 +169,7 @@ async fn a_leader_that_counts_on_what_was_forgotten_gives_it_back() {
     cluster.caught_up(end).await;
     assert_eq!(read_all(cluster.group(1), Offset::ZERO).len() as u64, end);
     cluster.same_logs().await;
-    // It votes again, and is whole: the two of them go on without the third.
+    // The replica is restored and votes again: two continue without the third.
     cluster.crash(2).await;
     assert_eq!(cluster.acknowledge(1).await, end + 1);
     cluster.stop_all().await;
@@ -183,7 +184,7 @@ async fn a_killed_process_is_in_no_doubt() {
     cluster.start(1).await;
     let end = cluster.acknowledge(1).await;
     cluster.caught_up(end).await;
-    // Nor is one that was stopped in good order before the power went.
+    // Nor is a replica that shut down cleanly before the power cut.
     cluster.stop(2).await;
     cluster.members[&2].disk.crash();
     cluster.start(2).await;
@@ -258,7 +259,7 @@ async fn a_loss_is_accepted_once_and_never_that_of_a_later_power_cut() {
     for replica in [0, 1, 2] {
         since[replica as usize] = cluster.start_in_doubt(replica, 0).await;
     }
-    // Of an earlier one: nothing is accepted.
+    // Accepting the loss of an earlier run has no effect.
     cluster.accept_loss(0, since[0] - 1);
     for replica in [0, 1, 2] {
         cluster.is_refused(replica).await;
@@ -295,7 +296,7 @@ async fn where_one_remembers_an_accepted_loss_loses_nothing() {
     let before = cluster.acknowledge(30).await;
     cluster.caught_up(before).await;
     assert_eq!(cluster.leader().await, 0);
-    // 0 goes on, and counts on what the others have acknowledged.
+    // Replica 0 keeps running and relies on the others' acknowledgements.
     cluster.crash(1).await;
     cluster.crash(2).await;
     let first = cluster.start_in_doubt(1, 0).await;
@@ -328,7 +329,7 @@ async fn an_fsync_replica_starts_after_a_power_cut_as_ever() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_group_in_which_nobody_ever_voted_is_in_no_doubt() {
+async fn a_group_without_any_vote_is_not_in_doubt() {
     let process = Process::start;
     let disk = SimulatedDisk::new(1);
     let first = process(disk.mount());
@@ -345,7 +346,7 @@ async fn a_group_in_which_nobody_ever_voted_is_in_no_doubt() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_the_members_are_is_synced_before_it_counts() {
+async fn membership_is_synced_before_it_takes_effect() {
     let mut cluster = Cluster::found(&[0], page_cache()).await;
     cluster.acknowledge(5).await;
     let before = cluster.group(0).log().ends().end_index;

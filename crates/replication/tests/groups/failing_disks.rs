@@ -1,4 +1,4 @@
-//! One replica's disk fails or is full: the group goes on, and nothing acknowledged depends on that disk.
+//! One replica's disk fails or is full: the group continues, and no acknowledged record depends on that disk.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,7 +42,7 @@ async fn a_leader_whose_sync_fails_hands_over_and_stops() {
     cluster.stop_all().await;
 }
 
-/// Whether a replica is told from now on that it is to lead.
+/// Returns a flag that is set when a leadership transfer is requested.
 fn watch_for_a_handover(cluster: &Cluster) -> Arc<AtomicBool> {
     let asked = Arc::new(AtomicBool::new(false));
     let saw = asked.clone();
@@ -64,7 +64,7 @@ async fn a_leader_whose_sync_fails_under_load_hands_over_all_the_same() {
     let load = |count: u32| (0..count).map(|n| batch(&format!("{n}"), 1));
     let before = cluster.propose_all(leader, load(200)).await;
     cluster.members[&leader].disk.fail_next_sync(".log");
-    // Appends are under way while the disk fails, and come behind that.
+    // Appends are in flight while the disk fails, and more follow.
     let behind = cluster.propose_all(leader, load(500)).await;
     until(|| cluster.group(leader).status().stopped.is_some()).await;
     until(|| cluster.serving().is_some_and(|next| next != leader)).await;
@@ -103,7 +103,7 @@ async fn a_leader_that_syncs_in_the_background_hands_over_once_a_sync_fails() {
     let leader = cluster.leader().await;
     let asked = watch_for_a_handover(&cluster);
     cluster.members[&leader].disk.fail_next_sync(".log");
-    // Nobody waits for it, and nothing is appended behind it.
+    // No client waits for this sync, and no append follows it.
     let log = cluster.group(leader).log().clone();
     let failed = tokio::task::spawn_blocking(move || log.sync()).await;
     assert!(failed.unwrap().is_err());
@@ -117,7 +117,7 @@ async fn a_leader_that_syncs_in_the_background_hands_over_once_a_sync_fails() {
 }
 
 #[tokio::test]
-async fn a_follower_whose_sync_fails_stops_and_the_others_go_on() {
+async fn a_follower_whose_sync_fails_stops_and_the_others_continue() {
     let mut cluster = Cluster::of_three_calm(small_segments()).await;
     cluster.produce(batch("before", 1)).await;
     let leader = cluster.leader().await;
@@ -137,7 +137,7 @@ async fn a_follower_whose_sync_fails_stops_and_the_others_go_on() {
 }
 
 #[tokio::test]
-async fn a_follower_with_a_full_disk_refuses_and_goes_on_once_there_is_space() {
+async fn a_follower_with_a_full_disk_refuses_and_resumes_once_there_is_space() {
     let cluster = Cluster::of_three_calm(LogSettings::default()).await;
     cluster.produce(batch("before", 1)).await;
     cluster.caught_up(1).await;
@@ -172,7 +172,7 @@ async fn a_voter_that_has_lost_its_memory_counts_for_nothing() {
     let [wiped, other] = [(leader + 1) % 3, (leader + 2) % 3];
     cluster.crash(wiped).await;
     cluster.start_wiped(wiped).await;
-    // The leader sees that entries are gone which it was told are there, and goes on with the other one.
+    // The leader sees that the follower lost acknowledged entries, and continues with the other follower.
     for n in 5..10 {
         assert_eq!(cluster.produce(stamped(1, 0, n, 1)).await, n as u64);
     }

@@ -69,7 +69,7 @@ async fn a_full_disk_refuses_batches_and_the_group_lives_on() {
 }
 
 #[tokio::test]
-async fn after_a_failed_sync_nothing_is_acknowledged_and_reads_go_on() {
+async fn after_a_failed_sync_nothing_is_acknowledged_and_reads_continue() {
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());
     let group = process.serve(&small_segments()).await;
@@ -141,7 +141,7 @@ async fn a_vote_that_cannot_be_saved_stops_every_group_of_the_directory() {
 }
 
 #[tokio::test]
-async fn a_damaged_log_is_refused_with_file_and_byte_and_the_others_go_on() {
+async fn a_damaged_log_is_refused_with_file_and_byte_and_the_others_continue() {
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());
     let group = process.serve(&LogSettings::default()).await;
@@ -208,7 +208,7 @@ async fn a_restart_reads_the_last_segment_and_no_other() {
 }
 
 #[tokio::test]
-async fn a_removed_group_leaves_no_files_and_can_be_made_anew() {
+async fn a_removed_group_leaves_no_files_and_can_be_recreated() {
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());
     let group = process.serve(&small_segments()).await;

@@ -1,4 +1,4 @@
-//! A handover that comes to nothing while the leader's disk is full.
+//! A leadership transfer that fails while the leader's disk is full.
 
 use model::{Offset, ReplicaId};
 use peers::RequestKind;
@@ -8,14 +8,13 @@ use crate::harness::{PATIENCE, batch, until};
 use crate::trio::Cluster;
 
 #[tokio::test]
-async fn a_failed_handover_is_told_of_while_the_disk_is_full_and_the_group_goes_on_once_there_is_space()
- {
+async fn a_failed_transfer_is_reported_on_a_full_disk_and_the_group_resumes_with_space() {
     let cluster = Cluster::of_three().await;
     cluster.produce(batch("before", 1)).await;
     cluster.caught_up(1).await;
     let leader = cluster.leader().await;
     let (disk, group) = (&cluster.members[&leader].disk, cluster.group(leader));
-    // Nobody can take over.
+    // No replica can take over.
     cluster.network.alter(|_, _, request| {
         use RequestKind::{PreVote, TransferLeader, Vote};
         if matches!(request.kind, PreVote | TransferLeader | Vote) {

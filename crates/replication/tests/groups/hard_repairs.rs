@@ -15,7 +15,7 @@ use crate::harness::{batch, read_all, until};
 use crate::repairs::files;
 use crate::trio::Cluster;
 
-/// Flips a bit at this share, in hundredths, of what a file holds.
+/// Flips a bit at `share` percent of a file's contents.
 fn damage(disk: &SimulatedDisk, file: &Path, share: usize) {
     let all = files(disk).into_iter();
     let mut bytes = all.filter(|(name, _)| name == file).map(|(_, bytes)| bytes);
@@ -39,7 +39,7 @@ async fn a_damaged_tail_that_the_committed_log_has_replaced_is_cut() {
     cluster.caught_up(10).await;
     let old = cluster.leader().await;
     cluster.cut_off(old);
-    // Nobody else gets these.
+    // No other replica receives these.
     let lost = (0..9).map(|n| batch(&format!("lost and not few bytes {n}"), 1));
     let proposed = cluster.propose_all(old, lost).await;
     let end = || cluster.group(old).log().ends();
@@ -74,7 +74,7 @@ async fn what_a_leader_has_deleted_is_not_copied_its_snapshot_is_taken() {
     for file in &suspects {
         damage(&cluster.members[&damaged].disk, file, 50);
     }
-    // Nobody has the middle of it any more by the time that it is asked for.
+    // No replica has the middle of the log by the time the repair requests it.
     let leader = cluster.leader().await;
     cluster.fill(30).await;
     let to = Offset::new(50);
@@ -127,7 +127,7 @@ async fn three_replicas_damaged_in_different_places_repair_each_other_and_elect(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repair_that_power_cuts_interrupt_goes_on_where_it_was() {
+async fn a_repair_resumes_after_power_cuts() {
     let mut cluster = Cluster::of_three().await;
     cluster.fill(40).await;
     cluster.caught_up(40).await;
@@ -207,7 +207,7 @@ async fn a_bad_sector_under_a_leader_harms_neither_followers_nor_readers_and_is_
     let [behind, other] = [(leader + 1) % 3, (leader + 2) % 3];
     cluster.stop(behind).await;
     cluster.fill(40).await;
-    // A restart, so that nothing is read from memory; whoever leads then has a bad sector in what the follower lacks.
+    // Restart so that nothing is read from memory. The new leader gets a bad sector in entries that the follower lacks.
     cluster.stop(other).await;
     cluster.start(other).await;
     cluster.fill(1).await;
@@ -221,7 +221,7 @@ async fn a_bad_sector_under_a_leader_harms_neither_followers_nor_readers_and_is_
     let all = files(&disk);
     let (bad, _) = all[all.len() / 2].clone();
     disk.fail_reads(&bad, 0..4096).unwrap();
-    // A reader is told which file it is; what lies before is read.
+    // The read error names the file; earlier records stay readable.
     let (mut next, end) = (Offset::ZERO, Offset::new(81));
     let error = loop {
         assert!(next < end, "the bad sector was read");
@@ -268,7 +268,7 @@ async fn a_leader_that_was_cut_off_does_not_say_what_is_committed() {
     }
     until(|| cluster.group(damaged).status().log_end == Offset::new(15)).await;
     let kept = read_all(cluster.group(next), Offset::ZERO);
-    // Acknowledged entries, which the old leader knows nothing of, are damaged, and nobody but it is there.
+    // Damage acknowledged entries that the old leader lacks, and leave it as the only peer.
     cluster.stop(damaged).await;
     cluster.stop(next).await;
     let (file, _) = files(&cluster.members[&damaged].disk).pop().unwrap();

@@ -120,7 +120,7 @@ impl Process {
         closed
     }
 
-    /// Drops everything; what the disk makes of it is up to the caller.
+    /// Drops everything without a shutdown. The caller decides what happens to the disk.
     pub(crate) async fn vanish(self) {
         self.replication.shutdown().await;
         let gone = tokio::task::spawn_blocking(move || {
@@ -259,7 +259,7 @@ pub(crate) fn read_all(group: &LogGroup, from: Offset) -> Vec<Batch> {
     }
 }
 
-/// Waits until something is so that nobody tells of: it is looked at every few milliseconds.
+/// Polls a condition every few milliseconds until it holds.
 pub(crate) async fn until(is_so: impl Fn() -> bool) {
     until_some(|| is_so().then_some(())).await;
 }

@@ -204,7 +204,7 @@ async fn a_leader_that_reaches_one_follower_of_four_lets_it_elect_another() {
 }
 
 #[tokio::test]
-async fn waking_does_not_make_a_silent_follower_heard() {
+async fn waking_does_not_refresh_a_silent_followers_last_contact() {
     let (mut cluster, leader) = hibernating(3).await;
     let dead = (leader + 1) % 3;
     cluster.kill(dead).await;

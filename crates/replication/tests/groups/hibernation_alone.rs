@@ -29,7 +29,7 @@ fn start(disk: &SimulatedDisk) -> Process {
 }
 
 #[tokio::test]
-async fn a_hibernating_group_serves_and_goes_on_in_its_term_without_an_entry_of_its_own() {
+async fn a_hibernating_group_serves_and_resumes_its_term_without_an_entry_of_its_own() {
     let disk = SimulatedDisk::new(1);
     let process = start(&disk);
     let group = process.serve(&small_segments()).await;
@@ -66,7 +66,7 @@ async fn a_hibernating_group_serves_and_goes_on_in_its_term_without_an_entry_of_
     process.stop().await;
 }
 
-/// Bursts of numbered batches with pauses about as long as the group takes to hibernate. Says how often it did at the start of one.
+/// Produces bursts with pauses near the hibernation delay. Returns how many bursts found the group hibernating.
 async fn produce_in_bursts(group: LogGroup, producer: u64, seed: u64) -> usize {
     let mut chance = Chance(seed * 1_000 + producer);
     let (mut sequence, mut hibernates) = (0, 0);
@@ -128,7 +128,7 @@ async fn whatever_is_proposed_while_the_group_falls_asleep_or_wakes_is_written_o
     }
 }
 
-/// Opens a group that was closed a moment ago: a sync thread may still have its log in hand.
+/// Reopens a group that was just closed; a sync thread may still hold its log.
 async fn reopened(process: &Process) -> LogGroup {
     let opened = async {
         loop {
@@ -228,7 +228,7 @@ async fn a_group_begins_at_hibernation_in_its_old_term_however_the_process_has_e
 
 /// Consumers have seen them, and compare terms to find out.
 #[tokio::test]
-async fn where_a_power_cut_has_taken_records_others_of_a_new_term_come_in_their_place() {
+async fn records_lost_in_a_power_cut_are_replaced_in_a_new_term() {
     let disk = SimulatedDisk::new(1);
     let settings = LogSettings {
         durability: Durability::PageCache,
@@ -256,7 +256,7 @@ async fn where_a_power_cut_has_taken_records_others_of_a_new_term_come_in_their_
 }
 
 #[tokio::test]
-async fn a_log_that_fails_while_its_group_hibernates_is_told_of_and_read() {
+async fn a_log_that_fails_during_hibernation_is_reported_and_stays_readable() {
     let disk = SimulatedDisk::new(1);
     let process = start(&disk);
     let group = process.serve(&LogSettings::default()).await;
@@ -321,7 +321,7 @@ async fn a_hibernating_group_is_given_other_members_and_hibernates_again_once_it
 }
 
 #[tokio::test]
-async fn a_group_whose_last_sync_has_failed_goes_on_in_another_term() {
+async fn a_group_whose_last_sync_has_failed_resumes_in_another_term() {
     for fails in [false, true] {
         let disk = SimulatedDisk::new(1);
         let process = start(&disk);

@@ -63,7 +63,7 @@ async fn start_repair(cluster: &mut Cluster, replica: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_snapshot_comes_from_a_confirmed_leader_and_the_replica_goes_on_as_itself() {
+async fn a_lost_snapshot_comes_from_a_confirmed_leader_and_the_replica_keeps_its_identity() {
     let mut cluster = trimmed().await;
     let damaged = (cluster.leader().await + 1) % 3;
     cluster.stop(damaged).await;
@@ -87,7 +87,7 @@ async fn a_lost_snapshot_comes_from_a_confirmed_leader_and_the_replica_goes_on_a
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_leader_a_lost_snapshot_comes_from_whoever_has_one() {
+async fn without_a_leader_a_lost_snapshot_comes_from_any_replica() {
     let mut cluster = trimmed().await;
     let leader = cluster.leader().await;
     let sound = read_all(cluster.group(leader), Offset::new(40));
@@ -119,7 +119,7 @@ async fn a_replica_that_has_lost_its_snapshot_deletes_no_record_that_is_still_se
     cluster.stop(damaged).await;
     let disk = &cluster.members[&damaged].disk;
     delete_purged(disk, &directory());
-    // The checkpoints are sound: the state itself is not lost. The one at the base of the log stood where the snapshot does.
+    // Later checkpoints stay intact, so the state is not lost. The one at the log's base has the snapshot's position.
     let mut kept = states(disk);
     kept.sort();
     let first_checkpoint = kept.iter().find(|file| file.extension().is_some());
@@ -151,7 +151,7 @@ async fn a_snapshot_that_a_killed_repair_has_left_before_the_start_of_the_log_is
     until(|| log.segments()[0].end_offset > to).await;
     drop(log);
     cluster.stop(damaged).await;
-    // As a leader has it whose log begins earlier; the checkpoints are sound.
+    // The snapshot of a leader whose log starts earlier; the checkpoints are intact.
     let mounted = cluster.members[&damaged].disk.mount();
     durable::replace_file_durably(&*mounted, &file, &older).unwrap();
     drop(mounted);
@@ -169,7 +169,7 @@ async fn the_snapshot_may_come_from_a_replica_that_lacks_entries_itself() {
     for replica in [0, 1, 2] {
         cluster.stop(replica).await;
     }
-    // Nobody can lead: two snapshots are lost, the third replica lacks an entry that the others have.
+    // No replica can lead: two lost their snapshots, and the third lacks an entry that they have.
     let disk = &cluster.members[&2].disk;
     let (file, bytes) = crate::repairs::files(disk).pop().unwrap();
     let used = bytes.iter().rposition(|byte| *byte != 0).unwrap() as u64;

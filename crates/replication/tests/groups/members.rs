@@ -17,7 +17,7 @@ pub(crate) fn voters(replicas: &[u64]) -> Members {
     Members::of_voters(replicas.iter().copied().map(ReplicaId::new))
 }
 
-/// Asks whoever leads for one step after the other until the members are as wanted; says how many steps there were.
+/// Steps the leader's reconfiguration until the membership is `wanted`. Returns the number of steps.
 pub(crate) async fn reconfigure(cluster: &Cluster, wanted: &Members) -> usize {
     let mut steps = 0;
     let changed = async {
@@ -170,7 +170,7 @@ async fn a_replica_added_again_to_a_group_that_it_had_left_does_not_act_on_its_o
 }
 
 #[tokio::test]
-async fn no_voters_are_made_that_are_no_quorum_until_one_of_them_keeps_up_again() {
+async fn a_voter_set_without_an_in_sync_quorum_is_deferred() {
     let mut cluster = Cluster::of_three_calm(small_segments()).await;
     cluster.fill(3).await;
     cluster.caught_up(3).await;
@@ -281,7 +281,7 @@ fn takes_no_entries(cluster: &Cluster, replica: u64) {
 }
 
 #[tokio::test]
-async fn leadership_goes_to_who_is_named_and_nothing_is_lost_on_the_way() {
+async fn leadership_moves_to_the_named_replica_without_loss() {
     let cluster = Cluster::of_three_calm(small_segments()).await;
     let mut next = 0;
     for round in 0..6 {
@@ -309,13 +309,13 @@ async fn leadership_goes_to_who_is_named_and_nothing_is_lost_on_the_way() {
 }
 
 #[tokio::test]
-async fn a_handover_that_nobody_takes_up_ends_and_the_group_goes_on() {
+async fn a_leadership_transfer_that_fails_ends_and_the_group_continues() {
     let cluster = Cluster::of_three().await;
     cluster.produce(batch("before", 1)).await;
     cluster.caught_up(1).await;
     let leader = cluster.leader().await;
     let to = (leader + 1) % 3;
-    // It is told, and cannot ask anybody for a vote.
+    // The target receives the transfer request but cannot request votes.
     cluster.network.alter(move |from, _, request| {
         use RequestKind::{PreVote, TransferLeader, Vote};
         let is_lost = match request.kind {
@@ -367,7 +367,7 @@ async fn only_a_voter_that_keeps_up_is_handed_leadership() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_is_further_behind_than_the_bound_is_not_in_sync_and_is_not_handed_leadership() {
+async fn a_replica_beyond_the_lag_bound_is_out_of_sync_and_gets_no_leadership() {
     let limit = LAG_MAX;
     let cluster =
         Cluster::found_with(&[0, 1, 2], LogSettings::default(), calm_with_small_lag).await;

@@ -1,4 +1,4 @@
-//! A network of channels between the replicas of one test, in real time. It can be cut, and told to alter requests.
+//! An in-process, real-time network between a test's replicas. It can cut links and alter requests.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -15,11 +15,11 @@ use tokio::sync::oneshot;
 
 type Alter = Arc<dyn Fn(ReplicaId, ReplicaId, &mut PeerRequest) + Send + Sync>;
 
-/// The registration's number, and what it let in.
+/// A registration's number and inbox.
 type Registered = (u64, Arc<dyn GroupInbox>);
 
-/// How long a slow replica takes for an append: longer than a busy machine, and so short that what is on its way to it is
-/// answered within `PATIENCE`.
+/// A slow replica's delay per append: longer than scheduling noise, yet short enough to drain the appends in flight
+/// within `PATIENCE`.
 const SLOW: Duration = Duration::from_millis(80);
 
 /// The network of a test.
@@ -28,7 +28,7 @@ pub(crate) struct Network {
     inboxes: Mutex<HashMap<(ReplicaId, GroupId), Registered>>,
     cuts: Mutex<HashSet<(ReplicaId, ReplicaId)>>,
     alter: Mutex<Option<Alter>>,
-    /// Who answers one append after the other, slowly.
+    /// Replicas that handle appends serially and slowly.
     slow: Mutex<HashMap<ReplicaId, Arc<tokio::sync::Mutex<()>>>>,
     registrations: Mutex<u64>,
 }
@@ -42,25 +42,25 @@ impl Network {
         })
     }
 
-    /// Nothing goes from one to the other any more, nor back.
+    /// Cuts the link in both directions.
     pub(crate) fn cut(&self, one: u64, other: u64) {
         let (one, other) = (ReplicaId::new(one), ReplicaId::new(other));
         self.cuts.lock().extend([(one, other), (other, one)]);
     }
 
-    /// Nothing goes from one to the other any more, neither requests nor answers; the way back is open.
+    /// Drops requests and responses in one direction only.
     pub(crate) fn cut_one_way(&self, from: u64, to: u64) {
         let way = (ReplicaId::new(from), ReplicaId::new(to));
         self.cuts.lock().insert(way);
     }
 
-    /// A replica takes its time to answer each append, but for heartbeats.
+    /// Delays a replica's response to every append except heartbeats.
     pub(crate) fn slow_down(&self, replica: u64) {
         let mut slow = self.slow.lock();
         slow.insert(ReplicaId::new(replica), Arc::default());
     }
 
-    /// Everybody reaches everybody again.
+    /// Restores all links.
     pub(crate) fn heal(&self) {
         self.cuts.lock().clear();
         self.slow.lock().clear();

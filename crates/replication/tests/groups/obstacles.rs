@@ -1,4 +1,4 @@
-//! What stands in a group's way for a while, or can be replaced: no file handle left, a snapshot that is damaged.
+//! Recoverable failures: no free file descriptor, a damaged snapshot.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -126,7 +126,7 @@ async fn trim(group: &LogGroup, to: u64) {
     assert_eq!(trimmed, Ok(to));
 }
 
-/// Whether the segments that hold nothing but records below this offset are gone.
+/// Whether all segments entirely below this offset are deleted.
 fn is_trimmed(group: &LogGroup, to: u64) -> bool {
     group.log().segments()[0].end_offset > Offset::new(to)
 }
@@ -177,7 +177,7 @@ async fn a_snapshot_and_a_checkpoint_for_which_there_was_no_handle_are_stored_la
             append(&group, batch(&format!("later {n}"), 1)).await;
         }
         trim(&group, 100).await;
-        // Until then nothing can go, or nothing above the last state that was stored.
+        // Until then no segment above the last stored state can be deleted.
         tokio::task::yield_now().await;
         assert!(!is_trimmed(&group, 95));
         disk.refuse(None);
@@ -197,7 +197,7 @@ async fn old_segments_go_also_while_there_is_no_handle_to_read_them_with() {
     drop(group);
     process.stop().await;
 
-    // Opened anew, and with a last segment that is not full: no other one is open.
+    // Reopen with a last segment that is not full, so that no other segment is open.
     let process = Process::start(disk.clone());
     let group = process.serve(&LogSettings::default()).await;
     disk.refuse(Some(".log"));
@@ -233,7 +233,7 @@ async fn segments_that_a_stopped_broker_had_yet_to_delete_go_after_its_restart()
 }
 
 #[tokio::test]
-async fn what_a_deletion_cut_short_has_left_is_a_newcomers() {
+async fn an_interrupted_deletion_leaves_a_non_voting_newcomer() {
     let simulated = SimulatedDisk::new(1);
     let disk = Scarce::new(simulated.mount());
     let process = Process::start(disk.clone());
@@ -309,7 +309,8 @@ async fn a_follower_is_fed_from_sealed_segments_once_there_are_handles_again() {
     follower.stop().await;
 }
 
-/// A partition of several segments, opened anew while one call finds no handle. Whether that one was met.
+/// Reopens a partition of several segments while disk call number `call` finds no file descriptor. Returns whether that
+/// call was reached.
 async fn open_without(call: u64) -> bool {
     let simulated = SimulatedDisk::new(1);
     let disk = Scarce::new(simulated.mount());

@@ -102,7 +102,7 @@ async fn a_producer_whose_batches_are_trimmed_away_is_still_known_after_a_restar
 }
 
 #[tokio::test]
-async fn an_inherited_batch_that_nobody_was_told_of_is_a_duplicate_when_retried() {
+async fn an_inherited_unacknowledged_batch_is_a_duplicate_when_retried() {
     for seed in 1..10 {
         let disk = SimulatedDisk::new(seed);
         let process = Process::start(disk.mount());
@@ -143,7 +143,7 @@ async fn an_inherited_batch_that_nobody_was_told_of_is_a_duplicate_when_retried(
 }
 
 #[tokio::test]
-async fn a_producer_whose_clock_stands_in_1970_is_not_forgotten_while_it_goes_on() {
+async fn an_active_producer_with_a_clock_in_1970_does_not_expire() {
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());
     let group = process.serve(&small_segments()).await;

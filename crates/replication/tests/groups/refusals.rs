@@ -1,4 +1,4 @@
-//! What a replica refuses of what it is sent: the group goes on, and nothing of it is in the log.
+//! A replica rejects invalid requests: the group continues, and none of their content reaches the log.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -13,7 +13,7 @@ use crate::trio::Cluster;
 const ALTERED: usize = 3;
 const HEADER_BYTES: usize = 61;
 
-/// Alters the first appends with entries, and sees the group go on as if nothing had been.
+/// Alters the first appends with entries, and checks that the group is unaffected.
 async fn goes_on_after(alter: impl Fn(&mut PeerRequest) + Send + Sync + 'static) {
     let cluster = Cluster::of_three().await;
     for n in 0..5 {
@@ -76,12 +76,12 @@ async fn a_missing_entry() {
 }
 
 #[tokio::test]
-async fn a_head_that_makes_no_sense() {
+async fn a_malformed_head() {
     goes_on_after(|request| request.head = request.head.slice(..9)).await;
 }
 
 #[tokio::test]
-async fn an_append_of_somebody_who_does_not_lead() {
+async fn an_append_from_a_non_leader() {
     let cluster = Cluster::of_three().await;
     let caught = Arc::new(parking_lot::Mutex::new(None));
     let keep = caught.clone();
@@ -127,7 +127,7 @@ async fn nothing_gets_from_one_incarnation_of_a_topic_to_another() {
 }
 
 #[tokio::test]
-async fn a_replica_that_holds_nothing_votes_for_nobody() {
+async fn an_empty_replica_grants_no_vote() {
     let mut cluster = Cluster::of_three().await;
     cluster.produce(batch("value", 1)).await;
     let caught = Arc::new(parking_lot::Mutex::new(None));

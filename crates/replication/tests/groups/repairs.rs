@@ -1,4 +1,4 @@
-//! Damaged replicas: what is missing comes from the others, and nobody votes with a hole in its memory meanwhile.
+//! Damaged replicas copy missing entries from the others, and do not vote until repaired.
 
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
@@ -67,7 +67,7 @@ impl Cluster {
         }
     }
 
-    /// Opens the groups of these replicas, each as soon as its repair lets it: the others may need it.
+    /// Opens each group as soon as its repair allows, since the other repairs may need it.
     pub(crate) async fn all_reopened(&mut self, replicas: &[u64]) {
         let give_up = std::time::Instant::now() + Duration::from_secs(30);
         while replicas.iter().any(|one| !self.running().contains(one)) {
@@ -134,7 +134,7 @@ async fn two_replicas_damaged_in_different_places_repair_each_other() {
         cluster.start_damaged(replica).await;
         cluster.repair(replica, vec![file.clone()]).await;
     }
-    // Whoever is whole first is open for the other.
+    // The replica repaired first serves the other's repair.
     cluster.all_reopened(&[1, 2]).await;
     cluster.fill(5).await;
     cluster.caught_up(35).await;
@@ -160,7 +160,7 @@ async fn a_lost_term_table_comes_from_the_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_nobody_to_copy_from_the_repair_waits_and_names_file_and_byte() {
+async fn without_a_source_the_repair_waits_and_names_file_and_byte() {
     let mut cluster = Cluster::of_three().await;
     cluster.fill(10).await;
     cluster.caught_up(10).await;
@@ -187,7 +187,7 @@ async fn with_nobody_to_copy_from_the_repair_waits_and_names_file_and_byte() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     assert!(state.contains(&name) && state.contains("byte"), "{state}");
-    // Once somebody comes back, it goes on by itself.
+    // The repair resumes once a peer returns.
     cluster.start(0).await;
     cluster.reopened(2).await;
     until(|| cluster.serving().is_some()).await;
@@ -195,8 +195,7 @@ async fn with_nobody_to_copy_from_the_repair_waits_and_names_file_and_byte() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_all_others_have_deleted_is_replaced_by_a_snapshot_though_nobody_can_lead_without_the_damaged_replica()
- {
+async fn entries_deleted_on_all_peers_are_replaced_by_a_snapshot_even_without_a_leader() {
     let mut cluster = Cluster::of_three().await;
     cluster.fill(100).await;
     cluster.caught_up(100).await;

@@ -31,7 +31,7 @@ async fn what_is_acknowledged_is_read_from_every_replica_byte_for_byte() {
 }
 
 #[tokio::test]
-async fn how_far_a_partition_is_committed_is_told_with_the_next_batch_or_heartbeat() {
+async fn the_commit_index_is_sent_with_the_next_batch_or_heartbeat() {
     let cluster = Cluster::of_three_calm(small_segments()).await;
     cluster.produce(batch("first", 1)).await;
     cluster.caught_up(1).await;
@@ -83,7 +83,7 @@ async fn when_the_leader_dies_another_serves_and_knows_every_batch() {
 }
 
 #[tokio::test]
-async fn a_replica_that_hears_no_leader_asks_before_it_votes_and_unseats_nobody_when_it_is_back() {
+async fn pre_vote_keeps_a_returning_replica_from_unseating_the_leader() {
     let cluster = Cluster::of_three_calm(small_segments()).await;
     cluster.produce(batch("before", 1)).await;
     cluster.caught_up(1).await;
@@ -165,7 +165,7 @@ async fn a_leader_that_is_cut_off_answers_what_it_was_given_within_a_bound() {
     assert_eq!(proposed.outcome(), None);
     until(|| proposed.outcome().is_some()).await;
     assert_eq!(proposed.outcome(), Some(ProduceOutcome::Unknown));
-    // Now it knows that it hears from nobody: what comes is certainly not written.
+    // The leader now knows that it has no quorum, so new proposals are definitely not written.
     let refused = cluster.try_produce(leader, stamped(7, 0, 2, 1)).await;
     let is_certain = matches!(
         refused,
@@ -181,7 +181,7 @@ async fn a_leader_that_is_cut_off_answers_what_it_was_given_within_a_bound() {
 }
 
 #[tokio::test]
-async fn a_leader_that_is_heard_but_hears_nobody_falls_silent_so_that_another_is_elected() {
+async fn a_leader_that_can_send_but_not_receive_falls_silent_so_that_another_is_elected() {
     let cluster = Cluster::of_three().await;
     cluster.produce(stamped(7, 0, 0, 1)).await;
     cluster.caught_up(1).await;

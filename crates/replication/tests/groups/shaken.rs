@@ -1,5 +1,5 @@
-//! Three replicas shaken by chance: crashes, cuts, handovers, trims, batches left on their way. Whatever was
-//! acknowledged stands in every log, once and in its place. The seed is printed, and taken from `STRAND_TEST_SEED`.
+//! Three replicas under random crashes, link cuts, leadership transfers, trims and in-flight batches. Every
+//! acknowledged batch is in every log once, at its offset. The seed is printed, and read from `STRAND_TEST_SEED`.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::chance::{Chance, seeds};
 use crate::harness::{PATIENCE, read_all, stamped};
 use crate::trio::Cluster;
 
-/// What is wrong at the moment: one thing at a time, so that two replicas can always go on.
+/// The current fault. One at a time, so that two replicas can always make progress.
 #[derive(PartialEq)]
 enum Trouble {
     None,
@@ -76,7 +76,7 @@ impl Shaking {
                 }
             }
             7 => {
-                // On their way when something else happens; some replica takes them, or none.
+                // These are in flight during the next fault, and may or may not be written.
                 let replica = self.cluster.running()[0];
                 let batches = (self.next..self.next + 5).map(|n| stamped(1, 0, n, 1));
                 drop(self.cluster.propose_all(replica, batches).await);
@@ -127,7 +127,7 @@ impl Shaking {
 }
 
 #[tokio::test]
-async fn what_was_acknowledged_stands_in_every_log_once_and_in_its_place() {
+async fn acknowledged_batches_are_in_every_log_once_at_their_offsets() {
     for seed in seeds(3) {
         eprintln!("STRAND_TEST_SEED={seed}");
         let mut shaking = Shaking {

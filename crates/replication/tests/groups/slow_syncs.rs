@@ -139,7 +139,7 @@ impl DiskFile for StallingFile {
 }
 
 #[tokio::test]
-async fn a_leader_whose_followers_disks_stall_for_longer_than_its_lease_goes_on_taking_writes() {
+async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
     /// As long as a [`calm`] leader's lease, and half as long again.
     const STALL: Duration = Duration::from_secs(3);
 

@@ -116,7 +116,7 @@ async fn a_command_proposed_anywhere_reaches_the_leader_and_is_answered() {
         let reply = network.send(9, to, request).await.unwrap();
         assert_eq!(reply.head[..], (16 + to).to_be_bytes());
     }
-    // Nobody can say what has become of a command on the way.
+    // The outcome of a command in flight is unknown.
     let leader = members[0].0.status().leader.unwrap();
     let follower = (0..3).find(|n| *n != leader.get()).unwrap();
     network.alter(|_, _, request| {
@@ -157,7 +157,7 @@ impl StateMachine for Older {
 }
 
 #[tokio::test]
-async fn a_command_that_cannot_be_read_is_refused_and_the_group_goes_on() {
+async fn an_unreadable_command_is_refused_and_the_group_continues() {
     let network = std::sync::Arc::new(Network::default());
     let replica = ReplicaId::new(0);
     let disk = SimulatedDisk::new(1);
@@ -186,7 +186,7 @@ async fn a_command_that_cannot_be_read_is_refused_and_the_group_goes_on() {
 }
 
 #[tokio::test]
-async fn a_replica_stops_before_a_command_that_it_cannot_read_and_goes_on_once_it_can() {
+async fn a_replica_stops_before_an_unreadable_command_and_resumes_once_it_can_read_it() {
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());
     let replication = &process.replication;
@@ -286,7 +286,7 @@ async fn a_state_that_is_larger_than_any_message_reaches_a_replica_that_was_away
             .await
             .unwrap();
     }
-    // What the one that is away lacks is deleted.
+    // Wait until the entries that the stopped replica lacks are deleted.
     until(|| log_bytes(&disks[at], "state/heap") < 4 << 20).await;
     network.alter(|_, _, request| {
         let bytes: usize = request.entries.iter().map(Bytes::len).sum();

@@ -12,8 +12,7 @@ use segment_log::disk::SimulatedDisk;
 use crate::harness::{Answers, PATIENCE, Process, small_segments, until, until_some};
 use crate::network::Network;
 
-/// Nobody stands for election because a busy machine has kept a leader waiting for a moment. For tests in which a leader
-/// must stay, and in which no more than one or two have to be replaced.
+/// Keeps a busy machine from triggering elections. For tests that need a stable leader and at most two failovers.
 pub(crate) fn calm(settings: &mut ReplicationSettings) {
     settings.election_timeout = Duration::from_secs(3);
 }
@@ -108,7 +107,7 @@ impl Cluster {
         member.process = Some(process);
     }
 
-    /// Starts a replica whose group does not open; why not.
+    /// Starts a replica whose group fails to open, and returns the error.
     pub(crate) async fn start_damaged(&mut self, replica: u64) -> OpenGroupError {
         let id = ReplicaId::new(replica);
         let peers = self.network.of(id);
@@ -146,14 +145,14 @@ impl Cluster {
         self.members[&replica].group.as_ref().expect("runs")
     }
 
-    /// Stops a replica in good order.
+    /// Shuts a replica down cleanly.
     pub(crate) async fn stop(&mut self, replica: u64) {
         let member = self.members.get_mut(&replica).unwrap();
         member.group = None;
         member.process.take().expect("runs").stop().await;
     }
 
-    /// The process dies, the machine goes on.
+    /// Kills the process; the page cache survives.
     pub(crate) async fn kill(&mut self, replica: u64) {
         let member = self.members.get_mut(&replica).unwrap();
         member.disk.kill();
@@ -161,7 +160,7 @@ impl Cluster {
         member.process.take().expect("runs").vanish().await;
     }
 
-    /// A power cut: what is not synced may be gone.
+    /// Cuts the power; unsynced data may be lost.
     pub(crate) async fn crash(&mut self, replica: u64) {
         let member = self.members.get_mut(&replica).unwrap();
         member.disk.crash();
@@ -271,7 +270,7 @@ impl Cluster {
         *until_some(next).await
     }
 
-    /// Hands leadership to a replica once it keeps up, and waits until it serves.
+    /// Transfers leadership to a replica once it is in sync, and waits until it serves.
     pub(crate) async fn hand_over(&self, to: u64) {
         let replica = ReplicaId::new(to);
         let keeps_up = |leader: u64| {
@@ -304,7 +303,7 @@ impl Cluster {
         .await;
     }
 
-    /// Whether all running replicas have the same entries, Raft's own included, byte for byte; looked at until they do.
+    /// Polls until all running replicas have byte-identical entries, Raft's own included.
     pub(crate) async fn same_logs(&self) {
         let log = |replica: u64| {
             let log = self.group(replica).log();
