@@ -8,7 +8,7 @@ const TOPIC: &str = "busy";
 const BATCHES: u64 = 12_000;
 const IN_SYNC_LAG_MAX: u64 = 4_096;
 
-/// How often the leadership is handed on while the broker catches up.
+/// Number of leadership transfers while the broker catches up.
 const CHANGES: u32 = 5;
 
 /// How many batches a broker has of the partition.
@@ -22,7 +22,7 @@ fn batches_of(cluster: &Cluster, id: u32) -> u64 {
 }
 
 #[test]
-fn a_broker_far_behind_is_not_ready_before_it_has_caught_up_whoever_leads_meanwhile() {
+fn a_lagging_broker_is_not_ready_until_caught_up_despite_leader_changes() {
     let mut cluster = Cluster::start_with(3, &["--catch-up-bytes-per-second", "1MiB"]);
     cluster
         .create_topic(TOPIC, 1, 3, &["durability=page-cache"])
@@ -43,7 +43,7 @@ fn a_broker_far_behind_is_not_ready_before_it_has_caught_up_whoever_leads_meanwh
     cluster.launch(behind);
     let mut changes = 0;
     eventually("it is ready", || {
-        // Who has just begun to lead has yet to tell who keeps up.
+        // A new leader has not yet reported which replicas are in sync.
         if changes < CHANGES {
             let transfer = ["cluster", "transfer-leader", TOPIC, "0"];
             changes += u32::from(cluster.strand(&transfer).code == 0);

@@ -86,7 +86,7 @@ fn the_first_record_of_a_topic_that_did_not_exist_is_numbered_like_all_others() 
 }
 
 #[test]
-fn a_consumer_waits_until_somebody_leads_and_says_so_and_gives_up_only_after_its_time() {
+fn a_consumer_reports_waiting_for_a_leader_and_gives_up_only_at_its_timeout() {
     let mut cluster = Cluster::start(3);
     cluster
         .strand(&["topic", "create", TOPIC, "--partitions", "1"])
@@ -191,7 +191,7 @@ fn a_broker_that_comes_back_gets_what_had_not_left_though_no_acknowledgement_is_
 }
 
 #[test]
-fn who_names_a_brokers_port_for_its_peers_is_told_so() {
+fn a_client_that_uses_the_peer_port_gets_a_clear_error() {
     let cluster = Cluster::start(1);
     let mut command = Command::new(strand_binary());
     command.args(["topic", "list", "--server", &cluster.peer(0)]);

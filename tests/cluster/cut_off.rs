@@ -1,4 +1,4 @@
-//! A leader that is cut off from the other brokers, but not from its clients: they go on elsewhere.
+//! A leader is cut off from the other brokers but not from its clients, which move to the new leader.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -12,9 +12,9 @@ const TOPIC: &str = "numbered";
 /// On a quiet machine it takes less than three seconds.
 const MOVED_WITHIN: Duration = Duration::from_secs(12);
 
-/// A client that goes by what brokers tell it, as Kafka's do.
+/// A client that follows the brokers' metadata, as Kafka clients do.
 struct Client {
-    /// Where the brokers are that it was told of, by number.
+    /// Broker ids and addresses from the metadata.
     brokers: Vec<(i32, String)>,
     leader: Option<i32>,
     asked: usize,
@@ -43,7 +43,7 @@ impl Client {
         self.leader = leader.filter(|id| self.brokers.iter().any(|(known, _)| known == id));
     }
 
-    /// Produces a record, again until it is acknowledged; who has acknowledged it.
+    /// Retries a record until it is acknowledged. Returns the broker that acknowledged it.
     fn produce(&mut self) -> i32 {
         let began = Instant::now();
         while began.elapsed() < TIMEOUT {

@@ -79,7 +79,7 @@ fn a_throw_away_cluster_runs_and_leaves_nothing_behind() {
 
 /// The failover in the README's section "Three brokers".
 #[test]
-fn a_leader_that_is_killed_is_done_without_and_comes_back() {
+fn the_cluster_survives_a_killed_leader_which_then_rejoins() {
     let _alone = ONE_AT_A_TIME.lock();
     let mut dev = Dev::start();
     dev.strand(&["topic", "create", "ticks"], b"").ok();
@@ -164,7 +164,7 @@ fn read(pipe: impl std::io::Read + Send + 'static) -> mpsc::Receiver<String> {
     let (told, lines) = mpsc::channel();
     thread::spawn(move || {
         for line in BufReader::new(pipe).lines().map_while(Result::ok) {
-            // Nobody waits for lines any more where the test is over.
+            // The receiver is dropped when the test ends.
             let _ = told.send(line);
         }
     });

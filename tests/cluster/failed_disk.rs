@@ -1,9 +1,9 @@
-//! The disk of a leader fails: clients go on with the next leader.
+//! A leader's disk fails: clients continue with the next leader.
 
 use strandline_tests::harness::{Cluster, TamperedSyncs, skip};
 
 #[test]
-fn strand_goes_on_where_the_disk_of_the_leader_has_failed() {
+fn strand_continues_after_the_leaders_disk_fails() {
     let mut cluster = Cluster::start(3);
     cluster.create_topic("t", 1, 3, &[]).ok();
     cluster.strand_in(&["produce", "t"], b"before\n").ok();

@@ -84,7 +84,7 @@ fn any_broker_answers_and_says_who_leads() {
         Some(read.leader.map(|leader| leader.grpc_address))
     };
     for id in cluster.ids() {
-        // Who had to pass a request on says where it should have gone. Leaderships may move meanwhile.
+        // A broker that forwarded a request names the leader. Leadership may move meanwhile.
         eventually("word of who leads", || {
             let leader = cluster.await_leader(TOPIC, 0);
             let expected = (id != leader).then(|| cluster.grpc(leader));

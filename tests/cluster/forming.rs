@@ -1,4 +1,4 @@
-//! Forming and joining: any order of starts, missing brokers, strangers.
+//! Forming and joining: any start order, missing brokers, brokers of other clusters.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ use strandline_tests::harness::{Cluster, eventually};
 use strandline_tests::load::{Crowd, PARTITIONS, Stage, judge, read_to_end};
 use tokio::runtime::Runtime;
 
-/// The cluster's id as each broker tells it.
+/// The cluster id that each broker reports.
 fn cluster_ids(cluster: &Cluster) -> BTreeSet<String> {
     let id = |broker| {
         let described = cluster.strand_at(broker, &["cluster", "describe", "--json"]);
@@ -26,7 +26,7 @@ fn cluster_ids(cluster: &Cluster) -> BTreeSet<String> {
 fn one_cluster_forms_whatever_the_order_and_the_repetition_of_starts() {
     let mut chance = Chance::seeded();
     let mut cluster = Cluster::plan(3, &[]);
-    // Starts, and kills wherever a broker is then; the last word is that all run.
+    // Random starts and kills; in the end all brokers run.
     for _ in 0..8 {
         let id = u32::try_from(chance.below(3)).unwrap();
         match cluster.runs(id) {
@@ -101,7 +101,7 @@ fn two_of_three_wait_say_so_and_stop_cleanly_and_the_third_completes_them() {
             .then_some(answer)
     });
     assert_eq!(waiting.status, 503);
-    // The client would go on asking for half a minute.
+    // The client would retry for 30 s.
     let began = Instant::now();
     let consume = ["consume", "t", "--until-end", "--timeout", "2s"];
     let gave_up = cluster.strand_at(0, &consume);

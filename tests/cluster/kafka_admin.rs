@@ -30,7 +30,7 @@ fn config(cluster: &Cluster, id: u32, name: &str) -> Option<String> {
     answer.results.remove(0).configs.pop()?.value
 }
 
-/// Sets the throttle of all brokers through one of them, or removes it; why not.
+/// Sets or removes the throttle of all brokers through one of them. Returns the error, if any.
 fn throttle(cluster: &Cluster, through: u32, rate: Option<&str>) -> Option<String> {
     let request = IncrementalAlterConfigsRequest {
         resources: vec![AlterConfigsResource {
@@ -49,7 +49,7 @@ fn throttle(cluster: &Cluster, through: u32, rate: Option<&str>) -> Option<Strin
 }
 
 #[test]
-fn a_client_is_told_the_addresses_of_the_listener_that_it_came_through() {
+fn a_client_gets_the_addresses_of_the_listener_it_used() {
     let cluster = Cluster::start_with(3, &["--kafka-listeners", "inside=127.0.0.1:0"]);
     let inside = |id| {
         let listeners = config(&cluster, id, "advertised.listeners").unwrap();
@@ -117,7 +117,7 @@ fn a_throttle_holds_a_move_back_and_no_write() {
     cluster
         .strand_in(&["produce", "written"], lines.as_bytes())
         .ok();
-    // Nothing tells that a move does not end. Without the throttle it takes a second or two.
+    // No event signals a stalled move. Unthrottled, the move takes a second or two.
     sleep(Duration::from_secs(4));
     assert_ne!(cluster.leader("moved", 0), Some(to));
     assert_eq!(throttle(&cluster, 0, None), None);

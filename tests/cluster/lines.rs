@@ -16,7 +16,7 @@ pub(crate) fn produce(cluster: &Cluster, topic: &str, from: u64, to: u64) {
     cluster.strand_in(&arguments, &numbered(from, to)).ok();
 }
 
-/// What partition 0 holds. Whoever consumes waits until somebody leads.
+/// Reads partition 0, waiting for a leader if needed.
 #[track_caller]
 pub(crate) fn consumed(cluster: &Cluster, topic: &str) -> Vec<u8> {
     let arguments = [

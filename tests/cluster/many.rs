@@ -1,4 +1,4 @@
-//! Many partitions: more than anybody would give brokers on one machine.
+//! Brokers with an unusually large number of partitions for one machine.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -39,7 +39,7 @@ fn replicated() -> u32 {
     }
 }
 
-/// Writes a record to every partition, through whoever leads it: how long that took.
+/// Writes a record to every partition through its leader. Returns the elapsed time.
 #[track_caller]
 fn write_to_all(address: &str, partitions: u32) -> Duration {
     let began = Instant::now();
@@ -78,7 +78,7 @@ async fn write(mut api: Api, mut partitions: Vec<i32>) {
     }
 }
 
-/// The memory that a broker holds, in KiB. `None` where the system does not tell.
+/// A broker's resident memory in KiB, if the system reports it.
 fn resident_kib(broker: &Broker) -> Option<u64> {
     let status = fs::read_to_string(format!("/proc/{}/status", broker.pid())).ok()?;
     let line = status

@@ -34,7 +34,7 @@ pub(crate) fn await_hibernating(cluster: &Cluster, ids: &[u32], replicas: u32) {
 }
 
 #[test]
-fn metrics_of_the_others_tell_what_a_dead_broker_lacks_until_it_has_caught_up() {
+fn metrics_report_a_dead_brokers_lag_until_it_has_caught_up() {
     let mut cluster = Cluster::start(3);
     cluster.create_topic(TOPIC, PARTITIONS, 3, &[]).ok();
     for partition in 0..PARTITIONS as usize {
@@ -69,7 +69,7 @@ fn metrics_of_the_others_tell_what_a_dead_broker_lacks_until_it_has_caught_up() 
     cluster.restart(1);
     eventually("nothing is missing any more", || is_whole(&cluster));
 
-    // Without a quorum each partition is without a leader, or has one that says that its followers are gone.
+    // Without a quorum, each partition has no leader or one that reports its followers as down.
     cluster.kill(0);
     cluster.kill(1);
     eventually("no partition counts as well", || {
@@ -79,7 +79,7 @@ fn metrics_of_the_others_tell_what_a_dead_broker_lacks_until_it_has_caught_up() 
 }
 
 #[test]
-fn a_partition_whose_only_replica_is_gone_is_without_a_leader_to_everybody() {
+fn all_brokers_report_a_partition_leaderless_when_its_only_replica_is_down() {
     let mut cluster = Cluster::start(3);
     // One on each broker.
     cluster.create_topic(TOPIC, 3, 1, &[]).ok();

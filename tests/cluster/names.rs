@@ -41,7 +41,8 @@ impl Names {
         self.home.path().join(format!("hosts-{broker}"))
     }
 
-    /// To this broker the name stands for the hosts of these. The file stays the same one: it is mounted.
+    /// Makes the name resolve to the hosts of `known` for this broker. Rewrites the file in place because it is
+    /// mounted.
     fn stands_for(&self, broker: u32, known: &[u32]) {
         let lines = known
             .iter()
@@ -55,7 +56,7 @@ impl Names {
         }
     }
 
-    /// To everybody, each broker has a name of its own beside the common one, and these are their hosts.
+    /// Gives each broker its own name besides the common one, resolving to `hosts` everywhere.
     fn each_is_at(&self, hosts: &[String]) {
         let names = hosts.iter().zip(0..);
         let lines = names.map(|(host, broker)| format!("{host} {NAME} {}\n", own_name(broker)));
@@ -108,7 +109,7 @@ fn brokers_that_know_one_name_form_one_cluster_once_it_stands_for_all_of_them() 
     let names = Names::of_nobody();
     let places = (0..BROKERS).map(|broker| names.place(broker)).collect();
     let mut cluster = Cluster::plan_by_name(places, NAME);
-    // The first ones that start see nobody but themselves, then two of them each other.
+    // At first brokers resolve only themselves, then two resolve each other.
     names.stands_for(0, &[0]);
     names.stands_for(1, &[1]);
     cluster.launch(0);
@@ -165,7 +166,7 @@ fn a_broker_that_returns_under_its_name_and_another_address_is_found_by_all() {
         cluster.launch(id);
     }
     cluster.await_all_ready();
-    // Clients are told the brokers' names, and must be able to look them up.
+    // Clients receive the brokers' names and must be able to resolve them.
     let strand = |cluster: &Cluster, arguments: &[&str], input: &[u8]| {
         let under = with_hosts(&names.file(0));
         let mut command = Command::new(&under[0]);

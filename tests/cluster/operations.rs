@@ -35,7 +35,7 @@ fn a_drain_moves_every_leadership_off_and_ends_at_the_next_start() {
     cluster
         .strand(&["cluster", "drain", "1", "--wait", "--timeout", "30s"])
         .ok();
-    // It still votes, and may win an election when the others are slow: then it hands that on, too.
+    // The drained broker still votes and may win an election, after which it transfers that leadership too.
     eventually("a drained broker that leads nothing", || {
         let drained = broker(&cluster, 1);
         let leads = |partition| cluster.await_leader(TOPIC, partition) == 1;
@@ -66,13 +66,13 @@ fn a_drain_moves_every_leadership_off_and_ends_at_the_next_start() {
 }
 
 #[test]
-fn brokers_that_stop_do_not_wait_for_leaderships_that_nobody_can_take() {
+fn stopping_brokers_do_not_wait_for_impossible_leadership_transfers() {
     let cluster = started(3);
     cluster.create_topic("single", 3, 1, &[]).ok();
     for partition in 0..3 {
         cluster.await_leader("single", partition);
     }
-    // All at once, as where a whole cluster is deleted: the last one has nobody to hand the others on to either.
+    // All at once, as when a cluster is deleted: the last broker has no transfer target.
     std::thread::scope(|scope| {
         for server in [1, 2, 0].map(|id| cluster.grpc(id)) {
             scope.spawn(move || {
@@ -102,7 +102,7 @@ fn a_leadership_is_handed_to_the_broker_that_is_named() {
         &to,
         "--json",
     ];
-    // Who is slow to catch up does not take over in time.
+    // A target that catches up slowly misses the transfer's timeout.
     eventually("a leadership that is handed over", || {
         let ran = cluster.strand(&transfer);
         (ran.code == 0 && ran.json()["leader"] == next).then_some(())
@@ -269,7 +269,7 @@ fn a_broker_that_returns_under_another_address_is_found() {
 #[test]
 fn a_broker_that_returns_under_another_address_and_finds_one_other_only_is_found_by_all() {
     let mut cluster = started(3);
-    // One of the two does not lead the metadata: then it has to tell who does.
+    // One of the two is not the metadata leader and has to name it.
     for known in [0, 2] {
         assert_eq!(cluster.terminate(1).code, Some(0));
         cluster.move_away(1);

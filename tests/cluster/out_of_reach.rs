@@ -30,7 +30,7 @@ fn a_client_that_reaches_one_broker_only_produces_and_consumes_while_leaders_cha
         under: hosts("inside", "127.0.0.1"),
         ..Place::default()
     };
-    // Nobody listens there.
+    // Nothing listens there.
     let outside = hosts("outside", "127.0.78.1");
     let mut cluster = Cluster::start_at(vec![inside; 3], &[]);
     cluster.create_topic(TOPIC, 1, 3, &[]).ok();

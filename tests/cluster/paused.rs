@@ -1,4 +1,4 @@
-//! A broker that is paused (SIGSTOP): its connections stay, and say nothing. Clients go on through another one.
+//! A broker is paused (SIGSTOP): its connections stay open but silent. Clients continue through another broker.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
@@ -63,7 +63,7 @@ impl Clients {
 }
 
 #[test]
-fn produce_and_consume_go_on_through_another_broker_when_theirs_is_paused() {
+fn produce_and_consume_switch_brokers_when_theirs_is_paused() {
     let mut cluster = Cluster::start(3);
     cluster.create_topic(TOPIC, 1, 3, &[]).ok();
     let leader = cluster.await_leader(TOPIC, 0);

@@ -39,7 +39,7 @@ async fn produce(client: Client, stop: Arc<AtomicBool>) -> u64 {
     count
 }
 
-/// Hands on the numbers that it reads, until nobody wants them.
+/// Forwards the numbers it reads until the receiver is dropped.
 async fn consume(client: Client, numbers: mpsc::Sender<u64>) {
     let orders = Subscription::to([orders()]);
     let mut consumer = Consumer::join(&client, "billing", orders, ConsumerSettings::default());

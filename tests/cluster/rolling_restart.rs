@@ -59,7 +59,8 @@ fn a_cluster_of_the_last_release_is_upgraded_one_broker_after_the_other_and_back
     lead(&cluster, follower);
 }
 
-/// Stops one broker after the other, and has `start` start it, in so many rounds, while lines are produced: all of them are there then.
+/// Stops each broker in turn and restarts it with `start`, for several rounds under load. Then checks that no line is
+/// lost.
 #[track_caller]
 fn restart_each(cluster: &mut Cluster, rounds: u32, start: impl Fn(&mut Cluster, u32, u32)) {
     for topic in [TOPIC, KAFKA_TOPIC] {
@@ -128,7 +129,7 @@ fn restart_each(cluster: &mut Cluster, rounds: u32, start: impl Fn(&mut Cluster,
     });
 }
 
-/// Writes a record as a Kafka client does, behind at least `written` others.
+/// Writes a record as a Kafka client does, after at least `written` others.
 #[track_caller]
 fn produce_over_kafka(cluster: &Cluster, written: i64) {
     let offset = eventually("a leader takes a Kafka client's record", || {

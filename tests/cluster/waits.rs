@@ -1,5 +1,4 @@
-//! `--wait` where brokers come and go, know nothing yet, or make no progress: told by brokers that say what a test has
-//! them say.
+//! `--wait` against scripted brokers that restart, have stale metadata or make no progress.
 
 mod stage;
 
@@ -204,7 +203,7 @@ fn a_decommission_shows_what_is_left_and_why_it_comes_no_further() {
 }
 
 #[test]
-fn who_waits_is_told_that_nobody_answers_and_goes_on_once_somebody_does() {
+fn a_wait_reports_unreachable_brokers_and_resumes_when_one_responds() {
     let (first, second) = (Fake::start(), Fake::start());
     for fake in [&first, &second] {
         let mut view = fake.view();
@@ -227,13 +226,13 @@ fn who_waits_is_told_that_nobody_answers_and_goes_on_once_somebody_does() {
 }
 
 #[test]
-fn a_wait_ends_with_its_time_also_where_nobody_has_answered_at_all() {
+fn a_wait_times_out_even_if_no_broker_ever_responds() {
     let fake = Fake::start();
     fake.view().refuses = Some(Reason::NotReady);
     let began = Instant::now();
     let drain = ["cluster", "drain", "0", "--wait", "--timeout", "4s"];
     Strand::run(&fake.address, &drain).ends(5);
-    // A single call would go on for half a minute.
+    // A single call would retry for 30 s.
     assert!(began.elapsed() < Duration::from_secs(25));
 }
 

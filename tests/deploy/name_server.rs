@@ -23,7 +23,7 @@ pub(crate) fn serve(address: Ipv4Addr, names: Names) -> io::Result<()> {
         let mut buffer = [0; 512];
         while let Ok((length, from)) = socket.recv_from(&mut buffer) {
             if let Some(answer) = answer(&buffer[..length], &names) {
-                // Who asked asks again.
+                // The client retries.
                 let _ = socket.send_to(&answer, from);
             }
         }
@@ -42,7 +42,7 @@ fn answer(question: &[u8], names: &Names) -> Option<Vec<u8>> {
         _ => &[],
     };
     let mut message = question[..2].to_vec();
-    // A final answer; to a name that nobody knows: there is no such name.
+    // An authoritative response; NXDOMAIN for an unknown name.
     message.extend([0x85, if known.is_some() { 0x80 } else { 0x83 }]);
     message.extend([0, 1, 0, addresses.len() as u8, 0, 0, 0, 0]);
     message.extend(asked.get(..end + 4)?);
@@ -54,7 +54,7 @@ fn answer(question: &[u8], names: &Names) -> Option<Vec<u8>> {
     Some(message)
 }
 
-/// Labels, each behind its length, as text.
+/// Converts length-prefixed labels to text.
 fn name_of(mut labels: &[u8]) -> Option<String> {
     let mut name = Vec::new();
     while let [length @ 1..=63, rest @ ..] = labels {

@@ -46,7 +46,7 @@ fn every_line_of_the_readmes_table_of_errors_is_what_happens() {
     stage.assert_that_nothing_was_lost();
 }
 
-/// How what was seen is not what the table says.
+/// Describes how the response differs from the table's row.
 fn differs(row: &Row, seen: &Seen) -> Option<String> {
     let Row {
         what,

@@ -70,7 +70,7 @@ fn indexes_that_are_missing_or_nonsense_are_rebuilt() {
 }
 
 #[test]
-fn garbage_behind_the_end_after_a_kill_is_cut() {
+fn garbage_after_the_end_is_truncated_after_a_kill() {
     let mut chance = Chance::seeded();
     let (mut broker, lines) = stopped();
     for round in 0..3 {

@@ -1,4 +1,4 @@
-//! A sync that fails is final: never an acknowledgement, a clear error, reads go on.
+//! A failed sync is final: no acknowledgement, a clear error, and reads continue.
 
 use strandline_tests::harness::{Broker, TamperedSyncs, skip};
 
@@ -16,7 +16,7 @@ fn assert_reads(broker: &Broker, expected: &[u8]) {
 }
 
 #[test]
-fn a_failed_sync_is_never_acknowledged_reads_go_on_and_a_restart_finds_what_was() {
+fn a_failed_sync_is_never_acknowledged_and_earlier_records_survive_a_restart() {
     let mut broker = Broker::start();
     broker.strand(&["topic", "create", TOPIC]).ok();
     broker.strand_in(&["produce", TOPIC], b"before\n").ok();

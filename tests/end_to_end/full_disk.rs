@@ -1,4 +1,4 @@
-//! A full disk: produce is refused, reads go on, and it is over once there is space again.
+//! A full disk: writes are refused until there is space again, and reads continue.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -8,7 +8,7 @@ use strandline_tests::harness::{Broker, Plan, SmallFileSystem, eventually, get, 
 
 const TOPIC: &str = "filling";
 
-/// Takes up so many MiB.
+/// Writes a file of `mebibytes` MiB.
 fn ballast(path: &Path, mebibytes: usize) {
     let mut file = File::create(path).unwrap();
     for _ in 0..mebibytes {

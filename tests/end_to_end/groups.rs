@@ -52,7 +52,7 @@ fn described(broker: &Broker) -> Value {
 fn shares(broker: &Broker) -> Vec<(String, usize)> {
     let described = broker.strand(&["group", "describe", "readers", "--json"]);
     if described.code != 0 {
-        // Nobody has joined yet.
+        // No member has joined yet.
         return Vec::new();
     }
     let group = described.json();
@@ -108,7 +108,7 @@ fn two_consumers_side_by_side_share_the_partitions_and_one_that_is_killed_is_rep
 }
 
 #[test]
-fn a_group_goes_on_where_it_has_come_to_whatever_its_next_consumer_asks_for() {
+fn a_group_resumes_at_its_commit_whatever_start_its_next_consumer_requests() {
     let broker = Broker::start();
     broker
         .strand_in(&["produce", "shared"], b"1\n2\n3\n4\n5\n")
@@ -161,7 +161,7 @@ fn a_group_goes_on_where_it_has_come_to_whatever_its_next_consumer_asks_for() {
 }
 
 #[test]
-fn a_group_goes_on_wherever_it_is_told_to() {
+fn a_group_resumes_at_the_offset_it_is_reset_to() {
     let broker = Broker::start();
     broker.strand_in(&["produce", "shared"], b"1\n2\n3\n").ok();
     let reset = |to: &[&str]| {
@@ -285,7 +285,7 @@ fn a_program_pauses_seeks_and_commits_as_it_likes() {
 }
 
 #[test]
-fn what_is_processed_is_committed_by_itself_and_whoever_begins_at_the_end_stays_there() {
+fn processed_records_are_auto_committed_and_a_start_at_the_end_is_kept() {
     let broker = Broker::start();
     broker.strand(&["topic", "create", "orders"]).ok();
     Runtime::new().unwrap().block_on(async {
@@ -327,7 +327,7 @@ fn what_is_processed_is_committed_by_itself_and_whoever_begins_at_the_end_stays_
 }
 
 #[test]
-fn what_is_said_by_hand_to_be_processed_is_committed_and_nothing_beyond_it() {
+fn only_records_marked_as_processed_are_committed() {
     let broker = Broker::start();
     broker.strand(&["topic", "create", "orders"]).ok();
     Runtime::new().unwrap().block_on(async {
@@ -405,7 +405,7 @@ fn a_consumer_of_a_topic_that_is_deleted_waits_and_reads_the_next_one_of_its_nam
 }
 
 #[test]
-fn an_instance_that_restarts_keeps_its_partitions_and_nobody_elses_move() {
+fn a_restarted_instance_keeps_its_partitions_and_no_others_move() {
     let broker = Broker::start();
     broker
         .strand(&["topic", "create", "orders", "--partitions", "4"])
@@ -432,7 +432,7 @@ fn an_instance_that_restarts_keeps_its_partitions_and_nobody_elses_move() {
         };
         let before = settle(&mut first, &mut second).await;
         first.close().await.unwrap();
-        // Longer than a broken connection is forgiven to others.
+        // Longer than the grace period after a non-static member's connection breaks.
         let waits = timeout(Duration::from_secs(5), second.next()).await;
         assert!(waits.is_err(), "there is nothing to read");
         assert_eq!(second.assignment(), before.1);
@@ -442,7 +442,7 @@ fn an_instance_that_restarts_keeps_its_partitions_and_nobody_elses_move() {
 }
 
 #[test]
-fn a_group_that_began_at_the_end_goes_on_there_though_it_has_committed_nothing() {
+fn a_group_that_began_at_the_end_resumes_there_without_a_commit() {
     let broker = Broker::start();
     broker.strand(&["topic", "create", "orders"]).ok();
     Runtime::new().unwrap().block_on(async {

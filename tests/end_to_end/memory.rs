@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 const MEBIBYTE: usize = 1 << 20;
 
-/// The most memory that the broker has held so far, in MiB. `None` where the system does not tell.
+/// The broker's peak memory in MiB, if the system reports it.
 pub(crate) fn peak_mebibytes(broker: &Broker) -> Option<usize> {
     let status = std::fs::read_to_string(format!("/proc/{}/status", broker.pid())).ok()?;
     let line = status

@@ -1,4 +1,4 @@
-//! What a broker tells whoever collects metrics: the documentation and the alert rules speak of what is there.
+//! The broker's metrics, checked against the documentation and the alert rules.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -24,7 +24,7 @@ fn page(broker: &Broker, path: &str) -> String {
     page.body
 }
 
-/// The names of a page's metrics, without what histograms put behind theirs.
+/// The metric names on a page, without histogram suffixes.
 fn metrics(page: &str) -> BTreeSet<&str> {
     let types = page.lines().filter_map(|line| line.strip_prefix("# TYPE "));
     types.filter_map(|line| line.split(' ').next()).collect()
@@ -177,7 +177,7 @@ fn a_deleted_topic_leaves_no_series_behind() {
 }
 
 #[test]
-fn how_far_a_group_is_behind_is_told_as_a_whole_and_by_partition() {
+fn group_lag_is_reported_in_total_and_by_partition() {
     let broker = Broker::start();
     broker
         .strand_in(&["produce", "seen"], b"one\ntwo\nthree\n")

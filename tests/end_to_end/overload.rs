@@ -27,7 +27,7 @@ const FLAGS: &str = "--request-bytes-max 32MiB --fetch-bytes-in-flight-max 64MiB
 /// Their sum, with that of requests for each of two ports.
 const BUDGETS_MEBIBYTES: usize = 2 * 32 + 64 + 64;
 
-/// Shorter than a stalled request or response may last where nobody needs its memory.
+/// Shorter than the timeout of a stalled request or response without memory pressure.
 const ROUND_MAX: Duration = Duration::from_secs(20);
 
 /// Has `overload` open connections to a broker, and sees another client served while they stay open.
@@ -105,7 +105,7 @@ fn connections(address: &str, count: usize, bytes: &[u8]) -> Vec<TcpStream> {
     (0..count).map(open).collect()
 }
 
-/// Names the first partition so many times, and waits for long.
+/// A long-polling fetch that names the first partition `times` times.
 fn fetch(topic: &str, times: usize, max_bytes: i32) -> FetchRequest {
     let partition = FetchPartition {
         partition_max_bytes: max_bytes,
@@ -136,7 +136,7 @@ fn grpc_fetch(topic: &str, max_bytes: i32) -> v1::FetchRequest {
     }
 }
 
-/// Waits until a counter has come so far.
+/// Waits until a counter reaches `least`.
 fn counted(broker: &Broker, counter: &str, least: f64) {
     eventually(counter, || {
         let metrics = get(broker.http(), "/metrics")?.body;
@@ -263,7 +263,7 @@ fn calls_that_stay_open() {
 }
 
 #[test]
-fn large_responses_that_nobody_reads() {
+fn large_unread_responses() {
     beside(|broker| {
         let resource = |number| {
             broker

@@ -46,11 +46,11 @@ async fn send_numbers(producer: &Producer, topic: &TopicName, numbers: usize) ->
 
 /// The result, where there is one already.
 fn result_of(delivery: Delivery) -> Option<Result<RecordMetadata, ProduceError>> {
-    // Else the runtime would have a task that looks at many of them pause.
+    // Otherwise Tokio's cooperative budget would make a task that polls many deliveries yield.
     unconstrained(delivery).now_or_never()
 }
 
-/// Reads so many records, by partition and offset.
+/// Reads records, keyed by partition and offset.
 async fn read(
     client: &Client,
     topic: &TopicName,

@@ -1,4 +1,4 @@
-//! Retention seen from outside: disk use stays bounded, segment files disappear, readers are told.
+//! Retention from outside: disk use stays bounded, segment files are deleted, readers get an error.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -85,7 +85,7 @@ fn a_short_retention_time_bounds_the_disk_under_steady_load_and_segments_disappe
 }
 
 #[test]
-fn a_reader_below_the_log_start_is_told_both_offsets() {
+fn a_read_below_the_log_start_reports_both_offsets() {
     let broker = broker();
     create(&broker, "trimmed", &[]);
     produce(&broker, "trimmed", 300);

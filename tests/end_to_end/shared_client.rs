@@ -41,7 +41,7 @@ async fn consumers_that_are_slow_to_read_hold_up_no_acknowledgement() {
         consumer.next().await.unwrap().unwrap();
         consumers.push(consumer);
     }
-    // Meanwhile all comes that may come unread.
+    // Meanwhile the idle consumers' buffers fill up.
     let answers = TopicName::new("answers").unwrap();
     for _ in 0..200 {
         let sent = producer.send(batch(&answers, Bytes::new())).await.unwrap();

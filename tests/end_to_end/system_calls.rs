@@ -109,7 +109,7 @@ fn traced(durability: &str) -> Option<Vec<Call>> {
     Some(calls(&whole(&file, broker.pid())))
 }
 
-/// The trace, once it says that the broker is gone.
+/// Returns the trace once it shows the broker's exit.
 fn whole(file: &Path, pid: u32) -> String {
     eventually("the end of the trace", || {
         let text = std::fs::read_to_string(file).ok()?;
@@ -158,8 +158,8 @@ async fn produce(api: &mut Api, partition: i32) {
     tokio::join!(send, receive);
 }
 
-/// How many records were acknowledged, and those for which neither their segment nor the append journal was synced between
-/// their write to it and that.
+/// Returns the number of acknowledged records, and those with no sync of their segment or the append journal between
+/// write and acknowledgement.
 fn count(calls: &[Call]) -> (usize, Vec<String>) {
     let mut written: HashMap<String, Vec<&Call>> = HashMap::new();
     for call in calls.iter().filter(|call| call.is_write()) {

@@ -18,7 +18,7 @@ pub(crate) enum Fault {
     KillAll,
     /// SIGSTOP, and SIGCONT a while later.
     Pause,
-    /// The same with two at once: nobody has a quorum meanwhile.
+    /// Pauses two brokers at once, so there is no quorum.
     PauseOfTwo,
     /// SIGTERM and a start, one broker after the other.
     RollingRestart,
@@ -48,7 +48,7 @@ pub(crate) enum Fault {
     OneWay,
     /// A host vanishes: no packet says that its broker has died.
     Vanish,
-    /// A broker hands its leaderships on, then takes part again.
+    /// A broker is drained of its leaderships, then takes part again.
     Drain,
     /// A broker comes, another one leaves for good.
     Decommission,
@@ -96,7 +96,7 @@ impl Fault {
         matches!(self, Self::CutOff | Self::OneWay | Self::Vanish)
     }
 
-    /// Does it.
+    /// Injects the fault.
     pub(crate) fn strike(self, scene: &mut Scene<'_>) {
         match self {
             Self::Kill => processes::kill(scene),

@@ -1,4 +1,4 @@
-//! What brokers stand on: disks whose power can be cut, hosts that can be cut off, or just this machine.
+//! The brokers' environment: disks whose power can be cut, hosts that can be isolated, or just this machine.
 
 use strandline_tests::harness::{LoopDisk, Network, Place};
 
@@ -9,7 +9,7 @@ pub(crate) const PLACES: u32 = 4;
 
 const MEBIBYTES: u64 = 512;
 
-/// A place for each broker.
+/// One slot per broker.
 pub(crate) struct Ground {
     disks: Vec<LoopDisk>,
     network: Option<Network>,

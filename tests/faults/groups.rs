@@ -1,5 +1,5 @@
-//! A hundred consumers of one group come, go, die and stand still while brokers are killed: no partition is processed by two, no
-//! commit is lost, nothing is passed over; and once nobody disturbs, everything is shared out soon.
+//! A hundred consumers of one group join, leave, die and stall while brokers are killed. No partition is processed by
+//! two at once, no commit is lost, no record is skipped, and the group rebalances soon after the faults end.
 
 use std::time::Duration;
 

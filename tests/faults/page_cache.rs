@@ -31,7 +31,7 @@ fn no_record_on_page_cache_is_lost_when_the_power_of_one_broker_after_the_other_
             stage.acknowledgements(scene.chance.below(200)).await;
             block_in_place(|| {
                 Fault::PowerCut.strike(&mut scene);
-                // With two that have forgotten there would be no quorum that remembers.
+                // With two replicas in doubt, no quorum would have the records.
                 scene.settle();
             });
             stage.acknowledgements(20).await;
@@ -185,7 +185,7 @@ fn a_power_cut_that_was_got_over_does_not_make_the_next_clean_stop_another() {
     assert_eq!(power_cuts(&cluster), 1);
     produce(&cluster, "lax", &lines(500));
     assert_eq!(cluster.terminate(id).code, Some(0));
-    // What is not synced by now would be gone.
+    // Unsynced data would be lost here.
     disk.cut_power();
     disk.restore_power();
     cluster.restart(id);

@@ -1,4 +1,4 @@
-//! What a fault finds: brokers under load, and the chance that chooses among them.
+//! The target of a fault: brokers under load, and the random generator that picks among them.
 
 use std::collections::BTreeSet;
 use std::thread::sleep;
@@ -118,18 +118,18 @@ impl<'a> Scene<'a> {
         assert_eq!(self.cluster.terminate(id).code, Some(0), "broker {id}");
     }
 
-    /// Waits until so many further batches are acknowledged.
+    /// Waits for `more` acknowledged batches.
     pub(crate) fn acknowledgements(&self, more: u64) {
         self.runtime.block_on(self.stage.acknowledgements(more));
     }
 
-    /// Waits until so many further batches are acknowledged in each partition, whoever has led it.
+    /// Waits for `more` acknowledged batches in each partition.
     pub(crate) fn progress_everywhere(&self, more: u64) {
         let progress = self.stage.acknowledgements_everywhere(more);
         self.runtime.block_on(progress);
     }
 
-    /// So many further crowds come for a while.
+    /// Adds `crowds` sets of clients for `lasts`.
     pub(crate) fn crowd(&mut self, crowds: usize, lasts: Duration) {
         let (stage, chance) = (self.stage.without_rest(), &mut self.chance);
         self.runtime.block_on(async {

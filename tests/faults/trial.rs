@@ -14,7 +14,7 @@ use crate::scene::Scene;
 /// How many brokers belong to the cluster.
 pub(crate) const BROKERS: u32 = 3;
 
-/// Does these to brokers under load, one at a time, each chosen by chance. `test` is the full name of the test.
+/// Injects randomly chosen faults into brokers under load, one at a time. `test` is the test's full name.
 #[track_caller]
 pub(crate) fn trial(test: &str, faults: &[Fault]) {
     let ground = match Ground::of(test, faults) {
@@ -56,7 +56,7 @@ async fn run(scene: &mut Scene<'_>, faults: &[Fault]) {
     calm_down(scene, load).await;
 }
 
-/// From now on nobody disturbs: everything goes on, and then is read.
+/// Ends the faults, checks that the load makes progress, then reads everything back.
 pub(crate) async fn calm_down(scene: &mut Scene<'_>, load: Crowd) {
     let stage = scene.stage.clone();
     block_in_place(|| scene.settle());

@@ -1,4 +1,4 @@
-//! Brokers that say what a test has them say, and `strand` that asks them.
+//! Scripted brokers, and a `strand` process that queries them.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
@@ -58,7 +58,7 @@ impl Fake {
         self.view.lock().unwrap()
     }
 
-    /// Waits until it was asked so often since.
+    /// Waits for `times` more requests.
     pub(super) fn asked(&self, times: u64) {
         let before = self.view().asked;
         eventually("it is asked", || {

@@ -1,4 +1,4 @@
-//! Encoded batches that lie.
+//! Malformed encoded batches.
 
 use bytes::Bytes;
 use model::Timestamp;
@@ -49,7 +49,7 @@ impl Batch {
         self.set(LENGTH, &length.to_be_bytes())
     }
 
-    /// Makes the CRC right, so that only the lie is wrong.
+    /// Recomputes the CRC, so that only the intended defect remains.
     fn sealed(self) -> Bytes {
         let crc = crc32c(&self.0[ATTRIBUTES..]);
         self.set(CRC, &crc.to_be_bytes()).0.into()

@@ -63,7 +63,7 @@ pub(super) fn join_with_many_names(stage: &Stage) -> Vec<Seen> {
     joins.skip(1).collect()
 }
 
-/// What only an empty group may be told.
+/// Requests that only an empty group accepts.
 pub(super) fn change_with_members(stage: &Stage) -> Vec<Seen> {
     member(stage);
     let reset = ["group", "reset-offsets", GROUP, "--to-earliest"];
@@ -74,7 +74,7 @@ pub(super) fn change_with_members(stage: &Stage) -> Vec<Seen> {
     ]
 }
 
-/// A sound member of the group.
+/// A valid member of the group.
 pub(super) fn member(stage: &Stage) -> String {
     let request = joining("sound");
     let joined = stage.answer(|mut api| async move { api.group.join_group(request).await });

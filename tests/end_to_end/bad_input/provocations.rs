@@ -93,11 +93,11 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
             ]
         },
     ),
-    ("a heartbeat of who is no member, or no longer", |stage| {
+    ("a heartbeat from an unknown or removed member", |stage| {
         vec![groups::heartbeat(stage, "stranger", 0)]
     }),
     (
-        "a member speaks of a generation that it has not reached",
+        "a member sends a generation that it has not reached",
         |stage| vec![groups::heartbeat(stage, &groups::member(stage), 1_000)],
     ),
     (
@@ -130,7 +130,7 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
         |stage| vec![groups::join_among_connect_workers(stage)],
     ),
     (
-        "a pattern for topics that is no regular expression",
+        "a topic pattern that is not a valid regular expression",
         |stage| {
             vec![groups::join(stage, |request| {
                 request.pattern = "orders-(".to_owned()
@@ -166,7 +166,7 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
         },
     ),
     (
-        "a topic of no or too many partitions, or of fewer than it has",
+        "a partition count that is zero, too high, or below the current one",
         |stage| {
             let create = |count: &str| {
                 stage.command(&["topic", "create", "new", "--partitions", count], b"")
@@ -281,7 +281,7 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
         "a batch with a producer id and a negative sequence",
         |stage| vec![stage.encoded(Batch::with_negative_sequence(1))],
     ),
-    ("a batch behind a gap in its producer's sequence", |stage| {
+    ("a batch after a gap in its producer's sequence", |stage| {
         numbered(stage, &[(0, 0)], (0, 5))
     }),
     (
@@ -295,7 +295,7 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
         numbered(stage, &[(1, 0)], (0, 1))
     }),
     (
-        "a batch for one offset only, where the log has moved on; the error names both",
+        "a batch whose expected offset is not the log end; the error names both",
         |stage| {
             let at_the_start = ProduceBatch {
                 expected_base_offset: Some(0),
@@ -318,7 +318,7 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
             stage.call(|mut api| async move { api.cluster.decommission(decommission).await }),
         ]
     }),
-    ("the last broker is to leave", |stage| {
+    ("the last broker is decommissioned", |stage| {
         let leaves = DecommissionRequest { broker: 0 };
         vec![stage.call(|mut api| async move { api.cluster.decommission(leaves).await })]
     }),
@@ -329,16 +329,22 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
         };
         vec![stage.call(|mut api| async move { api.topic.accept_loss(loss).await })]
     }),
-    ("a leadership for a broker that holds no replica", |stage| {
-        let transfer = TransferLeadershipRequest {
-            topic: SOUND.to_owned(),
-            partition: 0,
-            to: Some(7),
-        };
-        vec![stage.call(|mut api| async move { api.cluster.transfer_leadership(transfer).await })]
-    }),
     (
-        "the leadership of a partition with a single replica is to be handed on",
+        "a leadership transfer to a broker that holds no replica",
+        |stage| {
+            let transfer = TransferLeadershipRequest {
+                topic: SOUND.to_owned(),
+                partition: 0,
+                to: Some(7),
+            };
+            vec![
+                stage
+                    .call(|mut api| async move { api.cluster.transfer_leadership(transfer).await }),
+            ]
+        },
+    ),
+    (
+        "a leadership transfer for a partition with a single replica",
         |stage| {
             let transfer = TransferLeadershipRequest {
                 topic: SOUND.to_owned(),
@@ -383,13 +389,10 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
         stage.store("bomb", Batch::bomb());
         vec![stage.fetch("bomb", 0, 0)]
     }),
-    (
-        "records that are not what their batch promises are read as plain records",
-        |stage| {
-            stage.store("unreadable", Batch::with_unreadable_records());
-            vec![stage.fetch("unreadable", 0, 0)]
-        },
-    ),
+    ("malformed records are read as plain records", |stage| {
+        stage.store("unreadable", Batch::with_unreadable_records());
+        vec![stage.fetch("unreadable", 0, 0)]
+    }),
     (
         "`strand consume` meets a batch whose records cannot be read, a bomb among them",
         |stage| {
@@ -401,7 +404,7 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
         },
     ),
     (
-        "a full disk; reads go on, and it is over once there is space",
+        "a full disk; reads continue, and writes resume once there is space",
         |_| full_disk(),
     ),
     ("no broker is reached", |_| {

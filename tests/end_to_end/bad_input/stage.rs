@@ -26,7 +26,7 @@ pub(super) enum Seen {
         #[allow(dead_code, reason = "shown when the test fails")]
         message: String,
     },
-    /// A command failed; the reason is empty where it tells none.
+    /// A command failed; the reason is empty if it reports none.
     Exit {
         code: i32,
         reason: String,
@@ -79,7 +79,7 @@ impl Stage {
         }
     }
 
-    /// After all the bad input, the good is as it was, and the broker takes more of it.
+    /// Checks that existing records are intact and the broker still accepts writes.
     pub(super) fn assert_that_nothing_was_lost(&self) {
         self.broker.strand_in(&["produce", SOUND], b"fourth\n").ok();
         let read = self

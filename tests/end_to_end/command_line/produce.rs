@@ -113,7 +113,7 @@ fn each_acknowledged_batch_is_a_json_line() {
 }
 
 #[test]
-fn an_acknowledgement_is_shown_at_once_while_the_input_goes_on() {
+fn an_acknowledgement_is_shown_while_the_input_is_still_open() {
     let broker = Broker::start();
     let mut command = broker.command(&["produce", "live", "--json"]);
     command.stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -261,7 +261,7 @@ fn with_acks_none_nothing_is_waited_for_and_nothing_reported() {
 }
 
 #[test]
-fn with_acks_none_a_topic_that_is_missing_and_not_created_is_told_at_the_end() {
+fn with_acks_none_a_missing_topic_is_reported_at_the_end() {
     let broker = Broker::with(&["--auto-create-topics", "false"]);
     let produce = ["produce", "missing", "--acks", "none", "--json"];
     let ran = broker.strand_in(&produce, b"a\nb\n").exits(3);
@@ -277,9 +277,9 @@ fn with_an_expected_offset_records_are_written_there_or_not_at_all() {
     };
     expecting("0", &[], b"a\nb\n").ok();
     expecting("0", &[], b"c\n").exits(4);
-    // Nobody would say that it was not written.
+    // Without acknowledgements a rejection would go unnoticed.
     expecting("2", &["--acks", "none"], b"d\n").exits(2);
-    // Several batches, each behind the one before.
+    // Several consecutive batches.
     expecting("2", &["--batch-bytes", "1"], b"e\nf\ng\n").ok();
     let consume = ["consume", "state", "--from-beginning", "--until-end"];
     assert_eq!(broker.strand(&consume).ok().text(), "a\nb\ne\nf\ng\n");
@@ -311,7 +311,7 @@ fn an_interrupt_ends_it_also_while_the_broker_takes_nothing_more() {
 }
 
 #[test]
-fn a_refused_record_makes_it_fail_and_what_was_acknowledged_is_told() {
+fn a_refused_record_fails_the_command_which_reports_what_was_acknowledged() {
     let broker = Broker::start();
     broker
         .strand(&[

@@ -120,7 +120,7 @@ fn create_list_alter_and_delete() {
     broker.strand(&["topic", "delete", "a", "--yes"]).ok();
     assert_eq!(names(&broker), ["b", "c"]);
     broker.strand(&["topic", "describe", "a"]).exits(3);
-    // Created anew, it is another topic, which never meets the old one's records.
+    // A recreated topic never sees the old one's records.
     broker.strand(&["topic", "create", "a"]).ok();
     assert_ne!(describe(&broker, "a")["id"], before);
     let read = broker
@@ -189,7 +189,7 @@ fn delete_records_moves_the_log_start() {
         describe(&broker, "trimmed")["partitions"][0]["log_start"],
         2
     );
-    // A lower offset changes nothing: what is gone stays gone.
+    // A lower offset does not restore deleted records.
     broker.strand(&[&delete[..], &["1"]].concat()).ok();
     assert_eq!(
         describe(&broker, "trimmed")["partitions"][0]["log_start"],

@@ -6,7 +6,7 @@ const SETTINGS: u8 = 4;
 const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
 
-/// All that a client sends for so many calls of a method, each with this body.
+/// The bytes that a client sends for `count` calls of a method, each with this body.
 pub(super) fn calls(method: &str, count: u32, body: &[u8], is_whole: bool) -> Vec<u8> {
     let path = format!("/strandline.v1.{method}");
     let mut headers = Vec::new();

@@ -7,11 +7,11 @@ use strandline_tests::harness::eventually;
 
 use crate::scene::Scene;
 
-/// So many times as many clients as usual, none of which rests.
+/// Load multiplier of the surge, whose clients never pause.
 const CROWDS: usize = 5;
 const LASTS: Duration = Duration::from_secs(4);
 
-/// So long it is counted what is done.
+/// Window over which acknowledgements are counted.
 const WINDOW: Duration = Duration::from_secs(1);
 
 /// What piles up is worked off, or refused: with the surge, the slowness ends.

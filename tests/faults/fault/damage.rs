@@ -23,7 +23,7 @@ pub(super) fn at_rest(scene: &mut Scene<'_>) {
 pub(super) fn while_running(scene: &mut Scene<'_>) {
     scene.settle();
     let victim = scene.any();
-    // What was read since the start is believed to be sound: let it be nothing.
+    // Data read since the start counts as verified, so restart first.
     scene.stop(victim);
     scene.cluster.restart(victim);
     let logged = scene.cluster.log(victim).len();

@@ -13,7 +13,7 @@ const SLOW_SYNC: &str = "delay_enter=200000";
 /// How long a broker that must not take part is watched.
 const WATCH: Duration = Duration::from_secs(2);
 
-/// How often an older copy of a disk is started, as whoever supervises a broker does.
+/// How often the older copy of a disk is started, as a supervisor would retry.
 const COPY_STARTS: u32 = 3;
 
 pub(super) fn cut_power(scene: &mut Scene<'_>) {
@@ -43,7 +43,7 @@ pub(super) fn cut_power_of_all(scene: &mut Scene<'_>) {
     }
 }
 
-/// Its leadership goes elsewhere, or whoever produces is told why nothing is taken.
+/// Leadership moves, or producers get an error that names the cause.
 pub(super) fn fill_leader(scene: &mut Scene<'_>) {
     let leader = scene.cluster.await_leader(TOPIC, 0);
     let refused_before = scene.stage.refused("NO_SPACE");
@@ -59,7 +59,7 @@ pub(super) fn fill_leader(scene: &mut Scene<'_>) {
     assert!(scene.cluster.runs(leader), "broker {leader} goes on");
 }
 
-/// The others go on without it.
+/// The other brokers continue without it.
 pub(super) fn fill_follower(scene: &mut Scene<'_>) {
     let leaders = [0, 1].map(|partition| scene.cluster.await_leader(TOPIC, partition));
     let mut members = scene.members();
@@ -72,7 +72,7 @@ pub(super) fn fill_follower(scene: &mut Scene<'_>) {
     assert!(scene.cluster.runs(follower), "broker {follower} goes on");
 }
 
-/// Everything goes on, if slower, whoever leads.
+/// The cluster continues, more slowly, whichever broker leads.
 pub(super) fn slow_down(scene: &mut Scene<'_>) {
     let victim = scene.any();
     let pid = scene.cluster.pid(victim);
@@ -86,7 +86,7 @@ pub(super) fn slow_down(scene: &mut Scene<'_>) {
 }
 
 pub(super) fn replace(scene: &mut Scene<'_>) {
-    // With two disks gone at once, what only they had is gone.
+    // Losing two disks at once would lose records that only they hold.
     scene.settle();
     let victim = scene.any();
     scene.cluster.kill(victim);
@@ -102,7 +102,7 @@ pub(super) fn roll_back(scene: &mut Scene<'_>) {
     let victim = scene.any();
     scene.stop(victim);
     let copy = scene.cluster.copy_disk(victim);
-    // The copy's first start is as many as this one, and its second one more.
+    // The copy's first start reaches the same start count as this one; its second exceeds it.
     scene.cluster.restart(victim);
     scene.acknowledgements(20);
     scene.stop(victim);

@@ -1,4 +1,4 @@
-//! Networks that are cut without a word: one broker off the others, one direction only.
+//! Silent network partitions: one broker isolated, in both directions or one.
 
 use std::time::Duration;
 
@@ -16,12 +16,12 @@ pub(super) fn cut_off(scene: &mut Scene<'_>) {
     let network = scene.ground.network();
     network.isolate(victim, &others);
     scene.pause(CUT_MIN, CUT_MAX);
-    // The others go on without it, whatever it has led.
+    // The others continue, including the partitions it led.
     scene.progress_everywhere(20);
     network.rejoin(victim, &others);
 }
 
-/// The others notice by themselves that nobody answers, and go on without it.
+/// The others detect the silence and continue without the broker.
 pub(super) fn vanish(scene: &mut Scene<'_>) {
     let victim = scene.any();
     let others = scene.others(victim);
@@ -57,7 +57,7 @@ pub(super) fn cut_one_way(scene: &mut Scene<'_>) {
         network.cut(*from, *to);
     }
     scene.pause(CUT_MIN, CUT_MAX);
-    // Also where it is the leader, whom everybody hears and who hears nobody.
+    // Also if the victim is a leader that can send but not receive.
     scene.progress_everywhere(20);
     for (from, to) in ways {
         network.mend(from, to);

@@ -12,7 +12,7 @@ pub(super) fn drain(scene: &mut Scene<'_>) {
     let id = victim.to_string();
     let drain = ["cluster", "drain", &id, "--wait", "--timeout", "50s"];
     scene.cluster.strand(&drain).ok();
-    // It still votes, and may win an election when the others are slow: then it hands that on, too.
+    // The drained broker still votes and may win an election, after which it transfers that leadership too.
     eventually("a drained broker that leads nothing", || {
         let drained = scene.described(victim);
         (drained["state"] == "drained" && drained["leaders"] == 0).then_some(())
