@@ -1,4 +1,4 @@
-//! What becomes of a produced batch, and how its producer learns of it.
+//! Outcomes of produced batches and their delivery to the producer.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::{Offset, ProducerId, ReplicaId, Term};
@@ -6,86 +6,65 @@ use thiserror::Error;
 
 use crate::producers::{Verdict, producer_id};
 
-/// The end of a produced batch.
+/// The outcome of a produced batch.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProduceOutcome {
     /// It is committed, at the topic's durability.
     Appended {
-        /// The offset of its first record.
         base_offset: Offset,
-        /// How many records it holds.
         records: u32,
-        /// The leader's term.
         term: Term,
     },
-    /// It was written before: this is where.
-    Duplicate {
-        /// The offset of its first record.
-        base_offset: Offset,
-    },
-    /// It was judged and not written.
+    /// Written earlier, at `base_offset`.
+    Duplicate { base_offset: Offset },
+    /// Rejected and not written.
     Refused(ProduceRefusal),
     /// This replica does not lead: it was certainly not written.
-    NotLeader {
-        /// Who leads, where that is known.
-        leader: Option<ReplicaId>,
-    },
-    /// This replica leads as far as it knows, and hears from no quorum: it was certainly not written.
+    NotLeader { leader: Option<ReplicaId> },
+    /// This replica leads but cannot reach a quorum: certainly not written.
     NoQuorum,
     /// It may or may not have been written: leadership was lost, or the group has stopped, in between.
     Unknown,
 }
 
 /// Why a batch was not written.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum ProduceRefusal {
     /// A batch before this one is missing.
     #[error(
-        "producer {producer} must go on with sequence {expected}, the batch has {found}: a batch before it was lost"
+        "producer {producer} must continue with sequence {expected}, the batch has {found}: a batch before it was lost"
     )]
     OutOfOrderSequence {
-        /// The producer.
         producer: ProducerId,
-        /// The sequence number that comes next.
         expected: i32,
-        /// The batch's.
         found: i32,
     },
-    /// It was written so long ago that its offset is forgotten.
+    /// A duplicate too old for its offset to be known.
     #[error(
-        "producer {producer} must go on with sequence {expected}, the batch has {found}: it was written before"
+        "producer {producer} must continue with sequence {expected}, the batch has {found}: it was written before"
     )]
     DuplicateSequence {
-        /// The producer.
         producer: ProducerId,
-        /// The sequence number that comes next.
         expected: i32,
-        /// The batch's.
         found: i32,
     },
     /// A newer incarnation of the producer has taken over.
     #[error("producer {producer} is at epoch {current_epoch}, the batch has the older {found}")]
     Fenced {
-        /// The producer.
         producer: ProducerId,
-        /// The newest epoch.
         current_epoch: i16,
-        /// The batch's.
         found: i16,
     },
-    /// It was to be written at one offset only, and would have got another.
-    #[error("the batch was to be written at offset {expected}, the log goes on at {actual}")]
-    LogMovedOn {
-        /// The offset asked for.
-        expected: Offset,
-        /// The offset that it would have got.
-        actual: Offset,
-    },
+    /// The batch would not get its expected offset.
+    #[error("the batch was to be written at offset {expected}, the log ends at {actual}")]
+    LogMovedOn { expected: Offset, actual: Offset },
 }
 
-/// Takes the answers of produced batches. Called on a Raft task: it must be quick and must not block.
+/// Receives the outcomes of produced batches. Called on a Raft task, so it must be quick and must not block.
 pub trait AnswerSink: Send + Sync + 'static {
-    /// The batch that was proposed with `tag` has this outcome. Called once for each.
+    /// Called once per batch, with the `tag` it was proposed with.
     fn answer(&self, tag: u64, outcome: ProduceOutcome);
 }
 
@@ -134,7 +113,7 @@ fn encode_refusal(refusal: &ProduceRefusal, bytes: &mut BytesMut) {
     bytes.put_i32(found);
 }
 
-/// The outcome that an answer entry's payload holds; `None` where it makes no sense.
+/// Decodes an answer entry's payload; `None` if malformed.
 pub(crate) fn decode(mut payload: &[u8]) -> Option<ProduceOutcome> {
     let kind = payload.try_get_u8().ok()?;
     let number = payload.try_get_u64().ok()?;

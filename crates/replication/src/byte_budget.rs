@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Up to a number of bytes may be held at a time.
+/// Limits the number of bytes held at a time.
 #[derive(Clone, Debug)]
 pub struct ByteBudget {
     free: Arc<Semaphore>,
     bytes_max: u64,
 }
 
-/// Bytes of a budget, until this is dropped. The semaphore is never closed; `None` would only be less bounded.
+/// Returns its bytes to the budget on drop. `None` means a closed semaphore, which never happens.
 pub type ByteShare = Option<OwnedSemaphorePermit>;
 
 impl ByteBudget {
-    /// A budget of `bytes_max`; a wish for more counts as that much, so that it is granted alone.
+    /// A request above `bytes_max` takes the whole budget, so it is granted alone.
     pub fn new(bytes_max: u64) -> Self {
         let permits = usize::try_from(bytes_max).unwrap_or(usize::MAX);
         Self {
@@ -35,7 +35,7 @@ impl ByteBudget {
         }
     }
 
-    /// `bytes`, where they are free and no other caller waits for them.
+    /// Takes `bytes` if they are free and no other caller is waiting.
     pub fn try_take(&self, bytes: u64) -> Option<ByteShare> {
         let taken = (self.free.clone()).try_acquire_many_owned(self.permits(bytes));
         taken.ok().map(Some)
@@ -47,7 +47,7 @@ impl ByteBudget {
         self.bytes_max.saturating_sub(free)
     }
 
-    /// How many may be.
+    /// The limit.
     pub fn bytes_max(&self) -> u64 {
         self.bytes_max
     }

@@ -17,9 +17,6 @@ pub struct Cores {
 
 impl Cores {
     /// Starts `count` threads.
-    ///
-    /// # Errors
-    /// The operating system refuses a thread or its event queue.
     pub fn start(count: NonZeroUsize) -> io::Result<Self> {
         let (stop, _) = watch::channel(false);
         let (mut handles, mut threads) = (Vec::new(), Vec::new());
@@ -29,7 +26,7 @@ impl Cores {
             let mut stopped = stop.subscribe();
             let run = move || {
                 runtime.block_on(async move {
-                    // An error means that the sender is gone: stop as well.
+                    // A dropped sender also means stop.
                     let _ = stopped.wait_for(|stop| *stop).await;
                 });
             };
@@ -43,7 +40,7 @@ impl Cores {
         })
     }
 
-    /// The runtime of the caller as the only core, which its owner stops: for simulations.
+    /// Uses the caller's runtime as the only core, for simulations. The caller stops it.
     ///
     /// # Panics
     /// Outside of a runtime.
@@ -70,7 +67,7 @@ impl Cores {
         &self.handles
     }
 
-    /// The runtime of a core; `core` counts round and round.
+    /// The runtime of `core`, modulo the number of cores.
     pub fn handle(&self, core: usize) -> &Handle {
         let count = self.handles.len().max(1);
         // `start` made at least one.
@@ -78,7 +75,7 @@ impl Cores {
         &self.handles[core % count]
     }
 
-    /// Stops the runtimes; what still runs on them is dropped. Blocks until the threads are gone.
+    /// Stops the runtimes, drops their tasks and joins the threads. Blocks.
     pub fn shutdown(&self) {
         self.stop.send_replace(true);
         for thread in self.threads.lock().drain(..) {

@@ -1,4 +1,4 @@
-//! What can go wrong, one enum per operation, with the numbers.
+//! One error enum per operation.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,15 +12,16 @@ use thiserror::Error;
 /// Why the groups of a data directory cannot be opened.
 #[derive(Debug, Error)]
 pub enum OpenReplicationError {
-    /// The votes are unusable: this replica may have forgotten whom it voted for.
+    /// The vote journal is unusable, so this replica may have lost its votes.
     #[error(transparent)]
     Votes(#[from] JournalError),
     /// A setting is out of its bounds.
-    #[error("the Raft settings do not fit together: {0}")]
+    #[error("inconsistent Raft settings: {0}")]
     Settings(String),
 }
 
-/// Why a group cannot be opened. The others go on.
+/// Why a group cannot be opened. Other groups are unaffected.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum OpenGroupError {
     /// The log is damaged (naming file and byte) or cannot be read.
@@ -29,85 +30,61 @@ pub enum OpenGroupError {
     /// Its checkpoint or snapshot cannot be read or stored.
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
-    /// Damage was met behind what an opening looks at by itself.
+    /// Damage was found beyond the part that opening a log checks.
     #[error("the group's log is damaged: {source}")]
-    Damaged {
-        /// The damaged file.
-        file: PathBuf,
-        /// What was met, naming the byte.
-        source: io::Error,
-    },
-    /// Its snapshot cannot be used, and no checkpoint can stand in for it.
+    Damaged { file: PathBuf, source: io::Error },
+    /// The snapshot is unusable, and no checkpoint can replace it.
     #[error("{} cannot be used: {reason}; the log holds the entries from {first} only, so the state before must come from another replica", file.display())]
     StateLost {
         /// The snapshot, relative to the data directory.
         file: PathBuf,
-        /// What is wrong.
         reason: String,
         /// The first entry that the log holds.
         first: LogIndex,
     },
-    /// What the log holds makes no sense to this version.
-    #[error("the group's log cannot be understood: {source}")]
-    Contents {
-        /// What is wrong.
-        source: io::Error,
-    },
-    /// There is no vote, though there must be: the votes were lost, or are older than the log.
+    /// This version cannot decode the log's contents.
+    #[error("the group's log cannot be decoded: {source}")]
+    Contents { source: io::Error },
+    /// The votes were lost, or are older than the log.
     #[error(
         "the group at {} has entries of term {term}, but no vote: this replica has forgotten whom it voted for; put the \
          file `votes` back as it was, or start with an empty data directory, which other replicas fill",
         path.display()
     )]
     VoteLost {
-        /// The group's directory.
         path: PathBuf,
         /// The term of its last entry.
         term: Term,
     },
-    /// The disk is full. It can be tried again.
+    /// The disk is full. Retryable.
     #[error(transparent)]
     NoSpace(#[from] NoSpace),
-    /// Space, file handles or memory are used up for the moment. It can be tried again.
+    /// Disk space, file handles or memory are exhausted. Retryable.
     #[error("the group cannot be opened yet: {source}")]
-    UsedUp {
-        /// What the operating system refused.
-        source: io::Error,
-    },
-    /// Raft did not start.
+    UsedUp { source: io::Error },
     #[error("the group does not start: {reason}")]
-    Raft {
-        /// What it said.
-        reason: String,
-    },
-    /// It is open already.
+    Raft { reason: String },
     #[error("the group at {} is open already, or being removed", path.display())]
-    AlreadyOpen {
-        /// Its directory.
-        path: PathBuf,
-    },
+    AlreadyOpen { path: PathBuf },
     /// Its log is damaged, and being repaired from other replicas.
     #[error("the group's log is being repaired: {state}")]
     Repairing {
-        /// What is missing, and what it waits for.
+        /// What is missing, and what blocks the repair.
         state: String,
     },
-    /// The replica may have forgotten what it acknowledged without a sync before a power cut.
+    /// A power cut may have lost entries that were acknowledged before their sync.
     #[error(
         "the replica here may have forgotten records that it acknowledged before a power cut (durability `page-cache`), and takes no part until a leader has given them back: {state}"
     )]
     InDoubt {
-        /// The run of the data directory at which that arose.
+        /// The run of the data directory in which the doubt arose.
         since: u64,
-        /// What it waits for.
+        /// What blocks readmission.
         state: String,
     },
     /// The data directory is being closed, or its votes have failed.
     #[error("no group can be opened any more: {reason}")]
-    Stopped {
-        /// Why.
-        reason: Arc<str>,
-    },
+    Stopped { reason: Arc<str> },
 }
 
 impl OpenGroupError {
@@ -120,7 +97,7 @@ impl OpenGroupError {
         }
     }
 
-    /// The file in which damage was met, if it is known: what a repair is to doubt.
+    /// The damaged file, if known, for a repair to check.
     pub fn suspect(&self) -> Option<&Path> {
         match self {
             Self::Log(OpenLogError::Damaged { file, .. })
@@ -130,7 +107,7 @@ impl OpenGroupError {
         }
     }
 
-    /// Whether nothing but the moment is wrong, such as a full disk or no file handle left: it can be tried again.
+    /// Whether the error is transient, such as a full disk or exhausted file handles.
     pub fn passes(&self) -> bool {
         match self {
             Self::NoSpace(_)
@@ -161,163 +138,103 @@ pub(crate) fn is_damage(error: &OpenLogError) -> bool {
     }
 }
 
-/// Why a group's files are still there.
+/// Why a group was not removed.
+#[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum RemoveGroupError {
-    /// The files cannot be deleted.
     #[error(transparent)]
     Log(#[from] OpenLogError),
-    /// Its vote cannot be forgotten.
+    /// The vote cannot be deleted.
     #[error(transparent)]
     Votes(#[from] JournalError),
-    /// Somebody else opens or removes it at this moment.
     #[error("the group at {} is being opened or removed, try again", path.display())]
-    Busy {
-        /// Its directory.
-        path: PathBuf,
-    },
-    /// A bug of ours.
+    Busy { path: PathBuf },
+    /// The removal task panicked.
     #[error("removing it has crashed: {0}")]
     Crashed(String),
 }
 
 /// Why a proposal was not made. Nothing was written, except for [`ProposeError::Unknown`].
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum ProposeError {
-    /// This replica does not lead, or does not yet know all that was committed before it.
+    /// This replica does not lead, or has not yet applied an entry of its own term.
     #[error("this replica does not lead the group{}", .leader.map(|l| format!(", replica {l} does")).unwrap_or_default())]
-    NotLeader {
-        /// Who leads, where that is known.
-        leader: Option<ReplicaId>,
-    },
-    /// This replica leads as far as it knows, and hears from no quorum.
+    NotLeader { leader: Option<ReplicaId> },
     #[error("no quorum of the group's replicas answers; try again in a moment")]
     NoQuorum,
-    /// The disk is as good as full.
+    /// The disk is full or nearly so.
     #[error(transparent)]
     NoSpace(#[from] NoSpace),
-    /// Too much is on its way already.
     #[error(
         "{bytes} bytes are proposed and not yet committed, the limit is {limit}; send more slowly"
     )]
-    TooManyUncommitted {
-        /// The bytes on their way.
-        bytes: u64,
-        /// The most there may be.
-        limit: u64,
-    },
-    /// The group has stopped.
+    TooManyUncommitted { bytes: u64, limit: u64 },
     #[error("the group has stopped: {reason}")]
-    Stopped {
-        /// Why.
-        reason: Arc<str>,
-    },
-    /// It may or may not have been written: leadership was lost, or the group has stopped, in between.
+    Stopped { reason: Arc<str> },
+    /// The proposal may or may not have been written.
     #[error(
         "the outcome is unknown: leadership was lost or the group stopped while it was being written"
     )]
     Unknown,
 }
 
-/// Why the end of the log is not certain.
+/// Why the high watermark cannot be confirmed.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum ReadIndexError {
-    /// This replica does not lead.
     #[error("this replica does not lead the group{}", .leader.map(|l| format!(", replica {l} does")).unwrap_or_default())]
-    NotLeader {
-        /// Who leads, where that is known.
-        leader: Option<ReplicaId>,
-    },
-    /// No quorum has confirmed that this replica still leads.
+    NotLeader { leader: Option<ReplicaId> },
     #[error("no quorum has confirmed that this replica leads: {reason}")]
-    NoQuorum {
-        /// Who answered.
-        reason: String,
-    },
-    /// The group has stopped.
+    NoQuorum { reason: String },
     #[error("the group has stopped: {reason}")]
-    Stopped {
-        /// Why.
-        reason: Arc<str>,
-    },
+    Stopped { reason: Arc<str> },
 }
 
 /// Why a group's members were not changed by this call.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum ReconfigureError {
-    /// Only the leader changes the members.
     #[error("this replica does not lead the group{}", .leader.map(|l| format!(", replica {l} does")).unwrap_or_default())]
-    NotLeader {
-        /// Who leads, where that is known.
-        leader: Option<ReplicaId>,
-    },
-    /// Another change is under way.
+    NotLeader { leader: Option<ReplicaId> },
     #[error("the group's members are being changed already, try again soon")]
     Busy,
-    /// A group needs somebody to vote.
     #[error("a group without voters can do nothing: name at least one")]
     NoVoters,
-    /// Raft refused.
+    /// Raft rejected the change.
     #[error("the group's members are not changed: {reason}")]
-    Refused {
-        /// What it said.
-        reason: String,
-    },
-    /// The step may or may not be done: look at the members, and call again.
+    Refused { reason: String },
+    /// The step may or may not be committed: check the members and retry.
     #[error("whether the group's members have changed is unknown: leadership was lost in between")]
     Unknown,
-    /// The group has stopped.
     #[error("the group has stopped: {reason}")]
-    Stopped {
-        /// Why.
-        reason: Arc<str>,
-    },
+    Stopped { reason: Arc<str> },
 }
 
-/// Why another replica does not lead now.
+/// Why a leadership transfer failed.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum TransferError {
-    /// Only the leader hands over.
     #[error("this replica does not lead the group{}", .leader.map(|l| format!(", replica {l} does")).unwrap_or_default())]
-    NotLeader {
-        /// Who leads, where that is known.
-        leader: Option<ReplicaId>,
-    },
-    /// Only a voter can lead.
+    NotLeader { leader: Option<ReplicaId> },
     #[error("replica {to} does not vote in the group and cannot lead it")]
-    NotVoter {
-        /// The replica.
-        to: ReplicaId,
-    },
-    /// It lacks too much to be able to lead soon.
+    NotVoter { to: ReplicaId },
     #[error(
         "replica {to} lacks {lag} entries, more than the {limit} with which it could lead soon"
     )]
     TooFarBehind {
-        /// The replica.
         to: ReplicaId,
-        /// How many entries it is not known to have.
+        /// Entries that it has not acknowledged.
         lag: u64,
-        /// The most it may lack.
         limit: u64,
     },
-    /// Another handover is under way.
-    #[error("the group's leadership is being handed over already, try again soon")]
+    #[error("a leadership transfer is already in progress, try again soon")]
     Busy,
-    /// The other one did not take over in time; this replica has started the group anew and may lead again.
+    /// The transfer timed out. This replica restarted its Raft instance and may lead again.
     #[error("replica {to} has not taken over within {} ms", waited.as_millis())]
-    Failed {
-        /// The replica.
-        to: ReplicaId,
-        /// How long it was waited for.
-        waited: Duration,
-    },
-    /// The group has stopped.
+    Failed { to: ReplicaId, waited: Duration },
     #[error("the group has stopped: {reason}")]
-    Stopped {
-        /// Why.
-        reason: Arc<str>,
-    },
+    Stopped { reason: Arc<str> },
 }
 
 #[cfg(test)]

@@ -17,11 +17,10 @@ use crate::raft::proposal::LogStart;
 use crate::raft::{check, entry, membership, votes, wire};
 use crate::state_group::StateMachine;
 
-/// Decodes the bytes as each thing that is stored in an entry, in the votes or in a snapshot; what decodes must
-/// encode to something that decodes the same. Says how many did.
+/// Runs every decoder on the bytes and returns how many succeeded.
 ///
 /// # Panics
-/// If a round trip is not one.
+/// If a decoded value does not round-trip.
 pub fn decoders(bytes: &[u8]) -> usize {
     let mut sound = usize::from(votes::is_sound(bytes)) + wire::sound(bytes);
     sound += crate::recovery::repair::sound(bytes);
@@ -63,8 +62,8 @@ pub fn decoders(bytes: &[u8]) -> usize {
     sound
 }
 
-/// Takes the bytes for an append as it travels, its head first and each record block behind the last, and judges it.
-/// Says how many entries it would hand to Raft.
+/// Decodes and validates the bytes as an append: the head, then length-prefixed record blocks. Returns the number of
+/// entries that would reach Raft.
 pub fn append(bytes: &[u8], head_bytes: usize) -> usize {
     let mut rest = Bytes::copy_from_slice(bytes);
     let head = rest.split_to(head_bytes.min(bytes.len()));
@@ -81,18 +80,15 @@ pub fn append(bytes: &[u8], head_bytes: usize) -> usize {
     check::entries(&append, from).map_or(0, |entries| entries.len())
 }
 
-/// Restores a partition from a checkpoint or snapshot in these bytes. Says whether it could.
+/// Restores a partition from a checkpoint or snapshot. Returns whether that succeeded.
 ///
 /// # Panics
-/// If the state that was restored does not restore the same.
+/// If the restored state does not round-trip.
 pub fn partition_snapshot(bytes: &[u8]) -> bool {
     snapshot(bytes, Machine::partition)
 }
 
-/// As [`partition_snapshot`], of a state group.
-///
-/// # Panics
-/// As there.
+/// Like [`partition_snapshot`], for a state group.
 pub fn state_snapshot<M: StateMachine>(bytes: &[u8], machine: impl Fn() -> M) -> bool {
     snapshot(bytes, || commands(machine()))
 }
@@ -115,8 +111,7 @@ fn snapshot(bytes: &[u8], machine: impl Fn() -> Machine) -> bool {
     true
 }
 
-/// Applies the bytes, batches one behind the other, to a partition and to a state group, as a log's entries. Says how
-/// many made sense to both.
+/// Applies concatenated batches to a partition and a state group. Returns how many both accepted.
 pub fn entries<M: StateMachine>(bytes: &[u8], machine: M) -> usize {
     let mut rest = Bytes::copy_from_slice(bytes);
     let mut partition = Applied::new(Machine::partition());

@@ -1,4 +1,4 @@
-//! One running Raft group: how it is proposed to, looked at and stopped, whatever its machine is.
+//! A running Raft group of either kind: proposals, status and shutdown.
 
 mod confirm;
 mod dormant;
@@ -52,9 +52,9 @@ pub(crate) use dormant::{Dormant, Partner};
 pub(crate) use instance::{Current, Instance, Instances};
 pub(crate) use newcomer::{Newcomer, Settled, forget_newcomer, mark_newcomer};
 
-/// How long a batch waits for a leader that was just elected.
+/// How long a batch waits for a newly elected leader to serve.
 const TAKE_OVER_WAIT_MAX: Duration = Duration::from_secs(1);
-/// How long a batch waits for others to be committed.
+/// How long a batch waits for the budget of uncommitted bytes.
 const UNCOMMITTED_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// What all groups of a data directory have in common.
@@ -67,7 +67,7 @@ pub(crate) struct Surroundings {
     pub(crate) configs: Configs,
     pub(crate) pace: Arc<Pace>,
     pub(crate) pulses: Arc<Pulses>,
-    /// Bounds the elections that begin at a time when a broker is lost.
+    /// Limits concurrent elections after a broker is lost.
     pub(crate) campaigns: Arc<Semaphore>,
     pub(crate) peers: Arc<dyn Peers>,
 }
@@ -76,7 +76,7 @@ pub(crate) struct Surroundings {
 pub(crate) struct Opening {
     pub(crate) id: GroupId,
     pub(crate) path: PathBuf,
-    /// Of its vote.
+    /// The group's key in the vote journal.
     pub(crate) key: Vec<u8>,
     pub(crate) settings: LogSettings,
     pub(crate) start: GroupStart,
@@ -89,7 +89,7 @@ pub(crate) struct Group {
     pub(crate) home: Handle,
     pub(crate) replica: ReplicaId,
     settings: ReplicationSettings,
-    /// Held while members are changed or leadership is handed over: one such thing at a time.
+    /// Serializes membership changes and leadership transfers.
     changing: tokio::sync::Mutex<()>,
     leadership: watch::Receiver<Leadership>,
     uncommitted: ByteBudget,
@@ -99,31 +99,31 @@ pub(crate) struct Group {
     registration: Mutex<Option<Registration>>,
 }
 
-/// A group of any kind, to be stopped.
+/// The occupant of a group's slot: a running group or a recovery task.
 pub(crate) trait Stop: Send + Sync {
-    /// Stops the group; what is proposed and not answered is answered with "unknown".
+    /// Stops the group. Pending proposals complete with an unknown outcome.
     fn stop(&self) -> BoxFuture<'_, ()>;
 
-    /// What holds it up, where it is not a group but the repair of its log.
+    /// The state of the repair, if this is a repair task.
     fn repairing(&self) -> Option<String> {
         None
     }
 
-    /// What holds it up, where it is not a group but a replica in doubt.
+    /// The state of the doubt, if this is a readmission task.
     fn in_doubt(&self) -> Option<InDoubt> {
         None
     }
 
-    /// The loss is accepted of doubts that arose up to this run.
+    /// Accepts the loss for doubts that arose up to this run.
     fn accept_loss(&self, _upto: u64) {}
 }
 
-/// A replica that may have forgotten what it acknowledged.
+/// A replica that may have lost acknowledged entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct InDoubt {
-    /// The run of the data directory at which that arose.
+    /// The run of the data directory in which the doubt arose.
     pub(crate) since: u64,
-    /// What it waits for.
+    /// What blocks readmission.
     pub(crate) state: String,
 }
 
@@ -165,7 +165,7 @@ impl Group {
         Ok(group)
     }
 
-    /// The term to propose in: that in which this replica serves.
+    /// The term in which this replica serves, and so proposes.
     pub(crate) fn serving_term(&self) -> Result<u64, ProposeError> {
         if let Some(reason) = self.stopped() {
             return Err(ProposeError::Stopped { reason });
@@ -185,12 +185,12 @@ impl Group {
         self.shared.applied_term() == leadership.term || planted::has(Bug::ServeBeforeOwnTerm)
     }
 
-    /// Waits until this replica serves, where it was just elected, and until so many bytes more may be uncommitted. Returns the
-    /// term to propose in.
+    /// Waits until a newly elected replica serves and `bytes` fit in the uncommitted budget. Returns the term to
+    /// propose in.
     pub(crate) async fn admit(&self, bytes: u64) -> Result<(u64, ByteShare), ProposeError> {
         let mut term = self.serving_term();
         if term.is_err() && self.leader().0 == Some(self.replica) {
-            // It has yet to learn what was committed before.
+            // The leader has not yet applied the entries of earlier terms.
             let _ = timeout(TAKE_OVER_WAIT_MAX, self.serving()).await;
             term = self.serving_term();
         }
@@ -198,13 +198,13 @@ impl Group {
         if let Some(share) = self.uncommitted.try_take(bytes) {
             return Ok((term, share));
         }
-        // A quorum whose disks hang answers heartbeats all the same.
+        // A quorum with hung disks still responds to heartbeats.
         let share = timeout(UNCOMMITTED_WAIT_MAX, self.uncommitted.take(bytes)).await;
         let share = share.map_err(|_| self.too_many_uncommitted())?;
         Ok((self.serving_term()?, share))
     }
 
-    /// As [`Group::admit`], for who must not wait.
+    /// Like [`Group::admit`], without waiting.
     pub(crate) fn admit_now(&self, bytes: u64) -> Result<(u64, ByteShare), ProposeError> {
         let term = self.serving_term()?;
         let share = self.uncommitted.try_take(bytes);
@@ -219,12 +219,12 @@ impl Group {
         }
     }
 
-    /// Hands a proposal to Raft. The proposer is answered in any case.
+    /// Submits a proposal to Raft. The proposer always gets an outcome.
     pub(crate) async fn write(&self, term: u64, proposal: Proposal, proposer: Proposer) {
         let raft = match self.instances.awake().await {
             Ok(raft) => raft,
             Err(error) => {
-                tracing::debug!(log = %self.shared.log.path().display(), %error, "proposal not taken");
+                tracing::debug!(log = %self.shared.log.path().display(), %error, "proposal not submitted");
                 return proposer.answer(WriteOutcome::NotLeader(None));
             }
         };
@@ -234,12 +234,12 @@ impl Group {
             .with_leader(Committed::new(term))
             .responder(AckResponder::new(self.shared.waiting.clone(), place));
         if let Err(error) = write.await {
-            // The responder was dropped with the message, which answers "unknown".
-            tracing::debug!(log = %self.shared.log.path().display(), %error, "proposal not taken");
+            // Dropping the responder has reported an unknown outcome.
+            tracing::debug!(log = %self.shared.log.path().display(), %error, "proposal not submitted");
         }
     }
 
-    /// Why the group takes nothing more, if so.
+    /// Why the group has stopped, if it has.
     pub(crate) fn stopped(&self) -> Option<Arc<str>> {
         if let Some(reason) = &self.leadership.borrow().stopped {
             return Some(reason.clone());
@@ -252,7 +252,7 @@ impl Group {
         self.leadership.borrow().members.clone()
     }
 
-    /// Who leads, as far as this replica knows, and the newest term that it knows.
+    /// The last known leader and term.
     pub(crate) fn leader(&self) -> (Option<ReplicaId>, Term) {
         let leadership = self.leadership.borrow();
         (leadership.leader, term_of(&leadership))
@@ -305,13 +305,13 @@ impl Group {
     pub(crate) async fn serving(&self) -> GroupStatus {
         let mut leadership = self.leadership.clone();
         loop {
-            // Woken by what comes from here on.
+            // Created before the check, so that no notification is missed.
             let term_moved = self.shared.term_moved.notified();
             let status = self.status();
             if status.serves || status.stopped.is_some() {
                 return status;
             }
-            // Whoever is gone has left a reason.
+            // The keeper sets a stop reason before it drops the sender.
             let alive = tokio::select! {
                 changed = leadership.changed() => changed.is_ok(),
                 () = term_moved => true,
@@ -334,19 +334,19 @@ impl Stop for Group {
             if let Some(keeper) = keeper
                 && let Err(error) = keeper.await
             {
-                tracing::error!(log = %self.shared.log.path().display(), %error, "its keeper has crashed");
+                tracing::error!(log = %self.shared.log.path().display(), %error, "the group's maintenance task crashed");
             }
             self.instances.let_go().await;
             self.shared.waiting.give_all_up();
             let newcomer = self.shared.newcomer.clone();
-            // Where the runtime goes down, nothing is deleted any more.
+            // Fails only at runtime shutdown, when nothing is deleted any more.
             let _ = process::blocking(move || newcomer.close()).await;
         })
     }
 }
 
 impl Group {
-    /// Makes a run that ends well leave nothing behind that a power cut could take.
+    /// Syncs a `page-cache` log, so that a power cut after a clean shutdown loses nothing.
     async fn sync_what_is_acknowledged(&self) {
         let log = self.shared.log.clone();
         let ends = log.ends();
@@ -354,17 +354,17 @@ impl Group {
         if !is_lax || ends.durable_index == ends.end_index || log.failed().is_some() {
             return;
         }
-        // Where it fails, the log says so itself, and the run does not end cleanly.
+        // The log reports a failure itself, and the shutdown then counts as unclean.
         let _ = process::blocking(move || log.sync()).await;
     }
 }
 
-/// A term that no batch header can hold is shown as the last one that can be.
+/// Clamps the term to what a batch header can hold.
 fn term_of(leadership: &Leadership) -> Term {
     Term::new(leadership.term).unwrap_or(Term::MAX)
 }
 
-/// A proposer that waits got no answer: the outcome is unknown.
+/// A dropped response channel means an unknown outcome.
 pub(crate) fn unanswered(_: tokio::sync::oneshot::error::RecvError) -> ProposeError {
     ProposeError::Unknown
 }

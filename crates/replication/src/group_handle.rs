@@ -16,7 +16,7 @@ pub struct GroupHandle {
 }
 
 impl GroupHandle {
-    /// The group now; a state group's offsets are all zero.
+    /// The current status. A state group's offsets are all zero.
     pub fn status(&self) -> GroupStatus {
         self.group.status()
     }
@@ -31,14 +31,14 @@ impl GroupHandle {
         self.group.serving().await
     }
 
-    /// Whether this replica leads, as a quorum has said a moment ago. A leader that was cut off or paused does not know
-    /// that another leads, and its high watermark is an old one: ask [`LogGroup::latest`](crate::LogGroup::latest) then.
+    /// Whether a quorum has recently confirmed this replica as leader. If not, its high watermark may be stale: use
+    /// [`LogGroup::latest`](crate::LogGroup::latest).
     pub fn is_confirmed(&self) -> bool {
         self.group.is_confirmed()
     }
 
-    /// Whether the leader that this replica knows was heard lately: by a quorum within an election timeout where it is this one,
-    /// else by this one within three.
+    /// Whether the known leader was recently in contact: with a quorum within one election timeout if it is this
+    /// replica, otherwise with this replica within three.
     pub fn hears_leader(&self) -> bool {
         self.group.hears_leader()
     }
@@ -48,24 +48,19 @@ impl GroupHandle {
         self.group.members()
     }
 
-    /// What the leader knows of the other members; empty where this replica does not lead.
+    /// What the leader knows of the other members; empty if this replica does not lead.
     pub fn followers(&self) -> Vec<Follower> {
         self.group.followers()
     }
 
-    /// Does one step towards the wanted members; to be called again until it says [`Reconfigured::Done`]. One step of a
-    /// group is done at a time, and each is committed: whoever leads next can go on.
-    ///
-    /// # Errors
-    /// [`ReconfigureError`].
+    /// Commits one step towards the wanted members; call again until it returns [`Reconfigured::Done`]. Steps run one
+    /// at a time, and a new leader can resume after any of them.
     pub async fn reconfigure(&self, wanted: &Members) -> Result<Reconfigured, ReconfigureError> {
         self.group.reconfigure(wanted).await
     }
 
-    /// Lets another voter lead; when this returns `Ok`, this replica does not. Meanwhile proposals are refused.
-    ///
-    /// # Errors
-    /// [`TransferError`]; given up after an election timeout.
+    /// Transfers leadership to another voter; after `Ok` this replica no longer leads. Proposals are refused meanwhile.
+    /// Gives up after an election timeout.
     pub async fn transfer_leadership(&self, to: ReplicaId) -> Result<(), TransferError> {
         self.group.transfer_leadership(to).await
     }

@@ -1,5 +1,5 @@
-//! A group's door for requests of other replicas: they enter Raft in the order of their arrival, on the group's home
-//! core, once they are found sound.
+//! Receives a group's requests from other replicas, validates them, and passes them to Raft in arrival order on the
+//! home core.
 
 mod appends;
 mod heartbeats;
@@ -22,11 +22,10 @@ use crate::recovery::repair::serve;
 use appends::Appends;
 use parts::Parts;
 
-/// Most heartbeats that wait in a group. A leader sends them whether the earlier ones were answered or not, and a disk
-/// that stands still holds them up.
+/// Limit on a group's queued heartbeats. A leader sends them without waiting for responses, so they pile up on a
+/// stalled disk.
 const HEARTBEATS_MAX: usize = 64;
 
-/// A request, who sent it, and where the answer goes.
 struct Delivered {
     from: Option<ReplicaId>,
     request: PeerRequest,
@@ -40,8 +39,8 @@ type Counted = Arc<()>;
 /// The sending end of a worker's queue; `None` while there is no worker.
 type WorkerQueue = Mutex<Option<mpsc::UnboundedSender<Delivered>>>;
 
-/// Queues a group's requests for its worker, a task that exists only while the group is awake and has been sent something.
-/// Dropped, it ends the worker.
+/// Queues a group's requests for its worker, a task that exists only while the group is awake and has received a
+/// request. Dropping the inbox ends the worker.
 pub(crate) struct Inbox {
     group: Weak<Group>,
     queue: Arc<WorkerQueue>,
@@ -49,7 +48,7 @@ pub(crate) struct Inbox {
 }
 
 impl Inbox {
-    /// What waits in it is bounded by what the senders may have unanswered, and by the heartbeats that are taken.
+    /// The queue is bounded by the senders' in-flight limits and by `HEARTBEATS_MAX`.
     pub(crate) fn new(group: Weak<Group>) -> Self {
         Self {
             group,
@@ -81,12 +80,11 @@ impl GroupInbox for Inbox {
             RequestKind::Heartbeat | RequestKind::Hibernate
         );
         if is_heartbeat && Counted::strong_count(&self.heartbeats) > HEARTBEATS_MAX {
-            return reply
-                .refuse("earlier heartbeats are not answered yet: the replica stands still");
+            return reply.refuse("too many unanswered heartbeats: the replica is stalled");
         }
         let mut queue = self.queue.lock();
         let queue = queue.get_or_insert_with(|| self.start_worker());
-        // A group that is closing drops the slot, which tells the sender.
+        // A closing group drops the slot, which notifies the sender.
         let _ = queue.send(Delivered {
             from,
             request,
@@ -96,7 +94,7 @@ impl GroupInbox for Inbox {
     }
 }
 
-/// Takes a group's requests, in order.
+/// Handles a group's requests in order.
 struct Worker {
     group: Weak<Group>,
     queue: Weak<WorkerQueue>,

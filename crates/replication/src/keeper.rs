@@ -1,4 +1,5 @@
-//! A group's own task beside openraft's: stores checkpoints, moves the snapshot and purges, and tells who leads.
+//! The keeper, a group's maintenance task: stores checkpoints, advances the snapshot, purges the log and publishes
+//! leadership.
 
 mod succession;
 mod tickets;
@@ -23,18 +24,18 @@ use crate::settings::ReplicationSettings;
 
 pub(crate) use succession::CAMPAIGNS_MAX;
 
-/// How long until what the disk refused is tried again.
+/// Delay before a failed disk operation is retried.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Most states that wait to be stored, while the disk refuses; the oldest are given up first.
+/// Limit on checkpoints queued while the disk fails; the oldest are dropped first.
 const CHECKPOINTS_WAITING_MAX: usize = 16;
-/// How long the first voter of a new group waits before it stands for election, and again, twice as long each time: the
-/// others are being opened.
+/// Initial delay, doubled per attempt, before a new group's first voter stands for election. The other voters are still
+/// opening.
 const STAND_INTERVAL: Duration = Duration::from_millis(50);
 const STANDS_MAX: u32 = 6;
-/// How many election timeouts a proposer waits for its answer while nobody is known to lead on in its term.
+/// Election timeouts that a proposer waits while leadership in its term is unconfirmed.
 const PROPOSER_PATIENCE: u32 = 2;
 
-/// Who leads, as far as this replica knows.
+/// The leadership as known to this replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Leadership {
     pub(crate) leader: Option<ReplicaId>,
@@ -42,12 +43,12 @@ pub(crate) struct Leadership {
     pub(crate) members: Members,
     /// How many elections were seen decided.
     pub(crate) elections: u64,
-    /// Why the group takes nothing more, if so.
+    /// Why the group has stopped, if it has.
     pub(crate) stopped: Option<Arc<str>>,
 }
 
 impl Leadership {
-    /// Takes what is known now; says whether it is news.
+    /// Returns whether anything changed.
     fn update(&mut self, mut now: Self) -> bool {
         let is_decided = now.leader.is_some() && (now.leader, now.term) != (self.leader, self.term);
         now.elections = self.elections + u64::from(is_decided);
@@ -56,7 +57,6 @@ impl Leadership {
     }
 }
 
-/// The task's state.
 pub(crate) struct Keeper {
     shared: Arc<Shared>,
     instances: Arc<Instances>,
@@ -89,13 +89,13 @@ impl Keeper {
         self.leadership.subscribe()
     }
 
-    /// Runs until the group has stopped. What is not always under way is boxed: thousands of these tasks wait for a group that
-    /// hibernates.
+    /// Runs until the group stops. Transient futures are boxed, because thousands of these tasks idle for hibernating
+    /// groups.
     pub(crate) async fn run(self) {
         let mut votes = self.shared.votes.votes.failed();
         let failed = async {
             let reason = votes.wait_for(Option::is_some).await;
-            // It lives as long as the group: its sender is never gone.
+            // The sender outlives the group.
             reason.ok().and_then(|reason| reason.clone())
         };
         let (reason, has_failed) = tokio::select! {
@@ -133,7 +133,7 @@ impl Keeper {
         self.leadership.send_modify(|now| now.stopped = reason);
     }
 
-    /// Tells who leads; returns why Raft has stopped once it has.
+    /// Publishes leadership until Raft stops, then returns the reason.
     async fn follow_leadership(&self) -> Arc<str> {
         loop {
             let changed = self.instances.changed.notified();
@@ -156,7 +156,7 @@ impl Keeper {
         }
     }
 
-    /// Tells who leads until the instance has stopped.
+    /// Publishes leadership until the instance stops.
     async fn follow_instance(&self, raft: &Instance) {
         let mut metrics = raft.server_metrics();
         loop {
@@ -189,8 +189,8 @@ impl Keeper {
         }
     }
 
-    /// Has the leader beat, and others look for one that is gone. (Who led before a restart does not take itself for the
-    /// leader still, unless it is alone and has lost nothing: else openraft would restore it, and no clock would tick.)
+    /// Drives a leader's heartbeats and the other replicas' election timers. A restarted leader does not resume leading
+    /// unless it is alone and has lost nothing; otherwise openraft would restore it and no timer would tick.
     async fn tick(&self, raft: &Instance, leader: Option<ReplicaId>, is_alone: bool) -> Infallible {
         let tick = |ticks| raft.runtime_config().tick(ticks);
         let leads = leader == Some(self.replica);
@@ -227,8 +227,8 @@ impl Keeper {
         }
     }
 
-    /// Stands for election until somebody leads, where this replica is to be the first leader of a new group. The vote
-    /// before the vote costs no term.
+    /// Stands for election until there is a leader, if this replica is a new group's first voter. Pre-votes do not
+    /// raise the term.
     async fn stand(&self) {
         let mut leadership = self.leadership.subscribe();
         let stands = match self.instances.stands_first {
@@ -252,7 +252,7 @@ impl Keeper {
         }
     }
 
-    /// Hands leadership on where the disk has failed under a leader.
+    /// Transfers leadership after a disk failure.
     async fn hand_on(&self) {
         let handover = match self.instances.state() {
             Current::Runs(raft) => Handover::of(&*raft, self.replica),
@@ -260,20 +260,20 @@ impl Keeper {
         };
         if let Some(handover) = handover {
             let (log, heir) = (self.shared.log.path().display(), handover.heir());
-            tracing::warn!(%log, %heir, "handing leadership on, for the disk has failed");
+            tracing::warn!(%log, %heir, "disk failed, transferring leadership");
             self.instances.hand_over(handover).await;
         }
     }
 
-    /// Tells proposers that the outcome is unknown, where nobody may ever learn it: a leader that is cut off neither
-    /// commits what was proposed nor hears that another leads.
+    /// Times out proposals with an unknown outcome. A partitioned leader neither commits them nor learns of its
+    /// successor.
     async fn give_up_waiting(&self) {
         let patience = self.instances.election_timeout * PROPOSER_PATIENCE;
         loop {
             self.shared.waiting.came().await;
             while let Some(since) = self.shared.waiting.since() {
                 let now = Instant::now();
-                // Whoever is led on waits on, and is looked at again.
+                // Proposals of a confirmed term keep waiting and are checked again.
                 let until = (since + patience).max(now + patience / 4);
                 Box::pin(tokio::time::sleep_until(until)).await;
                 let Some(before) = Instant::now().checked_sub(patience) else {
@@ -288,7 +288,7 @@ impl Keeper {
         }
     }
 
-    /// The term in which this replica leads, if a quorum has said so a moment ago.
+    /// The term in which this replica leads, if a quorum recently confirmed it.
     fn term_led(&self) -> Option<u64> {
         let leadership = self.leadership.borrow();
         let is_confirmed = self.instances.leads_confirmed(&leadership, self.replica);
@@ -308,13 +308,13 @@ impl Keeper {
         }
     }
 
-    /// Does what the state machine leaves to be done off the core.
+    /// Does the state machine's blocking work: checkpoints and the snapshot.
     async fn keep(&self) {
         let mut held_up_since = None;
         loop {
             let done = async { (self.store_checkpoints().await, self.move_snapshot().await) };
             let (Some(stored), Some(moved)) = Box::pin(done).await else {
-                // Raft or the core is going down: the other branch says why.
+                // Raft or the runtime is shutting down; another branch reports why.
                 return std::future::pending().await;
             };
             let now = Instant::now();
@@ -328,13 +328,13 @@ impl Keeper {
             if stored && moved {
                 called.await;
             } else {
-                // Something is in the way, and nobody calls when it is gone. An elapsed timeout is what is meant.
+                // Nothing signals when the obstacle clears, so retry after a timeout.
                 let _ = Box::pin(tokio::time::timeout(RETRY_INTERVAL, called)).await;
             }
         }
     }
 
-    /// Sends no more of what is to be deleted.
+    /// Stops sending entries that are due to be purged.
     fn cut_off_the_slow(&self) {
         let snapshot = self.shared.snapshot.lock();
         let Some(last) = snapshot.as_ref().and_then(|stored| stored.position.last) else {
@@ -346,7 +346,7 @@ impl Keeper {
             .swap(last.index + 1, Ordering::AcqRel);
         if before <= last.index {
             let log = self.shared.log.path().display();
-            tracing::warn!(%log, upto = last.index, "a slow follower is sent the snapshot, for the log must go");
+            tracing::warn!(%log, upto = last.index, "slow follower blocks the log purge, sending it the snapshot");
         }
     }
 
@@ -369,8 +369,8 @@ impl Keeper {
         Some(all)
     }
 
-    /// First the snapshot, durably; then openraft is told of it; then the log is purged up to it. Whether that is done;
-    /// `None` once Raft or the core is going down.
+    /// Stores the snapshot durably, notifies openraft, then purges the log up to it. Returns whether that is complete;
+    /// `None` at shutdown.
     async fn move_snapshot(&self) -> Option<bool> {
         let shared = self.shared.clone();
         let advance = process::blocking(move || shared.advance_snapshot());
@@ -390,11 +390,11 @@ impl Keeper {
             snapshot.wait_until_ge(&Some(last)).await.ok()?;
             raft.trigger().purge_log(last.index).await.ok()
         };
-        // An instance that goes down meanwhile may have a successor: it is told later.
+        // If the instance stops, a retry notifies its successor.
         if told.await.is_none() {
             return Some(false);
         }
-        // openraft does it, in a moment or once no follower is being sent what is to go.
+        // openraft purges asynchronously, once no follower is being sent these entries.
         let purged = self.shared.log.ends().purged;
         Some(purged.is_some_and(|purged| purged.index.get() >= last.index))
     }

@@ -6,7 +6,7 @@
 //! ```text
 //! Replication ── one per data directory: votes, cores, groups
 //!   ├─ LogGroup ───── a partition: its segment files are its Raft log
-//!   └─ StateGroup<M>  a state machine in memory, rebuilt from a snapshot and the log behind it
+//!   └─ StateGroup<M>  a state machine in memory, rebuilt from a snapshot and the log after it
 //!        └─ raft ──── what openraft sees of them
 //! ```
 
@@ -49,7 +49,7 @@ pub use settings::ReplicationSettings;
 pub use state_group::{StateGroup, StateMachine};
 pub use status::{GroupEnds, GroupStatus};
 
-// What the groups' interface speaks of: who uses it need not name the log's crate.
+// Types in this crate's interface, re-exported so that callers need not depend on `segment-log`.
 pub use segment_log::disk::unmap_free_heap;
 pub use segment_log::{
     Fetched, FilePart, Log, LogSettings, NoSpace, OpenLogError, ReadFromError, ReadLogError,

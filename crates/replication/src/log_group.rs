@@ -19,7 +19,7 @@ use crate::raft::proposal::{Answer, LogStart, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::status::GroupEnds;
 
-/// How far a search by timestamp reads on at a time, in bytes.
+/// Bytes per read in a search by timestamp.
 const SEARCH_BYTES: usize = 1 << 20;
 
 /// A handle to a log group. Clones share it.
@@ -44,11 +44,8 @@ pub struct Admission<'a> {
 }
 
 impl Admission<'_> {
-    /// Hands the batch to Raft, behind everything that was proposed before. The outcome goes to `sink` with `tag`, exactly
-    /// once; an error here is the outcome, and `sink` is not called.
-    ///
-    /// # Errors
-    /// [`ProposeError`]: nothing was written.
+    /// Submits the batch to Raft after all earlier proposals. `sink` receives the outcome with `tag` exactly once. On
+    /// an error nothing was written, and `sink` is not called.
     pub async fn propose(
         self,
         batch: Batch,
@@ -79,21 +76,15 @@ impl LogGroup {
         Self { handle }
     }
 
-    /// Waits until the group takes a batch of so many bytes: while this replica, just elected, learns what was committed
-    /// before (for a second at most), and while more than `uncommitted_bytes_max` would be uncommitted.
-    ///
-    /// # Errors
-    /// [`ProposeError`].
+    /// Waits until the group can accept `bytes`: up to a second for a new leader to serve, then until they fit in
+    /// `uncommitted_bytes_max`.
     pub async fn admit(&self, bytes: u64) -> Result<Admission<'_>, ProposeError> {
         let group = &*self.group;
         let (term, share) = group.admit(bytes).await?;
         Ok(Admission { group, term, share })
     }
 
-    /// Admits a validated batch, and proposes it as [`Admission::propose`] does.
-    ///
-    /// # Errors
-    /// [`ProposeError`]: nothing was written.
+    /// Admits a validated batch and calls [`Admission::propose`]. On an error nothing was written.
     pub async fn propose(
         &self,
         batch: Batch,
@@ -103,10 +94,7 @@ impl LogGroup {
         self.propose_at(batch, None, sink, tag).await
     }
 
-    /// As [`LogGroup::propose`]; with an offset, the batch is refused where its first record would get another one.
-    ///
-    /// # Errors
-    /// [`ProposeError`]: nothing was written.
+    /// Like [`LogGroup::propose`], but refuses the batch if its base offset would differ from `expected`.
     pub async fn propose_at(
         &self,
         batch: Batch,
@@ -118,11 +106,8 @@ impl LogGroup {
         admitted.propose(batch, expected, sink, tag).await
     }
 
-    /// Moves the log start to `to`, but not above the high watermark and never back; producers silent since before
-    /// `producers_idle_since` are forgotten. Returns the log start in force then.
-    ///
-    /// # Errors
-    /// [`ProposeError`].
+    /// Advances the log start to `to`, capped at the high watermark, and expires producers idle since before
+    /// `producers_idle_since`. Returns the resulting log start.
     pub async fn set_log_start(
         &self,
         to: Offset,
@@ -155,8 +140,7 @@ impl LogGroup {
         below > Offset::ZERO && applied.machine.producers_below(below)
     }
 
-    /// Where the log ended before a time, as far as its segments tell by this broker's clock: to the nearest segment,
-    /// and rather too low.
+    /// The log end at `time` by this broker's clock, rounded down to a segment boundary.
     fn end_before(&self, time: Timestamp) -> Offset {
         let segments = self.log().segments();
         let older = |segment: &&SegmentInfo| segment.last_append.is_some_and(|last| last < time);
@@ -164,22 +148,22 @@ impl LogGroup {
         oldest.last().map_or(Offset::ZERO, |last| last.end_offset)
     }
 
-    /// Who leads, as far as this replica knows, and the newest term that it knows.
+    /// The last known leader and term.
     pub fn leader(&self) -> (Option<ReplicaId>, Term) {
         self.group.leader()
     }
 
-    /// Whether the group's Raft instance is shut down until something needs it. It serves all the same.
+    /// Whether the group's Raft instance is shut down while idle. The group still serves.
     pub fn hibernates(&self) -> bool {
         self.group.instances.current().is_none()
     }
 
-    /// Why the group takes nothing more, if it has stopped.
+    /// Why the group has stopped, if it has.
     pub fn stopped(&self) -> Option<Arc<str>> {
         self.group.stopped()
     }
 
-    /// Changes when the high watermark or the log start moves; internal entries wake nobody.
+    /// Changes when the high watermark or the log start moves, but not for internal entries.
     pub fn watch(&self) -> watch::Receiver<GroupEnds> {
         self.group.shared.ends.subscribe()
     }
@@ -195,12 +179,9 @@ impl LogGroup {
         }
     }
 
-    /// The high watermark, confirmed by a quorum to be the newest: for ListOffsets(latest).
-    ///
-    /// # Errors
-    /// [`ReadIndexError`].
+    /// The high watermark, confirmed by a quorum, for ListOffsets(latest).
     pub async fn latest(&self) -> Result<Offset, ReadIndexError> {
-        // A leader that serves by its own word alone is a bug that tests plant.
+        // Planted bug: skips the confirmation.
         if !(planted::has(Bug::StaleLatest) && self.group.serves()) {
             self.group.confirm().await?;
         }
@@ -227,7 +208,7 @@ impl LogGroup {
             up_to = log.ends().end_offset;
         }
         if log.failed().is_some() {
-            // What the failed sync was to make durable may be gone after a restart.
+            // Entries of the failed sync may be lost at a restart.
             up_to = up_to.min(log.ends().durable_offset);
         }
         log.read_from(from, up_to, max_bytes)
@@ -249,11 +230,8 @@ impl LogGroup {
         self.log().is_hot(from)
     }
 
-    /// The first committed batch, not wholly below the log start, whose largest timestamp is `wanted` or later: its
-    /// base offset (which may be below the log start) and that timestamp. Blocks.
-    ///
-    /// # Errors
-    /// [`ReadLogError`]: damage, or the disk refused.
+    /// The base offset and largest timestamp of the first committed batch whose largest timestamp is at least `wanted`.
+    /// Skips batches wholly below the log start; the base offset may still be below it. Blocks.
     pub fn offset_for_timestamp(
         &self,
         wanted: Timestamp,
@@ -266,7 +244,7 @@ impl LogGroup {
             Some((base, _)) if base < ends.log_start => {}
             found => return Ok(found),
         }
-        // The log knows its start by segments only: go on batch by batch from the group's.
+        // The log tracks its start per segment, so scan batches from the group's log start.
         let mut from = ends.log_start;
         loop {
             let fetched = match self.read(from, SEARCH_BYTES) {

@@ -1,17 +1,16 @@
-//! Who belongs to a group, how it begins, and what its leader knows of the others.
+//! Group membership, bootstrap and follower progress.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use model::{LogIndex, ReplicaId};
 
-/// What a replica does with a group of which it holds nothing yet. A group that has files goes on from them.
+/// How a replica starts a group for which it has no files. Ignored if it has any.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupStart {
-    /// The group begins with these voters. Every one of them opens it so, with the same list; the first one stands for
-    /// election at once.
+    /// Bootstraps the group with these voters. All must pass the same list; the first stands for election at once.
     Found(Vec<ReplicaId>),
-    /// The group exists already: this replica waits until its leader sends it what it needs.
+    /// Joins an existing group and waits for its leader to replicate.
     Join,
 }
 
@@ -23,11 +22,11 @@ impl GroupStart {
 }
 
 /// The replicas of a group.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Members {
-    /// Those that vote.
     pub voters: BTreeSet<ReplicaId>,
-    /// Those that are sent everything and do not vote.
+    /// Replicas that receive the log but do not vote.
     pub learners: BTreeSet<ReplicaId>,
 }
 
@@ -42,17 +41,16 @@ impl Members {
 }
 
 /// What a leader knows of another member.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Follower {
-    /// Who it is.
     pub replica: ReplicaId,
-    /// Whether it votes.
     pub is_voter: bool,
     /// The last entry known to be durable there; `None`: none is.
     pub matched: Option<LogIndex>,
     /// How many entries of the leader's log it is not known to have.
     pub lag: u64,
-    /// How long ago the request was sent that it answered last; `None`: it has not answered this leader yet.
+    /// Age of the newest request that it acknowledged; `None` if it has not responded to this leader.
     pub silent_for: Option<Duration>,
     /// Whether it is within the bounds of lag and silence.
     pub is_in_sync: bool,
@@ -61,7 +59,7 @@ pub struct Follower {
 /// How far one call brought a group towards the wanted members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reconfigured {
-    /// They are as wanted, committed.
+    /// The wanted membership is committed.
     Done,
     /// One step was committed; more are needed.
     Stepped,

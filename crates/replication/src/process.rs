@@ -1,9 +1,8 @@
-//! The process that work belongs to: its tasks, its blocking calls, its chance.
+//! Spawning, blocking calls and randomness, routed through the current process.
 //!
-//! That is the operating system's process and tokio's tasks and threads, unless the caller runs inside a
-//! [`SimulatedProcess`]. Then what is spawned belongs to that process too (it stands still and dies with it), what
-//! blocks runs at once on the caller's thread after a simulated while, and chance comes from the process's seed. So
-//! a whole cluster in one thread, on tokio's paused clock, does the same again for the same seed.
+//! Normally these are tokio's tasks and threads. Inside a [`SimulatedProcess`], spawned tasks pause and die with that
+//! process, blocking calls run on the caller's thread after a simulated delay, and randomness comes from its seed. So a
+//! whole cluster on one thread, with tokio's paused clock, is deterministic for a seed.
 
 mod simulated;
 
@@ -49,7 +48,7 @@ tokio::task_local! {
     static CALLS: TaskTracker;
 }
 
-/// Runs a task that has its [`blocking`] calls counted, until what they give is handed on or dropped.
+/// Runs a task and tracks its [`blocking`] calls until their results are returned or dropped.
 pub(crate) fn counting_calls<T>(
     calls: TaskTracker,
     task: impl Future<Output = T>,
@@ -57,10 +56,7 @@ pub(crate) fn counting_calls<T>(
     CALLS.scope(calls, task)
 }
 
-/// Runs what blocks on a thread made for it.
-///
-/// # Errors
-/// It has panicked, or the runtime is going down.
+/// Runs `act` on a blocking thread. Fails if it panics or the runtime shuts down.
 pub async fn blocking<T, F>(act: F) -> Result<T, JoinError>
 where
     T: Send + 'static,
@@ -69,7 +65,7 @@ where
     match simulated::current() {
         None => {
             let counted = CALLS.try_with(TaskTracker::token).ok();
-            // Of a pair, what was given is dropped first.
+            // Tuple order drops the result before the token.
             let (given, _) = tokio::task::spawn_blocking(move || (act(), counted)).await?;
             Ok(given)
         }
@@ -77,10 +73,7 @@ where
     }
 }
 
-/// As [`blocking`], on a thread of another runtime.
-///
-/// # Errors
-/// As [`blocking`].
+/// Like [`blocking`], on another runtime.
 pub async fn blocking_on<T, F>(home: &Handle, act: F) -> Result<T, JoinError>
 where
     T: Send + 'static,
@@ -92,7 +85,7 @@ where
     }
 }
 
-/// A number by chance; for timeouts and jitter, not for secrets.
+/// A random number for timeouts and jitter; not cryptographically secure.
 pub fn chance() -> u64 {
     thread_local! {
         static STATE: Cell<u64> = Cell::new(RandomState::new().hash_one(0));

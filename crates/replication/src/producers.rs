@@ -1,8 +1,8 @@
-//! What a partition remembers of idempotent producers (KIP-98, KIP-360), as a pure state.
+//! A partition's idempotent producer state (KIP-98, KIP-360). No I/O.
 //!
-//! It is folded over the log, so every replica has the same. How long a producer has been silent is told by where its
-//! last batch stands in the log, never by the batches' own timestamps: a client's clock may show anything. When the log
-//! was how long, the leader knows, and proposes an offset below which producers are forgotten.
+//! It is folded over the log, so it is identical on every replica. A producer's idle time follows from the offset of
+//! its last batch, never from client timestamps. The leader maps time to an offset, and proposes to expire the
+//! producers below it.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,12 +14,11 @@ use crate::answer::ProduceRefusal;
 
 /// How many of a producer's last batches can be retried: as many as Kafka clients keep in flight.
 const BATCHES_REMEMBERED: usize = 5;
-/// Sequences wrap: what is further behind than this is ahead.
+/// Sequences wrap, so a larger distance back counts as ahead.
 const BEHIND_MAX: i32 = 1 << 30;
-/// Most producers remembered; beyond, the tenth that has been silent the longest is forgotten.
+/// Limit on tracked producers; above it, the longest-idle tenth is evicted.
 pub(crate) const PRODUCERS_MAX: usize = 10_000;
 
-/// What becomes of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Append,
@@ -37,13 +36,13 @@ struct Remembered {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Producer {
     epoch: i16,
-    /// Oldest first; never empty. Before the last ones stands where the first one of all began, or as far behind as can be told:
-    /// what lies before that was never written.
+    /// Oldest first; never empty. The recent batches are preceded by the producer's first one, at most `BEHIND_MAX`
+    /// back: earlier sequences were never written.
     batches: VecDeque<Remembered>,
 }
 
 impl Producer {
-    /// Where its last batch stands.
+    /// Base offset of its last batch.
     fn last_offset(&self) -> Offset {
         self.batches
             .back()
@@ -56,7 +55,7 @@ impl Producer {
 pub(crate) struct Producers(BTreeMap<u64, Producer>);
 
 impl Producers {
-    /// What becomes of a batch with this header; `None` of batches without a producer: append.
+    /// Decides whether to append the batch. One without a producer id is always appended.
     pub(crate) fn judge(&self, header: &BatchHeader) -> Verdict {
         let Some(stamp) = header.producer() else {
             return Verdict::Append;
@@ -78,7 +77,7 @@ impl Producers {
         let same = |known: &&Remembered| {
             known.first_sequence == stamp.base_sequence && known.last_sequence == last_sequence
         };
-        // Not the first one of all: once sequences have wrapped, another batch has its numbers.
+        // Skips the very first batch: after a wrap, a new batch has the same sequences.
         let mut last_ones = producer.batches.iter().rev().take(BATCHES_REMEMBERED);
         if let Some(known) = last_ones.find(same) {
             return Verdict::Duplicate {
@@ -91,8 +90,8 @@ impl Producers {
         let expected = sequence_after(last.last_sequence);
         let behind = |sequence| sequences_between(sequence, expected);
         let began = (producer.batches.front()).map_or(0, |first| behind(first.first_sequence));
-        // Sequences wrap, so "before" is judged by the shorter way round. Clients take it for written what is refused so: a
-        // batch that was overtaken by the first one that is known, or that ends behind the last one, was not.
+        // Sequences wrap, so "before" uses the shorter distance. Clients treat this refusal as written, so it must not
+        // cover a batch overtaken by the first known one, or one that ends after the last.
         let begins = behind(stamp.base_sequence);
         let is_written = (1..=begins).contains(&behind(last_sequence)) && begins < BEHIND_MAX;
         if is_written && begins <= began {
@@ -105,7 +104,7 @@ impl Producers {
         expect_sequence(stamp, expected)
     }
 
-    /// Takes note of a batch that stands in the log. Returns how many producers were forgotten to make room.
+    /// Records a batch that is in the log. Returns the number of evicted producers.
     pub(crate) fn record(&mut self, header: &BatchHeader) -> usize {
         let Some(stamp) = header.producer() else {
             return 0;
@@ -140,12 +139,12 @@ impl Producers {
         known - self.0.len()
     }
 
-    /// Forgets whose last batch stands below this offset.
+    /// Removes producers whose last batch is below `below`.
     pub(crate) fn expire(&mut self, below: Offset) {
         self.0.retain(|_, producer| producer.last_offset() >= below);
     }
 
-    /// Whether there is anybody whom [`Producers::expire`] would forget.
+    /// Whether [`Producers::expire`] would remove any producer.
     pub(crate) fn any_below(&self, below: Offset) -> bool {
         self.0
             .values()
@@ -213,7 +212,7 @@ fn expect_sequence(stamp: ProducerStamp, expected: i32) -> Verdict {
     })
 }
 
-/// The sequence number of the batch's last record; they wrap to 0 behind `i32::MAX`.
+/// The sequence of the batch's last record; wraps to 0 after `i32::MAX`.
 fn last_sequence(stamp: ProducerStamp, header: &BatchHeader) -> i32 {
     stamp
         .base_sequence

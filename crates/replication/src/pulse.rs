@@ -1,4 +1,4 @@
-//! Pulses: one message per pair of brokers and heartbeat interval, in place of the heartbeats of all hibernating groups.
+//! Pulses: broker-level heartbeats, one per broker pair and interval, that replace those of all hibernating groups.
 //!
 //! ```text
 //! leader's broker                                         follower's broker
@@ -69,7 +69,7 @@ impl Pulses {
         contact
     }
 
-    /// Neither sends nor answers any more.
+    /// Stops sending and answering pulses.
     pub(crate) fn close(&self) {
         self.closed.cancel();
         drop(self.registration.lock().take());

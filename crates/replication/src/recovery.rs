@@ -1,7 +1,7 @@
 //! Recovery of a replica that must not vote or acknowledge yet.
 //!
-//! [`repair`] restores a damaged log, [`doubt`] one that may have lost acknowledged entries in a power cut. They share their
-//! requests and their task, but not their rules: what each may truncate or copy rests on its own proof.
+//! [`repair`] restores a damaged log, [`doubt`] one that may have lost acknowledged entries in a power cut. They share
+//! requests and task handling, but not rules: each has its own proof of what it may truncate or copy.
 
 pub(crate) mod doubt;
 pub(crate) mod repair;
@@ -17,7 +17,6 @@ use tokio::runtime::Handle;
 use self::repair::ask::{OtherReplicas, Others};
 use crate::group::Surroundings;
 
-/// How soon others are asked again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The replica that a repair or readmission task recovers, and the replicas it may copy from.
@@ -26,7 +25,7 @@ pub(crate) struct RecoveringReplica {
     pub(crate) home: Handle,
     pub(crate) group: GroupId,
     pub(crate) path: PathBuf,
-    /// Of its vote.
+    /// The group's key in the vote journal.
     pub(crate) key: Vec<u8>,
     pub(crate) settings: LogSettings,
     pub(crate) others: OtherReplicas,

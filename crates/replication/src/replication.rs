@@ -38,7 +38,7 @@ pub struct Replication {
     around: Surroundings,
     cores: Arc<Cores>,
     next_core: AtomicUsize,
-    /// openraft's settings for groups that are so many times slower.
+    /// openraft's configuration per slowdown factor.
     slow: Mutex<BTreeMap<u32, Configs>>,
     groups: Arc<Mutex<Groups>>,
     freed: watch::Sender<u64>,
@@ -93,12 +93,12 @@ impl Replication {
         &self.around.settings
     }
 
-    /// Bytes that are free on the disk; `None` where it does not say.
+    /// Free bytes on the disk, if known.
     pub fn free_bytes(&self) -> Option<u64> {
         self.directory().disk().free_bytes().ok()
     }
 
-    /// Feeds replicas that are behind no faster than this, in bytes per second; `None` takes that back.
+    /// Limits catch-up traffic of replica moves, in bytes per second; `None` removes the limit.
     pub fn throttle(&self, bytes_per_second: Option<u64>) {
         self.around.pace.set_throttle(bytes_per_second);
     }
@@ -112,15 +112,11 @@ impl Replication {
         &self.cores
     }
 
-    /// Opens, or creates as `start` says, the group at `partitions/<topic id>/<partition>`.
-    /// It may not serve yet when this returns: see [`GroupHandle::serving`](crate::GroupHandle::serving).
+    /// Opens the group at `partitions/<topic id>/<partition>`, or creates it according to `start`. It may not serve
+    /// yet: see [`GroupHandle::serving`](crate::GroupHandle::serving).
     ///
-    /// The more `neighbours` there are, groups on the same brokers, the slower the group's heart beats, and the longer an
-    /// election takes. All its replicas must be told the same number, always: a voter less patient than the leader
-    /// thinks would elect another behind its back.
-    ///
-    /// # Errors
-    /// [`OpenGroupError`].
+    /// Heartbeats and elections slow down with `neighbours`, the number of groups on the same brokers. All replicas
+    /// must always get the same number: a voter with a shorter timeout could elect another leader during the lease.
     pub async fn open_log_group(
         &self,
         topic: TopicId,
@@ -141,10 +137,7 @@ impl Replication {
         Ok(LogGroup::new(group.await?))
     }
 
-    /// Stops a group, open or not, and deletes its files and vote. Slices handed out live on.
-    ///
-    /// # Errors
-    /// [`RemoveGroupError`]; it can be tried again.
+    /// Stops a group if it is open, and deletes its files and vote. Slices already returned stay valid. Retryable.
     pub async fn remove_log_group(
         &self,
         topic: TopicId,
@@ -170,13 +163,12 @@ impl Replication {
         removed.unwrap_or_else(|error| Err(RemoveGroupError::Crashed(error.to_string())))
     }
 
-    /// Stops a group, if it is open, and keeps its files. From then on it answers nobody, until it is opened again.
+    /// Stops a group if it is open, and keeps its files.
     pub async fn close_log_group(&self, topic: TopicId, partition: PartitionIndex) {
         self.close_group(&log_path(topic, partition)).await;
     }
 
-    /// Takes the place of a group in hand, and gives what was in it. `None` where somebody else has it in hand, or all
-    /// groups are closed.
+    /// Claims a group's slot and returns its occupant. `None` if another caller has claimed it, or after shutdown.
     fn take_place(&self, path: &Path) -> Option<Option<Arc<dyn Stop>>> {
         let mut groups = self.groups.lock();
         if groups.closed {
@@ -196,16 +188,16 @@ impl Replication {
                 None => return,
             }
         };
-        // Who else opens or removes it at this moment has it in hand.
+        // An empty slot belongs to a concurrent open or removal.
         if let Some(group) = open {
             group.stop().await;
             self.groups.lock().open.remove(path);
         }
     }
 
-    /// Repairs the damaged log of a partition with what `others` hold of it, in the background: the group stays
-    /// stopped, and opening it says so, until nothing is missing. Only what is sound of it is read by others
-    /// meanwhile. An open group is stopped first. `suspects` are files in which damage was met.
+    /// Repairs a partition's damaged log from `others` in the background, stopping the group first. Until nothing is
+    /// missing, opening it returns [`OpenGroupError::Repairing`] and other replicas can read only its intact parts.
+    /// `suspects` are files known to be damaged.
     pub async fn repair_log_group(
         &self,
         topic: TopicId,
@@ -248,7 +240,7 @@ impl Replication {
 
     async fn repair_group(&self, what: RecoveringReplica, suspects: Vec<PathBuf>) {
         let path = what.path.clone();
-        // Nobody opens it before the repair does: what it noted of its durable end may not be on the disk yet.
+        // Nothing may open the log before the repair does: its recorded durable end may not be on disk yet.
         let Some(open) = self.take_place(&path) else {
             return;
         };
@@ -257,7 +249,7 @@ impl Replication {
         }
         let directory = self.around.directory.clone();
         let released = path.clone();
-        // Whoever still reads from it may: the files that it has open stay as they are.
+        // Current readers can continue: their open files stay unchanged.
         let release = move || directory.release_log(&released);
         let is_released = process::blocking(release).await.is_ok();
         let task = RepairTask::new();
@@ -268,13 +260,13 @@ impl Replication {
             return;
         }
         groups.open.insert(path, Some(task.clone()));
-        // Under the lock: whoever stops it finds it begun.
+        // Under the lock, so that a concurrent stop finds the task started.
         task.begin(what, suspects, free);
     }
 
-    /// Waits, in the background, until a replica that is in doubt since the run `since` may start: the group stays stopped,
-    /// and opening it says so, until one of `others` has led and given back what it may have forgotten, or the loss of
-    /// doubts that arose up to the run `accepted` is accepted and nobody can. For a group that was not opened because of [`OpenGroupError::InDoubt`].
+    /// Starts the background readmission of a replica in doubt since run `since`, after opening it returned
+    /// [`OpenGroupError::InDoubt`]. Opening keeps returning that until a leader among `others` has restored the log, or
+    /// none can and the loss is accepted. `accepted` is the last run whose doubts are accepted as lost.
     pub fn readmit_log_group(
         &self,
         topic: TopicId,
@@ -301,7 +293,7 @@ impl Replication {
             return;
         }
         groups.open.insert(path, Some(task.clone()));
-        // Under the lock: whoever stops it finds it begun.
+        // Under the lock, so that a concurrent stop finds the task started.
         task.begin(what, move |ended| {
             if ended == DoubtEnded::Readmitted {
                 readmitted.lock().readmitted.insert(place);
@@ -310,12 +302,12 @@ impl Replication {
         });
     }
 
-    /// What is to be done at the end of a task that stands in a group's place: gives the place back, and tells.
+    /// Returns the callback that frees a recovery task's slot and notifies the watchers.
     fn frees(&self, path: PathBuf) -> impl FnOnce() + Send + 'static {
         let (groups, freed) = (self.groups.clone(), self.freed.clone());
         move || {
             let mut groups = groups.lock();
-            // Whoever has taken it out of the table stops it and has the place in hand.
+            // A caller that took the task out of the slot stops it and owns the slot.
             if let Some(Some(_)) = groups.open.get(&path) {
                 groups.open.remove(&path);
             }
@@ -324,14 +316,13 @@ impl Replication {
         }
     }
 
-    /// The core whose turn it is to have a group.
+    /// Assigns cores round-robin.
     fn next_home(&self) -> Handle {
         let core = self.next_core.fetch_add(1, Ordering::Relaxed);
         self.cores.handle(core).clone()
     }
 
-    /// Whether a replica that was in doubt has been given back what it may have forgotten, as far as this process knows;
-    /// else it has started with what was left.
+    /// Whether this process readmitted the replica, as opposed to starting it with an accepted loss.
     pub fn was_readmitted(&self, topic: TopicId, partition: PartitionIndex) -> bool {
         let path = log_path(topic, partition);
         self.groups.lock().readmitted.contains(&path)
@@ -342,8 +333,7 @@ impl Replication {
         self.freed.subscribe()
     }
 
-    /// Says that the loss is accepted of doubts of this replica that arose up to a run; where it is in none, nothing
-    /// happens.
+    /// Accepts the loss for this replica's doubts that arose up to run `upto`. Does nothing if it is not in doubt.
     pub fn accept_loss(&self, topic: TopicId, partition: PartitionIndex, upto: u64) {
         let groups = self.groups.lock();
         if let Some(Some(group)) = groups.open.get(&log_path(topic, partition)) {
@@ -351,10 +341,7 @@ impl Replication {
         }
     }
 
-    /// Opens, or creates as `start` says, the state group number `id` at `state/<name>`.
-    ///
-    /// # Errors
-    /// [`OpenGroupError`].
+    /// Opens the state group number `id` at `state/<name>`, or creates it according to `start`.
     pub async fn open_state_group<M: StateMachine>(
         &self,
         id: u16,
@@ -375,7 +362,7 @@ impl Replication {
         Ok(StateGroup::new(group.await?, machine))
     }
 
-    /// Stops every group. The log directory and the cores are closed by who opened them, in that order.
+    /// Stops every group. The caller then closes the log directory and the cores, in that order.
     pub async fn shutdown(&self) {
         let open: Vec<_> = {
             let mut groups = self.groups.lock();
@@ -387,7 +374,7 @@ impl Replication {
         self.around.pulses.close();
     }
 
-    /// What surrounds a group among so many.
+    /// The group context, with intervals stretched for `neighbours` groups.
     fn around_many(&self, neighbours: u64) -> Result<Surroundings, OpenGroupError> {
         let mut around = self.around.clone();
         let slower = settings::slower(neighbours);
@@ -406,8 +393,7 @@ impl Replication {
         Ok(around)
     }
 
-    /// Boxed and not `async`: so the code of openraft is compiled with this crate, and not anew with every crate that
-    /// awaits an opening.
+    /// Boxed instead of `async`, so that openraft's code is compiled once in this crate and not in every caller's.
     fn open_group(
         &self,
         around: Surroundings,
@@ -473,14 +459,14 @@ fn state_key(name: &str) -> Vec<u8> {
     [b"s", name.as_bytes()].concat()
 }
 
-/// Blocks. The vote goes last: a log without its vote would be a replica that has forgotten whom it voted for.
+/// Deletes the vote last: a log without a vote looks like a replica that lost its vote. Blocks.
 fn remove_files(around: &Surroundings, path: &Path, key: &[u8]) -> Result<(), RemoveGroupError> {
     let io = |source| OpenLogError::Io {
         path: path.to_owned(),
         source,
     };
     let disk = around.directory.disk();
-    // What a crash leaves of it must not pass for all that this replica held, should it be a member again.
+    // If the replica rejoins, files left by a crash must not pass for its complete log.
     mark_newcomer(&**disk, path).map_err(io)?;
     around.directory.remove_log(path)?;
     around.votes.forget(key)?;

@@ -1,4 +1,4 @@
-//! What can be set for all groups of a data directory.
+//! Replication settings and their defaults.
 
 use std::time::Duration;
 
@@ -9,33 +9,32 @@ use model::ReplicaId;
 pub struct ReplicationSettings {
     /// The replica that this data directory is.
     pub replica: ReplicaId,
-    /// Most bytes that one group holds proposed and not yet answered. A single larger batch is let through.
+    /// Limit on a group's proposed but unanswered bytes. A single larger batch is allowed.
     pub uncommitted_bytes_max: u64,
-    /// How often a leader tells its followers that it lives.
+    /// How often a leader sends heartbeats.
     pub heartbeat_interval: Duration,
     /// A follower that has heard nothing from a leader for this long stands for election, or up to a third later. At
     /// least four heartbeats long.
     pub election_timeout: Duration,
-    /// How fast followers that are far behind are fed from the disk, all of them together, in bytes per second. Those that
-    /// lack nothing but what stands in the newest segment are fed as fast as they take it.
+    /// Total rate limit for followers catching up from disk. Followers within the newest segment are exempt.
     pub catch_up_bytes_per_second: u64,
-    /// A voter that lacks more entries than this of the leader's log does not keep up.
+    /// A voter that lags by more entries is out of sync.
     pub in_sync_lag_max: u64,
-    /// A voter that has answered nothing that was sent within this time does not keep up.
+    /// A voter that has acknowledged no request sent within this time is out of sync.
     pub in_sync_silence_max: Duration,
-    /// How long a follower that lacks what is to be deleted holds that up; then it is sent the snapshot instead.
+    /// How long a slow follower may delay a purge before it is sent the snapshot instead.
     pub follower_patience: Duration,
-    /// How long nothing is proposed to a group before it hibernates; up to twice as long.
+    /// A group hibernates after one to two times this long without a proposal.
     pub hibernate_after: Duration,
 }
 
-/// As many groups beat at the pace that is set: at rest an instance costs about 50 µs of a core a second at one beat per
-/// half second, and ten times as many beats cost nearly ten times that.
+/// Up to this many groups use the configured intervals. An idle instance costs about 50 µs of CPU per second at two
+/// heartbeats per second, and nearly ten times that at ten times the rate.
 const GROUPS_AT_FULL_PACE: u64 = 256;
-/// However many there are, an election must come to an end.
+/// Caps the slowdown, so that elections finish.
 const SLOWER_MAX: u32 = 8;
 
-/// By how much heartbeats and elections are slower among so many groups: a power of two.
+/// The factor by which heartbeat and election intervals are stretched: a power of two.
 pub(crate) fn slower(groups: u64) -> u32 {
     let factor = groups.div_ceil(GROUPS_AT_FULL_PACE).max(1);
     let factor = u32::try_from(factor.next_power_of_two()).unwrap_or(SLOWER_MAX);

@@ -21,26 +21,23 @@ use crate::group_handle::GroupHandle;
 /// The state is stored, and the log before it deleted, each time this many bytes of commands were written.
 const SEGMENT_BYTES: u64 = 1 << 20;
 
-/// How often a replica that catches up looks: entries that are no commands wake nobody.
+/// Poll interval during catch-up; entries other than commands send no notification.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(2);
 
 /// A pure state machine: the same commands give the same state and answers everywhere. The default one is that before
 /// the first command.
 pub trait StateMachine: Default + Send + Sync + 'static {
-    /// Does a command and returns its answer; a refusal is an answer too. Must not panic, whatever the bytes.
+    /// Applies a command and returns its result, which may be a refusal. Must not panic on any input.
     ///
     /// # Errors
-    /// A text, where the bytes cannot be read, whatever the state. Such a command is not written; where it was, by a newer
-    /// version, the replica stops before it: one that passed over it would differ from those that could read it.
+    /// The bytes cannot be decoded, regardless of the state. Such a command is not written. If a newer version wrote
+    /// it, the replica stops before it, because skipping it would diverge from the other replicas.
     fn apply(&mut self, command: &[u8]) -> Result<Bytes, String>;
 
     /// The whole state.
     fn snapshot(&self) -> Bytes;
 
-    /// Replaces the whole state.
-    ///
-    /// # Errors
-    /// A text, where the bytes make no sense. The state is then as it was.
+    /// Replaces the whole state. On malformed bytes, fails and leaves the state unchanged.
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String>;
 }
 
@@ -51,7 +48,6 @@ pub struct StateGroup<M: StateMachine> {
 }
 
 impl<M: StateMachine> StateGroup<M> {
-    /// Of a group whose commands go to this machine.
     pub(crate) fn new(group: Arc<Group>, machine: Arc<RwLock<M>>) -> Self {
         let handle = GroupHandle { group };
         Self { handle, machine }
@@ -65,15 +61,12 @@ impl<M: StateMachine> StateGroup<M> {
         self.group.propose_anywhere(command).await
     }
 
-    /// Proposes a command where this replica leads, and nowhere else: for one that only the leader may decide upon.
-    ///
-    /// # Errors
-    /// [`ProposeError`], as [`StateGroup::propose`].
+    /// Proposes a command without forwarding it, for decisions that only the leader may make.
     pub async fn propose_here(&self, command: Bytes) -> Result<Bytes, ProposeError> {
         self.group.propose_command(command).await
     }
 
-    /// Looks at the state as it is applied here. Keep it short: applying waits meanwhile.
+    /// Reads the locally applied state. Keep `look` short: it blocks applying.
     pub fn read<R>(&self, look: impl FnOnce(&M) -> R) -> R {
         look(&self.machine.read())
     }
@@ -83,13 +76,13 @@ impl<M: StateMachine> StateGroup<M> {
         self.group.shared.commands().subscribe()
     }
 
-    /// Behind the last entry that is applied here: a state is as new as another one, wherever that is, if this is no less.
+    /// End index of the applied entries (exclusive). Comparable across replicas.
     pub fn applied_index(&self) -> LogIndex {
         self.group.shared.applied.read().position.next()
     }
 
-    /// Waits until all is applied here that the leader had applied when this was called; for `within` at most, and not at all
-    /// where no leader is heard, or it is of a version that does not say.
+    /// Waits up to `within` until this replica has applied what the leader had at the time of the call. Returns at once
+    /// if there is no contact with a leader, or its version lacks this request.
     pub async fn catch_up(&self, within: Duration) {
         let here = self.group.replica;
         let Some(leader) = self
@@ -122,15 +115,13 @@ impl<M: StateMachine> StateGroup<M> {
         let _ = timeout(within, caught_up).await;
     }
 
-    /// Has a quorum confirm that this replica leads: what it has applied is no older than what any leader has told before.
-    ///
-    /// # Errors
-    /// [`ReadIndexError`].
+    /// Has a quorum confirm that this replica leads, so its applied state is at least as new as anything a leader has
+    /// served before.
     pub async fn confirm(&self) -> Result<(), ReadIndexError> {
         self.group.confirm().await
     }
 
-    /// Who leads, as far as this replica knows.
+    /// The last known leader.
     pub fn leader(&self) -> Option<ReplicaId> {
         self.group.leader().0
     }
@@ -158,7 +149,7 @@ impl<M: StateMachine> Clone for StateGroup<M> {
     }
 }
 
-/// A state group's log is small, always synced, and nobody reads its batches.
+/// A state group's log is small and always synced, and no client reads it.
 pub(crate) fn log_settings() -> LogSettings {
     LogSettings {
         segment_bytes: SEGMENT_BYTES,

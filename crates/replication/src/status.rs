@@ -1,4 +1,4 @@
-//! What a group says of itself.
+//! The status of a group.
 
 use std::sync::Arc;
 
@@ -9,14 +9,14 @@ use model::{Offset, ReplicaId, Term};
 pub struct GroupEnds {
     /// The first offset that can be read.
     pub log_start: Offset,
-    /// The offset behind the last committed record.
+    /// End offset of the committed records (exclusive).
     pub high_watermark: Offset,
 }
 
 /// A group at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupStatus {
-    /// Who leads, as far as this replica knows.
+    /// The last known leader.
     pub leader: Option<ReplicaId>,
     /// The newest term that this replica knows.
     pub term: Term,
@@ -24,20 +24,20 @@ pub struct GroupStatus {
     /// only then may it answer produce, fetch and list-offsets. It stays so for reads where the group has stopped
     /// and this replica is its only voter.
     pub serves: bool,
-    /// The offset behind the last committed record.
+    /// End offset of the committed records (exclusive).
     pub high_watermark: Offset,
     /// The first offset that can be read.
     pub log_start: Offset,
-    /// The offset behind the last record, committed or not.
+    /// End offset of all records, committed or not (exclusive).
     pub log_end: Offset,
     /// The replicas that vote.
     pub voters: Vec<ReplicaId>,
     /// The voters that are not lagging; known to the leader only, else empty.
     pub in_sync: Vec<ReplicaId>,
-    /// Whether this replica is sent everything and does not vote.
+    /// Whether this replica receives the log without voting.
     pub is_learner: bool,
     /// How many elections this replica has seen decided since it was opened.
     pub elections: u64,
-    /// Why the group takes nothing more, if it has stopped.
+    /// Why the group has stopped, if it has.
     pub stopped: Option<Arc<str>>,
 }

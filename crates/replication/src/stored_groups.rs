@@ -11,18 +11,12 @@ const PARTITIONS: &str = "partitions";
 
 impl Replication {
     /// Whether a state group has files, open or not. Blocks.
-    ///
-    /// # Errors
-    /// The disk refused.
     pub fn has_state_group(&self, name: &str) -> io::Result<bool> {
         self.directory().disk().exists(&state_path(name))
     }
 
-    /// Every group with a directory `partitions/<topic id>/<partition>`, ascending; other names are passed over.
+    /// Lists the groups with a directory `partitions/<topic id>/<partition>` in ascending order, skipping other names.
     /// Blocks.
-    ///
-    /// # Errors
-    /// The disk refused.
     pub fn stored_log_groups(&self) -> io::Result<Vec<(TopicId, PartitionIndex)>> {
         let disk = self.directory().disk();
         let root = Path::new(PARTITIONS);

@@ -1,9 +1,8 @@
-//! The histograms that openraft keeps of its batches, without a place to keep anything.
+//! A no-op replacement for openraft's histograms.
 //!
-//! openraft fills fifteen of them for every group and shows them only with its feature `runtime-stats`, which Strandline
-//! does not use. The crate whose name this one takes computes 25 MiB of tables at the first of them, more than the rest
-//! of a broker at rest needs, and 2 KiB for each. Whoever turns that feature on must take the line out of
-//! `[patch.crates-io]`, or reads zeros.
+//! openraft fills fifteen per group and exposes them only with its `runtime-stats` feature, which Strandline does not
+//! use. The original crate allocates 2 KiB for each and 25 MiB of tables, more than the rest of an idle broker. To
+//! enable that feature, remove this crate from `[patch.crates-io]`, or all values read zero.
 
 use std::fmt;
 
@@ -17,13 +16,13 @@ impl<T> Histogram<T> {
         Self(None)
     }
 
-    /// Forgets a value.
+    /// Discards the value.
     pub const fn record(&mut self, _value: u64) {}
 
-    /// Forgets a value that was seen `_count` times.
+    /// Discards the value.
     pub const fn record_n(&mut self, _value: u64, _count: u64) {}
 
-    /// Those of no values.
+    /// Returns zeros.
     pub fn percentile_stats(&self) -> PercentileStats {
         PercentileStats::default()
     }
@@ -60,7 +59,7 @@ impl AsciiChart {
         Self
     }
 
-    /// Leaves a histogram out.
+    /// Discards the histogram.
     #[must_use]
     pub fn add(self, _name: &str, _histogram: Histogram) -> Self {
         self

@@ -1,4 +1,4 @@
-//! Makes sure that this replica leads still: a leader that was cut off or paused does not know that another leads.
+//! Confirms leadership with a quorum: a partitioned or paused leader may not know that it was replaced.
 
 use openraft::ReadPolicy;
 use openraft::errors::{LinearizableReadError, RaftError};
@@ -11,8 +11,8 @@ use crate::error::{ProposeError, ReadIndexError};
 use crate::raft::types::Types;
 
 impl Group {
-    /// Has a quorum confirm that this replica leads: what it had applied before is no older than what any leader has told
-    /// before. No lease: a restarted voter has forgotten the promise behind it.
+    /// Has a quorum confirm that this replica leads, so its applied state is at least as new as anything a leader has
+    /// served before. Does not use the lease, which a restarted voter has forgotten.
     pub(crate) async fn confirm(&self) -> Result<(), ReadIndexError> {
         match self.serving_term() {
             Err(ProposeError::NotLeader { leader }) => {

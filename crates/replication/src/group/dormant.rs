@@ -1,4 +1,4 @@
-//! What a hibernating group keeps in place of its Raft instance.
+//! The state that a hibernating group keeps instead of its Raft instance.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,9 +21,8 @@ pub(crate) struct Dormant {
 }
 
 pub(crate) enum DormantRole {
-    /// With all other members; none where the group has no others.
+    /// Holds all other members, if any.
     Leads(Box<[Partner]>),
-    /// With the leader.
     Follows(Partner),
 }
 
@@ -35,7 +34,7 @@ pub(crate) struct Partner {
 
 struct PartnerState {
     matched: Option<RaftLogId>,
-    /// Apart from the ticket's pulses.
+    /// Last contact, not counting the ticket's pulses.
     heard: Option<Instant>,
     ticket: Option<Ticket>,
 }
@@ -67,7 +66,7 @@ impl Dormant {
         self.followers().len().div_ceil(2)
     }
 
-    /// When the newest request was sent that a quorum has answered; `None` without followers.
+    /// Send time of the newest request that a quorum acknowledged; `None` without followers.
     pub(crate) fn confirmed_at(&self) -> Option<Instant> {
         let heard = || self.followers().iter().filter_map(Partner::heard);
         let has_quorum =
@@ -89,7 +88,7 @@ impl Dormant {
         missing == 0 && self.followed().is_none()
     }
 
-    /// From now on pulses say nothing about this group.
+    /// Stops pulses from counting for this group.
     pub(crate) fn end_tickets(&self) {
         for partner in self.followers().iter().chain(self.followed()) {
             partner.known.lock().end_ticket();
@@ -116,7 +115,8 @@ impl Partner {
         self.known.lock().matched
     }
 
-    /// Of a follower: when the newest request was sent that it has answered. Of a leader: when its newest one arrived.
+    /// For a follower, the send time of the newest acknowledged request. For a leader, the arrival time of its newest
+    /// request.
     pub(crate) fn heard(&self) -> Option<Instant> {
         let known = self.known.lock();
         known.heard.max(known.ticket.as_ref().map(Ticket::renewed))
@@ -126,7 +126,7 @@ impl Partner {
         self.heard().is_some_and(|at| at.elapsed() < time)
     }
 
-    /// Notes that both replicas had the same vote and log at a time; with a ticket, each pulse says so again.
+    /// Records that both replicas had the same vote and log at `at`. With a ticket, each pulse renews that.
     pub(crate) fn agrees(&self, last: RaftLogId, at: Instant, ticket: Option<Ticket>) {
         let mut known = self.known.lock();
         known.end_ticket();
@@ -135,7 +135,7 @@ impl Partner {
         known.ticket = ticket;
     }
 
-    /// Resolves when its ticket ends; `None` where it has none that is open.
+    /// Resolves when its ticket ends; `None` if it has none that is open.
     pub(crate) fn ticket_ends(&self) -> Option<impl Future<Output = ()> + use<>> {
         let known = self.known.lock();
         let open = known.ticket.as_ref().filter(|ticket| !ticket.has_ended());

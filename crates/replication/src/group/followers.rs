@@ -1,4 +1,4 @@
-//! What a leader knows of the other members: how far they are, and whether they keep up.
+//! The leader's view of its followers: progress and in-sync status.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::members::Follower;
 use crate::raft::types::RaftLogId;
 
 impl Group {
-    /// The other members; empty where this replica does not lead.
+    /// The other members; empty if this replica does not lead.
     pub(crate) fn followers(&self) -> Vec<Follower> {
         let raft = match self.instances.state() {
             Current::Runs(raft) => raft,
@@ -59,7 +59,7 @@ impl Group {
         }
     }
 
-    /// The voters that keep up, this replica first; empty where it does not lead.
+    /// The in-sync voters, this replica first; empty unless it leads.
     pub(super) fn in_sync(&self) -> Vec<ReplicaId> {
         let leadership = self.leadership.borrow().clone();
         if leadership.leader != Some(self.replica) {
@@ -75,8 +75,8 @@ impl Group {
         in_sync
     }
 
-    /// Whether a quorum has answered this leader so lately that no other can have been elected since, unless a voter
-    /// has restarted in between, or [lost its connections](super::lease) with this broker.
+    /// Whether this leader holds its lease. No other can then have been elected, unless a voter has restarted or [lost
+    /// its connections](super::lease) to this broker.
     pub(crate) fn is_confirmed(&self) -> bool {
         let leadership = self.leadership.borrow();
         self.instances.leads_confirmed(&leadership, self.replica)

@@ -1,12 +1,11 @@
-//! An idle group hibernates: its Raft instance, which takes most of its memory and all of its CPU time, is shut down.
+//! Hibernation shuts down an idle group's Raft instance, which accounts for most of its memory and all of its CPU time.
 //!
-//! The leader hibernates first, once nothing was proposed for a while and every follower on a reachable broker holds the whole log.
-//! It then asks each follower to do the same, and [pulses](crate::pulse) take the place of the group's heartbeats: they renew the leader's
-//! lease and confirm its reads. Whatever needs Raft [wakes](super::wake) a replica: a proposal, a peer's request, the loss of
-//! the leader.
+//! The leader hibernates first, once the group is idle and every reachable follower holds the whole log. It then asks
+//! each follower to hibernate. [Pulses](crate::pulse) replace the group's heartbeats: they renew the leader's lease and
+//! confirm its reads. A proposal, a peer's request or the loss of the leader [wakes](super::wake) a replica.
 //!
-//! To Raft a hibernating replica is one that is paused: its vote and log stay as they are, and the next instance continues with
-//! them, the leader's in the same term. So hibernation costs no sync, no election and no entry, and stores nothing.
+//! To Raft, a hibernating replica is paused: the next instance continues with the same vote and log, a leader's in the
+//! same term. So hibernation needs no sync, election, entry or stored state.
 
 use std::sync::Arc;
 
@@ -34,8 +33,8 @@ impl Instances {
         }
     }
 
-    /// Hibernates as the leader asks, unless it does already. Returns whether this replica holds the ticket now; `None` where
-    /// it does not hibernate under that leader.
+    /// Hibernates at the leader's request. Returns whether this replica holds the ticket; `None` if it does not
+    /// hibernate under that leader.
     pub(crate) async fn hibernate_as_follower(self: &Arc<Self>, asked: Hibernate) -> Option<bool> {
         let this = self.clone();
         let hibernated = self.change(async move {
@@ -60,7 +59,7 @@ impl Instances {
         hibernated.await.ok()?
     }
 
-    /// The hibernating state, if it is the one that is asked for.
+    /// The hibernating state, if it matches the request.
     pub(crate) fn dormant_as(&self, asked: &Hibernate) -> Option<Arc<Dormant>> {
         let dormant = self.dormant()?;
         ((dormant.leader, dormant.last) == (asked.leader, asked.last)).then_some(dormant)
@@ -72,7 +71,7 @@ impl Instances {
         let last = metrics.last_log?;
         let mut others = metrics.replication.clone()?;
         others.remove(raft.node_id());
-        // Few, and their followers act on what they hear.
+        // State groups are few, and their followers act on commits.
         if !others.is_empty() && matches!(self.group(), GroupId::State(_)) {
             return None;
         }
@@ -117,7 +116,7 @@ impl Instances {
             self.set_current(Current::Hibernates(Arc::new(dormant)));
             return tracing::debug!(%log, "the group hibernates");
         }
-        // A message of a newer term has reached the instance in its last moment.
+        // A message of a newer term reached the instance just before it shut down.
         if let Err(error) = self.restart().await {
             tracing::warn!(%log, %error, "Raft instance not started again, the group stops");
             self.uses.open();

@@ -1,5 +1,5 @@
-//! The Raft instance of a group: started on the group's home core, and started again where openraft knows no way on, or where
-//! the group [wakes](super::wake).
+//! A group's Raft instance. It runs on the group's home core, and is restarted when openraft is stuck or the group
+//! [wakes](super::wake).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -37,7 +37,6 @@ use crate::raft::types::Types;
 /// openraft's handle of a group.
 pub(crate) type Instance = Raft<Types, StateMachine>;
 
-/// A group's instance, or what stands in its place.
 pub(crate) enum Current {
     Runs(Arc<Instance>),
     Hibernates(Arc<Dormant>),
@@ -46,7 +45,7 @@ pub(crate) enum Current {
 /// A group's instances, of which one runs at a time, or none while the group hibernates.
 pub(crate) struct Instances {
     pub(crate) shared: Arc<Shared>,
-    /// Whether this replica is the one to lead first.
+    /// Whether this replica is the initial leader of a new group.
     pub(crate) stands_first: bool,
     pub(crate) election_timeout: Duration,
     pub(crate) ticks: Ticks,
@@ -60,19 +59,19 @@ pub(crate) struct Instances {
     /// Notifies its waiters when the group wakes, hibernates, takes a ticket or stops.
     pub(crate) changed: Notify,
     pub(super) uses: Uses,
-    /// Held while one is being started or shut down.
+    /// Held while an instance starts or shuts down.
     pub(super) replacing: tokio::sync::Mutex<()>,
-    /// No other one is started.
+    /// Set once no new instance may start.
     is_closed: AtomicBool,
-    /// The tasks that start one or shut it down, and the keeper's blocking calls.
+    /// Tracks the tasks that start or stop an instance, and the keeper's blocking calls.
     busy: TaskTracker,
 }
 
-/// What an instance takes this replica for at first.
+/// The role in which an instance starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Begins {
     Follows,
-    /// The leader that it was when the instance before this one was shut down.
+    /// Resumes the leadership of the previous instance.
     LeadsOn,
 }
 
@@ -83,7 +82,7 @@ pub(super) struct Starter {
     configs: Configs,
     replica: ReplicaId,
     peers: Arc<dyn Peers>,
-    /// Counts the state machines that instances have and had.
+    /// Tracks the live state machines of current and earlier instances.
     machines: TaskTracker,
 }
 
@@ -184,11 +183,8 @@ impl Instances {
         drop(self.replacing.lock().await);
     }
 
-    /// Stops the instance that runs and starts one on the same log. What is proposed and not answered is answered with
-    /// "unknown".
-    ///
-    /// # Errors
-    /// The group has stopped, or does now.
+    /// Restarts the instance on the same log. Pending proposals complete with an unknown outcome. An error means that
+    /// the group has stopped.
     pub(crate) async fn replace(self: &Arc<Self>) -> Result<(), OpenGroupError> {
         let this = self.clone();
         let replaced = self.change(async move {
@@ -199,10 +195,10 @@ impl Instances {
         replaced.await?
     }
 
-    /// Starts an instance that follows, after one was shut down in the midst of its work.
+    /// Starts a follower instance after the previous one was shut down while busy.
     pub(super) async fn restart(&self) -> Result<(), OpenGroupError> {
         self.check_open()?;
-        // As at a start, what is applied must not be ahead of what the disk has of the log.
+        // As at startup, the applied state must not be ahead of the durable log.
         let synced = persist(&self.shared, |shared| Ok(shared.log.sync()?)).await;
         synced.map_err(|source| OpenGroupError::Contents { source })?;
         self.set_current(Current::Runs(self.start(Begins::Follows).await?));
@@ -210,7 +206,7 @@ impl Instances {
         Ok(())
     }
 
-    /// Starts an instance or shuts one down, on the group's home core and to the end, also where the caller goes away.
+    /// Runs `change` on the home core to completion, even if the caller is cancelled.
     pub(super) async fn change<T: Send + 'static>(
         &self,
         change: impl Future<Output = T> + Send + 'static,
@@ -219,7 +215,7 @@ impl Instances {
         process::spawn_on(&self.home, change).await.map_err(crashed)
     }
 
-    /// Tells the others who is to lead next.
+    /// Announces the next leader to the other voters.
     pub(crate) async fn hand_over(&self, handover: Handover) {
         let network = self.starter.network(&self.shared);
         handover.send(&network, self.election_timeout).await;
@@ -230,13 +226,13 @@ impl Instances {
         self.busy.clone()
     }
 
-    /// Waits until nothing that was under way holds the log any more: it may be opened again then.
+    /// Waits until no task holds the log, so that it can be reopened.
     pub(super) async fn let_go(&self) {
         self.busy.close();
         self.busy.wait().await;
     }
 
-    /// Stops the one that runs, for good.
+    /// Stops the instance permanently.
     pub(crate) async fn stop(&self) {
         self.is_closed.store(true, Ordering::Release);
         let _last = self.replacing.lock().await;
@@ -245,7 +241,7 @@ impl Instances {
         self.changed.notify_waiters();
     }
 
-    /// Whether no other instance is started any more.
+    /// Whether no new instance may start.
     pub(crate) fn is_closed(&self) -> bool {
         self.is_closed.load(Ordering::Acquire) || self.shared.is_stopping()
     }
@@ -259,7 +255,7 @@ impl Instances {
         }
     }
 
-    /// On the group's home core.
+    /// Must run on the group's home core.
     pub(super) async fn start(&self, begins: Begins) -> Result<Arc<Instance>, OpenGroupError> {
         let started = self.starter.clone().start(self.shared.clone(), begins);
         started.await.map(Arc::new)
@@ -273,14 +269,13 @@ impl Instances {
         if let Err(error) = raft.shutdown().await {
             tracing::error!(log = %self.shared.log.path().display(), %error, "Raft has crashed");
         }
-        // openraft does not wait for the task that applies. What it has in hand must not be applied beside a successor.
+        // openraft does not wait for its apply task, which must not run concurrently with the next instance's.
         self.starter.machines.close();
         self.starter.machines.wait().await;
     }
 }
 
 impl Starter {
-    /// The way to the group's other replicas.
     fn network(&self, shared: &Shared) -> Network {
         let below = shared.not_sent_below.clone();
         Network::new(
@@ -292,12 +287,12 @@ impl Starter {
         )
     }
 
-    /// On the group's home core, for openraft spawns its tasks where it is called.
+    /// Must run on the home core, because openraft spawns its tasks on the caller's runtime.
     async fn start(self, shared: Arc<Shared>, begins: Begins) -> Result<Instance, OpenGroupError> {
         let log = shared.log.clone();
         let failed = |error: &dyn std::fmt::Display| {
             let reason = error.to_string();
-            // It reads what it applies.
+            // Startup reads entries to apply them, so it can hit damage.
             match log.damaged_files().is_empty() {
                 true => OpenGroupError::Raft { reason },
                 false => stopped_by(&log, std::io::Error::other(reason).into()),
@@ -315,7 +310,8 @@ impl Starter {
         let raft = Raft::new(id, config, network, store, machine).await;
         let raft = raft.map_err(|error| failed(&error))?;
         raft.runtime_config().elect(!is_new);
-        // With other voters there may be a leader: the election timeout decides. The metrics do not tell the members yet.
+        // With other voters there may be a leader, so the election timeout decides. The metrics do not report the
+        // members yet.
         let is_to_stand = raft.with_raft_state(move |state| {
             let members = state.membership_state.effective();
             let vote = state.vote_ref();

@@ -1,9 +1,9 @@
-//! The leader's lease, whether the group runs or hibernates: a follower that has heard its leader votes for no other replica for
-//! two thirds of an election timeout.
+//! The leader lease of a running or hibernating group: after contact with its leader, a follower votes for no other
+//! replica for two thirds of an election timeout.
 //!
-//! Among many groups that timeout is stretched, so that a busy broker does not pass for a dead one. A broker that has also lost its
-//! connections is given only the timeout that is set. Should it live all the same, it answers fetches as things stood until its
-//! stretched lease ends; it commits and confirms nothing.
+//! With many groups the timeout is stretched, so that a busy broker is not taken for dead. A broker that has also lost
+//! its connections gets only the configured timeout. If it is still alive, it serves stale fetches until its stretched
+//! lease ends, but commits and confirms nothing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,11 +23,11 @@ use crate::raft::types::Types;
 
 type RaftInstant = <Runtime as AsyncRuntime>::Instant;
 
-/// For how many election timeouts a follower may miss its leader before it says that it knows none. By then another one leads, or
-/// there is no quorum.
+/// Election timeouts without contact after which a follower reports no leader. By then there is a new leader, or no
+/// quorum.
 const SILENT_TIMEOUTS_MAX: u32 = 3;
 
-/// What a leader knew when it woke. openraft takes [replayed](crate::raft::replay) answers for new ones.
+/// A leader's state when it woke. Needed because openraft treats [replayed](crate::raft::replay) responses as fresh.
 pub(super) struct Replayed {
     ended: RaftInstant,
     before: Arc<Dormant>,
@@ -42,13 +42,13 @@ impl Instances {
         lease_of(self.election_timeout)
     }
 
-    /// Whether a replica leads, as a quorum has said within the lease.
+    /// Whether a quorum has confirmed `replica` as leader within the lease.
     pub(crate) fn leads_confirmed(&self, leadership: &Leadership, replica: ReplicaId) -> bool {
         self.has_led_within(self.lease(), leadership, replica)
     }
 
-    /// Whether the leader that this replica knows may be taken for one still: a quorum has answered this one, or this one has
-    /// heard the other. Without a quorum no other is elected, and the last leader stays known as one for ever.
+    /// Whether the known leader was recently in contact: with a quorum if it is this replica, otherwise with this
+    /// replica. Without a quorum there is no election, so the last leader stays known forever.
     pub(crate) fn hears_leader(&self, leadership: &Leadership, replica: ReplicaId) -> bool {
         match leadership.leader {
             Some(leader) if leader != replica => {
@@ -58,7 +58,7 @@ impl Instances {
         }
     }
 
-    /// How long this follower has not heard its leader.
+    /// Time since this follower's last contact with its leader.
     pub(crate) fn leader_silence(&self) -> Duration {
         let heard = self.dormant().and_then(|now| now.followed()?.heard());
         heard.map_or_else(|| self.ticks.silence(), |at| at.elapsed())
@@ -73,7 +73,7 @@ impl Instances {
         heard.is_some_and(|at| at.elapsed() < self.lease())
     }
 
-    /// Whether the group's timeouts are longer than those that are set.
+    /// Whether the group's timeouts are longer than the configured ones.
     pub(crate) fn is_stretched(&self) -> bool {
         self.election_timeout > self.pulses.settings.election_timeout
     }
@@ -87,7 +87,7 @@ impl Instances {
             && self.is_stretched()
             && self.is_lost(&self.pulses.contact(ReplicaId::new(leader)))
         {
-            // A handover to another replica ends the lease, and does nothing else.
+            // A transfer request that names another replica only ends the lease.
             let release = TransferLeaderRequest::new(vote, leader, None);
             let _ = raft.handle_transfer_leader(release).await;
         }
@@ -97,20 +97,20 @@ impl Instances {
         broker.lost_for() >= Some(lease_of(self.pulses.settings.election_timeout))
     }
 
-    /// Notes that the replay of `before` has just ended.
+    /// Records that the replay of `before` has just ended.
     pub(super) fn note_replay(&self, before: Arc<Dormant>) {
         let ended = RaftInstant::now();
         *self.replayed.lock() = Some(Replayed { ended, before });
     }
 
-    /// What counts in place of the answer to a request that was sent at this time, if that may have been replayed.
+    /// The state to use instead of the response to a request sent at `sent`, if that response may have been replayed.
     fn replayed_at(&self, sent: RaftInstant) -> Option<Arc<Dormant>> {
         let replayed = self.replayed.lock();
         let replayed = replayed.as_ref().filter(|replay| sent <= replay.ended)?;
         Some(replayed.before.clone())
     }
 
-    /// How long ago the newest request was sent that a follower has answered.
+    /// Age of the newest request that a follower has acknowledged.
     pub(super) fn follower_silence(
         &self,
         metrics: &RaftDataMetrics<Types>,
@@ -125,7 +125,7 @@ impl Instances {
         Some(follower.heard()?.elapsed())
     }
 
-    /// Whether a replica leads, as a quorum has said within `time`.
+    /// Whether a quorum has confirmed `replica` as leader within `time`.
     fn has_led_within(&self, time: Duration, leadership: &Leadership, replica: ReplicaId) -> bool {
         if leadership.leader != Some(replica) {
             return false;
@@ -135,7 +135,7 @@ impl Instances {
         is_alone || self.quorum_silence().is_some_and(|silence| silence < time)
     }
 
-    /// How long ago the newest request was sent that a quorum has answered.
+    /// Age of the newest request that a quorum has acknowledged.
     fn quorum_silence(&self) -> Option<Duration> {
         let raft = match self.state() {
             Current::Hibernates(dormant) => return Some(dormant.confirmed_at()?.elapsed()),

@@ -1,16 +1,15 @@
-//! A replica that comes to a group which exists already: until it has caught up it neither votes nor stands for
-//! election.
+//! A replica that joins an existing group neither votes nor stands for election until it has caught up.
 //!
-//! It reads the group's history from the beginning. In that history it may have been a member before, perhaps the only
-//! one: it would elect itself, or help one to lead that was left behind, and what was committed since would be lost. Its
-//! own memory of that time is gone with its files.
+//! It replays the group's history from the start, and may appear there as an earlier member, perhaps the only one. It
+//! could then elect itself or help a stale replica win, losing everything committed since. Its own state from that time
+//! was deleted with its files.
 //!
-//! It has caught up when it holds everything that a leader has committed which has committed an entry of its own term:
-//! then it holds the end of its earlier membership, if there was one, and whoever was left behind asks for its vote in
-//! vain. A file beside the group's directory remembers a newcomer across restarts.
+//! It has caught up when it holds all committed entries of a leader that has committed an entry of its own term. It
+//! then holds the end of any earlier membership, and refuses its vote to stale replicas. A marker file next to the
+//! group's directory persists the newcomer state across restarts.
 //!
-//! A leader makes it a voter no sooner than it has said that the file is durably gone. Else the members would need the
-//! vote of one that refuses it, and without their leader they would never have another.
+//! A leader promotes it to voter only after it reports that the marker is durably deleted. Otherwise the group could
+//! depend on a vote that is refused, and never elect another leader.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -25,20 +24,20 @@ use segment_log::disk::{Disk, create_file_durably, remove_file_durably};
 use crate::process;
 use crate::raft::types::{RaftLogId, Vote};
 
-/// Whether a replica still catches up with a group that it has come to.
+/// Whether a replica is still catching up with a group that it has joined.
 pub(crate) struct Newcomer {
     disk: Arc<dyn Disk>,
     marker: PathBuf,
     is_new: AtomicBool,
-    /// Nothing makes it new again.
+    /// Set once the marker is durably deleted.
     settled: AtomicBool,
     forgetting: AtomicBool,
-    /// Held while the mark is deleted.
+    /// Held while the marker is deleted.
     closed: Mutex<bool>,
 }
 
 impl Newcomer {
-    /// Of the group at `path`, which this replica `joins` or has joined before. Blocks.
+    /// Reads the marker of the group at `path`, creating it if the replica `joins`. Blocks.
     pub(crate) fn open(disk: Arc<dyn Disk>, path: &Path, joins: bool) -> io::Result<Self> {
         let marker = marker(path);
         let is_marked = disk.exists(&marker)?;
@@ -60,13 +59,13 @@ impl Newcomer {
         self.is_new.load(Ordering::Acquire)
     }
 
-    /// Whether it is a member like any other, for good.
+    /// Whether it is permanently a regular member.
     pub(crate) fn is_settled(&self) -> bool {
         self.settled.load(Ordering::Acquire)
     }
 
-    /// It holds what its leader has up to `matched`; the leader, elected by `vote`, has committed up to `committed`.
-    /// Whether it has caught up by that, and is now to [`forget`](Self::forget).
+    /// Returns true if the replica has caught up and the caller must now call [`forget`](Self::forget). Its log matches
+    /// up to `matched`; the leader elected by `vote` has committed up to `committed`.
     pub(crate) fn has_caught_up(
         &self,
         matched: Option<RaftLogId>,
@@ -81,7 +80,7 @@ impl Newcomer {
         holds_all && !self.is_settled() && !self.forgetting.swap(true, Ordering::AcqRel)
     }
 
-    /// Forgets that it was new. Where that fails it is tried again with the next append.
+    /// Deletes the marker. The next append retries a failure.
     pub(crate) fn forget(self: &Arc<Self>) {
         let this = self.clone();
         process::spawn(async move {
@@ -95,19 +94,19 @@ impl Newcomer {
                 Ok::<_, io::Error>(())
             });
             if let Ok(Err(error)) = removed.await {
-                tracing::debug!(marker = %this.marker.display(), %error, "the mark of a newcomer stays");
+                tracing::debug!(marker = %this.marker.display(), %error, "newcomer marker not deleted, the next append retries");
             }
             this.forgetting.store(false, Ordering::Release);
         });
     }
 
-    /// The group is stopped: from now on the mark is another's. Blocks while it is being deleted.
+    /// Gives up ownership of the marker when the group stops. Blocks during a deletion.
     pub(crate) fn close(&self) {
         *self.closed.lock() = true;
     }
 }
 
-/// Which replicas have told a leader, in its term, that they are members like any other.
+/// The replicas that have reported to this leader, in its term, that they are no longer newcomers.
 #[derive(Default)]
 pub(crate) struct Settled(Mutex<BTreeMap<ReplicaId, u64>>);
 
@@ -125,7 +124,7 @@ impl Settled {
     }
 }
 
-/// Marks a group whose files are about to be deleted, if it has any: what is left of them may be opened again. Blocks.
+/// Marks a group before its files, if any, are deleted, because a partial deletion may be reopened. Blocks.
 pub(crate) fn mark_newcomer(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     let marker = marker(path);
     if !disk.exists(path)? || disk.exists(&marker)? {
@@ -190,7 +189,7 @@ mod tests {
         assert!(newcomer.is_new());
         assert!(newcomer.has_caught_up(id(4, 9), id(4, 9), &vote));
         assert!(!newcomer.is_new());
-        // That is said once.
+        // Reported only once.
         assert!(!newcomer.has_caught_up(id(4, 10), id(4, 10), &vote));
     }
 

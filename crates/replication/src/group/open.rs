@@ -1,4 +1,4 @@
-//! Opens what a group has on disk, and founds one that has nothing. All of this blocks.
+//! Opens a group's files, or bootstraps a new group. Everything here blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -20,8 +20,8 @@ use crate::raft::shared::{GroupVotes, Shared};
 use crate::raft::types::{Membership, Vote};
 use crate::recovery::doubt::is_sole_voter;
 
-/// Opens the group's log, and recovers the state that it was left with. Says whether the group may hibernate from the start: this
-/// replica leads it as its only member.
+/// Opens the log and recovers its state. Also returns whether the group may start hibernating, as led by its sole
+/// member.
 pub(super) fn open_shared(
     around: &Surroundings,
     opening: Opening,
@@ -34,7 +34,7 @@ pub(super) fn open_shared(
     let opened = log.clone();
     let shared = open_contents(around, opening, machine, log);
     if shared.is_err() && opened.was_left_unsynced() {
-        // Its term may not be left yet.
+        // The vote may not have moved to a new term yet.
         opened.leave_unsynced();
     }
     shared
@@ -123,8 +123,8 @@ fn leave_term(
     saved.map_err(|error| stopped_by(log, error.into()))
 }
 
-/// No leader's entry is appended before the vote for its term is saved: a log with one, and without a vote, is that of a
-/// replica which has forgotten whom it voted for.
+/// The vote for a term is saved before its entries are appended, so a leader's entry without a vote means that the vote
+/// was lost.
 fn refuse_forgotten_vote(log: &Log) -> Result<(), OpenGroupError> {
     match log.ends().last {
         Some(last) if last.term > Term::ZERO => Err(OpenGroupError::VoteLost {
@@ -135,7 +135,7 @@ fn refuse_forgotten_vote(log: &Log) -> Result<(), OpenGroupError> {
     }
 }
 
-/// Ends a doubt that need not be waited out.
+/// Ends the doubt of a sole voter or a replica that never voted; fails otherwise.
 fn start_in_doubt(
     log: &Log,
     since: u64,
@@ -144,7 +144,7 @@ fn start_in_doubt(
 ) -> Result<(), OpenGroupError> {
     // Nothing is ever acknowledged before a vote is saved.
     if has_voted && !is_alone {
-        let state = "it is being looked at".to_owned();
+        let state = "its log is being checked".to_owned();
         return Err(OpenGroupError::InDoubt { since, state });
     }
     if has_voted {
@@ -154,7 +154,7 @@ fn start_in_doubt(
         .map_err(|error| stopped_by(log, error.into()))
 }
 
-/// Reads a state group's log whole. It is small, and what an old segment holds may be needed at any moment.
+/// Verifies a state group's whole log. It is small, and old segments may be needed at any time.
 fn verify(log: &Log) -> Result<(), OpenGroupError> {
     let damage = match log.verify(LogIndex::ZERO..log.ends().end_index) {
         Ok(damages) => damages.into_iter().next(),
@@ -183,8 +183,7 @@ fn unreadable(error: ReadLogError, log: &Log) -> OpenGroupError {
     })
 }
 
-/// Writes a group's first entry, its members: byte for byte the same on every replica, for it stands in all their logs
-/// without a leader having sent it.
+/// Writes the initial membership entry. It must be byte-identical on every replica, because no leader replicates it.
 fn found(around: &Surroundings, log: &Log, voters: &[ReplicaId]) -> Result<(), OpenGroupError> {
     let failed = |reason: String| OpenGroupError::Raft { reason };
     let ids: BTreeSet<u64> = voters.iter().map(|voter| voter.get()).collect();
@@ -203,7 +202,7 @@ fn found(around: &Surroundings, log: &Log, voters: &[ReplicaId]) -> Result<(), O
     })
 }
 
-/// A full disk is told apart: it can be tried again once there is space.
+/// Reports a full disk separately, because it is retryable.
 fn open_error(around: &Surroundings, error: OpenLogError) -> OpenGroupError {
     match error {
         OpenLogError::Io { path, source } if source.kind() == ErrorKind::StorageFull => {

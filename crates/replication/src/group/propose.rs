@@ -1,4 +1,4 @@
-//! Proposes a command and waits for its answer, here or where the leader is.
+//! Proposes a command, locally or through the leader, and waits for its result.
 
 use std::time::Duration;
 
@@ -13,10 +13,9 @@ use crate::raft::proposal::{Answer, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::state_group::forward;
 
-/// What an entry takes beside its command: header, kind.
+/// Overhead of a command entry: header and kind.
 const ENTRY_BYTES: u64 = 64;
 
-/// How long the leader may take to answer a command that was sent to it.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Group {
@@ -53,7 +52,7 @@ impl Group {
         }
     }
 
-    /// Proposes a command, where this replica leads, and waits for its answer.
+    /// Proposes a command, if this replica leads, and waits for its answer.
     pub(crate) async fn propose_command(&self, command: Bytes) -> Result<Bytes, ProposeError> {
         let bytes = command.len() as u64 + ENTRY_BYTES;
         let (term, uncommitted) = self.admit_now(bytes)?;

@@ -1,8 +1,8 @@
-//! Changes a group's members, one committed step at a time: whoever leads next can go on from any of them.
+//! Changes a group's members, one committed step at a time: a new leader can resume from any of them.
 //!
 //! ```text
 //! add the missing ones as learners ─▶ wait until they have caught up ─▶ make the wanted ones voters (joint, then not)
-//!   ─▶ hand over, where the leader is not to stay ─▶ drop who is not wanted
+//!   ─▶ transfer leadership, if the leader is leaving ─▶ remove unwanted learners
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,10 +21,9 @@ use crate::raft::types::Types;
 
 type Change = ChangeMembers<u64, EmptyNode>;
 
-/// What is to be done next.
 enum Step {
     Done,
-    /// The last change was cut short between its two entries.
+    /// The last change was interrupted in its joint configuration.
     Finish,
     Change(Change),
     HandOver(ReplicaId),
@@ -41,7 +40,7 @@ impl Group {
         wanted: &Members,
     ) -> Result<Reconfigured, ReconfigureError> {
         let (this, wanted) = (self.clone(), wanted.clone());
-        // A change that was begun is seen to its end also where the caller goes away.
+        // Spawned so that the change completes even if the caller is cancelled.
         let stepped = process::spawn_on(&self.home, async move {
             let _alone = this
                 .changing
@@ -64,7 +63,7 @@ impl Group {
             reason: error.to_string().into(),
         })?;
         match self.next_step(raft, wanted, term)? {
-            // A leader that was deposed without knowing it has the members of some time ago.
+            // A leader that was replaced without noticing has a stale membership.
             Step::Done => match self.confirm().await {
                 Ok(()) => Ok(Reconfigured::Done),
                 Err(ReadIndexError::NotLeader { leader }) => {
@@ -76,7 +75,7 @@ impl Group {
                 }
             },
             Step::CatchUp { replica, lag } => Ok(Reconfigured::CatchingUp { replica, lag }),
-            // Nobody is added: what is there becomes uniform.
+            // An empty change leaves the joint configuration.
             Step::Finish => {
                 let nobody = ChangeMembers::AddVoterIds(BTreeSet::new());
                 self.change(raft, nobody).await
@@ -116,7 +115,7 @@ impl Group {
             return Ok(Step::Finish);
         }
         let now = self.members();
-        // No throttle while a voter that is behind is needed for the quorum.
+        // No throttle while the quorum needs a lagging voter.
         let moves = !wanted.voters.is_subset(&now.voters)
             && self.in_the_way(&now.voters, &self.followers()).is_none();
         let moves_in_term = if moves { term } else { u64::MAX };
@@ -130,7 +129,7 @@ impl Group {
             tracing::debug!(%replica, lag, "catching up");
             return Ok(Step::CatchUp { replica, lag });
         }
-        // Who leads votes until somebody else leads.
+        // The leader stays a voter until it has transferred leadership.
         let mut voters = wanted.voters.clone();
         if now.voters.contains(&self.replica) {
             voters.insert(self.replica);
@@ -167,15 +166,14 @@ impl Group {
         if missing.is_empty() {
             return None;
         }
-        // What one said before it was removed says nothing of it now.
+        // A report from before a replica's removal is stale.
         for id in missing.keys() {
             self.shared.settled.say(ReplicaId::new(*id), term, false);
         }
         Some(Step::Change(ChangeMembers::AddNodes(missing)))
     }
 
-    /// Who of those that are to vote does not keep up, or has not said that it is a member like any other; and how much it
-    /// lacks.
+    /// The future voter with the largest lag among those that are out of sync or still newcomers.
     fn furthest_behind<'a>(
         &self,
         rising: impl Iterator<Item = &'a ReplicaId>,
@@ -188,7 +186,7 @@ impl Group {
             match known {
                 Some(one) if one.is_in_sync && is_settled(replica) => None,
                 Some(one) => Some(one.lag),
-                // It was added a moment ago, and has yet to be heard of.
+                // Just added, no contact yet.
                 None => Some(self.shared.log.ends().end_index.get()),
             }
         };
@@ -199,8 +197,8 @@ impl Group {
             .max_by_key(|(_, lag)| *lag)
     }
 
-    /// Who must keep up before these can be the voters: without it they are no quorum, and a replica that waits for a
-    /// leader whom a quorum confirms, to be repaired or readmitted, would wait for itself.
+    /// A replica that must catch up before `voters` have an in-sync quorum. Otherwise a replica that needs a confirmed
+    /// leader for repair or readmission would wait for itself.
     fn in_the_way<'a>(
         &self,
         voters: &BTreeSet<ReplicaId>,
@@ -223,7 +221,7 @@ impl Group {
         change: Change,
     ) -> Result<Reconfigured, ReconfigureError> {
         tracing::info!(log = %self.shared.log.path().display(), %change, "changing the members");
-        // Voters that go become learners: they are dropped by a step of their own.
+        // Removed voters become learners; a later step removes them.
         match raft.change_membership(change, true).await {
             Ok(_) => Ok(Reconfigured::Stepped),
             Err(error) => Err(change_error(error)),

@@ -1,5 +1,5 @@
-//! A group that goes on where the last run of the broker left it: this replica led it as its only member, and its log has
-//! lost nothing since. It needs no election, and no Raft instance before something is proposed ([`hibernate`](super::hibernate)).
+//! Resumes a group that this replica led as sole member in the broker's last run, if its log has lost nothing. That
+//! needs no election, and no Raft instance until the first proposal ([`hibernate`](super::hibernate)).
 
 use std::io;
 
@@ -14,11 +14,8 @@ use crate::raft::shared::HEADERS_AT_ONCE;
 use crate::raft::types::Vote;
 use crate::recovery::doubt::is_sole_voter;
 
-/// Whether the replica may go on leading in the term of its vote. Then everything in the log is committed, and is applied
-/// when this returns; states as of segment bases that are not stored yet go to `checkpoints`. Blocks.
-///
-/// # Errors
-/// The log cannot be read, or an entry makes no sense to this version.
+/// Whether the replica may keep leading in the term of its vote. If so, the whole log is committed and this function
+/// applies it, adding unstored states at segment bases to `checkpoints`. Blocks.
 pub(super) fn resume(
     log: &Log,
     vote: Option<Vote>,
@@ -31,7 +28,7 @@ pub(super) fn resume(
         let leader = vote.leader_id;
         vote.committed && leader.voted_for == replica.get() && leader.term == last.term.get()
     });
-    // Of a `page-cache` log, what is not known to be synced may have been more than is left.
+    // A `page-cache` log with an unsynced tail may have lost entries.
     let is_whole = ends.durable_index == ends.end_index;
     let next = applied.position.next().max(ends.first_index);
     if !led || !is_whole || !is_sole_voter(log, &applied.position, replica)? {

@@ -68,7 +68,7 @@ pub(super) async fn open_on(
     (directory, group.await.unwrap())
 }
 
-/// What surrounds the groups of replica 0, which knows no other.
+/// The context of replica 0, without peers.
 pub(crate) fn surroundings(disk: Arc<dyn Disk>) -> Surroundings {
     let clock = Arc::new(SimulatedClock::new(Timestamp::from_millis(1)));
     let limits = LogDirectorySettings::default();

@@ -1,4 +1,4 @@
-//! Hands leadership over.
+//! Leadership transfer.
 
 use std::sync::Arc;
 
@@ -9,14 +9,14 @@ use crate::error::{ProposeError, TransferError};
 use crate::process;
 
 impl Group {
-    /// Lets another voter lead: when this returns `Ok`, somebody else does. After an election timeout the attempt is
-    /// given up, and the instance replaced: openraft never clears a handover, and beats no more while there is one.
+    /// Transfers leadership; `Ok` means that another replica leads. After an election timeout it gives up and restarts
+    /// the instance, because openraft never cancels a transfer and sends no heartbeats during one.
     pub(crate) async fn transfer_leadership(
         self: &Arc<Self>,
         to: ReplicaId,
     ) -> Result<(), TransferError> {
         let this = self.clone();
-        // It must come to an end also where the caller goes away.
+        // Spawned so that it completes even if the caller is cancelled.
         let handed_over = process::spawn_on(&self.home, async move {
             let _alone = this.changing.try_lock().map_err(|_| TransferError::Busy)?;
             this.hand_over(to).await
@@ -28,7 +28,7 @@ impl Group {
         })
     }
 
-    /// As [`Group::transfer_leadership`], for who holds `changing`.
+    /// Like [`Group::transfer_leadership`]; the caller holds `changing`.
     pub(super) async fn hand_over(&self, to: ReplicaId) -> Result<(), TransferError> {
         // Waking takes a moment; a replacement after a failed handover may wait for disk space.
         let settled =
@@ -59,7 +59,7 @@ impl Group {
             reason: error.to_string().into(),
         };
         let mut leadership = self.leadership.clone();
-        // In use to the end: a group that hibernated would forget the handover.
+        // Held to the end: hibernation would forget the transfer.
         let raft = self.instances.awake().await;
         let raft = raft.map_err(|error| stopped(&error))?;
         let triggered = raft.trigger().transfer_leader(to.get()).await;
@@ -78,8 +78,9 @@ impl Group {
             now.leader == Some(self.replica) && now.term == term
         };
         if still {
-            tracing::warn!(log = %self.shared.log.path().display(), %to, "leadership is not taken over, starting anew");
-            // On a full disk that takes until there is space. It goes on by itself: who has asked is told in time.
+            tracing::warn!(log = %self.shared.log.path().display(), %to, "leadership transfer timed out, restarting the Raft instance");
+            // On a full disk the restart waits for space. It continues in the background, so the caller returns in
+            // time.
             let replaced = tokio::time::timeout(waited, self.instances.replace()).await;
             if let Ok(Err(error)) = replaced {
                 return Err(stopped(&error));

@@ -14,12 +14,11 @@ const CLOSED: u64 = 1;
 const ONE: u64 = 2;
 
 impl Uses {
-    /// Of a group of which an instance runs, or none.
     pub(super) fn new(runs: bool) -> Self {
         Self(AtomicU64::new(if runs { 0 } else { CLOSED }))
     }
 
-    /// A use of the instance that `current` returns; `None` where it is closed to new users.
+    /// A use of the instance that `current` returns; `None` if it is closed to new users.
     pub(super) fn of(&self, current: impl FnOnce() -> Option<Arc<Instance>>) -> Option<InUse<'_>> {
         let is_open = self.0.fetch_add(ONE, Ordering::AcqRel) & CLOSED == 0;
         let raft = is_open.then(current).flatten();
@@ -44,7 +43,7 @@ impl Uses {
     }
 }
 
-/// The instance that runs. It does not hibernate meanwhile; it may be replaced, or stop for good.
+/// A guard that keeps the running instance from hibernating. The instance may still be replaced or stopped.
 pub(crate) struct InUse<'a> {
     raft: Arc<Instance>,
     uses: &'a Uses,

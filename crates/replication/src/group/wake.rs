@@ -16,10 +16,8 @@ use crate::error::OpenGroupError;
 type Started = Result<Arc<Instance>, OpenGroupError>;
 
 impl Instances {
-    /// The instance that runs, started first where the group hibernates.
-    ///
-    /// # Errors
-    /// The group has stopped, or the instance does not start.
+    /// The running instance; wakes a hibernating group first. Fails if the group has stopped or the instance does not
+    /// start.
     pub(crate) async fn awake(self: &Arc<Self>) -> Result<InUse<'_>, OpenGroupError> {
         loop {
             if let Some(in_use) = self.uses.of(|| self.current()) {
@@ -51,7 +49,7 @@ impl Instances {
         };
         let log = self.shared.log.path().display();
         let raft = started.inspect_err(|error| {
-            tracing::warn!(%log, %error, "the group does not wake, the next request tries again");
+            tracing::warn!(%log, %error, "waking the group failed, the next request retries");
         })?;
         tracing::debug!(%log, "the group wakes");
         self.set_current(Current::Runs(raft));
@@ -60,14 +58,14 @@ impl Instances {
     }
 
     async fn start_follower(&self, dormant: &Dormant, leader: &Partner) -> Started {
-        // Before the instance can vote: the ticket confirms the leader.
+        // The ticket confirms the leader, so it must end before the instance can vote.
         dormant.end_tickets();
         if let Some(at) = leader.heard() {
             self.ticks.heard(at);
         }
         let raft = self.start(Begins::Follows).await?;
         if self.holds_lease(dormant) {
-            // The last pulse, as the heartbeat that it stood for: a new instance would vote at once.
+            // Replays the last pulse as a heartbeat; otherwise the new instance would vote at once.
             let heartbeat = raft.append_entries(AppendEntriesRequest {
                 vote: dormant.vote(),
                 prev_log_id: Some(dormant.last),
@@ -93,7 +91,7 @@ impl Instances {
                 let matched = now.replication.as_ref();
                 matched.is_none_or(|all| known.iter().all(|one| all.get(&one.get()) == Some(&last)))
             });
-            // What is not replayed by then is asked of the followers.
+            // After the timeout, the remaining probes go to the followers.
             let _ = timeout(self.lease() / 4, replayed).await;
         }
         self.shared.replay.end();

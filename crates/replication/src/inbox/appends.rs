@@ -1,4 +1,4 @@
-//! Received appends: checked, space promised, then handed to Raft one behind the other without waiting for the answers.
+//! Validates received appends, reserves their disk space and pipelines them into Raft.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
@@ -28,7 +28,7 @@ pub(super) struct Appends {
     instances: Arc<Instances>,
     shared: Arc<Shared>,
     feed: Option<Feed>,
-    /// What Raft has taken and not answered, in order.
+    /// Appends in flight in Raft, in order.
     unanswered: VecDeque<Unanswered>,
     newest: Option<Newest>,
     /// The vote of the newest append that was acknowledged, so the disk has it.
@@ -52,7 +52,7 @@ struct Unanswered {
     _counted: Option<Counted>,
 }
 
-/// The last entry handed to Raft in an unbroken row, the offset behind it, and under whose vote.
+/// The last entry of a contiguous run passed to Raft, with its end offset and vote.
 #[derive(Clone, Copy)]
 struct Newest {
     vote: Vote,
@@ -72,7 +72,7 @@ impl Appends {
         }
     }
 
-    /// Waits for the next answer of Raft's and passes it on; for ever, where none is due.
+    /// Forwards Raft's next response. Stays pending if none is due.
     pub(super) async fn next_answer(&mut self) {
         let answer = match &mut self.feed {
             Some(feed) if !self.unanswered.is_empty() => feed.answers.next().await,
@@ -98,7 +98,7 @@ impl Appends {
         }
     }
 
-    /// Takes an append. Its answer comes later.
+    /// Submits an append without waiting for its response.
     pub(super) async fn take(
         &mut self,
         from: ReplicaId,
@@ -109,14 +109,14 @@ impl Appends {
         let came = Instant::now();
         let is_heartbeat = request.kind == RequestKind::Heartbeat && request.entries.is_empty();
         let Some(append) = Append::decode(request.head, request.entries) else {
-            tracing::warn!(log = %self.shared.log.path().display(), %from, "an append makes no sense");
-            return reply.refuse("the append makes no sense");
+            tracing::warn!(log = %self.shared.log.path().display(), %from, "malformed append refused");
+            return reply.refuse("malformed append");
         };
         self.drop_stale_feed().await;
         let entries = match self.check(from, &append).await {
             Ok(entries) => entries,
             Err(reason) => {
-                // What a replaced leader still sends may well contradict its successor.
+                // Late appends of a replaced leader may legitimately conflict with its successor.
                 let committed = *self.shared.committed.lock();
                 if committed.is_none_or(|last| *last.leader_id <= append.vote.leader_id.term) {
                     tracing::warn!(log = %self.shared.log.path().display(), %from, %reason, "append refused");
@@ -149,7 +149,7 @@ impl Appends {
             },
         };
         let feed = self.feed.insert(feed);
-        // The stream ends in `answers`, where this one too is told so.
+        // If the stream has ended, `answers` reports that.
         let _ = feed.requests.send(request);
         let _space = space;
         self.unanswered.push_back(Unanswered {
@@ -189,7 +189,7 @@ impl Appends {
         });
     }
 
-    /// The entries to hand to Raft, every one fit to be appended where it will be.
+    /// Validates the append against the local log and returns the entries for Raft.
     async fn check(&mut self, from: ReplicaId, append: &Append) -> Result<Vec<Entry>, String> {
         let refused = |refusal: check::AppendRefusal| refusal.to_string();
         let mut entries = check::entries(append, from.get()).map_err(refused)?;
@@ -209,7 +209,7 @@ impl Appends {
             check::check_offset(first_index, first, newest.end).map_err(refused)?;
             return Ok(entries);
         }
-        // What is under way decides where this one goes.
+        // The appends in flight determine this one's position.
         self.answer_all().await;
         let local = Local(&*self.shared);
         match check::junction(append, &entries, &local).map_err(refused)? {
@@ -227,7 +227,7 @@ impl Appends {
         Ok(entries)
     }
 
-    /// Space for the entries, but not for Raft's own: for these the log keeps some back, and they may be what frees some.
+    /// Reserves space, except for Raft's internal entries: the log keeps a reserve for those, and they may free space.
     fn reserve(&self, append: &Append) -> Result<Option<SpaceReservation>, segment_log::NoSpace> {
         let batches = append.batches.iter();
         let records = batches.filter(|batch| !is_ours(batch));
@@ -248,7 +248,7 @@ impl Appends {
         }
     }
 
-    /// A newcomer becomes a member like any other once it holds what counts.
+    /// Ends the newcomer state once the replica has caught up.
     fn catch_up(&self, matched: Option<RaftLogId>, append: &Unanswered) {
         let newcomer = &self.shared.newcomer;
         if !newcomer.is_settled() && newcomer.has_caught_up(matched, append.committed, &append.vote)
@@ -282,11 +282,11 @@ impl Appends {
                 }
                 true
             }
-            // Dropped, the slot says that nobody knows.
+            // Dropping the slot reports an unknown outcome.
             None => true,
         };
         if ended {
-            // Raft may still take what was sent behind, or refuse it: the sender begins anew in any case.
+            // Raft may still accept or refuse later appends; the sender restarts either way.
             self.feed = None;
             self.newest = None;
             self.unanswered.clear();

@@ -1,10 +1,9 @@
 //! Heartbeats that arrive while the disk is still syncing entries.
 //!
-//! openraft answers an append once everything before it is synced, and a heartbeat is an append without entries. A leader
-//! whose followers' disks stall for longer than its lease would then refuse writes, though its followers hear it. But the
-//! leader takes the answer to a heartbeat for one thing only: from when it was sent on, the follower votes for no other
-//! replica during the lease. That is so as soon as openraft has renewed the lease; the entry that a heartbeat names was
-//! acknowledged before.
+//! openraft responds to an append only when all earlier entries are synced, and a heartbeat is an empty append. If the
+//! followers' disks stall for longer than the lease, the leader would refuse writes although they are reachable. But a
+//! heartbeat response promises only that the follower votes for no other replica for one lease from the send time. That
+//! holds as soon as openraft has renewed the lease; the entry that a heartbeat names was acknowledged earlier.
 
 use std::pin::pin;
 
@@ -18,10 +17,7 @@ use crate::group::Instance;
 use crate::raft::runtime::Runtime;
 use crate::raft::types::Types;
 
-/// Hands a heartbeat to openraft, and returns the answer as soon as the lease is renewed.
-///
-/// # Errors
-/// The instance has stopped: why.
+/// Passes a heartbeat to openraft and responds as soon as the lease is renewed. Fails if the instance has stopped.
 pub(super) async fn answer(
     raft: &Instance,
     heartbeat: AppendEntriesRequest<Types>,

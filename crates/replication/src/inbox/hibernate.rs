@@ -12,10 +12,7 @@ use crate::group::Instances;
 use crate::raft::types::{Vote, to_raft};
 use crate::raft::wire::{self, Append, Hibernate, Hibernated};
 
-/// Takes the request; the group takes no other meanwhile.
-///
-/// # Errors
-/// Why it does not count as a heartbeat.
+/// Handles the request while the group's other requests wait. An error means that it does not count as a heartbeat.
 pub(super) async fn answer(
     instances: &Arc<Instances>,
     appends: &mut Appends,

@@ -1,4 +1,4 @@
-//! Votes, snapshots, handovers and forwarded commands: rare, each answered by a task of its own.
+//! Infrequent requests, each handled in its own task: votes, snapshots, leadership transfers and forwarded commands.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::raft::types::{Snapshot, Types, Vote};
 use crate::raft::wire::{self, SnapshotPart};
 use crate::state_group::forward;
 
-/// A candidate asks for a vote, or whether it would get one.
+/// Handles a vote or pre-vote request.
 pub(super) async fn vote(
     group: Arc<Group>,
     from: ReplicaId,
@@ -24,18 +24,17 @@ pub(super) async fn vote(
 ) {
     let asked = wire::decode_ask(&request.head);
     let Some(ask) = asked.filter(|ask| ask.vote.leader_id.voted_for == from.get()) else {
-        return reply.refuse("the request for a vote makes no sense, or is not the sender's");
+        return reply.refuse("malformed vote request, or not the sender's");
     };
     if ask.vote.committed {
         return reply.refuse("a candidate cannot ask under the vote of a leader");
     }
-    // A replica without an entry cannot have been told that it votes, unless it has lost its memory.
+    // A replica with an empty log cannot be a voter, unless it has lost its data.
     if group.shared.log.ends().last.is_none() {
-        return reply.refuse("this replica holds nothing of the group yet and votes for nobody");
+        return reply.refuse("this replica holds nothing of the group yet and does not vote");
     }
     if group.shared.newcomer.is_new() {
-        return reply
-            .refuse("this replica is still catching up with the group and votes for nobody");
+        return reply.refuse("this replica is still catching up with the group and does not vote");
     }
     let dormant = group.instances.dormant();
     if !ask.leadership_transfer && dormant.is_some_and(|now| group.instances.holds_lease(&now)) {
@@ -53,7 +52,7 @@ pub(super) async fn vote(
     give(reply, response, |response| wire::encode_asked(&response));
 }
 
-/// A leader has sent the snapshot, where the entries behind what this replica holds are gone.
+/// Installs a leader's snapshot, sent because the entries that this replica needs are purged.
 pub(super) async fn snapshot(
     group: Arc<Group>,
     from: ReplicaId,
@@ -67,14 +66,14 @@ pub(super) async fn snapshot(
     let mut state = &bytes[..];
     let position = Position::decode(&mut state);
     let Some((position, last)) = position.and_then(|p| p.last.map(|last| (p, last))) else {
-        return reply.refuse("the snapshot's position makes no sense");
+        return reply.refuse("malformed snapshot position");
     };
     // The state of a cluster may be large.
     let state = bytes.slice(bytes.len() - state.len()..);
     let mut blank = group.shared.applied.read().machine.blank();
     let restored = process::blocking(move || blank.restore(&state)).await;
     if *last.leader_id > vote.leader_id.term || !restored.is_ok_and(|restored| restored.is_ok()) {
-        return reply.refuse("the snapshot makes no sense");
+        return reply.refuse("malformed snapshot");
     }
     let applied = group.shared.applied.read().position.last;
     let committed = applied.max(*group.shared.committed.lock());
@@ -96,8 +95,8 @@ pub(super) async fn snapshot(
     };
     let installed = raft.install_full_snapshot(vote, snapshot).await;
     drop(space);
-    // openraft answers a snapshot that comes again while it is still being stored as if it were installed. The leader
-    // would count on it, and make a voter of a replica that may yet fail to store it.
+    // openraft reports a resent snapshot as installed while the first copy is still being stored. The leader could then
+    // promote a replica that fails to store it.
     let follows = installed
         .as_ref()
         .is_ok_and(|response| response.vote <= vote);
@@ -110,7 +109,7 @@ pub(super) async fn snapshot(
     }
 }
 
-/// A leader asks to be succeeded, by this replica or by another.
+/// Handles a leadership transfer to this or another replica.
 pub(super) async fn transfer(
     group: Arc<Group>,
     from: ReplicaId,
@@ -119,7 +118,7 @@ pub(super) async fn transfer(
 ) {
     let asked = wire::decode_transfer(&request.head);
     let Some(ask) = asked.filter(|ask| is_leader(ask.from_leader(), from)) else {
-        return reply.refuse("the handover makes no sense, or is not the sender's");
+        return reply.refuse("malformed leadership transfer, or not the sender's");
     };
     if group.shared.newcomer.is_new() {
         return reply.refuse("this replica is still catching up with the group and cannot lead it");
@@ -134,13 +133,13 @@ pub(super) async fn transfer(
     }
 }
 
-/// A command for a state group: beside the head from a member where the leader is not, and then only a leader takes it;
-/// in the head from a broker that is no member yet, and then any member sees to it.
+/// Handles a state group command. One in `entries` was forwarded by a member, and only a leader accepts it. One in the
+/// head comes from a broker that is not yet a member, and any member proposes or forwards it.
 pub(super) async fn propose(group: Arc<Group>, request: PeerRequest, reply: ReplySlot) {
     if !matches!(request.group, GroupId::State(_)) {
         return reply.refuse("only a state group takes commands");
     }
-    // Once it is committed nobody can pass over it: the group would stand still for good.
+    // A committed command cannot be skipped, so an unreadable one would block the group forever.
     let command = request.entries.first().unwrap_or(&request.head);
     let mut blank = group.shared.applied.read().machine.blank();
     if let Err(reason) = blank.command(command) {
@@ -149,7 +148,7 @@ pub(super) async fn propose(group: Arc<Group>, request: PeerRequest, reply: Repl
     match &request.entries[..] {
         [] => match group.propose_anywhere(request.head).await {
             Ok(answer) => reply.answer(PeerReply::of_head(answer)),
-            // Dropped, the slot says that nobody knows.
+            // Dropping the slot reports an unknown outcome.
             Err(ProposeError::Unknown) => {}
             Err(error) => reply.refuse(error.to_string()),
         },

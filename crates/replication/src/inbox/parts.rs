@@ -1,4 +1,4 @@
-//! Puts a snapshot together that comes in parts.
+//! Reassembles a snapshot from its parts.
 
 use bytes::{Bytes, BytesMut};
 use model::ReplicaId;
@@ -6,7 +6,7 @@ use peers::PeerRequest;
 
 use crate::raft::wire::SnapshotPart;
 
-/// The parts that have come of one snapshot: of the one that was begun last.
+/// The parts received of the most recently started snapshot.
 #[derive(Default)]
 pub(super) struct Parts {
     begun: Option<Begun>,
@@ -14,7 +14,6 @@ pub(super) struct Parts {
 
 struct Begun {
     from: ReplicaId,
-    /// What the first part said.
     first: SnapshotPart,
     bytes: BytesMut,
 }
@@ -25,10 +24,8 @@ impl Parts {
         self.begun.is_none()
     }
 
-    /// Takes a part in. Returns what was said of the snapshot, and all of it, once that is there.
-    ///
-    /// # Errors
-    /// A text: it is to be sent again from its start.
+    /// Adds a part, and returns the header and bytes once the snapshot is complete. After an error the sender must
+    /// start over.
     pub(super) fn take(
         &mut self,
         from: ReplicaId,
@@ -36,7 +33,7 @@ impl Parts {
     ) -> Result<Option<(SnapshotPart, Bytes)>, &'static str> {
         let head = SnapshotPart::decode(&request.head);
         let (Some(head), [part]) = (head, &request.entries[..]) else {
-            return Err("what is said of the snapshot makes no sense");
+            return Err("malformed snapshot part");
         };
         let first = SnapshotPart { at: 0, ..head };
         let is_deposed = |begun: &Begun| head.vote < begun.first.vote;
@@ -51,7 +48,7 @@ impl Parts {
             let bytes = BytesMut::new();
             self.begun = Some(Begun { from, first, bytes });
         }
-        // Whatever is wrong, nothing is kept.
+        // Any error below discards the parts.
         let begun = self.begun.take();
         let follows = |begun: &Begun| {
             (begun.from, begun.first) == (from, first) && begun.bytes.len() as u64 == head.at
@@ -65,7 +62,7 @@ impl Parts {
             return Ok(Some((first, begun.bytes.freeze())));
         }
         if part.is_empty() || have > head.bytes {
-            return Err("the snapshot has other bytes than it should");
+            return Err("the snapshot's size differs from its header");
         }
         self.begun = Some(begun);
         Ok(None)
@@ -112,14 +109,14 @@ mod tests {
         assert_eq!(whole(parts.take(leader, &part(0, 5))), None);
         assert_eq!(whole(parts.take(leader, &part(5, 9))), None);
         assert_eq!(whole(parts.take(leader, &part(9, 13))).unwrap(), WHOLE);
-        // Sent again from its start, it begins anew.
+        // A resend starts over.
         assert_eq!(whole(parts.take(leader, &part(0, 5))), None);
         assert_eq!(whole(parts.take(leader, &part(0, 5))), None);
         assert!(parts.take(leader, &part(9, 13)).is_err());
         assert!(parts.take(leader, &part(5, 9)).is_err(), "nothing is kept");
         assert_eq!(whole(parts.take(leader, &part(0, 5))), None);
         assert!(parts.take(other, &part(5, 9)).is_err());
-        // A leader that is deposed does not break off what its successor sends.
+        // A deposed leader does not interrupt its successor's snapshot.
         assert_eq!(whole(parts.take(leader, &part(0, 5))), None);
         assert!(parts.take(other, &part_under(3, 0, 5)).is_err());
         assert_eq!(whole(parts.take(leader, &part(5, 13))).unwrap(), WHOLE);

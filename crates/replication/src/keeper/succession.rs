@@ -1,8 +1,8 @@
-//! Has a follower stand for election where openraft's own timer would not, or late: the group hibernates and its leader is silent,
-//! or the group's timeouts are stretched and the leader's broker is lost.
+//! Starts an election when openraft's timer would not, or too late: a hibernating group's leader is silent, or the
+//! timeouts are stretched and the leader's broker is lost.
 //!
-//! Thousands of groups lose their leader in the same moment. So they take turns on each broker, and the followers of a group stand
-//! one after the other, which splits no votes.
+//! Thousands of groups can lose their leader at once. So each broker limits concurrent elections, and a group's
+//! followers stand one after another to avoid split votes.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use super::Leadership;
 use crate::group::Instances;
 use crate::pulse::Contact;
 
-/// How many groups of a broker begin such an election at a time.
+/// Limit on concurrent elections of this kind per broker.
 pub(crate) const CAMPAIGNS_MAX: usize = 64;
 
 /// Watches each leader of a partition that `replica` follows.
@@ -66,7 +66,7 @@ impl<'a> Successor<'a> {
         })
     }
 
-    /// Sets no timer while the leader is well.
+    /// Sets no timer while the leader is healthy.
     async fn watch(self) -> Infallible {
         loop {
             let (alarm, changed) = (

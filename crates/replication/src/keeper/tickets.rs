@@ -1,4 +1,4 @@
-//! A hibernating leader sees to it that each follower hibernates with a ticket.
+//! A hibernating leader ensures that each follower hibernates with a ticket.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub(super) async fn keep(instances: &Arc<Instances>, dormant: &Dormant) -> Infal
     loop {
         let followers = dormant.followers().iter();
         select_all(followers.map(|one| Box::pin(keep_one(instances, dormant, one)))).await;
-        // Where that succeeds, the keeper drops this future.
+        // If that succeeds, the keeper drops this future.
         drop(instances.awake().await);
         Box::pin(sleep(instances.election_timeout)).await;
     }
@@ -56,7 +56,7 @@ async fn loses_quorum(instances: &Instances, dormant: &Dormant) {
     }
 }
 
-/// Tries until the follower holds a ticket. False where it has another log or vote, or its version cannot hibernate.
+/// Tries until the follower holds a ticket. False if it has another log or vote, or its version cannot hibernate.
 async fn issue(instances: &Instances, dormant: &Dormant, follower: &Partner) -> bool {
     while let Some(ticket) = follower.contact.issue().await {
         let sent = Instant::now();

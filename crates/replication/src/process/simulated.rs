@@ -1,4 +1,4 @@
-//! A process of a simulation: one of many on one thread, which can stand still and be killed.
+//! A simulated process that shares a thread with others and can be paused or killed.
 
 use std::cell::RefCell;
 use std::future::Future;
@@ -22,7 +22,7 @@ pub(super) fn current() -> Option<SimulatedProcess> {
     CURRENT.with(|current| current.borrow().clone())
 }
 
-/// A simulated process. Clones are the same one. Its tasks live on the current-thread runtime of who spawns them.
+/// A simulated process; clones share it. Its tasks run on the spawning current-thread runtime.
 #[derive(Clone, Debug)]
 pub struct SimulatedProcess {
     inner: Arc<Mutex<Inner>>,
@@ -33,10 +33,10 @@ struct Inner {
     chance: u64,
     paused: bool,
     killed: bool,
-    /// Tasks that would have run while it stood still.
+    /// Tasks woken during a pause.
     waiting: Vec<Waker>,
     tasks: Vec<AbortHandle>,
-    /// Tasks that there may be before the finished ones are forgotten.
+    /// Length of `tasks` at which finished ones are removed.
     tasks_max: usize,
     device_delay: Range<Duration>,
 }
@@ -82,18 +82,18 @@ impl SimulatedProcess {
         handle
     }
 
-    /// Does something as this process, which is neither paused nor killed.
+    /// Runs `act` as this process, regardless of a pause or kill.
     pub fn within<R>(&self, act: impl FnOnce() -> R) -> R {
         let _entered = Entered::new(self.clone());
         act()
     }
 
-    /// Its tasks stand still until [`resume`](Self::resume), timers and all, as after a SIGSTOP.
+    /// Suspends its tasks and their timers until [`resume`](Self::resume), like SIGSTOP.
     pub fn pause(&self) {
         self.inner.lock().paused = true;
     }
 
-    /// Its tasks go on; the clock has gone on meanwhile.
+    /// Resumes its tasks. The clock kept running during the pause.
     pub fn resume(&self) {
         let waiting = {
             let mut inner = self.inner.lock();
@@ -179,7 +179,7 @@ impl<F: Future> Future for Belonging<F> {
 
 impl<F> Drop for Belonging<F> {
     fn drop(&mut self) {
-        // What is dropped with the task may spawn or want chance: as this process.
+        // Destructors may spawn or use randomness, so run them as this process.
         let _entered = Entered::new(self.process.clone());
         self.task = None;
     }

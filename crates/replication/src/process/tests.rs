@@ -32,7 +32,7 @@ async fn a_simulated_process_stands_still_goes_on_and_dies_with_all_it_spawned()
     process.kill();
     let last = beats.load(Ordering::Relaxed);
     assert_eq!(after(100).await, last);
-    // What comes too late never runs.
+    // A task spawned after the kill never runs.
     assert!(process.spawn(async {}).await.unwrap_err().is_cancelled());
 }
 

@@ -59,7 +59,7 @@ fn the_last_five_batches_are_answered_with_their_offsets_and_older_ones_refused(
 /// Kafka's clients count as delivered what is called a duplicate.
 #[test]
 fn a_batch_that_was_overtaken_is_no_duplicate() {
-    // The first batch of all was refused, say for its size, and those behind it were taken.
+    // The first batch was refused, for example for its size, and later ones were accepted.
     for taken in 1..8 {
         let behind: Vec<_> = (1..=taken)
             .map(|n| batch(7, 0, n * 2, 2, n as u64))

@@ -19,7 +19,6 @@ use crate::settings::ReplicationSettings;
 /// After this long without a connection, a contact that no group uses is removed.
 const REMOVE_AFTER: Duration = Duration::from_secs(60);
 
-/// The pulses to and from one other broker.
 pub(crate) struct Contact {
     pub(crate) replica: ReplicaId,
     interval: Duration,
@@ -41,11 +40,11 @@ struct ContactState {
     is_lost: bool,
 }
 
-/// How the last pulse to the broker went.
+/// The outcome of the last pulse sent.
 enum Outgoing {
     Answered(Arc<PulseSession>),
     Unanswered,
-    /// The broker's version knows no pulses.
+    /// The broker's version does not support pulses.
     Refused,
     Disconnected,
 }
@@ -87,13 +86,13 @@ impl Contact {
         self.state.lock().is_silent
     }
 
-    /// How long the broker has given no sign of life, where it is not connected either: its process has probably ended.
+    /// Time since the last contact with a disconnected broker, whose process has probably ended.
     pub(crate) fn lost_for(&self) -> Option<Duration> {
         let state = self.state.lock();
         state.is_lost.then(|| state.alive.elapsed())
     }
 
-    /// A new ticket, as soon as the broker answers pulses; `None` where it refuses them.
+    /// A new ticket, as soon as the broker answers pulses; `None` if it refuses them.
     pub(crate) async fn issue(&self) -> Option<Ticket> {
         loop {
             let answers = self.answers.notified();
@@ -106,7 +105,7 @@ impl Contact {
         }
     }
 
-    /// This side of a ticket that the broker has issued; `None` where it has ended.
+    /// This side of a ticket that the broker has issued; `None` if it has ended.
     pub(crate) fn accept(&self, id: TicketId) -> Option<Ticket> {
         let session = self.state.lock().incoming.clone();
         session
@@ -134,7 +133,7 @@ impl Contact {
         }
     }
 
-    /// True for the first caller, who is to [`run`](Self::run) it.
+    /// True for the first caller, which must call [`run`](Self::run).
     pub(super) fn begins_to_send(&self) -> bool {
         !self.sends.swap(true, Ordering::AcqRel)
     }

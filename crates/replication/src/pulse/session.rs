@@ -65,7 +65,7 @@ impl PulseSession {
         ticket
     }
 
-    /// The follower's side of a ticket; `None` where it may have ended before it arrived.
+    /// The follower's side of a ticket; `None` if it may have ended before it arrived.
     pub(super) fn accept(self: &Arc<Self>, number: u64) -> Option<Ticket> {
         self.open(&mut self.tickets.lock(), number)
     }
@@ -107,7 +107,7 @@ impl PulseSession {
         self.tickets.lock().renewed
     }
 
-    /// Ends all tickets, for good.
+    /// Ends all tickets permanently.
     pub(super) fn close(&self) {
         let mut tickets = self.tickets.lock();
         tickets.is_closed = true;

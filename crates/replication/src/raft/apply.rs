@@ -14,7 +14,7 @@ use super::proposal::{Answer, LogStart, Proposal, Stored};
 use super::types::{Entry, Payload, StoredMembership};
 use crate::answer::{self, ProduceOutcome};
 
-/// What a replica knows by having applied its log.
+/// The state built from a replica's applied entries.
 pub(crate) struct Applied {
     pub(crate) position: Position,
     pub(crate) machine: Machine,
@@ -28,18 +28,18 @@ impl Applied {
         }
     }
 
-    /// Applies the next entry and returns its answer.
-    ///
-    /// # Errors
-    /// The entry makes no sense to this version.
+    /// Applies the next entry and returns its result. Fails if this version cannot decode it.
     pub(crate) fn apply(&mut self, entry: &Entry) -> io::Result<Answer> {
-        // An instance that was replaced may still have had some to apply.
+        // A replaced instance may still have had entries queued.
         if let Some(last) = self
             .position
             .last
             .filter(|last| last.index >= entry.log_id.index)
         {
-            let text = format!("entry {} was applied, and {last} behind it", entry.log_id);
+            let text = format!(
+                "entry {} is already applied, the last applied entry is {last}",
+                entry.log_id
+            );
             return Err(io::Error::other(text));
         }
         let answer = match &entry.payload {
@@ -88,7 +88,7 @@ impl Applied {
     }
 
     fn internal(&mut self, kind: ControlKind, payload: &Bytes) -> io::Result<Answer> {
-        let senseless = || io::Error::other(format!("an entry of kind {kind:?} makes no sense"));
+        let senseless = || io::Error::other(format!("malformed {kind:?} entry"));
         Ok(match kind {
             ControlKind::Blank | ControlKind::Membership => Answer::Nothing,
             ControlKind::Answer => Answer::Produced(answer::decode(payload).ok_or_else(senseless)?),
@@ -111,18 +111,15 @@ impl Applied {
         bytes.freeze()
     }
 
-    /// Replaces the state by one in bytes. Everything up to there may be gone from the log.
-    ///
-    /// # Errors
-    /// A text, where the bytes make no sense.
+    /// Replaces the state with an encoded one. The entries that it covers may be purged. Fails on malformed bytes.
     pub(crate) fn restore(&mut self, mut bytes: &[u8]) -> Result<(), String> {
-        let position = Position::decode(&mut bytes).ok_or("the position makes no sense")?;
+        let position = Position::decode(&mut bytes).ok_or("malformed position")?;
         self.machine.restore(bytes)?;
         self.position = position;
         Ok(())
     }
 
-    /// The first offset that clients may read, and the one behind the last.
+    /// The log start and the high watermark.
     pub(crate) fn readable(&self) -> (Offset, Offset) {
         (self.machine.first_offset(), self.position.high_watermark)
     }

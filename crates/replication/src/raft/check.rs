@@ -1,4 +1,4 @@
-//! Judges a received append before it enters Raft, where every error is final. No I/O but a look at the log's ends.
+//! Validates a received append before it enters Raft, where every error is fatal. No disk I/O.
 
 use model::batch::control::{self, ControlKind};
 use model::batch::{Batch, BatchError};
@@ -12,11 +12,11 @@ use super::types::{Entry, RaftLogId, from_raft};
 use super::wire::Append;
 use crate::answer;
 
-/// Most entries, and bytes of entries, in one append; a single larger entry is let through.
+/// Limits on one append; a single larger entry is allowed.
 const ENTRIES_MAX: usize = 4096;
 const BYTES_MAX: u64 = 16 << 20;
 
-/// Why an append is not taken. Nothing of it was.
+/// Why an append was refused as a whole.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub(crate) enum AppendRefusal {
     #[error(
@@ -50,7 +50,7 @@ pub(crate) enum AppendRefusal {
         expected: Offset,
         found: Offset,
     },
-    #[error("entry {index}, one of Raft's own, makes no sense to this version: {reason}")]
+    #[error("internal entry {index} is malformed or from a newer version: {reason}")]
     Senseless { index: u64, reason: String },
     #[error("entry {index} of term {found} contradicts what is committed here up to {committed}")]
     ContradictsCommitted {
@@ -60,11 +60,10 @@ pub(crate) enum AppendRefusal {
     },
 }
 
-/// What the local log says of entries.
 pub(crate) trait LocalLog {
     /// The term of an entry that is here.
     fn term_at(&self, index: LogIndex) -> Option<Term>;
-    /// The last entry known to be committed: it and those before are never cut off.
+    /// The last entry known to be committed. Nothing up to it is ever truncated.
     fn committed(&self) -> Option<RaftLogId>;
 }
 
@@ -73,10 +72,7 @@ pub(crate) fn first_index(append: &Append) -> u64 {
     append.prev.map_or(0, |prev| prev.index + 1)
 }
 
-/// Checks what can be checked without the local log, and makes entries of the batches.
-///
-/// # Errors
-/// [`AppendRefusal`].
+/// Runs the checks that need no local log, and converts the batches to entries.
 pub(crate) fn entries(append: &Append, from: u64) -> Result<Vec<Entry>, AppendRefusal> {
     let leader = append.vote.leader_id;
     if !append.vote.committed || leader.voted_for != from {
@@ -120,10 +116,6 @@ pub(crate) fn entries(append: &Append, from: u64) -> Result<Vec<Entry>, AppendRe
     Ok(entries)
 }
 
-/// Whether an entry has the offset that it must have.
-///
-/// # Errors
-/// [`AppendRefusal::WrongOffset`].
 pub(crate) fn check_offset(
     index: u64,
     batch: &Batch,
@@ -165,21 +157,18 @@ fn senseless(index: u64, reason: String) -> AppendRefusal {
     AppendRefusal::Senseless { index, reason }
 }
 
-/// Where a checked append touches the local log.
+/// How a validated append joins the local log.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Junction {
     /// The entry before is not here: Raft answers with a conflict.
     Gap,
     /// Every entry is here already.
     Nothing,
-    /// This one of its entries is the first that is not here: whatever is at its index is cut off.
+    /// Position of the first new entry; the local log is truncated from its index.
     At(usize),
 }
 
-/// Finds where the append touches the local log.
-///
-/// # Errors
-/// [`AppendRefusal::ContradictsCommitted`].
+/// Finds where the append joins the local log. Fails if it conflicts with a committed entry.
 pub(crate) fn junction(
     append: &Append,
     entries: &[Entry],

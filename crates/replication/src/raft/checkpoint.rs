@@ -1,10 +1,10 @@
-//! Where a state stands. A checkpoint or snapshot is a position, then the machine's bytes.
+//! The log position of a state. A checkpoint or snapshot is a position, then the machine's bytes.
 //!
 //! ```text
 //! u8   version, 1
 //! u8   1 if an entry was applied, then u64 term, u64 index of the last one: P
-//! u64  the offset behind P
-//! u8   1 if the members stand in an entry, then u64 term, u64 index of it
+//! u64  the end offset of P (exclusive)
+//! u8   1 if the members come from an entry, then u64 term, u64 index of it
 //! ...  the members, see `membership`
 //! ```
 //! Its checksum is that of the file it is stored in.
@@ -17,7 +17,7 @@ use super::types::{Committed, RaftLogId, SnapshotMeta, StoredMembership};
 
 const VERSION: u8 = 1;
 
-/// Up to where a state has been applied, and what holds there.
+/// The last applied entry, with the high watermark and membership at that entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Position {
     pub(crate) last: Option<RaftLogId>,
@@ -71,7 +71,7 @@ pub(super) fn put_id(bytes: &mut BytesMut, id: Option<RaftLogId>) {
     }
 }
 
-/// The outer `None`: the bytes make no sense.
+/// The outer `None` means malformed bytes.
 pub(super) fn get_id(bytes: &mut impl Buf) -> Option<Option<RaftLogId>> {
     match bytes.try_get_u8().ok()? {
         0 => Some(None),

@@ -1,4 +1,4 @@
-//! openraft's settings: what the traps demand, and the intervals.
+//! openraft's configuration.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,23 +11,22 @@ use crate::settings::ReplicationSettings;
 /// Most entries in one append; the bytes are bounded where they are read.
 const APPEND_ENTRIES_MAX: u64 = 1024;
 
-/// openraft's settings, shared by the groups that beat equally fast.
+/// openraft's configuration, shared by groups with the same intervals.
 #[derive(Clone)]
 pub(crate) struct Configs {
-    /// The instance begins as a follower, also where this replica led before.
+    /// The instance begins as a follower, even if this replica led before.
     pub(crate) follows: Arc<Config>,
-    /// The instance goes on leading in the term in which the one before it led: for a log that has lost nothing since.
+    /// The instance resumes its predecessor's leadership in the same term. Only for a log that has lost nothing.
     pub(crate) leads_on: Arc<Config>,
 }
 
 impl Configs {
-    /// To openraft an election timeout begins where the leader's lease ends, which is as long as the longest timeout. So that
-    /// a follower stands for election once it has heard nothing for `T` to `4/3 T`, the lease is `2/3 T`, and the timeout
-    /// behind it is drawn from `1/3 T` to `2/3 T`. With the default of 600 ms somebody stands after 800 ms at the latest, and
-    /// votes, a sync each, and the new leader's first entry fit into what is left of a second.
+    /// openraft starts the election timeout when the leader's lease ends, and the lease equals the maximum timeout. For
+    /// a follower to stand after `T` to `4/3 T` of silence, the lease is `2/3 T` and the timeout is drawn from `1/3 T`
+    /// to `2/3 T`. With the default of 600 ms an election starts within 800 ms, leaving the rest of a second for the
+    /// votes (one sync each) and the new leader's first entry.
     ///
-    /// # Errors
-    /// The intervals do not fit together.
+    /// Fails if the intervals are inconsistent.
     pub(crate) fn new(settings: &ReplicationSettings) -> Result<Self, String> {
         let follows = config(settings).validate();
         let follows = follows.map_err(|error| error.to_string())?;
@@ -50,12 +49,12 @@ fn config(settings: &ReplicationSettings) -> Config {
     Config {
         cluster_name: String::new(),
         heartbeat_interval: heartbeat,
-        // Who has just acknowledged entries knows that the leader lives. openraft refuses this where a heartbeat that is
-        // put off might come after the shortest timeout.
+        // A follower that just acknowledged entries needs no heartbeat. openraft rejects this setting if a deferred
+        // heartbeat could come after the minimum timeout.
         heartbeat_min_interval: (2 * heartbeat <= third).then_some(heartbeat / 2),
         election_timeout_min: third,
         election_timeout_max: lease,
-        // A leader that is heard but hears nobody must fall silent, or nobody else is elected.
+        // A leader that can send but not receive must stop its heartbeats, or no other is elected.
         quorum_loss_probe_interval: Some(lease.saturating_mul(3)),
         max_payload_entries: APPEND_ENTRIES_MAX,
         // A snapshot waits for a sync, on a disk that may be slow.
@@ -64,7 +63,7 @@ fn config(settings: &ReplicationSettings) -> Config {
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: 0,
         purge_batch_size: 1,
-        // Of statistics that are not built in: their room is taken all the same, for every group.
+        // openraft allocates this per group even with its statistics disabled.
         log_stage_capacity: Some(1),
         // Unset means off.
         enable_pre_vote: Some(true),

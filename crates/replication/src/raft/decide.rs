@@ -1,6 +1,6 @@
-//! The leader's decision: a proposal is judged in log order, then put into the form in which it is stored.
+//! Checks a proposal for duplicates in log order, and converts it to its stored form. No I/O.
 //!
-//! The tail state is what the log says of producers up to its very end, committed or not. No I/O.
+//! The tail state is the producer state at the log end, including uncommitted entries.
 
 use std::io;
 
@@ -18,24 +18,20 @@ use super::types::Payload;
 use crate::answer::{self, ProduceRefusal};
 use crate::producers::{Producers, Verdict};
 
-/// Where an entry goes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Place {
     pub(crate) offset: Offset,
     pub(crate) term: Term,
 }
 
-/// An entry ready to be appended, and the space that was promised to it.
+/// An entry ready to append, and its reserved disk space.
 #[derive(Debug)]
 pub(crate) struct Decided {
     pub(crate) batch: Batch,
     pub(crate) space: Option<SpaceReservation>,
 }
 
-/// Decides what becomes of a proposal, and takes note of it in `tail`.
-///
-/// # Errors
-/// An entry of which only the header is here: our bug.
+/// Builds the entry for a proposal and updates `tail`. Fails on a header-only entry, which is a bug.
 pub(crate) fn decide(
     tail: &mut Producers,
     payload: Payload,
@@ -92,7 +88,7 @@ pub(crate) fn decide(
     Ok(Decided { batch, space })
 }
 
-/// What becomes of a batch. One that was written before is told so, whatever offset it is expected to get now.
+/// A duplicate is reported as such, regardless of `expected`.
 fn judge(tail: &Producers, batch: &Batch, expected: Option<Offset>, place: Place) -> Verdict {
     if planted::has(Bug::AppendDuplicates) {
         return Verdict::Append;
@@ -108,7 +104,7 @@ fn judge(tail: &Producers, batch: &Batch, expected: Option<Offset>, place: Place
     }
 }
 
-/// Takes note of an entry that stands in the log already.
+/// Updates `tail` with an entry that is already in the log.
 pub(crate) fn note(tail: &mut Producers, at: &HeaderAt) -> io::Result<()> {
     match internal_batch(at)? {
         Some(batch) => note_batch(tail, &batch),
@@ -126,7 +122,7 @@ fn note_batch(tail: &mut Producers, batch: &Batch) -> io::Result<()> {
     }
     if let (ControlKind::LogStart, payload) = control::decode(batch).map_err(io::Error::other)? {
         let start = LogStart::decode(&payload)
-            .ok_or_else(|| io::Error::other("a log start entry makes no sense"))?;
+            .ok_or_else(|| io::Error::other("malformed log start entry"))?;
         tail.expire(start.producers_below);
     }
     Ok(())

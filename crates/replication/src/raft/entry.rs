@@ -1,4 +1,4 @@
-//! openraft's entries from what the log holds.
+//! Converts stored batches to openraft entries.
 
 use std::io;
 
@@ -26,10 +26,7 @@ pub(crate) fn from_header(at: HeaderAt) -> io::Result<Entry> {
     entry(at.index, &at.header, payload)
 }
 
-/// A whole entry.
-///
-/// # Errors
-/// As [`from_header`].
+/// Like [`from_header`], with the entry's body.
 pub(crate) fn from_batch(index: LogIndex, batch: Batch) -> io::Result<Entry> {
     let header = *batch.header();
     let members = match header.is_internal() {
@@ -51,10 +48,7 @@ pub(crate) fn internal_batch(at: &HeaderAt) -> io::Result<Option<Batch>> {
         .map_err(io::Error::other)
 }
 
-/// The entry's id, if it changes the members.
-///
-/// # Errors
-/// As [`from_header`].
+/// The entry's id, if it is a membership change.
 pub(crate) fn change_of_members(at: &HeaderAt) -> io::Result<Option<RaftLogId>> {
     let Some(batch) = internal_batch(at)? else {
         return Ok(None);
@@ -70,7 +64,7 @@ fn internal(batch: &Batch) -> io::Result<Payload> {
         ControlKind::Blank => Payload::Blank,
         ControlKind::Membership => {
             let members = membership::decode(&mut &payload[..])
-                .ok_or_else(|| io::Error::other("a membership entry makes no sense"))?;
+                .ok_or_else(|| io::Error::other("malformed membership entry"))?;
             Payload::Membership(members)
         }
         ControlKind::LogStart | ControlKind::Answer | ControlKind::Command => {

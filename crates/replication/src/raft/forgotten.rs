@@ -1,4 +1,4 @@
-//! Tells that a partition has more producers than it remembers: it forgets some that may yet retry a batch.
+//! Reports evictions of idempotent producers, whose retries may then be written twice.
 
 use std::path::Path;
 use std::time::Duration;
@@ -8,10 +8,9 @@ use tokio::time::Instant;
 
 use crate::producers::PRODUCERS_MAX;
 
-/// How often the log says so of a partition.
+/// Minimum interval between warnings per partition.
 const TOLD_INTERVAL: Duration = Duration::from_secs(60);
 
-/// What was told of one partition.
 pub(super) struct Forgotten {
     producers: Counter,
     told: Option<Instant>,
@@ -25,7 +24,6 @@ impl Forgotten {
         }
     }
 
-    /// So many were forgotten now to make room for others.
     pub(super) fn note(&mut self, producers: usize, log: &Path) {
         if producers == 0 {
             return;
@@ -33,7 +31,7 @@ impl Forgotten {
         self.producers.increment(producers as u64);
         if self.told.is_none_or(|told| told.elapsed() >= TOLD_INTERVAL) {
             self.told = Some(Instant::now());
-            tracing::warn!(log = %log.display(), producers, limit = PRODUCERS_MAX, "idempotent producers are forgotten to make room: a batch that one of them has yet to retry may be written twice");
+            tracing::warn!(log = %log.display(), producers, limit = PRODUCERS_MAX, "idempotent producers evicted at the limit: their retried batches may be written twice");
         }
     }
 }

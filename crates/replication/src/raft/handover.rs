@@ -1,6 +1,6 @@
-//! Leadership handed on by a leader whose disk has failed. openraft cannot: to it a failed append is the end, and with
-//! appends under way the end comes at once. So what it would send is sent for it: who is to lead next, and to all
-//! others that they need not wait for this leader any more.
+//! Leadership transfer after a disk failure. openraft cannot do it, because a failed append stops it, at once if
+//! appends are in flight. So this module sends its request, which names the next leader and releases the other voters
+//! from the lease.
 
 use std::time::Duration;
 
@@ -15,17 +15,16 @@ use super::network::Network;
 use super::types::{RaftLogId, Vote};
 use crate::group::{Dormant, Instance};
 
-/// Who is to lead next.
 pub(crate) struct Handover {
     vote: Vote,
     heir: u64,
-    /// The last entry that the heir is known to have.
+    /// The last entry that the next leader is known to have.
     matched: Option<RaftLogId>,
     voters: Vec<u64>,
 }
 
 impl Handover {
-    /// To the voter with the longest log, as far as the instance knew; `None` where it led nobody.
+    /// Picks the voter with the longest known log; `None` unless the instance led other voters.
     pub(crate) fn of(raft: &Instance, replica: ReplicaId) -> Option<Self> {
         let metrics = raft.data_metrics();
         let metrics = metrics.borrow_watched();
@@ -46,7 +45,7 @@ impl Handover {
         })
     }
 
-    /// To the follower with the longest log that was heard last; `None` where the replica has no followers.
+    /// Picks the follower with the longest log, then the latest contact; `None` without followers.
     pub(crate) fn of_dormant(dormant: &Dormant) -> Option<Self> {
         let followers = dormant.followers().iter();
         let heir = followers
@@ -65,7 +64,7 @@ impl Handover {
         ReplicaId::new(self.heir)
     }
 
-    /// Tells all of them, and waits until those that can be reached have heard it.
+    /// Notifies all voters and waits for the reachable ones.
     pub(crate) async fn send(self, network: &Network, timeout: Duration) {
         let request = TransferLeaderRequest::new(self.vote, self.heir, self.matched);
         let told = self.voters.into_iter().map(|voter| {
@@ -75,7 +74,7 @@ impl Handover {
         });
         for heard in join_all(told).await {
             if let Err(error) = heard {
-                tracing::debug!(%error, "a voter has not heard of the handover");
+                tracing::debug!(%error, "leadership transfer not delivered to a voter");
             }
         }
     }

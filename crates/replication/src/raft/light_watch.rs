@@ -1,7 +1,7 @@
 //! A watch channel whose senders do next to nothing while no task waits for a change.
 //!
 //! openraft sends several values per log entry through its watch channels, and most of them find no task waiting.
-//! tokio's channel takes eight locks for each of them, one per list of waiting tasks; this one looks at a counter.
+//! tokio's channel takes eight locks for each of them, one per list of waiting tasks; this one reads a counter.
 //!
 //! No wake-up is lost, because each side writes before it reads, in one order that all threads see (`SeqCst`): a sender
 //! raises `version`, then reads `waiting`; a receiver raises `waiting`, then reads `version`. So either the sender sees

@@ -1,4 +1,4 @@
-//! openraft's reads of a segment log. A read that races a truncation or purge returns adjoining entries or none.
+//! openraft's reads of a segment log. A read that races a truncation or purge returns consecutive entries or none.
 
 use std::fmt::Debug;
 use std::io;
@@ -20,16 +20,16 @@ use super::replay::Replay;
 use super::shared::{GroupVotes, HEADERS_AT_ONCE, Shared, blocking};
 use super::types::{Entry, Payload, RaftLogId, Types, Vote, to_raft};
 
-/// The most that a follower is sent at once, in bytes, unless a single entry is larger.
+/// Byte limit of one append; a single larger entry is still sent.
 const ENTRIES_BYTES_MAX: usize = 1 << 20;
 
 /// The entries of a replayed probe: openraft bisects down to this many.
 const REPLAYED_AT_ONCE: u64 = 16;
 
-/// How long the disk is waited for between two tries, where it lacks something; nobody tells when it has it.
+/// Delay before retrying a transient read error.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How often a read is done again that purges or truncations cut across.
+/// Limit on retries of a read that races a purge or truncation.
 const READS_MAX: usize = 1_000;
 
 /// Reads one group's log.
@@ -39,8 +39,7 @@ pub(crate) struct LogReader {
     votes: GroupVotes,
     /// Entries below were applied in the state that the group was opened or has hibernated with.
     opened_at: LogIndex,
-    /// Read from the disk a moment ago: while it starts, openraft goes through the log in small steps, forwards and
-    /// backwards.
+    /// A header cache: at startup openraft scans the log in small steps, in both directions.
     near: Option<Near>,
     stopping: Arc<AtomicBool>,
     pace: Arc<Pace>,
@@ -49,7 +48,7 @@ pub(crate) struct LogReader {
     replay: Arc<Replay>,
 }
 
-/// Adjoining headers, and the ends of the log they were read from. The same last entry means the same log.
+/// Consecutive headers, and the log ends at the time of the read. The same last entry means the same log.
 #[derive(Clone)]
 struct Near {
     headers: Arc<[HeaderAt]>,
@@ -94,8 +93,8 @@ impl LogReader {
 }
 
 impl LogReader {
-    /// Entries in old segments, of which openraft wants to know only the ids while it starts: from the term table, so
-    /// that these segments need be neither read nor sound.
+    /// Id-only entries from the term table. openraft needs no more of old segments at startup, so they need not be read
+    /// or intact.
     fn ids(&self, range: Range<LogIndex>) -> Vec<Entry> {
         let indices = (range.start.get()..range.end.get()).map(LogIndex::new);
         let entries = indices.filter_map(|index| {
@@ -109,7 +108,7 @@ impl LogReader {
 }
 
 impl Near {
-    /// The headers of `range`; `None` where not all of them are here.
+    /// The headers of `range`; `None` if not all of them are here.
     fn get(&self, range: &Range<LogIndex>) -> Option<&[HeaderAt]> {
         let first = self.headers.first()?.index;
         let from = range.start.get().checked_sub(first.get())?;
@@ -119,7 +118,7 @@ impl Near {
     }
 }
 
-/// A wider range, the same for neighbours.
+/// Widens the range to aligned bounds, so that neighbouring reads share it.
 fn around(range: &Range<LogIndex>) -> Range<LogIndex> {
     let step = HEADERS_AT_ONCE as u64;
     let start = range.start.get() / step * step;
@@ -127,8 +126,8 @@ fn around(range: &Range<LogIndex>) -> Range<LogIndex> {
     LogIndex::new(start)..LogIndex::new(end)
 }
 
-/// Reads on a thread that may block; what fails only for the moment, again and again until the group is stopped: to
-/// openraft every error is final.
+/// Reads on a blocking thread and retries transient errors until the group stops, because every error is fatal to
+/// openraft.
 async fn patiently<T: Send + 'static>(
     log: &Log,
     stopping: &AtomicBool,
@@ -140,7 +139,7 @@ async fn patiently<T: Send + 'static>(
         match blocking(move || Ok(read(&log))).await? {
             Ok(found) => return Ok(found),
             Err(Unread::Stored(error)) if error.passes() && !stopping.load(Ordering::Acquire) => {
-                tracing::warn!(log = %path.display(), %error, "Raft waits");
+                tracing::warn!(log = %path.display(), %error, "log read failed, retrying in 100 ms");
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
             Err(error) => return Err(io::Error::other(error)),
@@ -148,7 +147,6 @@ async fn patiently<T: Send + 'static>(
     }
 }
 
-/// Why entries were not read.
 #[derive(Debug, Error)]
 pub(super) enum Unread {
     #[error(transparent)]
@@ -169,8 +167,8 @@ fn read_all(log: &Log, mut range: Range<LogIndex>) -> Result<Vec<HeaderAt>, Unre
     Ok(found)
 }
 
-/// Headers from the start of `range`, at least one if that entry is there. A read that a purge or truncation cuts across
-/// finds nothing, also of what is kept: it is done again.
+/// Headers from the start of `range`, at least one if that entry exists. Retries a read that races a purge or
+/// truncation, which returns nothing even for retained entries.
 pub(super) fn read_there(log: &Log, range: &Range<LogIndex>) -> Result<Vec<HeaderAt>, Unread> {
     for _ in 0..READS_MAX {
         let found = log.read_headers(range.clone(), HEADERS_AT_ONCE)?;
@@ -253,12 +251,13 @@ impl RaftLogReader<Types> for LogReader {
         let range = LogIndex::new(start)..LogIndex::new(end);
         let mut batches = self.log.recent_entries(range.clone(), ENTRIES_BYTES_MAX);
         if batches.is_empty() {
-            // Who lacks no more than the newest segment is hardly behind, and must not be kept from catching up.
+            // A follower within the newest segment is nearly caught up, and is not rate-limited.
             let is_far_behind = self
                 .log
                 .last_base()
                 .is_some_and(|newest| range.start < newest);
-            // A throttle holds while this leader moves the group, for what is committed: a quorum has that.
+            // The throttle applies while this leader moves the group, and only to committed entries, which a quorum
+            // already has.
             let moves_in_term = self.moves_in_term.load(Ordering::Relaxed);
             let is_throttled = (self.committed.lock())
                 .is_some_and(|last| start < last.index && *last.leader_id == moves_in_term);

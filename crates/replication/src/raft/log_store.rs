@@ -45,7 +45,7 @@ impl RaftLogStorage<Types> for LogStore {
         let vote = *vote;
         to_term(vote.leader_id.term)?;
         persist(&self.shared, move |shared| {
-            // openraft takes a saved vote for a sign that everything appended before is durable too.
+            // openraft assumes that a saved vote makes all earlier appends durable.
             if !planted::has(Bug::SaveVoteWithoutAppends) {
                 shared.log.sync()?;
             }
@@ -64,7 +64,7 @@ impl RaftLogStorage<Types> for LogStore {
     async fn read_committed(&mut self) -> Result<Option<RaftLogId>, io::Error> {
         let committed = *self.shared.committed.lock();
         let ends = self.shared.log.ends();
-        // It was noted without the log: what it names may be lost with the power.
+        // The hint is stored apart from the log, so a power cut may have lost the entry that it names.
         let Some(last_durable) = ends.durable_index.previous() else {
             return Ok(None);
         };
@@ -119,11 +119,11 @@ impl RaftLogStorage<Types> for LogStore {
             return appended.map(drop).map_err(io::Error::other);
         }
         let on_durable = move |outcome: Result<(), segment_log::SyncFailed>| {
-            // Used up now.
+            // The reservation is used up.
             drop(promised);
             callback.io_completed(outcome.map_err(io::Error::other));
         };
-        // Who the members are must never be forgotten: the only voter starts after a power cut without asking anybody.
+        // Membership is always synced: after a power cut, a sole voter starts on the evidence of its own log.
         let appended = match changes_members {
             true => shared
                 .log
@@ -165,17 +165,16 @@ impl RaftLogStorage<Types> for LogStore {
     }
 }
 
-/// As of what is applied: members are changed only once the change before is.
+/// Uses the applied membership, because a change starts only after the previous one is applied.
 fn has_one_member(shared: &Shared) -> bool {
     let applied = shared.applied.read();
     applied.position.membership.membership().nodes().count() == 1
 }
 
-/// The offset behind an entry that is about to be purged. Blocks.
+/// The end offset of an entry that is about to be purged. Blocks.
 fn offset_behind(shared: &Shared, index: LogIndex) -> Result<Offset, ReadLogError> {
     {
-        // The log goes up to where the snapshot stands, unless that has moved on since. Then nothing need be read: there may
-        // be no file handle left to read it with.
+        // A purge usually ends at the snapshot. Its position avoids a read, for which there may be no file handle left.
         let snapshot = shared.snapshot.lock();
         let position = snapshot.as_ref().map(|stored| &stored.position);
         let is_there = |last: RaftLogId| last.index == index.get();

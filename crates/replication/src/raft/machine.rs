@@ -61,10 +61,7 @@ impl Machine {
         self.first_offset()
     }
 
-    /// A command was committed; returns its answer.
-    ///
-    /// # Errors
-    /// A text, where it cannot be read.
+    /// Applies a committed command and returns its result. Fails if it cannot be decoded.
     pub(crate) fn command(&mut self, command: &[u8]) -> Result<Bytes, String> {
         match self {
             Self::Partition { .. } => Ok(Bytes::new()),
@@ -80,7 +77,7 @@ impl Machine {
         }
     }
 
-    /// Whether there is a producer whose last batch stands below this offset.
+    /// Whether there is a producer whose last batch is below this offset.
     pub(crate) fn producers_below(&self, offset: Offset) -> bool {
         matches!(self, Self::Partition { state, .. } if state.producers.any_below(offset))
     }
@@ -90,14 +87,14 @@ impl Machine {
         self.keeps_log_from().unwrap_or(Offset::ZERO)
     }
 
-    /// Everything below is gone from the log.
+    /// Raises the log start to the purged offset.
     pub(crate) fn purged_below(&mut self, offset: Offset) {
         if let Self::Partition { state, .. } = self {
             state.log_start = state.log_start.max(offset);
         }
     }
 
-    /// Whether the log is needed from this offset on, or only behind the newest checkpoint.
+    /// The offset from which the log must be retained; `None` if only entries after the newest checkpoint are needed.
     pub(crate) fn keeps_log_from(&self) -> Option<Offset> {
         match self {
             Self::Partition { state, .. } => Some(state.log_start),
@@ -120,7 +117,7 @@ impl Machine {
         }
     }
 
-    /// Another one as it is before the first entry: to try out on it what came from elsewhere.
+    /// An empty machine of the same kind, for validating input from peers.
     pub(crate) fn blank(&self) -> Self {
         match self {
             Self::Partition { .. } => Self::partition(),
@@ -151,7 +148,7 @@ impl Partition {
                 producers: Producers::decode(bytes)?,
             })
         };
-        let restored = decode(&mut bytes).ok_or("the producers make no sense")?;
+        let restored = decode(&mut bytes).ok_or("malformed producer state")?;
         match bytes {
             [] | [0, 0, 0, 0] => *self = restored,
             _ => return Err("it has settled segments, which this version cannot read".to_owned()),
@@ -160,7 +157,7 @@ impl Partition {
     }
 }
 
-/// A state group's machine, whichever that is: the code of a group is large, and there once for all of them.
+/// A type-erased state machine, so that the large group code is compiled only once.
 pub(crate) trait SharedMachine: Send + Sync {
     fn apply(&self, command: &[u8]) -> Result<Bytes, String>;
     fn snapshot(&self) -> Bytes;

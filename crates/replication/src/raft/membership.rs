@@ -7,7 +7,6 @@ use openraft::EmptyNode;
 
 use super::types::Membership;
 
-/// The bytes of a membership.
 pub(crate) fn encode(membership: &Membership) -> Bytes {
     let mut bytes = BytesMut::new();
     let configs = membership.get_joint_config();
@@ -19,7 +18,7 @@ pub(crate) fn encode(membership: &Membership) -> Bytes {
     bytes.freeze()
 }
 
-/// The membership in `bytes`; `None` where they make no sense.
+/// Returns `None` for malformed bytes.
 pub(crate) fn decode(bytes: &mut impl Buf) -> Option<Membership> {
     let mut configs = Vec::new();
     for _ in 0..bytes.try_get_u8().ok()? {

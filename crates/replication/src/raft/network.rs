@@ -1,4 +1,4 @@
-//! The way to the other replicas of a group, as openraft wants it.
+//! openraft's network interface on top of the peer transport.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -26,16 +26,15 @@ use crate::group::Settled;
 
 /// How long a follower may take to answer an append: its disk may be slow, and a retry makes it no faster.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a follower may take to take in a part of a snapshot, or to install it.
+/// How long a follower may take to receive a snapshot part, or to install the snapshot.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How much of a snapshot is sent in one message.
 const SNAPSHOT_PART_BYTES: usize = 1 << 20;
-/// The first and the longest wait before a replica that could not be reached is tried again. A try costs next to
-/// nothing: the transport knows whether there is a way.
+/// Backoff bounds for an unreachable replica. A retry is cheap, because the transport knows whether it is connected.
 const BACKOFF_MIN: Duration = Duration::from_millis(10);
 const BACKOFF_MAX: Duration = Duration::from_millis(320);
 
-/// Makes the ways to one group's replicas.
+/// Creates the clients for one group's replicas.
 pub(crate) struct Network {
     group: GroupId,
     peers: Arc<dyn Peers>,
@@ -45,8 +44,8 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    /// Entries below `not_sent_below` are not sent: they are about to be deleted. What replicas say of themselves goes
-    /// to `settled`.
+    /// Entries below `not_sent_below` are about to be purged and are not sent. The replicas' newcomer status goes to
+    /// `settled`.
     pub(crate) fn new(
         group: GroupId,
         peers: Arc<dyn Peers>,
@@ -92,7 +91,7 @@ impl RaftNetworkFactory<Types> for Network {
     }
 }
 
-/// One group's way to one replica.
+/// One group's link to one replica.
 #[derive(Clone)]
 pub(super) struct Link {
     group: GroupId,
@@ -101,17 +100,16 @@ pub(super) struct Link {
     not_sent_below: Arc<AtomicU64>,
     pub(super) settled: Arc<Settled>,
     pub(super) replay: Arc<Replay>,
-    /// Behind the entry that the replica was last found to lack though it had acknowledged it.
+    /// One past the index of the acknowledged entry that the replica was last found to lack.
     missed: Arc<AtomicU64>,
 }
 
 impl Link {
-    /// The group, for people.
     pub(super) fn group(&self) -> GroupId {
         self.group
     }
 
-    /// Takes note of an entry that the replica lacks though it had acknowledged it; whether that is news.
+    /// Records that the replica lacks an entry that it acknowledged. Returns false for a repeat.
     pub(super) fn misses(&self, missing: RaftLogId) -> bool {
         let behind = missing.index + 1;
         self.missed.swap(behind, Ordering::Relaxed) != behind
@@ -146,7 +144,7 @@ impl Link {
         matches!(self.group, GroupId::Log { .. })
     }
 
-    /// Whether an entry is about to be deleted: openraft waits with that until nobody is being sent it.
+    /// Whether an entry is due to be purged. openraft delays the purge while it is being sent.
     pub(super) fn is_about_to_go(&self, index: u64) -> bool {
         index < self.not_sent_below.load(Ordering::Acquire)
     }
@@ -154,12 +152,12 @@ impl Link {
     pub(super) fn nonsense(&self, what: &str) -> Unreachable<Types> {
         let to = self.to;
         Unreachable::new(&AnyError::error(format!(
-            "replica {to} answers {what} that makes no sense"
+            "invalid response from replica {to}: {what}"
         )))
     }
 }
 
-/// Whatever went wrong, it is tried again after a while.
+/// Maps every error to one that openraft retries with backoff.
 pub(super) fn unreachable(error: CallError) -> Unreachable<Types> {
     Unreachable::new(&error)
 }
@@ -189,7 +187,7 @@ impl RaftNetworkV2<Types> for Client {
                 Ok(AppendEntriesResponse::HigherVote(vote))
             }
             Some(Err(error)) => Err(error),
-            None => Err(self.link.nonsense("nothing").into()),
+            None => Err(self.link.nonsense("empty append stream").into()),
         }
     }
 
@@ -255,7 +253,7 @@ impl RaftNetworkV2<Types> for Client {
             .ask(RequestKind::TransferLeader, message, option.hard_ttl());
         let reply = sent.await?;
         let handed = wire::decode_handed(&reply.head);
-        Ok(handed.ok_or_else(|| self.link.nonsense("to a handover something"))?)
+        Ok(handed.ok_or_else(|| self.link.nonsense("malformed leadership transfer result"))?)
     }
 
     fn backoff(&self) -> Option<Backoff> {
@@ -267,7 +265,7 @@ impl RaftNetworkV2<Types> for Client {
 }
 
 impl Client {
-    /// Sends a snapshot part by part; whoever has all of them installs it.
+    /// Sends a snapshot in parts; the receiver installs it after the last.
     async fn send_snapshot(
         &self,
         vote: Vote,
@@ -289,7 +287,7 @@ impl Client {
             let reply = sent.await?;
             if rest.is_empty() {
                 let installed = wire::decode_installed(&reply.head);
-                return installed.ok_or_else(|| self.link.nonsense("to a snapshot something"));
+                return installed.ok_or_else(|| self.link.nonsense("malformed snapshot result"));
             }
             part.at += bytes;
         }
@@ -304,6 +302,6 @@ impl Client {
         let message = (wire::encode_ask(&request), Vec::new());
         let reply = self.link.ask(kind, message, option.hard_ttl()).await?;
         let asked = wire::decode_asked(&reply.head);
-        Ok(asked.ok_or_else(|| self.link.nonsense("to a vote something"))?)
+        Ok(asked.ok_or_else(|| self.link.nonsense("malformed vote"))?)
     }
 }

@@ -1,4 +1,4 @@
-//! Holds back what feeds followers from the disk, so that it leaves some of the disk and the network to others.
+//! Rate-limits follower catch-up from disk, leaving disk and network bandwidth for other work.
 
 use std::time::Duration;
 
@@ -6,16 +6,16 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-/// How much may be read at once after a while of rest.
+/// Burst allowance after an idle period.
 const BURST: Duration = Duration::from_millis(100);
 
 /// A bound on bytes per second, shared by all groups of a data directory.
 #[derive(Debug)]
 pub(crate) struct Pace {
     bytes_per_second: u64,
-    /// When what was read so far is paid for.
+    /// When the rate limit catches up with the bytes read so far.
     paid_at: Mutex<Option<Instant>>,
-    /// A bound for moves alone, which an operator has set while the broker runs.
+    /// An additional limit for replica moves, set by an operator at runtime.
     throttle: watch::Sender<Option<u64>>,
     throttle_paid_at: Mutex<Option<Instant>>,
 }
@@ -30,7 +30,7 @@ impl Pace {
         }
     }
 
-    /// Bounds moves, in bytes per second, or takes that back. What waits under the old one goes on at once.
+    /// Sets or clears the move throttle, in bytes per second. A change releases current waiters.
     pub(crate) fn set_throttle(&self, throttle: Option<u64>) {
         if *self.throttle.borrow() != throttle {
             *self.throttle_paid_at.lock() = None;
@@ -38,14 +38,14 @@ impl Pace {
         }
     }
 
-    /// Waits until that much may be read.
+    /// Waits until `bytes` may be read.
     pub(crate) async fn take(&self, bytes: u64) {
         if let Some(until) = pay(&self.paid_at, bytes, self.bytes_per_second) {
             sleep_until(until).await;
         }
     }
 
-    /// Waits until the throttle, if there is one, lets that much be sent to a replica that is moved here.
+    /// Waits until the throttle, if set, allows `bytes` for a replica move.
     pub(crate) async fn take_throttled(&self, bytes: u64) {
         let mut throttle = self.throttle.subscribe();
         let rate = *throttle.borrow();
@@ -55,7 +55,7 @@ impl Pace {
     }
 }
 
-/// Adds bytes to what is paid for at a rate; returns when all is paid, unless it is by now.
+/// Charges `bytes` against the rate. Returns the time to wait for, if it is in the future.
 fn pay(paid_at: &Mutex<Option<Instant>>, bytes: u64, bytes_per_second: u64) -> Option<Instant> {
     let (now, mut paid_at) = (Instant::now(), paid_at.lock());
     let cost = Duration::from_secs_f64(bytes as f64 / bytes_per_second.max(1) as f64);

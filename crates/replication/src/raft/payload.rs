@@ -18,7 +18,7 @@ pub(crate) enum Payload {
     Membership(Membership),
     /// Anything else that is proposed, or was read back without its body.
     Normal(Proposal),
-    /// An entry with all its bytes, as it stands in a log: a follower appends them unchanged.
+    /// A stored entry with all its bytes, which a follower appends unchanged.
     Whole(Whole),
 }
 

@@ -1,4 +1,5 @@
-//! Disk actions that openraft waits for. To it every error is final, so an action that only lacks space is tried again.
+//! Disk operations that openraft awaits. Every error is fatal to it, so transient ones, such as a full disk, are
+//! retried.
 
 use std::io;
 use std::sync::Arc;
@@ -11,20 +12,18 @@ use thiserror::Error;
 
 use super::shared::{Shared, blocking};
 
-/// How long space is waited for between two tries; nobody tells when there is some.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Why an action failed.
 #[derive(Debug, Error)]
 pub(crate) enum Failure {
-    /// Nothing is lost: it can be done again.
+    /// Nothing is lost; the operation can be retried.
     #[error(transparent)]
     Passing(io::Error),
     #[error(transparent)]
     Final(io::Error),
 }
 
-/// Does a disk action on a thread that may block, until it is done, has failed for good, or the group is stopped.
+/// Retries `act` on a blocking thread until it succeeds, fails permanently, or the group stops.
 pub(crate) async fn persist(
     shared: &Arc<Shared>,
     act: impl Fn(&Shared) -> Result<(), Failure> + Clone + Send + 'static,
@@ -37,7 +36,7 @@ pub(crate) async fn persist(
             Err(Failure::Final(error)) => return Err(error),
             Err(Failure::Passing(error)) if shared.is_stopping() => return Err(error),
             Err(Failure::Passing(error)) => {
-                tracing::warn!(log = %shared.log.path().display(), %error, "Raft waits");
+                tracing::warn!(log = %shared.log.path().display(), %error, "disk operation failed, retrying in 100 ms");
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
         }

@@ -1,9 +1,8 @@
-//! AppendEntries to one replica, many at a time: requests leave while earlier ones are still unanswered, up to a bound
-//! of requests and bytes; answers come out in the order of the requests.
+//! Pipelined AppendEntries to one replica, bounded in requests and bytes. Responses are returned in request order.
 //!
-//! A request that only tells how far a partition is committed does not leave by itself: with few batches under way there
-//! would be one behind each batch, and nobody reads from a follower. The next batch tells it too, or the next heartbeat.
-//! Its answer is that to the next request, for openraft takes an answer for all entries up to the one it names.
+//! A request that only advances a partition's commit index is held back: at low load one would follow every batch, and
+//! no client reads from a follower. The next batch or heartbeat carries the index. The next response covers the held
+//! request too, because openraft treats it as acknowledging all entries up to the one it names.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -21,7 +20,7 @@ use super::network::{Link, unreachable};
 use super::types::{Payload, RaftLogId, Types};
 use super::wire::{self, Append, Appended};
 
-/// Most requests, and bytes, that are on their way to one replica of one group. A single larger request is let through.
+/// In-flight limits per replica and group; a single larger request is allowed.
 const REQUESTS_MAX: usize = 128;
 const BYTES_MAX: usize = 8 << 20;
 
@@ -34,21 +33,20 @@ pub(super) struct Pipeline<'s, S> {
     timeout: Duration,
     /// `None` once there are no more.
     input: Option<S>,
-    /// Tells only how far the log is committed, and waits for something to go with.
+    /// A held request that only advances the commit index.
     held: Option<AppendEntriesRequest<Types>>,
-    /// The last entry of the newest request that has left, or that was acknowledged before.
+    /// The last entry sent, or acknowledged earlier.
     sent: Option<RaftLogId>,
-    /// The request that waits for room in the peer's queue.
+    /// The request that waits for capacity in the peer's queue.
     leaving: Option<(Sent, Called)>,
     unanswered: VecDeque<(Sent, Replied)>,
     bytes: usize,
-    /// An error of ours: it comes out behind the answers to what was sent before.
+    /// A local error, returned after the responses to earlier requests.
     failed: Option<Unreachable<Types>>,
     ended: bool,
     acknowledged: &'s mut Option<RaftLogId>,
 }
 
-/// A request on its way.
 #[derive(Clone, Copy)]
 struct Sent {
     term: u64,
@@ -84,7 +82,7 @@ where
         }
     }
 
-    /// Sends what there is to send, as far as there is room.
+    /// Sends pending requests up to the in-flight limits.
     fn poll_requests(&mut self, cx: &mut Context<'_>) {
         loop {
             if let Some((sent, called)) = &mut self.leaving {
@@ -118,8 +116,8 @@ where
         }
     }
 
-    /// Whether the replica has been sent all that the request is about, but for how far the log is committed. In a state
-    /// group followers act on what is committed: they are told at once.
+    /// Whether the request only advances a partition's commit index. State group followers act on commits, so theirs
+    /// are sent at once.
     fn may_wait(&self, request: &AppendEntriesRequest<Types>) -> bool {
         let is_log = self.kind == RequestKind::Append && self.link.is_of_a_log();
         is_log
@@ -186,11 +184,11 @@ where
         self.input = None;
     }
 
-    /// What openraft is told of a reply. It trusts the replica; what cannot be is an error here.
+    /// Converts a reply for openraft, which trusts it, so impossible replies become errors here.
     fn answer(&mut self, sent: Sent, reply: Result<PeerReply, CallError>) -> Answer {
         let reply = reply.map_err(unreachable)?;
         let appended = wire::decode_appended(&reply.head);
-        let appended = appended.ok_or_else(|| self.link.nonsense("to an append something"))?;
+        let appended = appended.ok_or_else(|| self.link.nonsense("malformed append result"))?;
         let (to, settled) = (self.link.to, &self.link.settled);
         settled.say(to, sent.term, appended.is_settled);
         match appended.result {
@@ -206,13 +204,13 @@ where
                 Ok(Err(StreamAppendError::HigherVote(vote)))
             }
             Ok(_) | Err(StreamAppendError::Conflict(_)) => {
-                Err(self.link.nonsense("to an append with entries").into())
+                Err(self.link.nonsense("append result for other entries").into())
             }
         }
     }
 
-    /// A replica that lacks what it acknowledged has lost its disk, or part of it. openraft has no answer to that: a
-    /// debug build panics, another one stops sending. It must be removed, and added again under another id.
+    /// Fails if the replica lacks an entry that it acknowledged, which means that it lost data. openraft would panic in
+    /// a debug build and stop sending in a release build. The replica must be removed and added under a new id.
     fn check_reversion(&self, missing: RaftLogId) -> Result<(), Unreachable<Types>> {
         // A heartbeat names an entry that was acknowledged.
         if self.kind != RequestKind::Heartbeat && Some(missing) > *self.acknowledged {
@@ -257,7 +255,7 @@ where
         this.bytes -= sent.bytes;
         let answer = this.answer(sent, reply);
         this.ended = !matches!(answer, Ok(Ok(_)));
-        // Room was made: what waits for it is looked at with the next answer, which is asked for at once.
+        // The next poll, which follows at once, uses the freed capacity.
         Poll::Ready(Some(answer))
     }
 }

@@ -1,4 +1,4 @@
-//! What is proposed to a group, what its log holds, and what an applied entry answers.
+//! Proposals, their stored forms and their results.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ use crate::answer::ProduceOutcome;
 /// An entry's data, on its way into the log or read back from it.
 #[derive(Debug)]
 pub(crate) enum Proposal {
-    /// A produced batch, not stamped yet: the log store judges it, then stamps it.
+    /// A produced batch. The log store checks it for duplicates, then stamps it.
     Batch {
         /// Validated.
         batch: Batch,
@@ -40,7 +40,7 @@ pub(crate) enum Proposal {
 pub(crate) struct LogStart {
     /// The first offset that is kept.
     pub to: Offset,
-    /// Producers whose last batch stands below this are forgotten.
+    /// Producers whose last batch is below this offset expire.
     pub producers_below: Offset,
 }
 
@@ -53,7 +53,7 @@ pub(crate) enum Stored {
     Internal(ControlKind, Bytes),
 }
 
-/// What an applied entry answers its proposer.
+/// The result of an applied entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Answer {
     /// Raft's own entries answer nothing.

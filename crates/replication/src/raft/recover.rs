@@ -1,4 +1,4 @@
-//! The state that a log is opened with: as of its newest checkpoint. What is behind it is applied by openraft.
+//! Recovers a group's state from its newest checkpoint or snapshot. openraft applies the entries after it.
 
 use std::io;
 
@@ -12,10 +12,7 @@ use super::shared::StoredSnapshot;
 use super::types::from_raft;
 use crate::error::OpenGroupError;
 
-/// Reads the newest state that may be taken, and the snapshot. Blocks.
-///
-/// # Errors
-/// Nothing that is stored leads up to the first entry of the log.
+/// Reads the newest usable state and the snapshot. Fails if no stored state reaches the log's first entry. Blocks.
 pub(crate) fn recover(
     log: &Log,
     machine: Machine,
@@ -36,33 +33,31 @@ pub(crate) fn recover(
     }
     let ends = log.ends();
     let next = applied.position.next();
-    // openraft would make what is applied the snapshot, and the log be deleted up to there: records with it that everybody
-    // else still serves.
+    // Without a snapshot, openraft would build one from the applied state and purge records that other replicas still
+    // serve.
     let keeps = applied.machine.keeps_log_from().is_some();
     let is_without = snapshot.is_none() && ends.purged.is_some() && keeps;
-    // A repair that was killed has stored another one, and not yet moved the start of the log there.
+    // An interrupted repair stored another snapshot, but did not yet move the log start to it.
     let short = snapshot.as_ref().map(|snapshot| snapshot.position.next());
     let short = short.filter(|next| *next < ends.first_index);
     if next < ends.first_index || is_without || short.is_some() {
-        let short = short.map(|next| format!("it stands before entry {next}"));
+        let short = short.map(|next| format!("it ends before entry {next}"));
         return Err(OpenGroupError::StateLost {
             file: log.snapshot_file(),
             reason: lost.or(short).unwrap_or_else(|| {
-                format!(
-                    "there is no such file, and the newest checkpoint stands before entry {next}"
-                )
+                format!("there is no such file, and the newest checkpoint ends before entry {next}")
             }),
             first: ends.first_index,
         });
     }
     applied.machine.purged_below(ends.first_offset);
     if let Some(snapshot) = &snapshot {
-        // Where the purge up to there was cut short, openraft makes up for it.
+        // openraft completes an interrupted purge.
         applied
             .machine
             .purged_below(snapshot.position.high_watermark);
     }
-    // The rest of the order holds by what is taken above.
+    // The checks above guarantee the other ordering invariants.
     let (log_start, high_watermark) = applied.readable();
     if log_start > high_watermark {
         return Err(contents(format!(
@@ -72,9 +67,9 @@ pub(crate) fn recover(
     Ok((applied, snapshot))
 }
 
-/// Cuts off what contradicts a snapshot, which a broker that died has stored and not yet moved the log to. Whatever a
-/// snapshot holds was committed: another entry in the place of its last one was not, nor one of a later term before that,
-/// nor anything behind them. openraft refuses such a log for good; one that ends before the snapshot it moves there.
+/// Truncates entries that conflict with a snapshot stored just before a crash. A snapshot is committed. So a different
+/// entry at its last index is not, nor is an earlier entry of a later term, nor anything after those. openraft rejects
+/// such a log permanently, but advances one that ends before the snapshot.
 fn cut_what_contradicts(log: &Log, snapshot: &StoredSnapshot) -> Result<(), OpenGroupError> {
     let Some(last) = snapshot.position.last else {
         return Ok(());
@@ -87,7 +82,7 @@ fn cut_what_contradicts(log: &Log, snapshot: &StoredSnapshot) -> Result<(), Open
     let Some(from) = later.map(|(_, index, _)| index).or(other) else {
         return Ok(());
     };
-    tracing::warn!(log = %log.path().display(), %from, snapshot = %last, "the snapshot has other entries: cut");
+    tracing::warn!(log = %log.path().display(), %from, snapshot = %last, "log conflicts with the snapshot, truncating");
     log.truncate_after(from.previous())
         .map_err(|error| not_cut(log, error))
 }
@@ -105,7 +100,7 @@ fn not_cut(log: &Log, error: TruncateError) -> OpenGroupError {
     }
 }
 
-/// Tells apart what stops an opening: the moment, damage that others may mend, and what nobody here understands.
+/// Classifies a failure to open: transient, repairable damage, or undecodable contents.
 pub(crate) fn stopped_by(log: &Log, failure: Failure) -> OpenGroupError {
     match (failure, log.damaged_files().into_iter().next()) {
         (Failure::Passing(source), _) => OpenGroupError::UsedUp { source },
@@ -114,9 +109,9 @@ pub(crate) fn stopped_by(log: &Log, failure: Failure) -> OpenGroupError {
     }
 }
 
-/// The snapshot, and why the one that is stored is lost, if so. A lost one is replaced by the oldest checkpoint: it was
-/// made of a checkpoint, which lives as long as the segment that the log begins with. Not by a later one where records
-/// before that are needed, for the log is deleted up to the snapshot.
+/// Returns the snapshot, or why it is lost. The oldest checkpoint replaces a lost snapshot: the snapshot was made from
+/// a checkpoint, which lives as long as the log's first segment. A later one is not used if records before it are
+/// needed, because the log is purged up to the snapshot.
 fn stored_snapshot(
     log: &Log,
     keeps_from: Option<Offset>,
@@ -146,7 +141,7 @@ fn stored_snapshot(
             return Ok((Some(snapshot), None));
         }
     }
-    // Where the log begins with its first entry, nothing is missing but time.
+    // If nothing is purged, replaying the log rebuilds the state.
     Ok((None, Some(lost.to_string())))
 }
 
@@ -168,7 +163,7 @@ fn usable_bases(log: &Log) -> Result<Vec<LogIndex>, OpenGroupError> {
     Ok(bases)
 }
 
-/// The checkpoint at a base, if it is sound and of this log.
+/// The checkpoint at `base`, if it is intact and belongs to this log.
 fn checkpoint_of(log: &Log, base: LogIndex) -> Result<Option<StoredSnapshot>, OpenGroupError> {
     let found = StoredSnapshot::at_base(log, base)?;
     let is_of_this_log = |found: &StoredSnapshot| {
@@ -179,7 +174,7 @@ fn checkpoint_of(log: &Log, base: LogIndex) -> Result<Option<StoredSnapshot>, Op
     };
     let usable = found.filter(is_of_this_log);
     if usable.is_none() {
-        tracing::warn!(log = %log.path().display(), %base, "checkpoint passed over");
+        tracing::warn!(log = %log.path().display(), %base, "unusable checkpoint skipped");
     }
     Ok(usable)
 }

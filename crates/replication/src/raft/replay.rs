@@ -1,8 +1,8 @@
-//! Tells the instance of a leader that wakes what its followers acknowledged before the group hibernated.
+//! Replays to a waking leader's instance what its followers acknowledged before hibernation.
 //!
-//! openraft begins without any knowledge of its followers. It refuses proposals until a quorum has answered, and looks for the end
-//! of each follower's log by bisection: a read from the disk and a round trip for each doubling of the log. During a replay these
-//! probes carry no bytes and are answered here.
+//! openraft starts with no follower progress. It refuses proposals until a quorum responds, and bisects for each
+//! follower's log end, at one disk read and round trip per step. During a replay these probes carry no data and are
+//! answered locally.
 
 use model::ReplicaId;
 use parking_lot::Mutex;

@@ -1,4 +1,4 @@
-//! Carries an entry's answer from the state machine to its proposer. Dropped unanswered, it says "unknown".
+//! Delivers an entry's result to its proposer. A dropped responder reports an unknown outcome.
 
 use std::sync::Arc;
 
@@ -13,17 +13,16 @@ use super::waiting::{Place, Waiting};
 use crate::answer::{AnswerSink, ProduceOutcome};
 use crate::byte_budget::ByteShare;
 
-/// The end of a proposal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum WriteOutcome {
     Applied(Answer),
     NotLeader(Option<ReplicaId>),
-    /// It leads, as far as it knows, and hears from no quorum: not written.
+    /// The leader cannot reach a quorum: not written.
     NoQuorum,
     Unknown,
 }
 
-/// Who waits for the answer, and the entry's share of the group's uncommitted bytes: given back first.
+/// The receiver of an outcome, with the entry's share of uncommitted bytes, which is released first.
 pub(crate) enum Proposer {
     Stream {
         sink: Arc<dyn AnswerSink>,
@@ -43,7 +42,7 @@ impl Proposer {
                 drop(bytes);
                 sink.answer(tag, produced(outcome));
             }
-            // A caller who went away wants no answer.
+            // The caller may have been cancelled.
             Self::Caller { answer, bytes } => {
                 drop(bytes);
                 drop(answer.send(outcome));

@@ -1,4 +1,4 @@
-//! The runtime that openraft runs on: tokio, except that tasks, threads and chance are those of the caller's process.
+//! openraft's runtime: tokio, with tasks, blocking calls and randomness routed through [`process`].
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -11,11 +11,10 @@ use rand_core::TryRng;
 use super::light_watch::LightWatch;
 use crate::process;
 
-/// openraft's runtime.
 #[derive(Debug)]
 pub(crate) struct Runtime(TokioRuntime);
 
-/// Numbers by chance, see [`process::chance`].
+/// A random number generator backed by [`process::chance`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ChanceOfProcess;
 

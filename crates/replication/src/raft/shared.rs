@@ -44,21 +44,18 @@ pub(crate) struct StoredSnapshot {
 }
 
 impl StoredSnapshot {
-    /// `None` where the bytes make no sense.
+    /// Returns `None` for malformed bytes.
     pub(crate) fn read(bytes: Bytes) -> Option<Self> {
         let position = Position::decode(&mut &bytes[..])?;
         Some(Self { position, bytes })
     }
 
-    /// The checkpoint at a base, if it is there and sound. Blocks.
-    ///
-    /// # Errors
-    /// The disk refused.
+    /// The checkpoint at `base`, if it exists and is intact. Blocks.
     pub(crate) fn at_base(log: &Log, base: LogIndex) -> Result<Option<Self>, CheckpointError> {
         match log.read_checkpoint(base) {
             Ok(bytes) => Ok(bytes.and_then(Self::read)),
             Err(error) if error.is_loss() => {
-                tracing::error!(%error, "checkpoint passed over");
+                tracing::error!(%error, "unusable checkpoint skipped");
                 Ok(None)
             }
             Err(error) => Err(error),
@@ -71,43 +68,41 @@ pub(crate) struct Shared {
     pub(crate) log: Log,
     pub(crate) votes: GroupVotes,
     pub(crate) clock: Arc<dyn Clock>,
-    /// The first entry behind the state that the group was opened or has hibernated with.
+    /// The first entry after the state that the group was opened or hibernated with.
     pub(crate) opened_at: Mutex<LogIndex>,
     pub(crate) applied: RwLock<Applied>,
     /// The producers as of the log's very end.
     pub(crate) tail: Mutex<Producers>,
     pub(crate) committed: Arc<Mutex<Option<RaftLogId>>>,
     pub(crate) snapshot: Mutex<Option<StoredSnapshot>>,
-    /// Held while a snapshot is stored, which blocks: the one above is looked at on the group's core.
+    /// Held during the blocking snapshot write, so that `snapshot` stays readable on the group's core.
     pub(crate) storing_snapshot: Mutex<()>,
     /// States as of segment bases, to be stored.
     pub(crate) checkpoints: Mutex<Vec<(LogIndex, Bytes)>>,
     /// Wakes the keeper: a checkpoint is to be stored, or the log start has moved.
     pub(crate) keeper: Notify,
-    /// The log was truncated: segment bases known before may be gone.
+    /// Set when a truncation may have removed segment bases.
     bases_moved: AtomicBool,
-    /// Shared with readers of the log, which outlive nothing.
+    /// Shared with the log readers.
     pub(crate) stopping: Arc<AtomicBool>,
-    /// The log has failed for good.
+    /// Notified when the log fails permanently.
     pub(crate) log_failed: Arc<Notify>,
     pub(crate) newcomer: Arc<Newcomer>,
     /// As a leader: which of the others are no newcomers.
     pub(crate) settled: Arc<Settled>,
     pub(crate) replay: Arc<Replay>,
-    /// Entries up to here are not sent any more: who lacks them is sent the snapshot.
+    /// Entries below this index are no longer sent; followers that lack them get the snapshot.
     pub(crate) not_sent_below: Arc<AtomicU64>,
-    /// Of feeding followers from the disk.
     pub(crate) pace: Arc<Pace>,
     /// The term in which this replica, as the leader, feeds replicas that are to become voters; `u64::MAX` where there are none.
     pub(crate) moves_in_term: Arc<AtomicU64>,
-    /// Who waits for answers to proposals.
     pub(crate) waiting: Arc<Waiting>,
     pub(crate) ends: watch::Sender<GroupEnds>,
     /// The term of the last applied entry.
     term: AtomicU64,
     /// Notified when `term` changes.
     pub(crate) term_moved: Notify,
-    /// Counts applied commands, where there are any.
+    /// Counts applied commands, if there are any.
     commands: OnceLock<watch::Sender<u64>>,
 }
 
@@ -125,12 +120,13 @@ impl Shared {
         let term = applied.position.last.map_or(0, |last| *last.leader_id);
         let mut committed = votes.votes.committed(&votes.key)?;
         if !planted::has(Bug::TrustCommitted) {
-            // It was noted without the log, whose end may be lost. What is committed and not here would pass for purged.
+            // The hint is stored apart from the log, whose tail may be lost. A committed entry that is missing would
+            // look purged.
             committed = committed.min(log.ends().last.map(to_raft));
         }
         let log_failed = Arc::new(Notify::new());
         let tell = log_failed.clone();
-        // Kept for whoever waits later.
+        // `notify_one` stores a permit for a later waiter.
         log.on_failure(Box::new(move || tell.notify_one()));
         let shared = Self {
             committed: Arc::new(Mutex::new(committed)),
@@ -166,10 +162,8 @@ impl Shared {
         Ok(shared)
     }
 
-    /// Folds the producers over every entry behind the applied ones, and learns what must have been committed. Blocks.
-    ///
-    /// # Errors
-    /// The disk refused, or the log does not go on where the state stands.
+    /// Folds the producer state over the unapplied entries, and infers commits from membership changes. Fails if the
+    /// log does not continue where the state ends. Blocks.
     pub(crate) fn rebuild_tail(&self) -> Result<(), Failure> {
         let (mut tail, from, behind) = {
             let applied = self.applied.read();
@@ -205,7 +199,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Shows what was applied to those who wait for it. Internal entries wake nobody.
+    /// Publishes the applied state. Internal entries do not notify the watchers of `ends`.
     pub(crate) fn publish(&self) {
         let ((log_start, high_watermark), last) = {
             let applied = self.applied.read();
@@ -246,7 +240,7 @@ impl Shared {
         self.waiting.shrink();
     }
 
-    /// From now on nothing is waited for any more.
+    /// Ends all retry loops.
     pub(crate) fn stop_waiting(&self) {
         self.stopping.store(true, Ordering::Release);
     }
@@ -255,28 +249,28 @@ impl Shared {
         self.stopping.load(Ordering::Acquire)
     }
 
-    /// Says that segment bases known before may be gone.
+    /// Invalidates cached segment bases.
     pub(crate) fn forget_bases(&self) {
         self.bases_moved.store(true, Ordering::Release);
     }
 
-    /// Whether that was said since this was asked last.
+    /// Whether they were invalidated since the last call.
     pub(crate) fn bases_moved(&self) -> bool {
         self.bases_moved.swap(false, Ordering::AcqRel)
     }
 }
 
-/// Checks that the log goes on at `next` with the offset behind the state.
+/// Checks that entry `next` starts at the state's end offset.
 fn adjoins(next: LogIndex, behind: Offset, found: Offset) -> io::Result<()> {
     match found == behind {
         true => Ok(()),
         false => Err(io::Error::other(format!(
-            "the state before entry {next} ends at offset {behind}, and the log goes on there with {found}: they do not belong together"
+            "the state before entry {next} ends at offset {behind}, and the log continues at {found}: they do not belong together"
         ))),
     }
 }
 
-/// The changes of members in a stretch of the log. A leader proposes one only once the one before is committed.
+/// The membership changes in a log range. A leader proposes one only after the previous one is committed.
 #[derive(Default)]
 struct Changes {
     settled: Option<RaftLogId>,
@@ -292,7 +286,7 @@ impl Changes {
     }
 }
 
-/// Runs what blocks on a thread made for it.
+/// Runs `act` on a blocking thread.
 pub(crate) async fn blocking<T: Send + 'static>(
     act: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {

@@ -15,11 +15,11 @@ use super::shared::{Shared, StoredSnapshot};
 use super::types::{RaftLogId, from_raft};
 
 impl Shared {
-    /// Stores the state as of a segment's base. A failure costs time at the next start, and keeps segments from going;
-    /// false: it is worth another try.
+    /// Stores the state at a segment's base. Returns false if the caller should retry. A failure slows the next start
+    /// and delays purges.
     pub(crate) fn store_checkpoint(&self, base: LogIndex, state: &[u8]) -> bool {
-        // What is applied may be ahead of what the disk has: after a power cut, openraft would take the difference for
-        // a hole and wipe the log.
+        // The applied state may be ahead of the durable log. After a power cut openraft would see a gap and wipe the
+        // log.
         let stored = self.log.sync().map_err(io::Error::other).and_then(|()| {
             match self.log.write_checkpoint(base, state) {
                 // Truncated or purged meanwhile.
@@ -33,17 +33,14 @@ impl Shared {
         if let Some(committed) = *self.committed.lock() {
             let row = &self.votes;
             if let Err(error) = row.votes.note_committed(&row.key, committed) {
-                tracing::warn!(log = %self.log.path().display(), %error, "committed entry not noted");
+                tracing::warn!(log = %self.log.path().display(), %error, "committed hint not journaled");
             }
         }
         stored.is_ok()
     }
 
-    /// Makes the checkpoint at the newest base that nothing below is needed of the snapshot. Returns the last log id of
-    /// the snapshot while the log is not purged up to it: also where a broker was stopped in between.
-    ///
-    /// # Errors
-    /// The disk refused for now.
+    /// Promotes the newest checkpoint with no needed entries below it to the snapshot. Returns the snapshot's last log
+    /// id until the log is purged up to it, even across a restart.
     pub(crate) fn advance_snapshot(&self) -> Result<Option<RaftLogId>, CheckpointError> {
         if let Some(newer) = self.newer_snapshot()? {
             self.keep_snapshot(newer)?;
@@ -100,19 +97,17 @@ impl Shared {
         kept.map_err(io::Error::other)
     }
 
-    /// Replaces the state by a leader's. Where the disk refused, it can be done again.
-    ///
-    /// # Errors
-    /// The disk refused, or the snapshot makes no sense, or stands before what is applied here: nothing may go back.
+    /// Replaces the state with a leader's snapshot. Retryable after a disk error. Fails if the snapshot is malformed or
+    /// older than the applied state.
     pub(crate) fn install_snapshot(&self, bytes: Bytes) -> Result<(), Failure> {
         let senseless = |reason| io::Error::other(format!("the leader's snapshot: {reason}"));
         let position = Position::decode(&mut &bytes[..])
-            .ok_or_else(|| senseless("the position makes no sense".to_owned()))?;
+            .ok_or_else(|| senseless("malformed position".to_owned()))?;
         let (last, behind) = (position.last, position.high_watermark);
         let applied = self.applied.read().position.clone();
         if last < applied.last || behind < applied.high_watermark {
             return Err(senseless(format!(
-                "it stands at {last:?} and offset {behind}, before {:?} and offset {} that are applied here",
+                "it is at {last:?} and offset {behind}, before {:?} and offset {} that are applied here",
                 applied.last, applied.high_watermark
             ))
             .into());

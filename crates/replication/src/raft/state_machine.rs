@@ -1,4 +1,4 @@
-//! openraft's state machine: applies committed entries, takes note of states at segment bases, keeps the snapshot.
+//! openraft's state machine: applies committed entries, captures checkpoints at segment bases and serves the snapshot.
 
 use std::collections::VecDeque;
 use std::io;
@@ -21,7 +21,7 @@ pub(crate) struct StateMachine {
     shared: Arc<Shared>,
     bases: Bases,
     forgotten: Forgotten,
-    /// Tells, once it is dropped, that nothing more is applied.
+    /// Signals on drop that nothing more is applied.
     _alive: TaskTrackerToken,
 }
 
@@ -42,7 +42,7 @@ impl StateMachine {
         }
     }
 
-    /// Looks for segments that were begun since.
+    /// Picks up new segments.
     fn refresh_bases(&mut self) {
         let last = self.shared.log.last_base();
         if !self.shared.bases_moved() && last == self.bases.last {
@@ -100,7 +100,7 @@ impl RaftStateMachine<Types> for StateMachine {
                 answers.push((responder, answer));
             }
         }
-        // First shown, then answered: who has the answer must find the records.
+        // Publish before responding: a producer with an acknowledgement must be able to read its records.
         self.shared.publish();
         if commands > 0 {
             self.shared
@@ -156,7 +156,7 @@ fn current(shared: &Shared) -> Option<Snapshot> {
     })
 }
 
-/// Hands out the stored snapshot, so that a disk which refuses a new one stops nothing.
+/// Returns the stored snapshot, so that failing to write a new one does not stop Raft.
 pub(crate) struct SnapshotBuilder {
     shared: Arc<Shared>,
     of_applied: bool,

@@ -1,10 +1,10 @@
-//! What time asks of a group: elections and heartbeats.
+//! Election and heartbeat timers.
 //!
-//! openraft looks for them at each tick of its clock, which come five times as often as heartbeats. One costs little, but
-//! hundreds of groups have thousands of them a second. A leader's clock stands still: it is told when to beat. So does a
-//! follower's while its leader is heard. It ticks again long before the leader's lease is over: openraft then finds the
-//! time of the last request as it would have, and stands for election no later. (Where the leader has named an heir, who
-//! fails, it might have stood up to a sixth of a timeout earlier.)
+//! openraft checks both on every tick, five times per heartbeat, which adds up to thousands of ticks per second for
+//! hundreds of groups. So ticks are disabled on a leader, whose heartbeats are triggered here, and on a follower in
+//! contact with its leader. A follower's ticks resume well before the lease ends; openraft then sees the same last
+//! request time, and stands for election no later. (If the target of a leadership transfer fails, it could have stood
+//! up to a sixth of a timeout earlier.)
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -17,16 +17,15 @@ use crate::settings::ReplicationSettings;
 
 /// The clock of one group's instances.
 pub(crate) struct Ticks {
-    /// How often a leader beats.
     pub(crate) heartbeat: Duration,
-    /// How long a follower hears nothing before its clock ticks.
+    /// Silence after which a follower's ticks resume.
     quiet: Duration,
-    /// When the last request came that the replica accepted from its leader.
+    /// Arrival time of the last accepted request from the leader.
     heard: Mutex<Option<Instant>>,
 }
 
 impl Ticks {
-    /// openraft takes a leader for gone two thirds of an election timeout after it was heard, at the earliest.
+    /// openraft considers a leader lost no sooner than two thirds of an election timeout after the last contact.
     pub(crate) fn new(settings: &ReplicationSettings) -> Self {
         Self {
             heartbeat: settings.heartbeat_interval,
@@ -35,20 +34,20 @@ impl Ticks {
         }
     }
 
-    /// A request of the leader's that came at a time was accepted.
+    /// Records an accepted leader request that arrived at `at`.
     pub(crate) fn heard(&self, at: Instant) {
         let mut heard = self.heard.lock();
         *heard = (*heard).max(Some(at));
     }
 
-    /// How long the leader has not been heard; for ever where it never was.
+    /// Time since the last contact with the leader; `Duration::MAX` if there was none.
     pub(crate) fn silence(&self) -> Duration {
         self.heard.lock().map_or(Duration::MAX, |at| at.elapsed())
     }
 
-    /// Has a leader beat.
+    /// Triggers a leader's heartbeats.
     pub(crate) async fn lead<F: Future>(&self, beat: impl Fn() -> F) -> Infallible {
-        // Not in step with others that were elected at the same time.
+        // Jitter, to spread out groups that were elected at the same time.
         let early = self.heartbeat / 2 * (process::chance() % 100) as u32 / 100;
         beat().await;
         sleep(self.heartbeat - early).await;
@@ -103,7 +102,7 @@ mod tests {
         let lead = async {
             let wait = |milliseconds| sleep(Duration::from_millis(milliseconds));
             wait(1).await;
-            assert!(is_ticking.load(Ordering::Relaxed), "nobody was ever heard");
+            assert!(is_ticking.load(Ordering::Relaxed), "no leader contact yet");
             for _ in 0..20 {
                 ticks.heard(Instant::now());
                 wait(100).await;

@@ -24,7 +24,6 @@ use super::types::{Committed, RaftLogId, Vote};
 /// The journal's name in the data directory.
 const FILE: &str = "votes";
 
-/// What is kept of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Row {
     vote: Vote,
@@ -48,23 +47,17 @@ impl Votes {
         })
     }
 
-    /// Why no vote can be saved any more: then every group must stop.
+    /// Set to the reason once votes cannot be saved. Every group must then stop.
     pub(crate) fn failed(&self) -> watch::Receiver<Option<Arc<str>>> {
         self.failed.subscribe()
     }
 
-    /// The last vote that the group at `key` has saved.
-    ///
-    /// # Errors
-    /// Its bytes are none that this version knows. Not to be taken for "never voted".
+    /// The last saved vote of the group at `key`. A decode error must not be treated as "never voted".
     pub(crate) fn read(&self, key: &[u8]) -> io::Result<Option<Vote>> {
         Ok(self.row(key)?.map(|row| row.vote))
     }
 
-    /// The last committed entry noted for the group at `key`.
-    ///
-    /// # Errors
-    /// As [`Votes::read`].
+    /// The committed hint of the group at `key`.
     pub(crate) fn committed(&self, key: &[u8]) -> io::Result<Option<RaftLogId>> {
         Ok(self.row(key)?.and_then(|row| row.committed))
     }
@@ -81,7 +74,7 @@ impl Votes {
             return Ok(());
         }
         self.sync().inspect_err(|_| {
-            // Or who tries again, or opens the group anew, would take it for durable.
+            // Roll back, or a retry or a reopened group would treat the vote as durable.
             let mut rows = self.rows.lock();
             match before {
                 Some(before) => rows.insert(key.to_vec(), before),
@@ -90,10 +83,7 @@ impl Votes {
         })
     }
 
-    /// Saves a vote durably where the one that is kept is for an earlier term. Blocks.
-    ///
-    /// # Errors
-    /// As [`Votes::read`], or the journal's.
+    /// Saves a vote durably, unless the stored one has the same or a later term. Blocks.
     pub(crate) fn raise(&self, key: &[u8], vote: Vote) -> io::Result<()> {
         let kept = self.row(key)?;
         if kept.is_some_and(|kept| kept.vote.leader_id.term >= vote.leader_id.term) {
@@ -103,7 +93,7 @@ impl Votes {
         self.save(key, vote, committed).map_err(io::Error::other)
     }
 
-    /// Notes how far the group has committed; durable with the next vote of any group.
+    /// Records the committed hint, which becomes durable with the next vote of any group.
     pub(crate) fn note_committed(&self, key: &[u8], committed: RaftLogId) -> io::Result<()> {
         // Held, so that a vote that is saved meanwhile is not overwritten with the old one.
         let mut rows = self.rows.lock();
@@ -118,7 +108,7 @@ impl Votes {
         staged.map_err(io::Error::other)
     }
 
-    /// Forgets the vote of a group that is gone for good. Blocks.
+    /// Deletes the vote of a removed group. Blocks.
     pub(crate) fn forget(&self, key: &[u8]) -> Result<(), JournalError> {
         self.put(key, Vec::new())?;
         self.sync()
@@ -157,7 +147,7 @@ impl Votes {
     }
 }
 
-/// For the fuzz targets: whether the bytes are a vote. One reads back as it was written.
+/// For fuzzing: whether the bytes decode as a vote. Asserts the round trip.
 pub(crate) fn is_sound(bytes: &[u8]) -> bool {
     let row = decode(bytes);
     row.inspect(|row| assert_eq!(encode(*row), bytes)).is_some()

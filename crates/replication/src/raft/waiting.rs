@@ -1,8 +1,8 @@
-//! Who waits for the answers to a group's proposals.
+//! Unanswered proposals of one Raft group.
 //!
-//! openraft keeps a proposal's responder until the entry is applied or discarded. A leader that hears from nobody any
-//! more does neither, for as long as it is cut off. So the proposers stand here, and a responder knows only its place:
-//! whoever has waited too long is told that the outcome is unknown, and forgotten.
+//! openraft keeps a responder until its entry is applied or discarded, and a partitioned leader does neither. So the
+//! proposers are queued here and a responder holds only a position. A proposer that times out gets an unknown outcome
+//! and is removed.
 
 use std::collections::VecDeque;
 
@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::responder::{Proposer, WriteOutcome};
 
-/// A proposer's place in the order of proposals.
+/// A position in the proposal queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Place(u64);
 
@@ -20,26 +20,24 @@ pub(crate) struct Place(u64);
 #[derive(Default)]
 pub(crate) struct Waiting {
     queue: Mutex<Queue>,
-    /// Somebody waits where nobody did.
+    /// Notified when the queue becomes non-empty.
     came: Notify,
 }
 
 #[derive(Default)]
 struct Queue {
-    /// The place of the first one.
+    /// The position of the first waiter.
     first: u64,
     waiters: VecDeque<Option<Waiter>>,
 }
 
 struct Waiter {
     proposer: Proposer,
-    /// In which it was proposed.
     term: u64,
     since: Instant,
 }
 
 impl Waiting {
-    /// A proposer that waits from now on.
     pub(crate) fn add(&self, proposer: Proposer, term: u64) -> Place {
         let waiter = Waiter {
             proposer,
@@ -55,7 +53,7 @@ impl Waiting {
         place
     }
 
-    /// Answers a proposer, unless it was given up.
+    /// Completes a proposal, unless it has timed out.
     pub(crate) fn answer(&self, place: Place, outcome: WriteOutcome) {
         let waiter = self.queue.lock().take(place);
         if let Some(waiter) = waiter {
@@ -63,18 +61,17 @@ impl Waiting {
         }
     }
 
-    /// Resolves once somebody waits where nobody did; perhaps nobody any more.
+    /// Resolves after the queue became non-empty. It may be empty again by then.
     pub(crate) async fn came(&self) {
         self.came.notified().await;
     }
 
-    /// Since when the first one waits.
+    /// When the oldest pending proposal was added.
     pub(crate) fn since(&self) -> Option<Instant> {
         let queue = self.queue.lock();
         queue.waiters.front()?.as_ref().map(|first| first.since)
     }
 
-    /// Whether everybody has an answer.
     pub(crate) fn is_empty(&self) -> bool {
         self.queue.lock().waiters.is_empty()
     }
@@ -96,8 +93,8 @@ impl Waiting {
         }
     }
 
-    /// Tells those that have waited since before a moment that the outcome is unknown, but for those of a term that is
-    /// led on. Returns how many.
+    /// Completes proposals older than `before` with an unknown outcome, except those of term `led`. Returns their
+    /// number.
     pub(crate) fn give_up(&self, before: Instant, led: Option<u64>) -> usize {
         let mut given_up = Vec::new();
         {
@@ -127,7 +124,7 @@ impl Queue {
         waiter
     }
 
-    /// The first one is always one that waits.
+    /// Keeps the front of the queue a pending proposal.
     fn drop_answered(&mut self) {
         while let Some(None) = self.waiters.front() {
             self.waiters.pop_front();

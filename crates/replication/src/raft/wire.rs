@@ -1,13 +1,13 @@
-//! What Raft's messages look like between brokers: the heads of requests and replies.
+//! Wire format of Raft's messages: the heads of requests and replies.
 //!
 //! ```text
 //! vote      u64 term, u64 candidate, u8 1 if a quorum granted it
 //! id        u8 0, or u8 1, u64 term, u64 index
 //!
 //! append    u8 version, vote, id of the entry before, id of the last committed, u32 entries, then the header of each
-//!           (61 bytes); their record blocks travel beside the head, one by one
-//! ask       u8 version, vote, id of the last entry, u8 1 if the leader hands over
-//! snapshot  u8 version, vote, u32 CRC-32 of the whole snapshot, u64 its bytes, u64 where this part begins, which travels beside the head
+//!           (61 bytes); their record blocks travel after the head, one by one
+//! ask       u8 version, vote, id of the last entry, u8 1 for a leadership transfer
+//! snapshot  u8 version, vote, u32 CRC-32 of the whole snapshot, u64 its size, u64 part offset; the part follows the head
 //! transfer  u8 version, vote, u64 the next leader, id of the last entry
 //! hibernate u8 version, u64 session, u64 ticket, u64 the leader, id of the last entry, which is of its term
 //!
@@ -32,12 +32,11 @@ use super::types::{RaftLogId, Types, Vote};
 use crate::pulse::TicketId;
 
 const VERSION: u8 = 1;
-/// A vote's bytes.
 const VOTE_BYTES: usize = 17;
 /// An append's bytes without headers, at most.
 const APPEND_BYTES_MAX: usize = 1 + VOTE_BYTES + 2 * 17 + 4;
 
-/// AppendEntries as it travels. The CRCs of the batches are not checked.
+/// An AppendEntries request. Decoding does not check the batches' CRCs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Append {
     pub(crate) vote: Vote,
@@ -87,7 +86,7 @@ impl Append {
 /// The answer to an append.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Appended {
-    /// Whether the replica is a member like any other, and no newcomer.
+    /// Whether the replica is no longer a newcomer.
     pub(crate) is_settled: bool,
     pub(crate) result: StreamAppendResult<Types>,
 }
@@ -160,14 +159,14 @@ pub(crate) fn decode_asked(mut bytes: &[u8]) -> Option<VoteResponse<Types>> {
         .then(|| VoteResponse::new(vote, last, granted))
 }
 
-/// What is said of a part of a snapshot. A snapshot may be larger than a message.
+/// The header of a snapshot part. A snapshot may be larger than one message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SnapshotPart {
     /// The leader's.
     pub(crate) vote: Vote,
     /// CRC-32 of the whole snapshot.
     pub(crate) checksum: u32,
-    /// Of the whole snapshot.
+    /// Size of the whole snapshot.
     pub(crate) bytes: u64,
     /// Where the part begins.
     pub(crate) at: u64,
@@ -355,7 +354,7 @@ fn get_flag(bytes: &mut impl Buf) -> Option<bool> {
     }
 }
 
-/// For the fuzz targets: how many kinds of message the bytes are. Each must encode to the same bytes.
+/// For fuzzing: counts the message kinds that the bytes decode as, and asserts their round trips.
 pub(crate) fn sound(bytes: &[u8]) -> usize {
     let again = [
         Append::decode(Bytes::copy_from_slice(bytes), Vec::new()).map(|append| append.encode().0),

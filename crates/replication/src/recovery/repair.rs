@@ -1,16 +1,17 @@
-//! A damaged replica: it stays stopped while its missing entries are copied from other replicas.
+//! Repair of a damaged replica, which stays stopped while its missing entries are copied from other replicas.
 //!
-//! It votes for nobody and acknowledges nothing, and what it was told to hold it still holds. Entries are copied from
-//! any replica that has the same index and term, also from one that is damaged elsewhere and being repaired itself.
-//! Only a leader that a quorum confirms may say more: that the committed log has another term at a missing index
-//! (then the log is cut from there), or that the entries are gone below its snapshot (then that is taken). A snapshot
-//! that is lost here is replaced by its, or, where nobody leads, by that of any replica that reaches far enough.
-//! Where the device refuses some of the last segment nobody knows how far the log went: then there must be copies up to
-//! that leader's end, for the reasons that readmission goes by ([`doubt`](crate::recovery::doubt)), and its term is voted in.
+//! It neither votes nor acknowledges, and it keeps every entry that it was sent. Entries are copied from any replica
+//! that has the same index and term, even one that is damaged elsewhere and under repair itself. Only a
+//! quorum-confirmed leader may establish more: that the committed log has another term at a missing index (the log is
+//! then truncated from there), or that the entries are purged below its snapshot (which is then installed). A lost
+//! local snapshot is replaced by the leader's or, without a leader, by that of any replica that reaches far enough. If
+//! part of the last segment is unreadable, the log end is unknown. The replica must then copy up to that leader's log
+//! end, by the same argument as readmission ([`doubt`](crate::recovery::doubt)), and raises its vote to that leader's
+//! term.
 //!
 //! ```text
-//! Replication ─ task ── opens the log for repair, and again and again: pass ── asks others ─ ask
-//!                 └──── door: answers others' reads of what is sound        Group ─ serve ── answers them too
+//! Replication ─ task ── opens the log for repair, then retries: pass ── requests to other replicas
+//!                 └──── inbox: serves other replicas' reads of intact entries (a running group does so in `serve`)
 //! ```
 
 pub(crate) mod ask;
@@ -23,7 +24,7 @@ pub(crate) mod wire;
 pub use ask::OtherReplicas;
 pub(crate) use task::RepairTask;
 
-/// For the fuzz targets: how many kinds of message the bytes are.
+/// For fuzzing: counts the message kinds that the bytes decode as.
 pub(crate) fn sound(bytes: &[u8]) -> usize {
     wire::sound(bytes)
 }

@@ -1,4 +1,4 @@
-//! A task that stands in the place of a group which may not run yet.
+//! The background task that occupies a group's slot during recovery.
 
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
@@ -8,9 +8,9 @@ use tokio_util::task::TaskTracker;
 
 use crate::process;
 
-/// The task, begun once and stopped at any time.
+/// Started once; can be stopped at any time.
 pub(crate) struct StandIn {
-    /// What it does, for people.
+    /// The task's name in log lines.
     what: &'static str,
     stop: watch::Sender<bool>,
     running: Mutex<Option<JoinHandle<()>>>,
@@ -25,8 +25,8 @@ impl StandIn {
         }
     }
 
-    /// Begins on the group's home core. Once it has ended or was stopped, and so has what it does on threads of their
-    /// own, `close` is called, which may block; and then `done` with what has come of it, unless it was stopped before.
+    /// Spawns `task` on `home`. After it and its blocking calls have finished or stopped, calls `close`, which may
+    /// block. Then calls `done` with the result, unless the task was stopped.
     pub(crate) fn begin<T: Send>(
         &self,
         home: &Handle,
@@ -42,7 +42,7 @@ impl StandIn {
                 ended = process::counting_calls(calls.clone(), task) => Some(ended),
                 _ = stopped.wait_for(|stop| *stop) => None,
             };
-            // A call goes on when nobody waits for it any more: it would meet whatever has the place next.
+            // A blocking call outlives its dropped future, and would race with the slot's next owner.
             calls.close();
             calls.wait().await;
             if let Err(error) = process::blocking(close).await {
@@ -55,7 +55,7 @@ impl StandIn {
         *self.running.lock() = Some(running);
     }
 
-    /// Stops it, and waits until it has.
+    /// Stops the task and waits for it.
     pub(crate) async fn stop(&self) {
         self.stop.send_replace(true);
         let running = self.running.lock().take();
@@ -95,7 +95,7 @@ mod tests {
         has_begun.wait_for(|begun| *begun).await.unwrap();
         let stopping = stand_in.stop();
         tokio::pin!(stopping);
-        // Stopped while the call is under way: it waits for that.
+        // `stop` waits for the call in flight.
         assert!(futures_util::poll!(&mut stopping).is_pending());
         tokio::task::yield_now().await;
         assert!(futures_util::poll!(&mut stopping).is_pending());

@@ -1,10 +1,10 @@
-//! A command on its way to a state group's leader: what the answer looks like.
+//! Wire format of the response to a command forwarded to a state group's leader.
 //!
 //! ```text
-//! u8  0: applied; the state machine's answer travels beside the head
+//! u8  0: applied; the state machine's answer travels after the head
 //!     1: the replica does not lead; then u8 0, or u8 1 and u64 the replica that does
 //!     2: it may or may not be written
-//!     3: too much is on its way already; then u64 bytes, u64 limit
+//!     3: too many uncommitted bytes; then u64 bytes, u64 limit
 //!     4: the leader hears from no quorum
 //! ```
 
@@ -14,7 +14,6 @@ use peers::PeerReply;
 
 use crate::error::ProposeError;
 
-/// The reply that says how a command has ended.
 pub(crate) fn encode(outcome: Result<Bytes, ProposeError>) -> PeerReply {
     let mut head = BytesMut::new();
     let mut entries = Vec::new();
@@ -36,7 +35,7 @@ pub(crate) fn encode(outcome: Result<Bytes, ProposeError>) -> PeerReply {
             head.put_u64(limit);
         }
         Err(ProposeError::NoQuorum) => head.put_u8(4),
-        // Those that were certainly not written are refused otherwise.
+        // The caller sends `NoSpace` and `Stopped` as refusals instead.
         Err(ProposeError::Unknown | ProposeError::NoSpace(_) | ProposeError::Stopped { .. }) => {
             head.put_u8(2);
         }
@@ -45,7 +44,7 @@ pub(crate) fn encode(outcome: Result<Bytes, ProposeError>) -> PeerReply {
     PeerReply { head, entries }
 }
 
-/// How a command has ended; `None` where the reply makes no sense.
+/// Returns `None` for a malformed reply.
 pub(crate) fn decode(reply: &PeerReply) -> Option<Result<Bytes, ProposeError>> {
     let mut head = &reply.head[..];
     let outcome = match (head.try_get_u8().ok()?, &reply.entries[..]) {

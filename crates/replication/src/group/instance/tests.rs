@@ -1,4 +1,4 @@
-//! An instance is replaced while the disk is in the way.
+//! Replacing an instance while the disk is full or slow.
 
 use std::time::Duration;
 
@@ -63,7 +63,7 @@ async fn a_successor_waits_for_space_where_the_disk_is_full() {
     group.stop().await;
 }
 
-/// The one before reads what it is to apply, and takes its time; the new one would read the same meanwhile.
+/// The old instance is slow to read the entries to apply; the new one would read the same entries.
 #[tokio::test(start_paused = true)]
 async fn nothing_is_applied_by_two_instances_however_long_the_first_one_takes() {
     let process = SimulatedProcess::new(1);

@@ -31,7 +31,7 @@ fn stamped(mut batch: Batch, offset: u64, term: u64) -> Batch {
     batch
 }
 
-/// Entries 5, 6 and 7, behind entry 4 of term 2, from a leader in term 3.
+/// Entries 5, 6 and 7, after entry 4 of term 2, from a leader in term 3.
 fn append(batches: Vec<Batch>) -> Append {
     Append {
         vote: Vote::new_committed(3, LEADER),

@@ -1,4 +1,4 @@
-//! A broker has died with another's snapshot stored, and entries in its log that contradict it.
+//! A crash leaves another replica's snapshot next to conflicting log entries.
 
 use std::ops::Range;
 
@@ -15,7 +15,7 @@ use crate::group::tests::surroundings;
 use crate::group::{Group, Opening, Stop};
 use crate::members::GroupStart;
 
-/// A log of entries of these terms, behind one that names the members.
+/// A log of entries of these terms, after one that names the members.
 async fn written(disk: &SimulatedDisk, terms: &[(u64, Range<u64>)]) -> Store {
     let mut store = simulated(disk, Durability::Fsync);
     store.append_members(1, 0).await;
@@ -34,7 +34,7 @@ async fn a_group_opens_without_the_entries_that_contradict_its_snapshot() {
         (vec![(1, 1..10), (3, 10..30)], true),
         (vec![(1, 1..10), (2, 10..30)], false),
         (vec![(1, 1..10), (2, 10..20)], false),
-        // Of a leader that nobody followed, while the entries of the one before were committed by its successor.
+        // From a leader without followers; its successor committed the earlier leader's entries.
         (vec![(1, 1..10), (4, 10..30)], false),
         (vec![(1, 1..10), (4, 10..15)], false),
         (vec![(2, 1..30)], false),

@@ -35,12 +35,12 @@ pub(crate) struct Store {
     pub(crate) machine: StateMachine,
 }
 
-/// With no sync thread nothing is synced but by who demands it.
+/// With zero sync threads, only explicit syncs happen.
 pub(crate) fn open(disk: Arc<dyn Disk>, sync_threads: usize, settings: LogSettings) -> Store {
     open_at_pace(disk, sync_threads, settings, 1 << 30)
 }
 
-/// As [`open`], feeding followers from the disk with so many bytes per second.
+/// Like [`open`], with a catch-up rate limit.
 pub(crate) fn open_at_pace(
     disk: Arc<dyn Disk>,
     sync_threads: usize,
@@ -96,7 +96,7 @@ fn records(text: &str) -> Batch {
 }
 
 impl Store {
-    /// Appends a batch of one record for each index, as a leader does; the receiver is told of their durability.
+    /// Appends a one-record batch per index, as a leader. The receiver completes once they are durable.
     pub(crate) async fn append(
         &mut self,
         term: u64,
@@ -133,7 +133,7 @@ impl Store {
         self.log.append([entry], callback).await.unwrap();
     }
 
-    /// Applies what the log holds from where it stands.
+    /// Applies all unapplied entries.
     pub(crate) async fn apply_all(&mut self) {
         let (applied, _) = self.machine.applied_state().await.unwrap();
         let mut next = LogIndex::new(applied.map_or(0, |last| last.index + 1));
@@ -160,7 +160,6 @@ impl Store {
     }
 }
 
-/// A callback, and who hears of it.
 fn signal() -> (IOFlushed<Types>, oneshot::Receiver<std::io::Result<()>>) {
     let (sender, receiver) = Types::oneshot();
     (IOFlushed::signal(sender), receiver)

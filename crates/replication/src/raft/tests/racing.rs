@@ -15,7 +15,7 @@ async fn an_entry_that_is_kept_is_found_however_many_purges_cut_across_the_read(
     told.await.unwrap().unwrap();
     drop(store);
     disk.kill();
-    // Opened anew, so that nothing is read from memory.
+    // Reopened, so that nothing is read from memory.
     let store = simulated(&disk, Durability::Fsync);
     let log = store.shared.log.clone();
     let purged = std::thread::spawn(move || {

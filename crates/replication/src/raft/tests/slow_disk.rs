@@ -1,4 +1,4 @@
-//! A disk that takes its time over the snapshot: nobody on the group's core waits for it.
+//! A slow snapshot write must not block the group's core.
 
 use std::io;
 use std::path::Path;
@@ -17,7 +17,7 @@ use super::harness::{id, open};
 /// Long enough for any machine.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Stands still where a file of the snapshot is created: says so, and goes on when told.
+/// Signals and blocks when a snapshot file is created, until released.
 struct Slow {
     disk: Arc<dyn Disk>,
     reached: SyncSender<()>,

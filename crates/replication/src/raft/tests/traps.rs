@@ -21,7 +21,7 @@ async fn a_vote_is_saved_only_once_every_earlier_append_is_durable() {
     let disk = SimulatedDisk::new(1);
     let mut store = simulated(&disk, Durability::Fsync);
     let mut told = store.append(1, 0..3).await;
-    assert!(told.try_recv().is_err(), "nobody has synced yet");
+    assert!(told.try_recv().is_err(), "nothing is synced yet");
     store.log.save_vote(&Vote::new(2, 0)).await.unwrap();
     assert!(told.try_recv().unwrap().is_ok());
     assert_eq!(store.shared.log.ends().durable_index, LogIndex::new(3));
@@ -31,7 +31,7 @@ async fn a_vote_is_saved_only_once_every_earlier_append_is_durable() {
 async fn a_checkpoint_is_stored_only_once_the_log_before_it_is_durable() {
     let disk = SimulatedDisk::new(1);
     let mut store = simulated(&disk, Durability::Fsync);
-    // A follower is told what is committed before it has synced it.
+    // A follower learns of commits before it has synced the entries.
     store.append(1, 0..40).await;
     store.apply_all().await;
     assert!(store.store_checkpoints() > 1);
@@ -82,7 +82,7 @@ async fn what_is_said_to_be_committed_at_a_start_is_never_ahead_of_the_log() {
         }
         let row = &store.shared.votes;
         row.votes.note_committed(&row.key, id(1, 5)).unwrap();
-        // Another group's vote makes the note durable; the log has no part in that.
+        // Another group's vote makes the hint durable without syncing the log.
         let other = row.votes.save(b"other", Vote::new(1, 0), None);
         other.unwrap();
         disk.crash();

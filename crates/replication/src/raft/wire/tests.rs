@@ -61,7 +61,7 @@ fn an_append_that_is_cut_or_lacks_a_block_is_refused() {
     assert_eq!(Append::decode(head, swapped), None);
 }
 
-/// Golden bytes, and that no cut, and nothing behind, is taken for the message.
+/// Checks the golden bytes, and that truncated or extended input is rejected.
 fn assert_layout<T: std::fmt::Debug + PartialEq>(
     message: T,
     encode: impl Fn(&T) -> Bytes,

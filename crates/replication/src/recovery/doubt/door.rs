@@ -1,4 +1,4 @@
-//! The door of a replica in doubt: it answers reads of what it holds, and nothing else.
+//! The inbox of a replica in doubt: serves log reads and refuses all other requests.
 
 use model::ReplicaId;
 use peers::{GroupInbox, PeerRequest, ReplySlot, RequestKind};
@@ -8,7 +8,6 @@ use crate::process;
 use crate::recovery::repair::serve;
 use crate::recovery::repair::wire::Ask;
 
-/// Lets reads in.
 pub(super) struct Door {
     pub(super) log: Log,
     pub(super) home: tokio::runtime::Handle,
@@ -27,7 +26,7 @@ impl GroupInbox for Door {
                 Some(Ask::Holdings) => serve::holdings(log).await,
                 Some(Ask::Snapshot) => serve::snapshot(log).await,
                 Some(Ask::Standing) => Err("this replica is in doubt itself".to_owned()),
-                None => Err("the question makes no sense".to_owned()),
+                None => Err("malformed recovery request".to_owned()),
             });
         });
     }

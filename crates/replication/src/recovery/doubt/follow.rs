@@ -1,4 +1,4 @@
-//! Makes a log in doubt that of a confirmed leader, up to the end that this one had.
+//! Makes a log in doubt equal to a confirmed leader's, up to the end that the leader reported.
 
 use std::io;
 use std::sync::Arc;
@@ -13,40 +13,32 @@ use crate::raft::types::from_raft;
 use crate::recovery::repair::ask::Others;
 use crate::recovery::repair::wire::Standing;
 
-/// The log, and who helps.
 pub(super) struct Following {
     pub(super) log: Log,
     pub(super) others: Others,
     pub(super) pace: Arc<Pace>,
 }
 
-/// The log is now that of this leader.
+/// The leader whose log was copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Followed {
     pub(super) leader: ReplicaId,
-    /// Its term.
     pub(super) term: Term,
 }
 
 impl Following {
-    /// Asks who leads, and takes over its log. What is copied is synced.
-    ///
-    /// # Errors
-    /// Why not yet, for people; to be called again.
+    /// Finds the confirmed leader, then copies and syncs its log. An error is a readable reason; the caller retries.
     pub(super) async fn run(&self) -> Result<Followed, String> {
         let (leader, standing) = self.others.standing().await?;
         let Some((term, _)) = standing.rank() else {
-            return Err(format!("the standing of leader {leader} makes no sense"));
+            return Err(format!("malformed log summary from leader {leader}"));
         };
         self.take_over(leader, &standing).await?;
         Ok(Followed { leader, term })
     }
 
-    /// Takes over the log of whoever holds the most, where that is more than is held here. For where no leader is left
-    /// who would be confirmed, and loss is accepted: what anybody still holds need not be lost.
-    ///
-    /// # Errors
-    /// Why not yet, for people; to be called again.
+    /// Copies the most up-to-date log of any replica, if it is ahead of the local one. Minimizes an accepted loss when
+    /// no leader can be confirmed. Errors as in [`Self::run`].
     pub(super) async fn run_unconfirmed(&self) -> Result<(), String> {
         let Some((replica, holdings)) = self.others.most_holdings().await else {
             return Ok(());
@@ -67,7 +59,7 @@ impl Following {
         self.copy(of, standing).await
     }
 
-    /// Copies what that log has and this one lacks: from the first replica, or from whoever else has it.
+    /// Copies the missing entries from `first`, falling back to the other replicas.
     async fn copy(&self, first: ReplicaId, standing: &Standing) -> Result<(), String> {
         let others = (self.others.replicas)().into_iter();
         let order: Vec<_> = [first]
@@ -117,7 +109,7 @@ impl Following {
     }
 }
 
-/// The entries that are the leader's own, as far as they adjoin.
+/// The longest prefix of `batches` with valid CRCs and the leader's terms.
 fn sound(first: LogIndex, batches: Vec<Batch>, standing: &Standing) -> Vec<Batch> {
     let indices = (first.get()..standing.end.get()).map(LogIndex::new);
     let is_sound = |index: LogIndex, batch: &Batch| {
@@ -131,22 +123,22 @@ fn sound(first: LogIndex, batches: Vec<Batch>, standing: &Standing) -> Vec<Batch
         .collect()
 }
 
-/// Where two logs go apart.
+/// Where two logs diverge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Common {
-    /// Behind this entry; `None`: they have nothing in common, and both begin at the beginning.
+    /// After this entry; `None` if both start at index 0 and share nothing.
     Behind(Option<LogIndex>),
-    /// The leader has deleted what follows upon this log.
+    /// The leader has purged the entries that follow this log.
     Deleted,
 }
 
-/// Cuts off what the leader does not have. Blocks.
+/// Truncates the entries that the leader does not have. Blocks.
 fn cut_to_common(log: &Log, standing: &Standing) -> io::Result<()> {
     match common(log, standing) {
         Common::Behind(last) => {
             let ends = log.ends();
             if last.map_or(LogIndex::ZERO, LogIndex::next) < ends.end_index {
-                tracing::warn!(log = %log.path().display(), behind = ?last, end = %ends.end_index, "what the leader does not have is cut off");
+                tracing::warn!(log = %log.path().display(), behind = ?last, end = %ends.end_index, "truncating entries that the leader does not have");
                 log.truncate_after(last).map_err(io::Error::other)?;
             }
             Ok(())
@@ -159,19 +151,19 @@ fn begin_behind_snapshot(log: &Log, standing: &Standing) -> io::Result<()> {
     let snapshot = standing.snapshot.clone().and_then(StoredSnapshot::read);
     let place = snapshot.and_then(|stored| Some((stored.position.last?, stored)));
     let Some((last, stored)) = place else {
-        let reason = "the leader has deleted what follows here, and has no snapshot of it";
+        let reason = "the leader has purged the missing entries and has no snapshot of them";
         return Err(io::Error::other(reason));
     };
     let last: LogId = from_raft(last)?;
     let ends = log.ends();
     if last.index.next() < ends.first_index {
         let reason = format!(
-            "the leader's snapshot stands at {}, this log begins at {}",
+            "the leader's snapshot is at {}, this log begins at {}",
             last.index, ends.first_index
         );
         return Err(io::Error::other(reason));
     }
-    tracing::warn!(log = %log.path().display(), at = %last.index, "the leader has deleted what follows here: its snapshot is taken");
+    tracing::warn!(log = %log.path().display(), at = %last.index, "the leader has purged the missing entries, installing its snapshot");
     let kept = ends.first_index.previous();
     log.truncate_after(kept).map_err(io::Error::other)?;
     log.write_snapshot(&stored.bytes)
@@ -180,7 +172,7 @@ fn begin_behind_snapshot(log: &Log, standing: &Standing) -> io::Result<()> {
         .map_err(io::Error::other)
 }
 
-/// The last entry that both logs have: same index and term, and so the same up to there.
+/// Finds the last entry with the same index and term in both logs, which are identical up to it.
 fn common(log: &Log, standing: &Standing) -> Common {
     let ends = log.ends();
     let behind = |last: Option<LogIndex>| match last.map_or(LogIndex::ZERO, LogIndex::next) {
@@ -198,10 +190,10 @@ fn common(log: &Log, standing: &Standing) -> Common {
         if here.is_some() && here == there {
             return behind(Some(last));
         }
-        // Within a term of both they differ all the way: go on before the one that begins last.
+        // They differ for as long as neither changes term: continue before the later term start.
         let before = starts.iter().copied().filter(|start| *start <= last).max();
         end = before.unwrap_or(LogIndex::ZERO);
     }
-    // What is deleted here was committed: the other log has it, or had.
+    // Purged entries were committed, so the other log has or had them.
     behind(ends.purged.map(|purged| purged.index))
 }

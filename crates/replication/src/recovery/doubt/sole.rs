@@ -12,10 +12,7 @@ use crate::raft::persist::Failure;
 use crate::raft::shared::HEADERS_AT_ONCE;
 use crate::raft::types::Membership;
 
-/// Whether the newest members in the log, which is applied up to `applied`, are this voter alone. Blocks.
-///
-/// # Errors
-/// The log cannot be read.
+/// Whether the newest membership in the log, which is applied up to `applied`, has `replica` as its only voter. Blocks.
 pub(crate) fn is_sole_voter(
     log: &Log,
     applied: &Position,

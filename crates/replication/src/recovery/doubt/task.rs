@@ -17,20 +17,19 @@ use crate::raft::types::{Vote, to_term};
 use crate::recovery::stand_in::StandIn;
 use crate::recovery::{RETRY_INTERVAL, RecoveringReplica};
 
-/// Stands in the place of a group while its replica is in doubt.
+/// Occupies a group's slot while its replica is in doubt.
 pub(crate) struct DoubtTask {
     state: watch::Sender<InDoubt>,
-    /// The newest run at which doubts arose whose loss is accepted.
+    /// Loss is accepted for doubts that arose up to this run.
     accepted: watch::Sender<u64>,
     task: StandIn,
 }
 
-/// How a doubt has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DoubtEnded {
-    /// The replica has back what it may have forgotten.
+    /// The replica has recovered everything that it may have lost.
     Readmitted,
-    /// The loss was accepted; or it was in doubt no more, or is damaged.
+    /// The loss was accepted, or the log is no longer in doubt, or is damaged.
     Otherwise,
 }
 
@@ -38,7 +37,7 @@ impl DoubtTask {
     pub(crate) fn new(since: u64, accepted: u64) -> Arc<Self> {
         let state = InDoubt {
             since,
-            state: "it is being looked at".to_owned(),
+            state: "its log is being checked".to_owned(),
         };
         Arc::new(Self {
             state: watch::Sender::new(state),
@@ -47,7 +46,7 @@ impl DoubtTask {
         })
     }
 
-    /// Begins; `done` is called once the replica may start, unless the task was stopped before.
+    /// Starts the task. Calls `done` once the replica may start, unless stopped first.
     pub(crate) fn begin(
         self: &Arc<Self>,
         what: RecoveringReplica,
@@ -63,7 +62,7 @@ impl DoubtTask {
         let mut accepted = self.accepted.subscribe();
         let (log, since) = loop {
             let (directory, path) = (what.around.directory.clone(), what.path.clone());
-            // What is copied is synced.
+            // Copied entries must be synced.
             let settings = LogSettings {
                 durability: Durability::Fsync,
                 ..what.settings.clone()
@@ -74,7 +73,7 @@ impl DoubtTask {
                     Some(since) => break (log, since),
                     None => return DoubtEnded::Otherwise,
                 },
-                // Damage is repaired first: by who opens the group.
+                // The caller that opens the group has the damage repaired first.
                 Ok(Err(error)) if is_damage(&error) => return DoubtEnded::Otherwise,
                 Ok(Err(error)) => self.tell(&what, None, error.to_string()),
                 Err(error) => self.tell(&what, None, error.to_string()),
@@ -108,12 +107,12 @@ impl DoubtTask {
                 Ok(ended) => return ended,
                 Err(reason) => self.tell(&what, Some(since), reason),
             }
-            // An elapsed timeout is what is meant, unless the loss is accepted before.
+            // Waits for the retry interval, or until the loss is accepted.
             let _ = tokio::time::timeout(RETRY_INTERVAL, accepted.changed()).await;
         }
     }
 
-    /// The log is that of a confirmed leader: the replica goes on as its follower.
+    /// Ends the doubt after a confirmed leader's log was copied.
     async fn readmit(
         &self,
         what: &RecoveringReplica,
@@ -127,11 +126,11 @@ impl DoubtTask {
             false => kept,
         };
         end_doubt(what, log, raised).await?;
-        tracing::warn!(log = %log.path().display(), leader = %by.leader, term, "the replica has back what it may have forgotten");
+        tracing::warn!(log = %log.path().display(), leader = %by.leader, term, "replica readmitted: its log matches the leader's");
         Ok(())
     }
 
-    /// The replica goes on with what is left, in a term that nobody counts on it in.
+    /// Ends the doubt with the remaining entries, in a new term in which no leader counts on this replica.
     async fn accept(
         &self,
         what: &RecoveringReplica,
@@ -164,8 +163,8 @@ impl DoubtTask {
     }
 }
 
-/// Saves what `next` makes of the kept vote, and ends the doubt, in this order. What was known to be committed is
-/// forgotten: it may be lost, and what was taken over in its place never have been.
+/// Saves the vote `next(stored)`, then ends the doubt. Clears the committed hint: that entry may be lost, and its
+/// replacement may never have been committed.
 async fn end_doubt(
     what: &RecoveringReplica,
     log: &Log,

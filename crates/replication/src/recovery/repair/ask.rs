@@ -1,4 +1,4 @@
-//! Asking other replicas, one after the other, until one knows.
+//! Sends recovery requests to the other replicas in turn.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,10 +9,9 @@ use peers::{CallError, PeerReply, PeerRequest, Peers, RequestKind};
 
 use super::wire::{Ask, Entries, Snapshot, Standing};
 
-/// How long an answer is waited for.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// Says which other replicas a group has now, as far as is known.
+/// Returns the currently known other replicas of a group.
 pub type OtherReplicas = Arc<dyn Fn() -> Vec<ReplicaId> + Send + Sync>;
 
 /// The other replicas of a group.
@@ -33,15 +32,15 @@ impl Others {
         let reply = self.call(from, Ask::Entries { first, end }.encode()).await;
         let reply = reply.map_err(|error| error.to_string())?;
         let entries = Entries::decode(&reply).filter(|entries| entries.first == first);
-        entries.ok_or_else(|| format!("the answer of replica {from} makes no sense"))
+        entries.ok_or_else(|| format!("malformed response from replica {from}"))
     }
 
-    /// How the log of the leader stands that a quorum confirms, and who that is.
+    /// The quorum-confirmed leader and its log summary.
     pub(crate) async fn standing(&self) -> Result<(ReplicaId, Standing), String> {
         self.first_of(&Ask::Standing, Standing::decode).await
     }
 
-    /// The snapshot of some replica, whether it leads or not, that `is_useful`.
+    /// The first snapshot of any replica, leader or not, that satisfies `is_useful`.
     pub(super) async fn snapshot(
         &self,
         is_useful: impl Fn(&Bytes) -> bool,
@@ -54,7 +53,7 @@ impl Others {
         Ok(bytes)
     }
 
-    /// The first answer that makes sense, and who gave it.
+    /// The first response that decodes, and its sender.
     async fn first_of<T>(
         &self,
         ask: &Ask,
@@ -66,7 +65,7 @@ impl Others {
                 Err(error) => reasons.push(error.to_string()),
                 Ok(reply) => match decode(&reply) {
                     Some(answer) => return Ok((replica, answer)),
-                    None => reasons.push(format!("the answer of replica {replica} is of no use")),
+                    None => reasons.push(format!("unusable response from replica {replica}")),
                 },
             }
         }
@@ -76,7 +75,7 @@ impl Others {
         Err(reasons.join("; "))
     }
 
-    /// Who else holds the most, and what, as far as they can be asked: nobody confirms that.
+    /// The reachable replica with the most up-to-date log, and its summary. No quorum confirms it.
     pub(crate) async fn most_holdings(&self) -> Option<(ReplicaId, Standing)> {
         let mut most: Option<(ReplicaId, Standing)> = None;
         for replica in (self.replicas)() {

@@ -1,4 +1,4 @@
-//! The door of a replica that repairs itself: it answers reads of what is sound, and nothing else.
+//! The inbox of a replica under repair: serves reads of intact data and refuses all other requests.
 
 use model::{LogIndex, ReplicaId};
 use peers::{GroupInbox, PeerReply, PeerRequest, ReplySlot, RequestKind};
@@ -8,7 +8,6 @@ use super::task::UnderRepair;
 use super::wire::{Ask, Entries, Snapshot};
 use crate::process;
 
-/// Lets reads in.
 pub(super) struct Door {
     pub(super) repair: UnderRepair,
     pub(super) home: tokio::runtime::Handle,
@@ -50,7 +49,7 @@ async fn entries(repair: UnderRepair, first: LogIndex, end: LogIndex) -> Result<
     }
 }
 
-/// The snapshot that is stored may be used by others, also while entries behind it are missing here.
+/// The stored snapshot is usable even while entries after it are missing here.
 async fn snapshot(repair: UnderRepair) -> Result<PeerReply, String> {
     let read = process::blocking(move || {
         let repair = repair.lock();

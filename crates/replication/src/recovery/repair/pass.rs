@@ -1,4 +1,4 @@
-//! One pass of a repair: copies what others have, and asks the leader about what nobody has.
+//! One repair pass: copies entries from other replicas, and consults the leader about those that none has.
 
 use std::io;
 use std::sync::Arc;
@@ -15,7 +15,6 @@ use crate::raft::pace::Pace;
 use crate::raft::shared::{GroupVotes, StoredSnapshot};
 use crate::raft::types::{Vote, from_raft};
 
-/// A repair and who helps.
 pub(super) struct Pass {
     pub(super) repair: UnderRepair,
     pub(super) others: Others,
@@ -23,17 +22,15 @@ pub(super) struct Pass {
     pub(super) pace: Arc<Pace>,
 }
 
-/// How a pass has ended.
 #[derive(Debug)]
 pub(super) enum Passed {
-    /// Nothing is missing any more.
     Whole,
-    /// Something is, for this reason.
+    /// Entries are still missing, for this reason.
     Waiting(String),
 }
 
 impl Pass {
-    /// Copies and asks until nothing changes any more.
+    /// Repeats until the log is complete or there is no progress.
     pub(super) async fn run(&self) -> Result<Passed, String> {
         loop {
             let (is_whole, missing) = self
@@ -71,14 +68,16 @@ impl Pass {
         }
     }
 
-    /// Takes the snapshot of any replica, whether it leads or not, where that leads on: in the place of a lost one, if it
-    /// reaches up to the log's first entry; in the place of entries that nobody has any more, if it stands behind the
-    /// first of them. With too few sound replicas nobody leads, and those that have deleted what is missing here may
-    /// wait for this one's vote. What a snapshot holds was committed, whoever stored it. False where nobody has one.
+    /// Installs the snapshot of any replica, leader or not. It replaces a lost snapshot if it reaches the log's first
+    /// entry, or entries that no replica has if it covers the first of them. Returns false if no replica has such a
+    /// snapshot.
+    ///
+    /// With too few intact replicas there is no leader, and those that purged the missing entries may be waiting for
+    /// this replica's vote. A snapshot holds only committed state, whichever replica stored it.
     async fn take_any_snapshot(&self, missing: Option<LogIndex>) -> Result<bool, String> {
         let wanted = self.with(move |repair| {
             let (is_lost, first) = (repair.lost_snapshot().is_some(), repair.first_index());
-            // Where the table of terms is lost, the leader's is what is needed.
+            // A lost term table must come from the leader.
             let missing = missing.filter(|_| repair.lost_terms().is_none());
             match (is_lost, missing) {
                 (true, _) => Some(first),
@@ -102,7 +101,7 @@ impl Pass {
         taken.await?.map_err(|error| error.to_string())
     }
 
-    /// Copies one range, from whoever has it, as far as it is had.
+    /// Copies as much of one range as the other replicas have.
     async fn copy(&self, range: &MissingRange) -> Result<Copied, String> {
         let mut next = range.first;
         let mut reasons = Vec::new();
@@ -151,8 +150,8 @@ impl Pass {
         })
     }
 
-    /// Whether a replica has another entry right before the first missing one. Then that is missing, too: it stands beside
-    /// bad bytes, and its checksum does not tell whether it belongs there.
+    /// Whether `replica` has a different entry right before the first missing one. That entry then counts as missing
+    /// too: it borders on damage, and its checksum does not prove that it belongs there.
     async fn contradicts(&self, replica: ReplicaId, first: LogIndex) -> Result<bool, String> {
         let Some(before) = first.previous() else {
             return Ok(false);
@@ -173,7 +172,7 @@ impl Pass {
             if !is_other {
                 return Ok(false);
             }
-            tracing::warn!(log = %repair.path().display(), entry = %before, %replica, "an entry beside damage is another one elsewhere: it is copied");
+            tracing::warn!(log = %repair.path().display(), entry = %before, %replica, "entry next to damage differs on another replica, copying it");
             repair.distrust_before(first)
         });
         distrusted
@@ -181,7 +180,7 @@ impl Pass {
             .map_err(|error: RepairError| error.to_string())
     }
 
-    /// A replica that has never saved a vote has acknowledged nothing: a hidden tail hides nothing then.
+    /// A replica that never saved a vote has acknowledged nothing, so its unreadable tail need not be restored.
     async fn reach_nothing(&self) -> Result<bool, String> {
         let votes = self.votes.clone();
         let reached = self.with(move |repair| {
@@ -194,8 +193,8 @@ impl Pass {
         reached.await?.map_err(|error| error.to_string())
     }
 
-    /// Where the tail is hidden: copies are to lead up to the leader's end, and its term is the least to vote in, as if it
-    /// had sent them. False where the tail is known.
+    /// If the tail is unreadable, requires copies up to the leader's log end and raises the vote to its term, as if it
+    /// had sent them. Returns false otherwise.
     async fn reach(&self, leader: ReplicaId, standing: &Standing) -> Result<bool, String> {
         let (votes, end) = (self.votes.clone(), standing.end);
         let Some((term, _)) = standing.rank() else {
@@ -206,7 +205,7 @@ impl Pass {
             if !repair.hides_tail() {
                 return Ok(false);
             }
-            tracing::warn!(log = %repair.path().display(), %end, "the last segment cannot be read whole: it must reach what the leader has");
+            tracing::warn!(log = %repair.path().display(), %end, "last segment is partly unreadable, copying up to the leader's log end");
             votes.votes.raise(&votes.key, vote)?;
             let reached = repair.reach(end);
             reached.map(|()| true).map_err(io::Error::other)
@@ -214,7 +213,7 @@ impl Pass {
         reached.await?.map_err(|error: io::Error| error.to_string())
     }
 
-    /// Does what a confirmed leader's log demands. False where that is nothing.
+    /// Reconciles the log with a confirmed leader's. Returns false if nothing changes.
     async fn follow(
         &self,
         standing: &Standing,
@@ -226,7 +225,7 @@ impl Pass {
         followed.await?.map_err(|error| error.to_string())
     }
 
-    /// Works on the log, which blocks.
+    /// Runs `act` on a blocking thread.
     pub(super) async fn with<T: Send + 'static>(
         &self,
         act: impl FnOnce(&mut LogRepair) -> T + Send + 'static,
@@ -250,7 +249,7 @@ fn follow(
 ) -> io::Result<bool> {
     let snapshot = standing.snapshot.clone().and_then(StoredSnapshot::read);
     if repair.lost_start().is_some() {
-        // Its own snapshot stands where the log starts, or behind that.
+        // The local snapshot is at or after the log start.
         let own = repair.read_snapshot().ok().flatten();
         let own = own.and_then(StoredSnapshot::read);
         return match own.filter(|own| own.position.last.is_some()) {
@@ -277,20 +276,20 @@ fn follow(
         return start_behind(repair, &leader, true);
     }
     let here = repair.term_at(missing);
-    // A confirmed leader has all that was committed in its own and earlier terms: what is behind its end was not.
+    // A confirmed leader has every entry committed up to its term, so nothing past its log end was committed.
     let is_other = match standing.term_at(missing) {
         Some(term) => missing < standing.applied && here != Some(term),
         None => missing >= standing.end,
     };
     if is_other {
-        tracing::warn!(log = %repair.path().display(), from = %missing, "the committed log has other entries: cut");
+        tracing::warn!(log = %repair.path().display(), from = %missing, "log conflicts with the committed log, truncating");
         repair.cut_from(missing).map_err(io::Error::other)?;
     }
     Ok(is_other)
 }
 
-/// Takes the leader's snapshot in the place of a lost one. It may stand where entries are deleted here: then the log
-/// starts there too, and these are copied.
+/// Replaces a lost snapshot with the leader's. If that is before the local log start, the start moves back to it and
+/// the gap is copied.
 fn replace_snapshot(
     repair: &mut LogRepair,
     standing: &Standing,

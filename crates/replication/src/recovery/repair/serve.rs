@@ -1,4 +1,4 @@
-//! What a running group tells a replica that repairs itself.
+//! Serves recovery requests from a running group.
 
 use std::io;
 use std::sync::Arc;
@@ -13,10 +13,9 @@ use super::wire::{Ask, Entries, Snapshot, Standing};
 use crate::group::Group;
 use crate::raft::shared::blocking;
 
-/// The most entries that are sent at once, in bytes, unless a single one is larger.
+/// Byte limit of a response; a single larger entry is still sent.
 pub(super) const ENTRIES_BYTES_MAX: usize = 1 << 20;
 
-/// Answers one question.
 pub(crate) async fn answer(group: Arc<Group>, request: PeerRequest, reply: ReplySlot) {
     let log = group.shared.log.clone();
     reply.settle(match Ask::decode(&request.head) {
@@ -27,11 +26,10 @@ pub(crate) async fn answer(group: Arc<Group>, request: PeerRequest, reply: Reply
             Some(bytes) => Ok(Snapshot(bytes).encode()),
             None => Err("no snapshot is here".to_owned()),
         },
-        None => Err("the question makes no sense".to_owned()),
+        None => Err("malformed recovery request".to_owned()),
     });
 }
 
-/// The snapshot beside a log.
 pub(crate) async fn snapshot(log: Log) -> Result<PeerReply, String> {
     let read = blocking(move || log.read_snapshot().map_err(io::Error::other));
     let bytes = read.await.map_err(|error| error.to_string())?;
@@ -44,10 +42,9 @@ fn stored(group: &Group) -> Option<Bytes> {
     snapshot.as_ref().map(|stored| stored.bytes.clone())
 }
 
-/// Entries of a log from the first one on.
 pub(crate) async fn entries(log: Log, first: LogIndex, end: LogIndex) -> Result<PeerReply, String> {
     let read = blocking(move || {
-        // What a failed sync was to make durable may be gone tomorrow.
+        // Entries of a failed sync may be lost at a restart.
         let end = match log.failed() {
             Some(_) => end.min(log.ends().durable_index),
             None => end,
@@ -67,7 +64,7 @@ pub(crate) async fn entries(log: Log, first: LogIndex, end: LogIndex) -> Result<
     Ok(entries.encode())
 }
 
-/// What a log holds.
+/// The log's summary, unconfirmed.
 pub(crate) async fn holdings(log: Log) -> Result<PeerReply, String> {
     let holdings = blocking(move || Standing::of(&log).map_err(io::Error::other)).await;
     Ok(holdings.map_err(|error| error.to_string())?.encode())
@@ -83,14 +80,14 @@ async fn standing(group: &Group) -> Result<PeerReply, String> {
     ready.map_err(|error| error.to_string())?;
     let shared = &group.shared;
     let standing = Standing {
-        // First: what is applied is there in what is read after it.
+        // Read first, so that the fields below cover every applied entry.
         applied: shared.applied.read().position.next(),
         terms: shared.log.terms(),
         first: shared.log.ends().first_index,
         end: shared.log.ends().end_index,
         snapshot: stored(group),
     };
-    // Under another leader the log may have changed while it was looked at.
+    // Another leader may have changed the log during these reads.
     let last = standing.terms.last().map(|(last, ..)| last.get());
     if group.serving_term().ok() != Some(term) || last != Some(term) {
         return Err("leadership has moved meanwhile".to_owned());

@@ -1,4 +1,4 @@
-//! The task that repairs one replica, again and again until nothing is missing.
+//! The task that runs repair passes until no entry is missing.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,27 +16,27 @@ use crate::raft::shared::GroupVotes;
 use crate::recovery::stand_in::StandIn;
 use crate::recovery::{RETRY_INTERVAL, RecoveringReplica};
 
-/// Stands in the place of a group while its log is repaired.
+/// Occupies a group's slot while its log is repaired.
 pub(crate) struct RepairTask {
     state: watch::Sender<String>,
     repair: UnderRepair,
     task: StandIn,
 }
 
-/// The log, once it has been looked through, until the repair has ended.
+/// The log, from the end of its scan to the end of the repair.
 pub(super) type UnderRepair = Arc<Mutex<Option<LogRepair>>>;
 
 impl RepairTask {
     pub(crate) fn new() -> Arc<Self> {
         Arc::new(Self {
-            state: watch::Sender::new("it is being looked through".to_owned()),
+            state: watch::Sender::new("its log is being scanned".to_owned()),
             repair: UnderRepair::default(),
             task: StandIn::new("a repair"),
         })
     }
 
-    /// Begins; `done` is called once nothing is missing, unless the task was stopped before. `suspects` are files in which
-    /// damage was found.
+    /// Starts the task. Calls `done` once nothing is missing, unless stopped first. `suspects` are files known to be
+    /// damaged.
     pub(crate) fn begin(
         self: &Arc<Self>,
         what: RecoveringReplica,
@@ -94,7 +94,7 @@ impl RepairTask {
                 Ok(Passed::Waiting(reason)) | Err(reason) => {
                     let missing = pass.with(|repair| missing(repair)).await;
                     let missing = missing.unwrap_or_default();
-                    self.tell(&log, format!("{missing}; nobody has it: {reason}"));
+                    self.tell(&log, format!("{missing}; no replica has it: {reason}"));
                 }
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
@@ -109,7 +109,7 @@ impl RepairTask {
             is_news
         });
         if is_news {
-            tracing::error!(log = %log.display(), %state, "the repair waits");
+            tracing::error!(log = %log.display(), %state, "repair blocked, retrying");
         }
     }
 }
@@ -131,7 +131,7 @@ fn missing(repair: &LogRepair) -> String {
     }
     if missing.is_empty() && repair.hides_tail() {
         return format!(
-            "the device refuses some of the last segment of {}; whether entries from {} on are missing a leader must tell",
+            "the last segment of {} is partly unreadable; only a leader can determine whether entries from {} on are missing",
             repair.path().display(),
             repair.durable_index()
         );

@@ -1,13 +1,13 @@
-//! What a repair asks and is told.
+//! Wire format of recovery requests and responses.
 //!
 //! ```text
-//! ask       u8 version, u8 0: entries, u64 first index, u64 index behind the last  | u8 1: standing  | u8 2: holdings
+//! ask       u8 version, u8 0: entries, u64 first index, u64 end index (exclusive)  | u8 1: standing  | u8 2: holdings
 //!           | u8 3: snapshot
-//! entries   u8 version, u64 index of the first entry; the batches travel beside the head, one by one
-//! standing  u8 version, u64 index behind the last applied entry, u64 first index, u64 index behind the last entry,
+//! entries   u8 version, u64 index of the first entry; the batches travel after the head, one by one
+//! standing  u8 version, u64 end index of the applied entries, u64 first index, u64 end index,
 //!           u32 terms, then u64 term, u64 first index, u64 first offset of each;
-//!           the snapshot travels beside the head, where there is one, its u32 CRC-32 behind the terms
-//! snapshot  u8 version, u32 CRC-32 of the snapshot, which travels beside the head
+//!           the snapshot travels after the head, if there is one, its u32 CRC-32 after the terms
+//! snapshot  u8 version, u32 CRC-32 of the snapshot, which travels after the head
 //! ```
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -19,16 +19,15 @@ use segment_log::{CheckpointError, Log};
 const VERSION: u8 = 1;
 const TERM_BYTES: usize = 24;
 
-/// What is asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Ask {
-    /// Entries from the first index on, as many as fit into an answer.
+    /// As many entries from `first` on as fit in one response.
     Entries { first: LogIndex, end: LogIndex },
-    /// How the log of a leader stands, which a quorum confirms.
+    /// The log summary of a quorum-confirmed leader.
     Standing,
-    /// How the log of the replica that is asked stands, whatever it is.
+    /// The log summary of the receiver, whatever its role.
     Holdings,
-    /// The snapshot of any replica: it holds nothing that is not committed.
+    /// The receiver's snapshot, which holds only committed state.
     Snapshot,
 }
 
@@ -65,7 +64,7 @@ impl Ask {
     }
 }
 
-/// Adjoining entries.
+/// Consecutive entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Entries {
     pub(crate) first: LogIndex,
@@ -94,10 +93,10 @@ impl Entries {
     }
 }
 
-/// A leader's log, or that of any other replica, of which nothing is said to be committed.
+/// The bounds, terms and snapshot of a log. Only a leader's summary reports committed entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Standing {
-    /// Behind the last applied, hence committed, entry.
+    /// End index of the applied, hence committed, entries (exclusive).
     pub(crate) applied: LogIndex,
     /// The first entry that is not deleted. The first term may have begun before it.
     pub(crate) first: LogIndex,
@@ -107,7 +106,7 @@ pub(crate) struct Standing {
 }
 
 impl Standing {
-    /// What a log holds; nothing is said of what is committed. Blocks.
+    /// Summarizes a log without reporting anything as committed. Blocks.
     pub(crate) fn of(log: &Log) -> Result<Self, CheckpointError> {
         Ok(Self {
             applied: LogIndex::ZERO,
@@ -118,7 +117,7 @@ impl Standing {
         })
     }
 
-    /// By what Raft compares logs: the last entry's term, then how long the log is. `None` where it holds nothing.
+    /// Raft's log order: last term, then length. `None` for an empty log.
     pub(crate) fn rank(&self) -> Option<(Term, LogIndex)> {
         Some((self.term_at(self.end.previous()?)?, self.end))
     }
@@ -217,7 +216,7 @@ fn version(bytes: &mut &[u8]) -> Option<()> {
     (bytes.try_get_u8().ok()? == VERSION).then_some(())
 }
 
-/// How many kinds of message the bytes are. Each must encode to the same bytes.
+/// Counts the message kinds that the bytes decode as, and asserts their round trips.
 pub(super) fn sound(bytes: &[u8]) -> usize {
     let reply = PeerReply::of_head(Bytes::copy_from_slice(bytes));
     let again = [

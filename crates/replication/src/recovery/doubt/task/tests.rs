@@ -1,4 +1,4 @@
-//! What a replica in doubt keeps of what it knew.
+//! The state that a replica keeps when its doubt ends.
 
 use model::{GroupId, ReplicaId};
 use segment_log::disk::SimulatedDisk;
@@ -18,7 +18,7 @@ async fn once_a_doubt_has_ended_nothing_passes_for_committed_that_was_so_before(
     }
 }
 
-/// The replica takes over the log of a leader of this term; without one, the loss is accepted.
+/// Readmits the replica under a leader of this term, or accepts the loss if there is none.
 async fn end_doubt_of(leader: Option<u64>, expected: Vote) {
     let around = surroundings(SimulatedDisk::new(1).mount());
     let (votes, directory) = (around.votes.clone(), around.directory.clone());
