@@ -168,7 +168,7 @@ impl LogGroup {
         self.group.shared.ends.subscribe()
     }
 
-    /// Resolves once this replica serves clients no longer; never where the group has stopped and still serves reads.
+    /// Resolves once this replica stops serving; never if the group has stopped but still serves reads.
     pub fn stops_serving(&self) -> impl Future<Output = ()> + Send + use<> {
         let group = self.group.clone();
         async move {
@@ -214,8 +214,8 @@ impl LogGroup {
         log.read_from(from, up_to, max_bytes)
     }
 
-    /// What [`LogGroup::read`] would answer, for a caller that has the kernel send the bytes from their files, where nothing but
-    /// headers has to be read for it; see [`Log::read_to_send`]. Does not block.
+    /// Like [`LogGroup::read`], for a caller that has the kernel send the bytes from the files. Succeeds only if it
+    /// needs to read nothing but headers; see [`Log::read_to_send`]. Does not block.
     pub fn read_to_send(&self, from: Offset, max_bytes: usize) -> Option<Fetched> {
         let ends = self.ends();
         let log = self.log();

@@ -53,10 +53,8 @@ impl<M: StateMachine> StateGroup<M> {
         Self { handle, machine }
     }
 
-    /// Proposes a command and waits for its answer. Where another replica leads, the command is sent there, once.
-    ///
-    /// # Errors
-    /// [`ProposeError`]; it was not written where it says [`ProposeError::NotLeader`].
+    /// Proposes a command and waits for its result, forwarding it once if another replica leads. After
+    /// [`ProposeError::NotLeader`] it was not written.
     pub async fn propose(&self, command: Bytes) -> Result<Bytes, ProposeError> {
         self.group.propose_anywhere(command).await
     }

@@ -94,7 +94,7 @@ pub(crate) struct Shared {
     /// Entries below this index are no longer sent; followers that lack them get the snapshot.
     pub(crate) not_sent_below: Arc<AtomicU64>,
     pub(crate) pace: Arc<Pace>,
-    /// The term in which this replica, as the leader, feeds replicas that are to become voters; `u64::MAX` where there are none.
+    /// The term in which this leader replicates to future voters; `u64::MAX` if there are none.
     pub(crate) moves_in_term: Arc<AtomicU64>,
     pub(crate) waiting: Arc<Waiting>,
     pub(crate) ends: watch::Sender<GroupEnds>,

@@ -115,8 +115,8 @@ async fn what_was_committed_is_known_at_a_start_as_far_as_the_log_reaches() {
     assert_eq!(store.log.read_committed().await.unwrap(), Some(id(1, 1)));
 }
 
-/// openraft takes the last but one change of members for committed when it starts, and asserts that no snapshot makes it
-/// cut the log off before that.
+/// At startup openraft treats the second-to-last membership change as committed, and asserts that no snapshot truncates
+/// it.
 #[tokio::test]
 async fn a_change_of_members_with_another_behind_it_is_known_as_committed_at_a_start() {
     let disk = SimulatedDisk::new(1);
