@@ -1,4 +1,4 @@
-//! A broker that comes back far behind: it is not ready before it has caught up, at the pace that is set.
+//! A broker that returns with a large lag is not ready until it has caught up, at the configured rate.
 
 use strandline_tests::harness::{Cluster, eventually, get};
 

@@ -154,7 +154,7 @@ fn clients_wait_for_the_broker_that_they_are_given_and_say_so() {
 }
 
 #[test]
-fn a_broker_that_comes_back_gets_what_had_not_left_though_no_acknowledgement_is_asked_for() {
+fn a_returning_broker_receives_unsent_records_even_with_acks_none() {
     const LINES: u64 = 20_000;
     let mut cluster = Cluster::start(1);
     cluster.create_topic(TOPIC, 1, 1, &[]).ok();
@@ -184,7 +184,7 @@ fn a_broker_that_comes_back_gets_what_had_not_left_though_no_acknowledgement_is_
     stderr
         .read_to_string(&mut said)
         .expect("it says how it went");
-    // What was under way when the broker was killed may be lost.
+    // Records in flight when the broker was killed may be lost.
     assert!(said.contains("OUTCOME_UNKNOWN"), "{said}");
     assert_eq!(producer.wait(TIMEOUT).expect("it ends").code(), Some(5));
     eventually("the last line", || is_last(&cluster, "last"));

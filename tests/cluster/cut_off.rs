@@ -29,7 +29,7 @@ impl Client {
         }
     }
 
-    /// Asks the next broker that it knows who leads.
+    /// Requests metadata from the next known broker.
     fn look(&mut self) {
         self.asked += 1;
         let (_, address) = &self.brokers[self.asked % self.brokers.len()];

@@ -1,4 +1,4 @@
-//! `strand dev`: a cluster in one command, and nothing left of it.
+//! `strand dev`: a cluster in one command that leaves no files.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -9,8 +9,7 @@ use std::thread;
 use rustix::process::{Pid, Signal, kill_process};
 use strandline_tests::harness::{Ran, Running, TIMEOUT, eventually, strand, strand_binary};
 
-/// Such a cluster takes the default ports where they are free, and looks for others where not: one at a time, or two
-/// may find the same.
+/// Serializes the tests: each cluster searches for free ports, and two could pick the same.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
 /// Three brokers of one command, all ready.
@@ -109,7 +108,7 @@ fn the_cluster_survives_a_killed_leader_which_then_rejoins() {
 }
 
 #[test]
-fn what_is_kept_is_there_the_next_time() {
+fn kept_data_survives_a_restart() {
     let _alone = ONE_AT_A_TIME.lock();
     let home = tempfile::tempdir().unwrap();
     let data = home.path().join("cluster");
@@ -159,7 +158,7 @@ fn what_is_kept_is_there_the_next_time() {
     assert!(data.join("broker-0").exists());
 }
 
-/// The lines that come, as they come.
+/// Forwards a pipe's lines as they arrive.
 fn read(pipe: impl std::io::Read + Send + 'static) -> mpsc::Receiver<String> {
     let (told, lines) = mpsc::channel();
     thread::spawn(move || {

@@ -1,4 +1,4 @@
-//! Leaders that die, and everything at once.
+//! Kills of a leader, and of all brokers at once.
 
 use std::time::Duration;
 
@@ -53,7 +53,7 @@ fn everything_acknowledged_survives_the_kill_of_all_brokers_at_once() {
 }
 
 #[test]
-fn any_broker_answers_and_says_who_leads() {
+fn any_broker_responds_and_names_the_leader() {
     let cluster = started();
     produce(&cluster, TOPIC, 0, 100);
     for id in cluster.ids() {

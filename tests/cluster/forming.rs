@@ -70,7 +70,7 @@ fn one_cluster_forms_whatever_the_order_and_the_repetition_of_starts() {
     serves(&cluster, &mut chance);
 }
 
-/// Clients find nothing wrong with the cluster.
+/// Checks that the cluster serves clients.
 fn serves(cluster: &Cluster, chance: &mut Chance) {
     let topic = "formed";
     cluster.create_topic(topic, PARTITIONS, 3, &[]).ok();

@@ -16,7 +16,7 @@ use crate::released::released;
 const BROKER: i8 = 4;
 const THROTTLE: &str = "leader.replication.throttled.rate";
 
-/// A config of a broker, as that shows it.
+/// A config value as that broker reports it.
 fn config(cluster: &Cluster, id: u32, name: &str) -> Option<String> {
     let request = DescribeConfigsRequest {
         resources: vec![DescribeConfigsResource {

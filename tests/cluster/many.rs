@@ -23,10 +23,10 @@ const REPLICATED: u32 = 300;
 /// How much longer than before it may take to write to every partition once a broker was killed.
 const TAKEOVER_MAX: Duration = Duration::from_secs(5);
 
-/// What a partition that was not used since the start may take of a broker's memory, in KiB: more than twice what it does.
+/// Memory limit in KiB for a partition unused since the start: more than twice the actual use.
 const RESIDENT_KIB_MAX: u64 = 24;
 
-/// The same for one that was used and hibernates: half of what it takes awake.
+/// The same for a used partition that hibernates: half of its use when awake.
 const USED_KIB_MAX: u64 = 56;
 
 /// Partitions that are written to in one request.
@@ -123,7 +123,7 @@ fn a_broker_with_thousands_of_partitions_starts_serves_and_stays_small() {
 }
 
 #[test]
-fn hundreds_of_replicated_partitions_get_over_the_loss_of_a_broker() {
+fn hundreds_of_replicated_partitions_survive_the_loss_of_a_broker() {
     let mut cluster = Cluster::start(3);
     let partitions = replicated();
     cluster.create_topic(TOPIC, partitions, 3, &[]).ok();

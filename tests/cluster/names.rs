@@ -1,4 +1,4 @@
-//! Brokers that find each other by names, each with its own idea of what a name stands for.
+//! Brokers that find each other by names, each with its own name resolution.
 //!
 //! The names are those of `/etc/hosts`: each broker has one of its own, in a mount namespace, which the test rewrites.
 
@@ -91,7 +91,7 @@ fn with_host_name(file: &Path, broker: u32) -> Vec<String> {
     command.map(str::to_owned).to_vec()
 }
 
-/// What runs a command that finds these names in `/etc/hosts`; it keeps the process id.
+/// A command prefix that mounts `file` as `/etc/hosts` and keeps the process id.
 pub(crate) fn with_hosts(file: &Path) -> Vec<String> {
     let mount = format!(
         "mount --bind '{}' /etc/hosts && exec \"$@\"",
@@ -141,7 +141,7 @@ fn brokers_that_know_one_name_form_one_cluster_once_it_stands_for_all_of_them() 
     assert_eq!(ids.len(), 1, "{ids:?}");
 }
 
-/// What happens to a pod of a StatefulSet: it comes back under its name, and its name stands for another address.
+/// Like a StatefulSet's pod, the broker returns under its name with a new address.
 #[test]
 fn a_broker_that_returns_under_its_name_and_another_address_is_found_by_all() {
     if !is_root() || !command_exists("unshare") {
@@ -197,7 +197,7 @@ fn a_broker_that_returns_under_its_name_and_another_address_is_found_by_all() {
                 .then_some(())
         });
     }
-    // Without another one it is needed, and must be reached.
+    // With another broker down, the quorum depends on reaching this one.
     cluster.kill(0);
     strand(&cluster, &produce, b"after\n").ok();
     let consume = [

@@ -88,7 +88,7 @@ fn stopping_brokers_do_not_wait_for_impossible_leadership_transfers() {
 }
 
 #[test]
-fn a_leadership_is_handed_to_the_broker_that_is_named() {
+fn leadership_is_transferred_to_the_named_broker() {
     let cluster = started(3);
     let leader = cluster.await_leader(TOPIC, 0);
     let next = (leader + 1) % 3;
@@ -222,7 +222,7 @@ fn partitions_are_given_the_replicas_that_are_named() {
         let says = checked.stderr.contains("2 replicas survive no failure");
         assert_eq!(says, warns, "{replicas}: {}", checked.stderr);
     }
-    // A broker that does not exist is none to move to.
+    // A move to an unknown broker is refused.
     cluster
         .strand(&["topic", "reassign", TOPIC, "--replicas", "1,2,9"])
         .exits(3);
@@ -283,7 +283,7 @@ fn a_broker_that_returns_under_another_address_and_finds_one_other_only_is_found
 }
 
 #[test]
-fn a_move_to_a_broker_that_has_its_most_replicas_is_refused() {
+fn a_move_to_a_broker_at_its_replica_limit_is_refused() {
     let cluster = Cluster::start_with(2, &["--replicas-max", "2"]);
     cluster.create_topic(TOPIC, 4, 1, &[]).ok();
     let reassign = ["topic", "reassign", TOPIC, "--replicas", "0", "--json"];

@@ -1,5 +1,4 @@
-//! Brokers whose names mean something to themselves alone, as in a Compose network: a client that reaches one of them needs
-//! no more.
+//! Brokers whose names resolve only among themselves, as in a Compose network: a client needs to reach just one.
 
 use std::fs;
 use std::process::Command;

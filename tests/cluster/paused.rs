@@ -11,7 +11,7 @@ use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually, strand_bi
 
 const TOPIC: &str = "numbered";
 
-/// The client finds the silence within 8 seconds (keep-alive); the rest is for elections, and for a busy machine.
+/// Keep-alive detects the silence within 8 seconds; the rest allows for elections and a busy machine.
 const NOTICED_WITHIN: Duration = Duration::from_secs(16);
 
 /// `strand produce` and `strand consume`, both given one broker's address.

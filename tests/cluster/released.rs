@@ -1,4 +1,4 @@
-//! The program and the data of the last release, which lie packed beside the checkout.
+//! The last release's binary and data, from archives next to the checkout.
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -8,7 +8,7 @@ use std::process::Command;
 use strandline_tests::harness::{Broker, Plan, skip};
 use tempfile::TempDir;
 
-/// Unpacks a file of the release into `home`; or says what is lacking.
+/// Unpacks a file of the release into `home`, or returns what is missing.
 pub(crate) fn released(home: &TempDir, name: &str) -> Result<PathBuf, String> {
     let packed = format!(
         "{}/../../shared/released/87c8b2a/{name}.xz",

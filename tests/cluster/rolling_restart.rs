@@ -17,7 +17,7 @@ use crate::released::released;
 const TOPIC: &str = "rolling";
 const KAFKA_TOPIC: &str = "over-kafka";
 
-/// Lines come this much apart, so that there is load all the time.
+/// Interval between lines, for a steady load.
 const PAUSE: Duration = Duration::from_millis(2);
 
 #[test]

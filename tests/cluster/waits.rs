@@ -56,7 +56,7 @@ fn under_way(state: v1::MoveState, lag: Option<i64>) -> v1::Move {
 }
 
 #[test]
-fn a_wait_for_moves_does_not_end_at_a_broker_that_has_not_heard_of_them() {
+fn a_wait_for_moves_does_not_end_at_a_broker_with_stale_metadata() {
     let (first, second) = (Fake::start(), Fake::start());
     let moving = under_way(v1::MoveState::CatchingUp, Some(3));
     for fake in [&first, &second] {
@@ -114,7 +114,7 @@ fn a_rebalance_waits_for_the_leaderships_that_it_has_announced() {
 }
 
 #[test]
-fn a_drain_is_not_over_because_the_broker_that_is_asked_hears_from_nobody_yet() {
+fn a_drain_is_not_complete_just_because_the_queried_broker_has_no_peer_contact() {
     let fake = Fake::start();
     {
         let mut view = fake.view();
@@ -156,7 +156,7 @@ fn a_broker_that_is_about_to_stop_waits_until_no_partition_needs_it() {
 }
 
 #[test]
-fn a_leadership_that_cannot_be_handed_over_now_is_waited_for_where_that_is_wanted() {
+fn a_leadership_transfer_that_is_not_yet_possible_is_awaited_on_request() {
     let fake = Fake::start();
     fake.view().brokers = active(&[&fake]);
     fake.view().refuses = Some(Reason::NotTransferred);
@@ -172,7 +172,7 @@ fn a_leadership_that_cannot_be_handed_over_now_is_waited_for_where_that_is_wante
 }
 
 #[test]
-fn a_decommission_shows_what_is_left_and_why_it_comes_no_further() {
+fn a_decommission_shows_what_is_left_and_why_it_is_stuck() {
     let fake = Fake::start();
     let leaves = |replicas| v1::BrokerInfo {
         replicas,

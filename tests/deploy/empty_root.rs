@@ -14,7 +14,7 @@ const USER: u32 = 65532;
 /// What a container runtime puts into `/dev`, and more that is bound over what lies on the disk.
 const FILES: &[&str] = &["null", "zero", "full", "random", "urandom"];
 
-/// Where data lies inside.
+/// The data directory inside the root.
 pub(crate) const VOLUME: &str = "/var/lib/strandline";
 
 /// A directory that is a broker's root.
@@ -51,7 +51,7 @@ impl EmptyRoot {
         let names = format!("nameserver {name_server}\n");
         fs::write(path.join("etc/resolv.conf"), names).expect("the name server's address");
         fs::copy(binary, path.join("strand")).expect("the static binary is copied");
-        // A temporary directory is its owner's alone.
+        // A temporary directory is accessible to its owner only.
         let all_read = std::os::unix::fs::PermissionsExt::from_mode(0o755);
         fs::set_permissions(path, all_read).expect("others may read the root");
         let hostname = hostname.to_owned();

@@ -1,4 +1,4 @@
-//! The least of a DNS server (RFC 1035): it knows a few names, and their IPv4 addresses.
+//! A minimal DNS server (RFC 1035) that resolves a few names to IPv4 addresses.
 
 use std::io;
 use std::net::{Ipv4Addr, UdpSocket};
@@ -10,7 +10,7 @@ const HEADER: usize = 12;
 /// The question's types.
 const A: [u8; 2] = [0, 1];
 
-/// What a name stands for.
+/// Names and their addresses.
 pub(crate) type Names = Vec<(String, Vec<Ipv4Addr>)>;
 
 /// Answers on port 53 of this loopback address until the test's process ends.

@@ -1,4 +1,4 @@
-//! Damaged files: what can be rebuilt is, what cannot is named, and wrong bytes are never served.
+//! Damaged files: the broker rebuilds what it can, names the rest, and never serves wrong bytes.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -48,7 +48,7 @@ fn segments(broker: &Broker) -> Vec<PathBuf> {
 }
 
 #[test]
-fn indexes_that_are_missing_or_nonsense_are_rebuilt() {
+fn missing_or_corrupt_indexes_are_rebuilt() {
     let (mut broker, lines) = stopped();
     let directory = segments(&broker)[0].parent().unwrap().to_owned();
     let is_index = |file: &PathBuf| {
@@ -127,7 +127,7 @@ fn a_flipped_bit_is_named_with_its_file_and_never_served_nor_cut() {
 
     broker.kill();
     assert_eq!(fs::read(&damaged).unwrap(), bytes, "nothing of it was cut");
-    // Its bytes made good, everything is there again.
+    // With the byte restored, all records are readable again.
     bytes[at] ^= 0x10;
     fs::write(&damaged, &bytes).unwrap();
     broker.restart();

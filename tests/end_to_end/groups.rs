@@ -1,4 +1,4 @@
-//! Consumer groups, as people on a command line and programs in Rust have them.
+//! Consumer groups, from the command line and from Rust programs.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -178,7 +178,7 @@ fn a_group_resumes_at_the_offset_it_is_reset_to() {
         assert_eq!(described["partitions"][0]["committed"], told[0]["offset"]);
         told[0]["offset"].as_u64()
     };
-    // A group that has committed nothing may be told where to begin.
+    // A group without commits can be reset too.
     assert_eq!(reset(&["--to-latest"]), Some(3));
     assert_eq!(reset(&["--to-earliest"]), Some(0));
     assert_eq!(reset(&["--to-offset", "2"]), Some(2));
@@ -352,7 +352,7 @@ fn only_records_marked_as_processed_are_committed() {
 }
 
 #[test]
-fn the_record_that_was_handed_out_last_is_not_taken_for_processed_when_a_consumer_closes() {
+fn the_last_record_returned_is_not_committed_when_a_consumer_closes() {
     let broker = Broker::start();
     broker.strand(&["topic", "create", "orders"]).ok();
     Runtime::new().unwrap().block_on(async {

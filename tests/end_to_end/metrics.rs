@@ -10,7 +10,7 @@ fn file(path: &str) -> String {
     fs::read_to_string(format!("{}/../{path}", env!("CARGO_MANIFEST_DIR"))).unwrap()
 }
 
-/// The names of metrics that a text speaks of.
+/// The metric names that a text mentions.
 fn named(text: &str) -> BTreeSet<&str> {
     let is_part = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
     let words = text.split(|letter| !is_part(letter));
@@ -37,7 +37,7 @@ fn value(page: &str, series: &str) -> Option<f64> {
 }
 
 #[test]
-fn alert_rules_speak_of_metrics_that_there_are() {
+fn alert_rules_use_only_existing_metrics() {
     let broker = Broker::start();
     let page = page(&broker, "/metrics");
     let there = metrics(&page);
@@ -134,7 +134,7 @@ fn what_goes_in_and_out_is_counted_by_broker_topic_and_partition() {
             "{series} in\n{single}"
         );
     }
-    // One batch, or several: what is handed out is what was taken in, with the headers, and less than what lies in the log.
+    // However it is batched, bytes out equal bytes in, headers included, and are less than the log's size.
     let bytes = [
         value(&whole, "strandline_produced_bytes_total"),
         value(&whole, "strandline_fetched_bytes_total"),
@@ -160,7 +160,7 @@ fn what_goes_in_and_out_is_counted_by_broker_topic_and_partition() {
     let first = bytes[0].unwrap();
     assert!((header_and_values..log_bytes).contains(&first), "{bytes:?}");
     assert_eq!(bytes, [Some(first); 6]);
-    // Single partitions stand on their own page only: there may be thousands.
+    // Per-partition series are only on their own page: there may be thousands.
     assert!(!whole.contains("partition=\""), "{whole}");
 }
 

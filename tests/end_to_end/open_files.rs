@@ -33,7 +33,8 @@ fn a_topic_of_more_partitions_than_the_soft_limit_of_open_files_is_served() {
 
 #[test]
 fn more_partitions_than_the_hard_limit_of_open_files_are_written_read_and_recovered() {
-    // The quarter that segments leave must hold the three dozen files of an empty broker, and those of one fetch.
+    // Segments leave a quarter of the limit, which must cover an empty broker's three dozen files and those of one
+    // fetch.
     let mut broker = start_with_limit("-n 280");
     let lines: String = (0..200).map(|key| format!("{key}:{key}\n")).collect();
     let topics: Vec<_> = (0..15).map(|number| format!("t{number}")).collect();

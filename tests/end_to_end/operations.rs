@@ -89,7 +89,7 @@ fn a_broker_is_ready_only_once_everything_acknowledged_before_can_be_read() {
 }
 
 #[test]
-fn a_second_broker_on_the_same_data_is_refused_and_told_the_process_id_of_the_first() {
+fn a_second_broker_on_the_same_data_is_refused_with_the_pid_of_the_first() {
     let broker = Broker::start();
     let refused = fails_to_start(&["--data", broker.data().to_str().unwrap()]).exits(7);
     let pid = broker.pid().to_string();

@@ -30,7 +30,7 @@ const BUDGETS_MEBIBYTES: usize = 2 * 32 + 64 + 64;
 /// Shorter than the timeout of a stalled request or response without memory pressure.
 const ROUND_MAX: Duration = Duration::from_secs(20);
 
-/// Has `overload` open connections to a broker, and sees another client served while they stay open.
+/// Runs `overload` against a broker, and checks that another client is served while its connections stay open.
 fn beside<T>(overload: impl FnOnce(&Broker) -> T) -> Broker {
     let broker = Broker::with(&FLAGS.split_whitespace().collect::<Vec<_>>());
     for topic in ["served", "quiet"] {

@@ -40,7 +40,7 @@ fn no_acknowledged_record_is_lost_when_the_power_of_a_broker_alone_is_cut() {
         let mut verified = [0; PARTITIONS as usize];
         for cut in 1..=cuts() {
             stage.acknowledgements(chance.below(200)).await;
-            // A broker without power neither acknowledges anything nor says that its disk fails.
+            // A broker without power neither acknowledges records nor reports disk errors.
             broker.freeze();
             disk.cut_power();
             broker.kill();

@@ -55,7 +55,7 @@ fn a_short_retention_time_bounds_the_disk_under_steady_load_and_segments_disappe
     create(&broker, "short", &["retention.ms=500", "segment.ms=500"]);
     produce(&broker, "short", 200);
     let first: Vec<PathBuf> = segment_files(broker.data());
-    // By bytes and not by time, however slow the machine is; without retention this never comes.
+    // Bounded by bytes rather than time, so a slow machine passes. Without retention the condition never holds.
     let (mut written, mut most) = (200_000, 0);
     eventually("twice as much written as ever lay on disk", || {
         produce(&broker, "short", 200);
@@ -189,7 +189,7 @@ fn retention_can_be_applied_on_demand() {
     assert!((700..=800).contains(&start), "the log starts at {start}");
 }
 
-/// Produces a record whose time lies so far ahead.
+/// Produces a record with a timestamp `ahead` in the future.
 fn produce_ahead(broker: &Broker, topic: &str, ahead: Duration) -> ProduceResult {
     let now = model::Timestamp::from_system_time(std::time::SystemTime::now());
     let timestamp_ms = Some(now.as_millis() + ahead.as_millis() as i64);

@@ -1,4 +1,4 @@
-//! One client for all that a program does: what one part of it does not read holds up no other.
+//! One client shared by a whole program: a consumer that does not read blocks no other user.
 
 use bytes::Bytes;
 use model::batch::{BatchBuilder, Codec};

@@ -1,4 +1,4 @@
-//! Everything that is done to the brokers.
+//! The faults that tests inject.
 
 mod clients;
 mod damage;
@@ -9,7 +9,7 @@ mod processes;
 
 use crate::scene::Scene;
 
-/// Something that happens to a cluster. It leaves every broker running that belongs to the cluster, though not yet ready.
+/// A fault. Afterwards every member of the cluster is running, but may not be ready yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// `kill -9` of one broker.
@@ -22,7 +22,7 @@ pub(crate) enum Fault {
     PauseOfTwo,
     /// SIGTERM and a start, one broker after the other.
     RollingRestart,
-    /// One broker's disk forgets what was not synced.
+    /// One broker's disk loses unsynced data.
     PowerCut,
     /// All disks do, at once.
     PowerCutOfAll,
@@ -46,20 +46,19 @@ pub(crate) enum Fault {
     CutOff,
     /// No packet gets from one broker to the others, or none to it.
     OneWay,
-    /// A host vanishes: no packet says that its broker has died.
+    /// A host vanishes without closing its connections.
     Vanish,
     /// A broker is drained of its leaderships, then takes part again.
     Drain,
-    /// A broker comes, another one leaves for good.
+    /// One broker joins, another is decommissioned.
     Decommission,
     /// A broker comes back under another address.
     NewAddress,
-    /// Clients want far more than the brokers can do, for a while.
+    /// Clients overload the brokers for a while.
     Surge,
 }
 
 impl Fault {
-    /// All of them.
     pub(crate) const ALL: [Self; 22] = [
         Self::Kill,
         Self::KillAll,

@@ -4,7 +4,7 @@ use strandline_tests::harness::{LoopDisk, Network, Place};
 
 use crate::fault::Fault;
 
-/// Three brokers, and one more that may come.
+/// Three brokers and a spare.
 pub(crate) const PLACES: u32 = 4;
 
 const MEBIBYTES: u64 = 512;
@@ -58,7 +58,7 @@ impl Ground {
         self.disks.get(id as usize).expect("a disk for each broker")
     }
 
-    /// What lies between them.
+    /// The network between the brokers.
     pub(crate) fn network(&self) -> &Network {
         self.network.as_ref().expect("a network between brokers")
     }

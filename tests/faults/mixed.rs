@@ -1,4 +1,4 @@
-//! All faults, one after the other as chance has it.
+//! All faults, one at a time in random order.
 
 use crate::fault::Fault;
 use crate::trial::trial;

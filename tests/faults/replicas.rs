@@ -1,4 +1,4 @@
-//! What lies on the brokers' disks: entries to compare, and places to damage.
+//! Reads the brokers' disks, to compare entries and to pick bytes to damage.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

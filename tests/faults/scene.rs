@@ -19,7 +19,7 @@ pub(crate) const TOPIC: &str = "under-load";
 /// Some hundred batches a second in all.
 const PACE: Duration = Duration::from_millis(10);
 
-/// Damage of finished segments is looked for all the time.
+/// Scrub sealed segments continuously.
 const FLAGS: [&str; 1] = ["--scrub-interval=1s"];
 
 /// Brokers of which three belong to the cluster.
@@ -65,7 +65,7 @@ impl<'a> Scene<'a> {
         self.members.iter().copied().collect()
     }
 
-    /// One of them.
+    /// A random member.
     pub(crate) fn any(&mut self) -> u32 {
         let members = self.members();
         members[self.chance.below(members.len() as u64) as usize]
@@ -100,7 +100,7 @@ impl<'a> Scene<'a> {
         self.tell_addresses();
     }
 
-    /// Clients find the members where they are now.
+    /// Gives the clients the members' current addresses.
     pub(crate) fn tell_addresses(&self) {
         let address = |id: &u32| self.cluster.grpc(*id);
         self.stage
@@ -112,7 +112,7 @@ impl<'a> Scene<'a> {
         sleep(self.chance.duration(least, end));
     }
 
-    /// SIGTERM, which must end a broker well.
+    /// Sends SIGTERM and expects a clean exit.
     #[track_caller]
     pub(crate) fn stop(&mut self, id: u32) {
         assert_eq!(self.cluster.terminate(id).code, Some(0), "broker {id}");

@@ -1,4 +1,4 @@
-//! A trial: three brokers, a replicated topic, load, a fault again and again, and the judgement.
+//! A trial: three brokers, a replicated topic, load, repeated faults and a final check.
 
 use checker::history::Action;
 use strandline_tests::harness::skip;
@@ -28,7 +28,7 @@ pub(crate) fn trial(test: &str, faults: &[Fault]) {
     conclude(&mut scene);
 }
 
-/// Judges what clients saw, and what lies on the disks.
+/// Checks the clients' history and the disks' contents.
 #[track_caller]
 pub(crate) fn conclude(scene: &mut Scene<'_>) {
     judge(&scene.stage);

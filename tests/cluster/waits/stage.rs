@@ -14,10 +14,10 @@ use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::Server;
 use tonic::{Request, Response, Status};
 
-/// What a broker says.
+/// A scripted broker's responses.
 #[derive(Clone, Debug, Default)]
 pub(super) struct View {
-    /// It answers nothing but this.
+    /// If set, every request fails with this reason.
     pub(super) refuses: Option<Reason>,
     pub(super) brokers: Vec<v1::BrokerInfo>,
     pub(super) topics: Vec<v1::TopicInfo>,
@@ -53,7 +53,7 @@ impl Fake {
         }
     }
 
-    /// What it says from now on.
+    /// The responses, for the test to change.
     pub(super) fn view(&self) -> MutexGuard<'_, View> {
         self.view.lock().unwrap()
     }
@@ -93,7 +93,7 @@ impl Strand {
         Self { running, said }
     }
 
-    /// Waits until it has said this.
+    /// Waits until it has printed `words`.
     pub(super) fn says(&self, words: &str) {
         let is_said = || {
             let said = self.said.lock().unwrap();

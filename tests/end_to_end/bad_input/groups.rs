@@ -1,4 +1,4 @@
-//! Members of a consumer group that ask for what they must not.
+//! Invalid requests from members of a consumer group.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -22,7 +22,7 @@ fn joining(member: &str) -> JoinGroupRequest {
     }
 }
 
-/// A request to join that is refused for what `change` makes of it.
+/// A join request that `change` makes invalid.
 pub(super) fn join(stage: &Stage, change: impl FnOnce(&mut JoinGroupRequest)) -> Seen {
     let mut request = joining("bad");
     change(&mut request);
@@ -50,7 +50,7 @@ pub(super) fn join_among_connect_workers(stage: &Stage) -> Seen {
     join(stage, |request| request.group = CLASSIC.to_owned())
 }
 
-/// Members of another group that name so many topics that only the first is taken.
+/// Members of another group that subscribe to so many topics that only the first is accepted.
 pub(super) fn join_with_many_names(stage: &Stage) -> Vec<Seen> {
     let names: Vec<String> = (0..9_000).map(|number| format!("{number:0>240}")).collect();
     let joins = (0..3).map(|member| {

@@ -21,7 +21,7 @@ const ANY_PORT: &str = "127.0.0.1:0";
 
 type Provoke = fn(&Stage) -> Vec<Seen>;
 
-/// What goes wrong, as the table has it, and how to make it so.
+/// Each row's description and the function that provokes it.
 pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
     ("a topic that does not exist is read", |stage| {
         let consume = ["consume", "missing", "--from-beginning", "--until-end"];

@@ -1,4 +1,4 @@
-//! Idempotent producers that count wrongly.
+//! Idempotent producers with wrong sequence numbers.
 
 use rpc::v1::{InitProducerRequest, PlainRecords, ProducerSequence, Record};
 

@@ -16,7 +16,7 @@ pub(super) const SOUND: &str = "sound";
 /// A topic that takes batches of up to 1,000 bytes.
 pub(super) const SMALL: &str = "small";
 
-/// What bad input was answered.
+/// The response to bad input.
 #[derive(Debug)]
 pub(super) enum Seen {
     /// An RPC or a partition of it failed.
@@ -160,7 +160,7 @@ impl Stage {
         }
     }
 
-    /// A fetch of the sound topic, changed.
+    /// A modified fetch of the valid topic.
     pub(super) fn fetch_with(&self, change: impl FnOnce(&mut FetchRequest)) -> Seen {
         let from = FetchPartition {
             topic: SOUND.to_owned(),

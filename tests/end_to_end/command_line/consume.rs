@@ -55,7 +55,7 @@ fn record(key: Option<&'static [u8]>, value: Option<&'static [u8]>) -> Record {
 }
 
 #[test]
-fn it_starts_and_stops_where_it_is_told_to() {
+fn it_starts_and_stops_at_the_requested_offsets() {
     let broker = Broker::start();
     ten(&broker);
     assert_eq!(
@@ -87,7 +87,7 @@ fn it_starts_and_stops_where_it_is_told_to() {
         ),
         ""
     );
-    // Without a start: what comes from now on, and until the end that is nothing.
+    // The default start is the log end, so `--until-end` reads nothing.
     assert_eq!(read(&broker, &["--until-end"]), "");
     assert_eq!(read(&broker, &["--from-beginning", "--max", "0"]), "");
 }
@@ -170,7 +170,7 @@ fn it_follows_what_comes_until_it_is_ended() {
 }
 
 #[test]
-fn json_shows_every_field_and_tells_null_from_empty() {
+fn json_shows_every_field_and_distinguishes_null_from_empty() {
     let broker = Broker::start();
     let headers = vec![
         Header {
@@ -277,7 +277,7 @@ fn formats_are_value_key_value_and_json_also_without_the_global_option() {
 }
 
 #[test]
-fn a_reader_that_goes_away_ends_it_quietly() {
+fn a_closed_pipe_ends_it_quietly() {
     let broker = Broker::start();
     let input = b"0123456789\n".repeat(100_000);
     broker.strand_in(&["produce", "ten"], &input).ok();

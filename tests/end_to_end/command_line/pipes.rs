@@ -15,7 +15,7 @@ const IN_GROUP: [&str; 6] = [
 ];
 
 #[test]
-fn what_a_reader_that_ends_has_not_taken_is_not_committed() {
+fn records_that_an_exiting_reader_did_not_take_are_not_committed() {
     let broker = Broker::start();
     let lines: String = (0..100).map(|number| format!("{number}\n")).collect();
     broker.strand_in(&["produce", "t"], lines.as_bytes()).ok();

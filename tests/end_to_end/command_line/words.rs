@@ -1,4 +1,4 @@
-//! Words and files as people write them.
+//! Arguments and input files as users write them.
 
 use serde_json::json;
 use strandline_tests::harness::{Broker, TIMEOUT, run};
@@ -100,7 +100,7 @@ fn topic_configs_are_stored_as_kafka_has_them() {
 }
 
 #[test]
-fn a_reset_says_what_it_took_a_time_for() {
+fn a_reset_prints_how_it_interpreted_a_time() {
     let broker = Broker::start();
     broker.strand_in(&["produce", "t"], b"a\n").ok();
     for (time, meant) in [

@@ -1,4 +1,4 @@
-//! Finds the answers to produced batches in what a broker sends: HTTP/2 frames, in them gRPC messages.
+//! Extracts produce responses from the HTTP/2 frames and gRPC messages that a broker sends.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Clients that want more than there is.
+//! Client overload.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -14,7 +14,7 @@ const LASTS: Duration = Duration::from_secs(4);
 /// Window over which acknowledgements are counted.
 const WINDOW: Duration = Duration::from_secs(1);
 
-/// What piles up is worked off, or refused: with the surge, the slowness ends.
+/// The backlog is processed or refused, so the slowdown ends with the surge.
 pub(super) fn surge(scene: &mut Scene<'_>) {
     scene.settle();
     let usual = done(scene);

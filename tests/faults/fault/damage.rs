@@ -1,4 +1,4 @@
-//! Bits that flip on disks. All of it must be noticed, nothing of it served, and everything repaired from the others.
+//! Bit flips on disks. Each must be detected, never served, and repaired from other replicas.
 
 use strandline_tests::harness::eventually;
 use strandline_tests::load::PARTITIONS;

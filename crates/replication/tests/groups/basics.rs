@@ -17,7 +17,7 @@ fn real_disk() -> (tempfile::TempDir, Arc<RealDisk>) {
 }
 
 #[tokio::test]
-async fn what_was_acknowledged_is_read_back_before_and_after_a_restart() {
+async fn acknowledged_batches_are_readable_before_and_after_a_restart() {
     let (_directory, disk) = real_disk();
     let settings = small_segments();
     let process = Process::start(disk.clone());
@@ -144,7 +144,7 @@ async fn records_and_trims_wake_watchers_and_internal_entries_do_not() {
 }
 
 #[tokio::test]
-async fn more_than_a_group_may_hold_is_refused_but_a_single_batch_never() {
+async fn proposals_over_the_groups_limit_are_refused_but_never_a_single_batch() {
     let (_directory, disk) = real_disk();
     let process = Process::with(disk, |settings| settings.uncommitted_bytes_max = 100);
     let group = process.serve(&LogSettings::default()).await;

@@ -13,7 +13,7 @@ use crate::harness::{batch, produce, read_all, small_segments, stamped, until};
 use crate::trio::{Cluster, calm};
 
 #[tokio::test]
-async fn a_replica_that_was_away_is_fed_from_sealed_segments() {
+async fn a_returning_replica_catches_up_from_sealed_segments() {
     let mut cluster = Cluster::of_three().await;
     let leader = cluster.leader().await;
     let away = (leader + 1) % 3;
@@ -75,7 +75,7 @@ async fn a_replica_that_was_down_too_long_catches_up_from_the_snapshot() {
 }
 
 #[tokio::test]
-async fn a_follower_that_is_fed_too_slowly_for_the_log_to_go_is_cut_off_and_sent_the_snapshot() {
+async fn a_follower_too_slow_for_log_trimming_is_sent_the_snapshot() {
     let impatient = |settings: &mut ReplicationSettings| {
         calm(settings);
         settings.follower_patience = Duration::from_millis(1);

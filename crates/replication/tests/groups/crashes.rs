@@ -21,7 +21,7 @@ struct Told {
 }
 
 impl Told {
-    /// What must hold after each start.
+    /// Checks the invariants after a start.
     fn check(&mut self, group: &LogGroup, seed: u64) {
         let status = group.status();
         assert!(
@@ -63,7 +63,8 @@ fn text_of(batch: &Batch) -> String {
     String::from_utf8(text).unwrap()
 }
 
-/// One life of the broker, ended by a power cut or a kill; with `page-cache`, by a kill, which it promises to survive.
+/// One run of the broker, ended by a power cut or a kill. With `page-cache` only by a kill, which that mode promises to
+/// survive.
 async fn live(
     disk: &SimulatedDisk,
     durability: Durability,
@@ -147,7 +148,7 @@ async fn acknowledged_batches_keep_their_offsets_after_any_power_cut() {
 }
 
 #[tokio::test]
-async fn what_was_acknowledged_as_written_is_found_after_any_kill() {
+async fn batches_acknowledged_as_written_survive_any_kill() {
     for seed in seeds(12) {
         lives(Durability::PageCache, seed).await;
     }

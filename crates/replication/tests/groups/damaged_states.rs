@@ -127,7 +127,7 @@ impl States {
         }
     }
 
-    /// The files of a replica whose names end so.
+    /// A replica's files with this suffix.
     fn files(&self, replica: usize, suffix: &str) -> Vec<PathBuf> {
         let directory = Path::new("state").join(NAME);
         let listed = self.disks[replica].mount().list(&directory).unwrap();

@@ -24,7 +24,7 @@ impl Cluster {
         Self::of_three_calm(page_cache()).await
     }
 
-    /// Has records acknowledged; their number.
+    /// Produces acknowledged records and returns their number.
     async fn acknowledge(&self, count: u64) -> u64 {
         let mut end = 0;
         for _ in 0..count {
@@ -107,7 +107,7 @@ async fn a_replica_that_forgot_does_not_help_a_lagging_one_to_lead() {
     cluster.network.cut(0, 2);
     cluster.network.cut(1, 2);
     let acknowledged = cluster.acknowledge(30).await;
-    // The power of 1 is cut; then it and 2 are alone together.
+    // Replica 1 loses power; then only 1 and 2 can reach each other.
     cluster.crash(1).await;
     cluster.network.heal();
     cluster.network.cut(0, 1);
@@ -156,7 +156,7 @@ async fn readmission_is_requested_from_the_current_replicas() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_counts_on_what_was_forgotten_gives_it_back() {
+async fn a_leader_resends_entries_that_a_follower_lost() {
     let mut cluster = Cluster::of_page_cache().await;
     let before = cluster.acknowledge(30).await;
     cluster.caught_up(before).await;
@@ -222,7 +222,7 @@ async fn the_only_voter_starts_at_once_with_what_it_holds() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_deleted_meanwhile_comes_as_a_snapshot() {
+async fn entries_deleted_meanwhile_arrive_as_a_snapshot() {
     let settings = LogSettings {
         durability: Durability::PageCache,
         ..small_segments()
@@ -273,7 +273,7 @@ async fn a_loss_is_accepted_once_and_never_that_of_a_later_power_cut() {
     let end = cluster.acknowledge(30).await;
     cluster.caught_up(end).await;
     cluster.same_logs().await;
-    // The next power cut is another one.
+    // The next power cut needs its own acceptance.
     cluster.crash(1).await;
     cluster.network.cut(0, 1);
     cluster.network.cut(1, 2);
@@ -291,7 +291,7 @@ async fn a_loss_is_accepted_once_and_never_that_of_a_later_power_cut() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_one_remembers_an_accepted_loss_loses_nothing() {
+async fn an_accepted_loss_loses_nothing_if_one_replica_is_intact() {
     let mut cluster = Cluster::of_page_cache().await;
     let before = cluster.acknowledge(30).await;
     cluster.caught_up(before).await;
@@ -315,7 +315,7 @@ async fn where_one_remembers_an_accepted_loss_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_fsync_replica_starts_after_a_power_cut_as_ever() {
+async fn an_fsync_replica_starts_normally_after_a_power_cut() {
     let mut cluster = Cluster::found(&[0, 1, 2], LogSettings::default()).await;
     let before = cluster.acknowledge(10).await;
     for replica in [0, 1, 2] {
@@ -333,7 +333,7 @@ async fn a_group_without_any_vote_is_not_in_doubt() {
     let process = Process::start;
     let disk = SimulatedDisk::new(1);
     let first = process(disk.mount());
-    // Opened as one of three that have not met: founded, and nothing more.
+    // One of three founders that have never been in contact.
     let founders = [0, 1, 2].map(ReplicaId::new).to_vec();
     let start = GroupStart::Found(founders);
     let group = first.open_as(&page_cache(), start.clone()).await.unwrap();

@@ -96,7 +96,7 @@ async fn a_leader_that_syncs_in_the_background_hands_over_once_a_sync_fails() {
         durability: Durability::PageCache,
         ..LogSettings::default()
     };
-    // An election would sync what is to fail.
+    // An election would trigger the failing sync too early.
     let mut cluster = Cluster::of_three_calm(settings).await;
     cluster.produce(stamped(1, 0, 0, 1)).await;
     cluster.caught_up(1).await;
@@ -162,7 +162,7 @@ async fn a_follower_with_a_full_disk_refuses_and_resumes_once_there_is_space() {
 }
 
 #[tokio::test]
-async fn a_voter_that_has_lost_its_memory_counts_for_nothing() {
+async fn a_wiped_voter_does_not_count_towards_a_quorum() {
     let mut cluster = Cluster::of_three().await;
     for n in 0..5 {
         cluster.produce(stamped(1, 0, n, 1)).await;

@@ -1,4 +1,4 @@
-//! Repairs that meet more than a hole: another history, a leader that has moved on, crashes, a full disk.
+//! Repairs with complications: a divergent log, a leader that has trimmed, crashes, a full disk.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -63,7 +63,7 @@ async fn a_damaged_tail_that_the_committed_log_has_replaced_is_cut() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_leader_has_deleted_is_not_copied_its_snapshot_is_taken() {
+async fn a_repair_takes_the_snapshot_for_entries_that_the_leader_has_deleted() {
     let mut cluster = Cluster::of_three().await;
     cluster.fill(30).await;
     cluster.caught_up(30).await;
@@ -145,7 +145,7 @@ async fn a_repair_resumes_after_power_cuts() {
         let is_ask = from == ReplicaId::new(damaged) && request.kind == RequestKind::ReadEntries;
         counted.fetch_add(usize::from(is_ask), Ordering::Relaxed);
     });
-    // Power cuts ever later, some of them in the midst of a write.
+    // Each power cut comes later, some during a write.
     for (round, asks) in [1, 2, 4, 6].into_iter().enumerate() {
         asked.store(0, Ordering::Relaxed);
         cluster.start_damaged(damaged).await;
@@ -238,7 +238,7 @@ async fn a_bad_sector_under_a_leader_harms_neither_followers_nor_readers_and_is_
         cluster.group(leader).log().damaged_files(),
         std::slice::from_ref(&bad)
     );
-    // The follower gets everything, from this leader or from one after it.
+    // The follower catches up from this leader or a successor.
     cluster.start(behind).await;
     cluster.repair(leader, vec![bad]).await;
     cluster.fill(1).await;

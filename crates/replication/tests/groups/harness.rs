@@ -1,4 +1,4 @@
-//! A broker's worth of groups that can be stopped, crashed and opened again.
+//! The groups of one broker, which a test can stop, crash and reopen.
 
 use std::collections::HashMap;
 use std::num::NonZeroUsize;
@@ -35,12 +35,12 @@ impl Process {
         Self::with(disk, |_| ())
     }
 
-    /// A process among others.
+    /// A process with peers.
     pub(crate) fn member(disk: Arc<dyn Disk>, replica: ReplicaId, peers: Arc<dyn Peers>) -> Self {
         Self::connected(disk, peers, |settings| settings.replica = replica)
     }
 
-    /// A process among others, with other settings than the defaults.
+    /// A process with peers and non-default settings.
     pub(crate) fn member_with(
         disk: Arc<dyn Disk>,
         replica: ReplicaId,
@@ -105,7 +105,7 @@ impl Process {
         group
     }
 
-    /// As SIGTERM does it.
+    /// Shuts down cleanly, as on SIGTERM.
     pub(crate) async fn stop(self) {
         self.try_stop().await.expect("everything is synced");
     }
@@ -131,8 +131,8 @@ impl Process {
     }
 }
 
-/// Deletes the purged segments of a log that a stopped process has left for the next one, for a test that picks a file by its place
-/// in the directory.
+/// Deletes the purged segments that a stopped process left over, for tests that pick a file by its position in the
+/// directory.
 pub(crate) fn delete_purged(disk: &SimulatedDisk, log: &std::path::Path) {
     let clock = Arc::new(SimulatedClock::new(Timestamp::from_millis(1_000_000)));
     let settings = LogDirectorySettings {

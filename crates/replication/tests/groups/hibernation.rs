@@ -168,7 +168,7 @@ async fn a_follower_that_alone_misses_the_leader_elects_no_other() {
 }
 
 #[tokio::test]
-async fn a_leader_whose_group_is_closed_is_succeeded_though_its_broker_pulses() {
+async fn a_leader_whose_group_is_closed_is_replaced_despite_its_brokers_pulses() {
     let (cluster, old) = hibernating(3).await;
     let replication = &cluster.process(old).replication;
     replication

@@ -99,7 +99,7 @@ async fn produce_in_bursts(group: LogGroup, producer: u64, seed: u64) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_proposed_while_the_group_falls_asleep_or_wakes_is_written_once_and_in_order() {
+async fn proposals_during_hibernation_or_wakeup_are_written_once_and_in_order() {
     for seed in seeds(4) {
         println!("STRAND_TEST_SEED={seed}");
         let disk = SimulatedDisk::new(seed);
@@ -226,7 +226,7 @@ async fn a_group_begins_at_hibernation_in_its_old_term_however_the_process_has_e
     }
 }
 
-/// Consumers have seen them, and compare terms to find out.
+/// Consumers may have seen the lost records, and detect the loss by comparing terms.
 #[tokio::test]
 async fn records_lost_in_a_power_cut_are_replaced_in_a_new_term() {
     let disk = SimulatedDisk::new(1);

@@ -1,4 +1,4 @@
-//! The votes are lost: the replica may have voted, and must not vote as one that has not.
+//! The votes are lost: the replica may have voted, so it must not act as if it had not.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ async fn a_replica_with_entries_of_a_leader_and_without_its_vote_does_not_open()
     cluster.produce(batch("a", 1)).await;
     cluster.caught_up(1).await;
     cluster.stop(2).await;
-    // A journal that holds no vote: that of before the first one.
+    // The journal from before the first vote.
     let votes = Path::new("votes");
     let disk = cluster.members[&2].disk.mount();
     disk.remove_file(votes).unwrap();

@@ -1,4 +1,4 @@
-//! Members come and go, leadership moves, and nothing acknowledged is lost.
+//! Membership changes and leadership transfers lose no acknowledged record.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -100,7 +100,7 @@ async fn a_replica_that_was_removed_comes_back_as_another_one() {
     let leader = cluster.leader().await;
     let mut sound = read_all(cluster.group(leader), Offset::ZERO);
     assert_eq!(read_all(cluster.group(3), Offset::ZERO), sound);
-    // It counts.
+    // The new replica counts towards the quorum.
     let other = if leader == 0 { 1 } else { 0 };
     cluster.stop(other).await;
     cluster.produce(batch("with the new one", 1)).await;
@@ -111,7 +111,7 @@ async fn a_replica_that_was_removed_comes_back_as_another_one() {
     cluster.stop_all().await;
 }
 
-/// Its files and its vote are gone, and by the beginning of the history that it is sent it is the only voter.
+/// Its files and vote are deleted, and the first entries that it receives make it the only voter.
 #[tokio::test]
 async fn a_replica_added_again_to_a_group_that_it_had_left_does_not_act_on_its_old_membership() {
     let mut cluster = Cluster::found(&[2], LogSettings::default()).await;
@@ -270,7 +270,7 @@ fn calm_with_small_lag(settings: &mut replication::ReplicationSettings) {
     settings.in_sync_lag_max = LAG_MAX;
 }
 
-/// A replica answers heartbeats from now on, and takes no entries.
+/// Makes a replica respond to heartbeats but accept no entries.
 fn takes_no_entries(cluster: &Cluster, replica: u64) {
     cluster.network.alter(move |_, to, request| {
         let is_append = request.kind == RequestKind::Append && !request.entries.is_empty();

@@ -66,7 +66,7 @@ impl Network {
         self.slow.lock().clear();
     }
 
-    /// Every request is shown to `alter` before it arrives.
+    /// Passes every request to `alter` before delivery.
     pub(crate) fn alter(
         &self,
         alter: impl Fn(ReplicaId, ReplicaId, &mut PeerRequest) + Send + Sync + 'static,

@@ -16,7 +16,7 @@ use crate::network::Network;
 /// `EMFILE`: too many open files.
 const NO_HANDLE: i32 = 24;
 
-/// A disk that has no handle for files whose names hold a text, or for the deletion of all files of a directory.
+/// A disk that has no file descriptor for names that contain a given text, or for deleting a whole directory.
 struct Scarce {
     disk: Arc<dyn Disk>,
     refused: Mutex<Option<&'static str>>,
@@ -110,7 +110,7 @@ fn file(name: &str) -> PathBuf {
     PathBuf::from(format!("partitions/{TOPIC}/0/{name}"))
 }
 
-/// Fills several segments, and waits until each state as of a base is stored.
+/// Fills several segments and waits until their checkpoints are stored.
 async fn fill(group: &LogGroup) {
     append(group, stamped(8, 0, 0, 1)).await;
     for n in 0..50 {
@@ -189,7 +189,7 @@ async fn a_snapshot_and_a_checkpoint_for_which_there_was_no_handle_are_stored_la
 }
 
 #[tokio::test]
-async fn old_segments_go_also_while_there_is_no_handle_to_read_them_with() {
+async fn old_segments_are_deleted_even_without_a_free_descriptor() {
     let disk = Scarce::new(SimulatedDisk::new(1).mount());
     let process = Process::start(disk.clone());
     let group = process.serve(&small_segments()).await;
@@ -211,7 +211,7 @@ async fn old_segments_go_also_while_there_is_no_handle_to_read_them_with() {
 }
 
 #[tokio::test]
-async fn segments_that_a_stopped_broker_had_yet_to_delete_go_after_its_restart() {
+async fn pending_segment_deletions_finish_after_a_restart() {
     let simulated = SimulatedDisk::new(1);
     let disk = Scarce::new(simulated.mount());
     let process = Process::start(disk.clone());
@@ -247,7 +247,7 @@ async fn an_interrupted_deletion_leaves_a_non_voting_newcomer() {
     process.vanish().await;
     simulated.kill();
 
-    // It is to be a member again, and would vote, or elect itself, with the rest of what it held.
+    // If it were added again, it would vote or elect itself with a partial log.
     let marker = PathBuf::from(format!("partitions/{TOPIC}/0.joining"));
     assert!(simulated.mount().exists(&marker).unwrap());
     let process = Process::start(simulated.mount());

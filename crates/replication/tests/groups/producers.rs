@@ -93,7 +93,7 @@ async fn a_producer_whose_batches_are_trimmed_away_is_still_known_after_a_restar
     let group = process.serve(&small_segments()).await;
     assert_eq!(produce(&group, stamped(3, 0, 0, 2)).await, Ok(duplicate(0)));
     assert_eq!(append(&group, stamped(3, 0, 2, 1)).await, Offset::new(62));
-    // Silent for too long: forgotten, and taken for a new one.
+    // Idle for too long: the producer expires and counts as new.
     let later = Timestamp::from_millis(2_000_000);
     group.set_log_start(to, later).await.unwrap();
     assert_eq!(append(&group, stamped(3, 0, 0, 1)).await, Offset::new(63));
@@ -223,13 +223,13 @@ async fn a_conditional_append_sent_again_is_a_duplicate_though_the_log_has_moved
     ));
     assert_eq!(answers.wait_for(1).await, duplicate(0));
     assert_eq!(answers.wait_for(2).await, moved_on(0, 1));
-    // What was refused has used up no sequence.
+    // The refused batch consumed no sequence number.
     assert_eq!(append(&group, stamped(9, 0, 1, 1)).await, Offset::new(1));
     drop(group);
     process.stop().await;
 }
 
-/// A leader that is cut off takes a batch, which the next leader cuts off its log; then it leads again.
+/// An isolated leader accepts a batch, which the next leader truncates; then it leads again.
 async fn cut_off_and_back(trims: bool) -> (Cluster, u64) {
     let cluster = Cluster::of_three().await;
     cluster.produce(stamped(7, 0, 0, 1)).await;

@@ -99,7 +99,7 @@ async fn an_append_from_a_non_leader() {
         matches!(refused, Err(CallError::Refused { .. })),
         "{refused:?}"
     );
-    // From its sender it is only a repetition.
+    // From the real leader it is only a duplicate.
     assert!(cluster.network.send(leader, 2, append).await.is_ok());
     cluster.stop_all().await;
 }

@@ -52,7 +52,7 @@ impl Cluster {
             .await;
     }
 
-    /// Opens the group of a replica once its repair lets it.
+    /// Opens a replica's group once its repair allows.
     pub(crate) async fn reopened(&mut self, replica: u64) {
         let give_up = std::time::Instant::now() + Duration::from_secs(30);
         loop {
@@ -231,7 +231,7 @@ fn positions(bytes: &[u8]) -> Vec<usize> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_of_another_place_beside_damage_is_replaced_though_its_checksum_is_right() {
+async fn a_misplaced_batch_next_to_damage_is_replaced_despite_a_valid_checksum() {
     let mut cluster = Cluster::of_three().await;
     for n in 0..20 {
         cluster.produce(batch(&format!("value {n:03}"), 1)).await;

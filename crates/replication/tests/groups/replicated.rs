@@ -147,7 +147,7 @@ async fn a_new_leader_serves_only_once_an_entry_of_its_own_term_is_applied() {
     cluster.network.alter(|_, _, _| ());
     until(|| cluster.group(next).status().serves || cluster.group(other).status().serves).await;
     cluster.network.heal();
-    // What was acknowledged by the leader before is known to the one after.
+    // The new leader knows the batch that its predecessor acknowledged.
     assert_eq!(cluster.produce(stamped(7, 0, 0, 1)).await, 0);
     assert_eq!(cluster.produce(stamped(7, 0, 1, 1)).await, 1);
     cluster.same_logs().await;
@@ -160,7 +160,7 @@ async fn a_leader_that_is_cut_off_answers_what_it_was_given_within_a_bound() {
     cluster.produce(stamped(7, 0, 0, 1)).await;
     let leader = cluster.leader().await;
     cluster.cut_off(leader);
-    // Its lease runs still.
+    // Its lease is still valid.
     let proposed = cluster.propose(leader, stamped(7, 0, 1, 1)).await;
     assert_eq!(proposed.outcome(), None);
     until(|| proposed.outcome().is_some()).await;

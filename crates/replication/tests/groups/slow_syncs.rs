@@ -1,4 +1,4 @@
-//! Followers whose disks stall: the leader is late, and stays the leader.
+//! Follower disks stall: acknowledgements are late, but the leader stays.
 
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
@@ -140,7 +140,7 @@ impl DiskFile for StallingFile {
 
 #[tokio::test]
 async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
-    /// As long as a [`calm`] leader's lease, and half as long again.
+    /// 1.5 times the lease of a [`calm`] leader.
     const STALL: Duration = Duration::from_secs(3);
 
     let network = Arc::new(Network::default());
@@ -177,7 +177,7 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
     let since = Instant::now();
     until(|| since.elapsed() > STALL).await;
     group.propose(batch("late", 1), &sink, 1).await.unwrap();
-    // What is refused for want of a lease is refused at once.
+    // Without a lease a proposal would be refused at once.
     until(|| since.elapsed() > STALL + Duration::from_millis(100)).await;
     assert_eq!((answers.get(0), answers.get(1)), (None, None));
     stalls.iter().for_each(|stall| stall.set(false));

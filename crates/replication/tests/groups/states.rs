@@ -168,7 +168,7 @@ async fn an_unreadable_command_is_refused_and_the_group_continues() {
     let group = group.await.unwrap();
     assert!(group.serving().await.serves);
     let command = Bytes::from_static(&[255]);
-    // As a broker sends it that is no member, and as a member does.
+    // First as a non-member sends it, then as a member does.
     for (head, entries) in [(command.clone(), vec![]), (Bytes::new(), vec![command])] {
         let request = PeerRequest {
             group: GroupId::State(7),
@@ -246,7 +246,7 @@ impl StateMachine for Heap {
 }
 
 #[tokio::test]
-async fn a_state_that_is_larger_than_any_message_reaches_a_replica_that_was_away() {
+async fn a_state_larger_than_any_message_reaches_a_returning_replica() {
     let network = std::sync::Arc::new(Network::default());
     let voters: Vec<_> = (0..3).map(ReplicaId::new).collect();
     let disks: Vec<_> = (0..3).map(SimulatedDisk::new).collect();

@@ -50,7 +50,7 @@ pub(crate) struct Cluster {
     pub(crate) members: BTreeMap<u64, Member>,
     pub(crate) settings: LogSettings,
     founders: Vec<ReplicaId>,
-    /// What is set otherwise than by default.
+    /// Overrides of the default settings.
     change: fn(&mut ReplicationSettings),
 }
 
@@ -168,7 +168,7 @@ impl Cluster {
         member.process.take().expect("runs").vanish().await;
     }
 
-    /// Starts a replica that crashed on an empty disk, under its old id: what must never happen, and may.
+    /// Restarts a crashed replica on an empty disk under its old id, which is forbidden but possible.
     pub(crate) async fn start_wiped(&mut self, replica: u64) {
         self.members.remove(&replica);
         self.founders.retain(|founder| founder.get() != replica);
@@ -228,7 +228,7 @@ impl Cluster {
         let answers = Arc::new(Answers::default());
         let sink: Arc<dyn replication::AnswerSink> = answers.clone();
         self.group(replica).propose(batch, &sink, 0).await.ok()?;
-        // However long it takes: what counts as unknown may be written, and is sent again.
+        // No timeout: a batch with an unknown outcome may be written, and would be sent again.
         Some(answers.wait_for(0).await)
     }
 
@@ -260,7 +260,7 @@ impl Cluster {
         others.for_each(|other| self.network.cut(replica, *other));
     }
 
-    /// Waits until another replica than this one serves: which.
+    /// Waits until a replica other than `old` serves, and returns it.
     pub(crate) async fn successor_of(&self, old: u64) -> u64 {
         let running = self.running();
         let next = || {
@@ -282,7 +282,7 @@ impl Cluster {
         let handed = async {
             while self.serving() != Some(to) {
                 let leader = self.leader().await;
-                // On a busy machine it may come too late, and is given up.
+                // On a busy machine the transfer may time out.
                 if keeps_up(leader) {
                     let _ = self.group(leader).transfer_leadership(replica).await;
                 }
