@@ -1,6 +1,6 @@
-//! The memory of requests while they arrive, all connections of a port together.
+//! The memory budget for partly received requests, shared by all connections of a port.
 //!
-//! A request takes it in steps as its bytes come: announcing a large one costs the broker nothing.
+//! A request takes memory in steps as its bytes arrive, so announcing a large one costs nothing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tokio::time::sleep;
 /// The unit of the semaphore; smaller requests are not counted.
 const PERMIT_BYTES: usize = 1 << 10;
 
-/// How often a request that holds a part looks whether there is enough for its next step.
+/// How often a partly received request retries its next step.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The memory that requests may take while they arrive.
@@ -19,7 +19,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 pub struct ArrivalMemory {
     free: Arc<Semaphore>,
     permits: usize,
-    /// Held by the one request that arrives without regard to what is free; see [`Arrival::grow`].
+    /// Held by the one request that may exceed the budget; see [`Arrival::grow`].
     reserve: Arc<Semaphore>,
 }
 
@@ -32,7 +32,7 @@ pub struct Arrival {
 }
 
 impl ArrivalMemory {
-    /// So many bytes in all, for requests of `request_bytes_max` at most.
+    /// A budget of `bytes` for requests of up to `request_bytes_max`.
     pub fn new(request_bytes_max: usize, bytes: usize) -> Self {
         // The reserve is for one request; small settings leave as much to the others.
         let reserve = request_bytes_max.min(bytes / 2);
@@ -44,7 +44,7 @@ impl ArrivalMemory {
         }
     }
 
-    /// A request begins to arrive. It holds nothing yet.
+    /// Starts a request that holds no memory yet.
     pub fn arrive(&self) -> Arrival {
         Arrival {
             memory: self.clone(),
@@ -53,14 +53,14 @@ impl ArrivalMemory {
         }
     }
 
-    /// Whether a request has found no memory free and arrives in the reserve.
+    /// Whether a request is using the reserve.
     pub fn is_short(&self) -> bool {
         self.reserve.available_permits() == 0
     }
 }
 
 impl Arrival {
-    /// Takes what is missing to so many bytes in all, if that is free.
+    /// Grows to `bytes` in total if the memory is free.
     pub fn try_grow(&mut self, bytes: usize) -> bool {
         let missing = self.missing(bytes);
         if missing == 0 {
@@ -70,10 +70,10 @@ impl Arrival {
         more.map(|more| self.add(more)).is_ok()
     }
 
-    /// Waits until the request may take so many bytes in all.
+    /// Waits until the request may hold `bytes` in total.
     ///
-    /// Requests that hold a part and wait for the rest could wait for each other for ever. So where nothing is free one of them,
-    /// however small, arrives in the reserve, to its end; then the next one does.
+    /// Partly received requests could deadlock. So when no memory is free, one request at a time, however small,
+    /// completes in the reserve.
     pub async fn grow(&mut self, bytes: usize) {
         if self.try_grow(bytes) {
             return;
@@ -163,7 +163,7 @@ mod tests {
         assert!(waiting.as_mut().now_or_never().is_none());
         let mut small = memory.arrive();
         assert!(small.grow(8 << 10).now_or_never().is_some());
-        // The large one goes on once there is enough, although the reserve is still in use.
+        // The large one continues once there is enough, although the reserve is still in use.
         drop(first);
         waiting.await;
         assert!(memory.is_short());

@@ -1,4 +1,4 @@
-//! A running broker: what its use cases share.
+//! The state that all broker operations share.
 
 use std::fmt;
 use std::sync::Arc;
@@ -34,25 +34,23 @@ pub struct Broker {
     /// Bounds how many batches are decompressed at a time to check their records.
     pub(crate) surveys: [Arc<tokio::sync::Semaphore>; 2],
     pub(crate) producer_ids: ProducerIds,
-    /// Held by who creates a topic for a first produce, so that it is proposed once.
+    /// Serializes automatic topic creation, so that a topic is proposed once.
     pub(crate) auto_creation: tokio::sync::Mutex<()>,
-    /// What topics on their way add to the brokers.
     pub(crate) placing: Placing,
-    /// Of consumer groups.
     pub(crate) coordinators: Coordinators,
     pub(crate) meters: Arc<Meters>,
     pub(crate) background: Mutex<Vec<JoinHandle<()>>>,
     pub(crate) stop: watch::Sender<bool>,
-    /// Whether this start is registered and the state is as new as that.
+    /// Whether this start's registration is applied here.
     pub(crate) registered: watch::Sender<bool>,
-    /// What keeps this start from being registered.
+    /// Why registration is still pending.
     pub(crate) joining: Mutex<Option<String>>,
-    /// Why the cluster does not take this broker, once that is certain.
+    /// Why the cluster rejected this broker permanently.
     pub(crate) cast_out: watch::Sender<Option<Arc<StartError>>>,
     pub(crate) started: Instant,
     /// Whether it has been ready since this start.
     pub(crate) was_ready: AtomicBool,
-    /// Whether leaderships are handed on because the broker leaves.
+    /// Whether the broker is transferring its leaderships before a shutdown.
     pub(crate) leaving: AtomicBool,
 }
 
@@ -62,28 +60,25 @@ impl Broker {
         &self.settings
     }
 
-    /// The replica that this broker is.
+    /// This broker's replica id.
     pub(crate) fn replica(&self) -> ReplicaId {
         self.replication.settings().replica
     }
 
-    /// Whether this start is registered, and the state known here as new as that.
+    /// Whether this start's registration is applied here.
     pub fn is_registered(&self) -> bool {
         *self.registered.borrow()
     }
 
-    /// Waits until it is, however long that takes.
+    /// Waits for the registration, without a timeout.
     pub async fn registered(&self) {
         let mut registered = self.registered.subscribe();
-        // The sender is this broker's own: it is not gone.
+        // Cannot fail: `self` owns the sender.
         let _ = registered.wait_for(|registered| *registered).await;
     }
 
-    /// Sees that the cluster is known here as it was when this start was registered, or newer. Before that, what is known
-    /// is as old as the broker's last life: no answer to anybody who asks for topics, brokers or moves.
-    ///
-    /// # Errors
-    /// [`NotJoined`], with what is waited for.
+    /// Checks that this start's registration is applied here. Until then the metadata dates from the previous run and
+    /// must not be shown to clients.
     pub fn joined(&self) -> Result<(), NotJoined> {
         if self.is_registered() {
             return Ok(());
@@ -93,7 +88,7 @@ impl Broker {
         Err(NotJoined { reason })
     }
 
-    /// Waits until the cluster has refused this broker for good: it is of no use any more. Pending for ever, as a rule.
+    /// Resolves only if the cluster rejects this broker permanently.
     pub async fn cast_out(&self) -> Arc<StartError> {
         let mut refused = self.cast_out.subscribe();
         let refused = refused.wait_for(Option::is_some).await;
@@ -103,14 +98,14 @@ impl Broker {
         }
     }
 
-    /// Whether no more work is taken.
+    /// Whether shutdown has begun.
     pub(crate) fn is_stopping(&self) -> bool {
         *self.stop.borrow()
     }
 
-    /// Waits until no more work is taken.
+    /// Waits until shutdown begins.
     pub(crate) async fn stops(&self) {
-        // The sender is this broker's own: it is not gone.
+        // Cannot fail: `self` owns the sender.
         let _ = self.stop.subscribe().wait_for(|stopping| *stopping).await;
     }
 }

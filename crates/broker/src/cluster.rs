@@ -1,4 +1,4 @@
-//! What can be asked of the cluster.
+//! Cluster administration and description.
 
 mod change;
 mod describe;

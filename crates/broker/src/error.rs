@@ -1,4 +1,4 @@
-//! What can go wrong, one enum per operation, with the numbers. No protocol's codes here.
+//! One error enum per operation, free of protocol codes.
 
 mod at;
 mod group;

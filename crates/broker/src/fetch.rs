@@ -1,4 +1,4 @@
-//! Reads records by offset; waits for them where there are not enough yet.
+//! Reads records by offset, with long polling.
 
 mod budget;
 mod confirm;
@@ -35,13 +35,12 @@ pub struct FetchRequest {
 }
 
 /// From where to read one partition.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchPartition {
-    /// The topic.
     pub topic: TopicName,
     /// Only this incarnation of it, where one is named.
     pub id: Option<TopicId>,
-    /// The partition.
     pub partition: PartitionIndex,
     /// The first offset wanted.
     pub offset: Offset,
@@ -49,7 +48,7 @@ pub struct FetchPartition {
     pub bytes_max: Option<u64>,
 }
 
-/// What was read. Keep it until the bytes have been sent: the broker bounds how many there are under way.
+/// The result of a fetch. Keep it until the bytes are sent: it counts against the fetch memory budget.
 #[derive(Debug)]
 pub struct FetchAnswer {
     /// One for each partition asked for, in the same order.
@@ -58,7 +57,7 @@ pub struct FetchAnswer {
     pub permit: FetchPermit,
 }
 
-/// A part of the broker's budget for answers under way.
+/// A share of the fetch memory budget.
 #[derive(Debug, Default)]
 pub struct FetchPermit {
     share: Option<OwnedSemaphorePermit>,
@@ -77,14 +76,13 @@ pub struct FetchedPartition {
     /// Runs of whole, adjoining v2 batches as stored: slices of the segment's map. The first batch may begin
     /// before the offset asked for.
     pub batches: Vec<Bytes>,
-    /// For each run, where it stands in a file, for those who let the kernel send it; `None` where it is in memory alone.
+    /// Each run's file range, for zero-copy sends; `None` if it is only in memory.
     pub files: Vec<Option<FilePart>>,
     /// The bytes of all runs.
     pub bytes: u64,
-    /// Where to read on.
+    /// The offset for the next fetch.
     pub next_offset: Offset,
-    /// The offset behind the last record that may be read. Until there are transactions, the last stable
-    /// offset is the same.
+    /// The end of the readable records (exclusive). Without transactions this is also the last stable offset.
     pub high_watermark: Offset,
     /// The first offset there is.
     pub log_start: Offset,

@@ -1,4 +1,4 @@
-//! What a broker tells whoever collects metrics: counted when it is asked for, so that nobody pays for it between.
+//! Broker and partition statistics, computed only when metrics are collected.
 
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
@@ -11,7 +11,7 @@ use crate::Broker;
 use crate::cluster::should_be_in_sync;
 use crate::partitions::{LocalPartition, OpenTopic};
 
-/// Counts one partition's records in and out. Added to by who serves them; relaxed, since nobody orders by it.
+/// One partition's traffic counters. Relaxed, since they order no other memory access.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
     produced_bytes: AtomicU64,
@@ -32,16 +32,16 @@ impl Traffic {
     }
 }
 
-/// What can be added up over partitions.
+/// Values that can be summed over partitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sums {
     /// The bytes of acknowledged batches since this replica was opened.
     pub produced_bytes: u64,
     /// Their records.
     pub produced_records: u64,
-    /// The bytes of batches that were handed out.
+    /// The bytes of fetched batches.
     pub fetched_bytes: u64,
-    /// Their records, as far as offsets tell.
+    /// Their records, estimated from offsets.
     pub fetched_records: u64,
     /// The bytes of the logs.
     pub log_bytes: u64,
@@ -55,26 +55,23 @@ pub struct Sums {
     pub hibernating: u64,
     /// Those led from here of which a replica is not in sync.
     pub under_replicated: u64,
-    /// Those of which the replica here knows no leader, or none that is there.
+    /// Those for which the local replica knows no reachable leader.
     pub leaderless: u64,
     /// Those whose replica here has stopped for good: a failed sync, or damage.
     pub stopped: u64,
 }
 
 /// One partition's replica here.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionFigures {
-    /// The topic.
     pub topic: TopicName,
-    /// The partition.
     pub partition: PartitionIndex,
-    /// What can be added up.
     pub sums: Sums,
-    /// The first offset there is.
     pub log_start: Offset,
-    /// Behind the last record that may be read.
+    /// The end of the readable records (exclusive).
     pub high_watermark: Offset,
-    /// Behind the last record that was written here.
+    /// The end of the local log (exclusive).
     pub log_end: Offset,
     /// How many voters are in sync; `None` where this replica does not lead.
     pub in_sync: Option<u64>,
@@ -84,15 +81,14 @@ pub struct PartitionFigures {
     pub elections: u64,
 }
 
-/// All of a broker.
+/// A broker's statistics.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BrokerFigures {
     /// How many brokers belong to the cluster, whether they run or not; 0 until this one has joined.
     pub brokers: u64,
     /// How many topics the broker knows.
     pub topics: u64,
-    /// How many partitions of the whole cluster nobody leads who is there, as far as this broker knows: as many as
-    /// [`Broker::describe_cluster`] counts.
+    /// Partitions in the cluster without a reachable leader, as [`Broker::describe_cluster`] counts them.
     pub leaderless: u64,
     /// Partitions with a replica here that could not be opened.
     pub failed: u64,
@@ -121,7 +117,7 @@ impl BrokerFigures {
         topics
     }
 
-    /// How far each broker's worst follower of a leader here is behind, in entries.
+    /// Each broker's largest lag, in entries, over the partitions led here.
     pub fn follower_lags(&self) -> BTreeMap<BrokerId, u64> {
         let mut worst = BTreeMap::new();
         for partition in &self.partitions {
@@ -152,7 +148,7 @@ impl AddAssign for Sums {
 }
 
 impl Broker {
-    /// Looks at every partition here: a few microseconds each. Does not block on the disk.
+    /// Visits every local partition, a few microseconds each. Does not block on the disk.
     pub fn figures(&self) -> BrokerFigures {
         let topics = self.partitions.topics();
         let slots = topics.values().flat_map(|topic| &topic.slots);

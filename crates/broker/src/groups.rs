@@ -1,17 +1,17 @@
-//! Consumer groups: who reads which partitions, and how far each group has come.
+//! Consumer groups: membership, partition assignment and committed offsets.
 //!
-//! A group belongs to one of a few coordinators, by its name. Each coordinator's groups are a replicated state, and the broker
+//! A group's name hashes to one of a few coordinators. Each coordinator's groups are a replicated state, and the broker
 //! that leads it decides:
 //!
 //! ```text
-//! Broker::ask ──request──▶ coordinator ── a round: decide all that is asked ──▶ one entry ──▶ state, on every broker
-//!                              ├─ sessions    who was heard of when: not replicated
-//!                              ├─ consumer    members that are told their partitions (KIP-848); assign: which
-//!                              ├─ classic     members that share them out themselves
-//!                              ├─ mixed       both kinds in one group
+//! group API ────request──▶ coordinator ── a round: decide pending requests ──▶ one entry ──▶ state, on every broker
+//!                              ├─ sessions    session timers, not replicated
+//!                              ├─ consumer    reconciliation (KIP-848); assign: the target assignment
+//!                              ├─ classic     the group leader assigns
+//!                              ├─ mixed       both protocols in one group
 //!                              └─ commit, committed, describe, delete, delete_offsets
 //! ```
-//! But for `coordinator` and this file all is pure: the state, the request and the moment go in, changes and answers come out.
+//! All but the group API, `coordinator` and this file is pure: state, request and time in, changes and responses out.
 
 mod ask;
 mod assign;
@@ -65,8 +65,7 @@ pub use membership::{Assigned, GroupHeartbeat, JoinGroup, LeaveGroup};
 pub use offsets::{COMMIT_METADATA_BYTES_MAX, Committed};
 pub use round::Place;
 
-/// The coordinators' state groups. A group's name tells which one is its own: there are as many as when the cluster formed, for
-/// good.
+/// The coordinators' state groups. Group names hash into this list, so its length must never change.
 const COORDINATORS: [StateGroupId; 3] = [
     StateGroupId {
         number: 1,
@@ -82,21 +81,20 @@ const COORDINATORS: [StateGroupId; 3] = [
     },
 ];
 
-/// How many requests may wait for a coordinator; more callers wait themselves.
+/// Capacity of a coordinator's request queue; further callers wait to enqueue.
 const WAITING_MAX: usize = 4_096;
 
-/// One coordinator, as this broker has it.
+/// This broker's replica of one coordinator.
 pub(crate) struct Coordinator {
     id: StateGroupId,
     /// Once it is open.
     group: OnceLock<StateGroup<GroupsMachine>>,
-    /// Why it will not be opened.
+    /// Why opening failed.
     problem: OnceLock<String>,
     queue: mpsc::Sender<Box<dyn Work>>,
     asked: Mutex<Option<mpsc::Receiver<Box<dyn Work>>>>,
 }
 
-/// All coordinators.
 pub(crate) struct Coordinators([Coordinator; COORDINATORS.len()]);
 
 impl Default for Coordinators {
@@ -115,15 +113,13 @@ impl Default for Coordinators {
 }
 
 impl Coordinators {
-    /// How many there are.
     pub(crate) const COUNT: usize = COORDINATORS.len();
 
-    /// All of them.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Coordinator> {
         self.0.iter()
     }
 
-    /// The one that a group belongs to.
+    /// The coordinator that a group's name hashes to.
     fn of(&self, group: &GroupName) -> &Coordinator {
         let count = NonZeroU32::new(COORDINATORS.len() as u32).unwrap_or(NonZeroU32::MIN);
         let number = partition_for_key(group.as_str().as_bytes(), count).get();
@@ -138,7 +134,7 @@ impl Coordinator {
         self.group.get()
     }
 
-    /// Why it will not be opened.
+    /// Why opening failed.
     pub(crate) fn problem(&self) -> Option<&str> {
         self.problem.get().map(String::as_str)
     }
@@ -148,7 +144,7 @@ impl Coordinator {
         self.id.name
     }
 
-    /// What brokers call it among themselves.
+    /// Its Raft group id.
     pub(crate) fn group_id(&self) -> GroupId {
         GroupId::State(self.id.number)
     }

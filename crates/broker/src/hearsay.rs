@@ -1,4 +1,4 @@
-//! Tells the other brokers what this one leads and bears, as long as it runs.
+//! Gossips this broker's leaderships and load to all peers until shutdown.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,16 +9,15 @@ use crate::Broker;
 use crate::cluster::leaders;
 use crate::neighbours::LeaderView;
 
-/// How often leaderships are looked at.
+/// How often leaderships are published.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// The load is told once in so many intervals.
+/// The load is published every this many intervals.
 const LOAD_EVERY: u32 = 10;
 
-/// What was told of topics that are no more is looked for once in so many intervals.
+/// Gossip about deleted topics is dropped every this many intervals.
 const SWEEP_EVERY: u32 = 60;
 
-/// Tells again and again until the broker stops.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut round = 0;
     loop {
@@ -37,12 +36,12 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
-/// Tells what this broker leads, and who keeps up there.
+/// Publishes this broker's leaderships with their in-sync sets.
 pub(crate) fn tell(broker: &Broker) {
     broker.neighbours.tell_leaderships(leaderships(broker));
 }
 
-/// Forgets groups of topics that do not exist, where this broker hears what exists.
+/// Drops gossip about deleted topics, if the local metadata is current.
 fn sweep(broker: &Broker) {
     if broker.joined().is_ok() && broker.metadata.status().leader.is_some() {
         let topics = broker.state(|state| state.topics().map(|topic| topic.id()).collect());

@@ -1,5 +1,5 @@
-//! Who leads since which epoch, and where an epoch's records end: what a consumer asks for after a change of leaders, to see
-//! that what it has read is still there (KIP-320). A leader epoch is a Raft term.
+//! Leader epochs and their end offsets, which consumers use to detect truncation after a leader change (KIP-320). A
+//! leader epoch is a Raft term.
 
 use model::{BrokerId, GroupId, PartitionIndex, Term, TopicName};
 use replication::TermEnd;
@@ -9,8 +9,8 @@ use crate::partitions::LocalPartition;
 use crate::{At, Broker, ListOffsetsError};
 
 impl Broker {
-    /// A partition's leader and its epoch, as far as this broker knows: one pair, which never goes back. `None` where it knows of
-    /// a leader that was not heard lately: clients that believe in it would stay with it, and are to ask others.
+    /// A partition's leader and epoch, as a consistent pair that never regresses. `None` without recent contact with
+    /// that leader, so that clients ask other brokers.
     pub fn leadership(
         &self,
         topic: &TopicName,
@@ -23,7 +23,7 @@ impl Broker {
         is_heard.then_some(known)
     }
 
-    /// The last leader and its epoch that this broker knows, heard or not.
+    /// The last known leader and epoch, with or without recent contact.
     pub(crate) fn last_leadership(
         &self,
         topic: &TopicName,
@@ -34,7 +34,7 @@ impl Broker {
         self.newest_leader(topic, partition, own.as_deref())
     }
 
-    /// This broker and its epoch, where it leads the partition and a quorum has said so a moment ago.
+    /// This broker and its epoch, if it leads with a valid lease.
     pub(crate) fn own_leadership(&self, own: &LocalPartition) -> Option<(BrokerId, Term)> {
         let group = &own.group;
         let leads = group.serves() && group.is_confirmed();
@@ -48,7 +48,7 @@ impl Broker {
         own: Option<&LocalPartition>,
     ) -> Option<(BrokerId, Term)> {
         if let Some(led) = own.and_then(|own| self.own_leadership(own)) {
-            // So it is with nearly every batch, and nothing else need be looked at.
+            // The fast path, taken by nearly every batch.
             return Some(led);
         }
         let id = self.state(|state| Some(state.topic_named(topic)?.id()))?;
@@ -59,7 +59,7 @@ impl Broker {
         let own = own.map(|own| own.group.leader());
         let told = self.neighbours.leader(group);
         let told = told.map(|told| (Some(told.leader), told.term));
-        // In one term there is one leader: this replica's word is as good as any. What was told of an older one is over.
+        // A term has one leader, so the local replica is as reliable as gossip. Gossip from an older term is stale.
         let (leader, term) = match (own, told) {
             (Some(own), Some(told)) if told.1 > own.1 || (told.1 == own.1 && own.0.is_none()) => {
                 told
@@ -69,11 +69,8 @@ impl Broker {
         Some((self.broker_of(leader?)?, term))
     }
 
-    /// Where the records of an epoch end, or of the last one before it that has any entries. `None` where the leader knows no
-    /// epoch as new. A quorum confirms that whoever answers leads.
-    ///
-    /// # Errors
-    /// [`ListOffsetsError`].
+    /// The end offset of an epoch, or of the last earlier one with entries. `None` if the epoch is newer than the
+    /// leader knows. A quorum confirms the leadership.
     pub async fn epoch_end(
         &self,
         topic: &TopicName,
@@ -88,8 +85,8 @@ impl Broker {
     }
 }
 
-/// Whether the leader of a term was heard lately, as far as the replica here can say: it knows nothing of a newer term, of a leader
-/// that it has yet to hear for the first time, or when it has stopped.
+/// Whether the local replica had recent contact with the leader of `term`. Also true if it cannot judge: it is in
+/// another term, knows no leader yet, or has stopped.
 pub(crate) fn hears_leader(local: &LocalPartition, term: Term) -> bool {
     let group = &local.group;
     let (leader, known) = group.leader();

@@ -1,8 +1,8 @@
-//! Who should lead: each leader decides for its own groups, and hands them on.
+//! Leadership balancing: each leader transfers its own groups.
 //!
-//! Leadership drifts back to the replica that is preferred, once that has been in sync for a while, a few at a time. The
-//! leader of the metadata sees that no broker is preferred much more often than others.
-//! A broker that drains, leaves for good, or shuts down hands on all it can, spread over those in sync.
+//! Leadership returns to the preferred replica, a few partitions at a time, once that replica has been in sync for a
+//! while. The metadata leader balances the preferred leaders over the brokers. A broker that drains, is decommissioned
+//! or shuts down transfers all it can, spread over the in-sync replicas.
 
 mod decide;
 mod even;
@@ -23,18 +23,17 @@ use crate::Broker;
 use crate::partitions::{LocalPartition, OpenTopic};
 use decide::{Facts, drift, hand_on};
 
-/// How often it is looked at who should lead, on average.
+/// The mean interval between leadership checks.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// How many leaderships drift back in one interval.
+/// The most transfers to preferred replicas per interval.
 const DRIFTS_MAX: usize = 32;
 
-/// How many leaderships are handed over at a time.
+/// The most concurrent transfers.
 const AT_A_TIME: usize = 16;
 
 type Group = (TopicId, PartitionIndex);
 
-/// A leadership that is to go.
 struct HandOver {
     group: Group,
     local: Arc<LocalPartition>,
@@ -44,12 +43,12 @@ struct HandOver {
 /// Since when each partition's preferred replica could lead.
 type Since = HashMap<Group, Instant>;
 
-/// Goes on until the broker stops.
+/// Runs until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut since = Since::new();
     let mut evened = Instant::now();
     loop {
-        // Brokers that came back together do not hand everything over in the same moment.
+        // Jitter keeps brokers that restarted together from transferring at the same moment.
         let millis = INTERVAL.as_millis() as u64;
         let pause = Duration::from_millis(millis / 2 + chance() % millis.max(1));
         tokio::select! {
@@ -68,7 +67,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         if broker.may_lead(broker.replica()) {
             let due = broker.due_to_drift(&mut since, after);
             for failed in broker.hand_over(due).await {
-                // It rests as long as it would have waited.
+                // Wait the full delay again before retrying.
                 since.insert(failed, Instant::now());
             }
         } else {
@@ -79,8 +78,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 }
 
 impl Broker {
-    /// Hands on every leadership that somebody else can take; those of the cluster's state, too. Those that are left have nobody in
-    /// sync. Returns how many were handed on.
+    /// Transfers every leadership that has an eligible in-sync replica, including those of state groups. Returns how
+    /// many succeeded.
     pub(crate) async fn hand_all_on(&self) -> usize {
         let mut given: HashMap<ReplicaId, u64> = HashMap::new();
         let mut due = Vec::new();
@@ -96,8 +95,8 @@ impl Broker {
         wanted - failed + self.hand_state_on().await
     }
 
-    /// Hands on the cluster's state and the coordination of groups, all at once: one that nobody takes is given up after an
-    /// election timeout. How many of them were handed on.
+    /// Transfers the metadata group and the coordinators concurrently, since a failed transfer takes an election
+    /// timeout. Returns how many succeeded.
     async fn hand_state_on(&self) -> usize {
         let coordinators = self.coordinators.iter().filter_map(|one| one.group());
         let coordinators = join_all(coordinators.map(|group| self.hand_group_on(group)));
@@ -115,12 +114,12 @@ impl Broker {
         let Some(to) = next else { return false };
         let handed = group.transfer_leadership(to).await;
         if let Err(error) = &handed {
-            tracing::debug!(%error, "the leadership of the cluster's state is not handed over");
+            tracing::debug!(%error, "leadership transfer of a state group failed");
         }
         handed.is_ok()
     }
 
-    /// Spreads the coordination of groups over those that vote on it: each coordinator has one that is preferred.
+    /// Transfers each coordinator to its preferred voter, chosen round-robin.
     async fn spread_coordinators(&self) {
         for (place, coordinator) in self.coordinators.iter().enumerate() {
             let Some(group) = coordinator.group().filter(|group| group.serves()) else {
@@ -136,7 +135,7 @@ impl Broker {
             if let Some(to) = preferred.filter(could)
                 && let Err(error) = group.transfer_leadership(to).await
             {
-                tracing::debug!(group = coordinator.name(), %to, %error, "coordination is not handed over");
+                tracing::debug!(group = coordinator.name(), %to, %error, "coordinator transfer failed");
             }
         }
     }
@@ -148,7 +147,7 @@ impl Broker {
         let mut due = Vec::new();
         for (topic, local) in self.led() {
             let placed = topic.topic.partition(local.partition);
-            // Nearly all: gathering their facts each second would be most of what an idle broker does.
+            // The common case. Skipping it early saves most of an idle broker's work.
             if placed.is_some_and(|placed| placed.replicas.first() == Some(&self.replica())) {
                 continue;
             }
@@ -166,14 +165,14 @@ impl Broker {
         due
     }
 
-    /// Hands leaderships over; returns those where that failed.
+    /// Runs the transfers; returns those that failed.
     async fn hand_over(&self, due: Vec<HandOver>) -> Vec<Group> {
         let handed = stream::iter(due).map(|due| async move {
             match due.local.group.transfer_leadership(due.to).await {
                 Ok(()) => None,
                 Err(error) => {
                     let (topic, partition) = (&due.local.topic, due.local.partition);
-                    tracing::debug!(%topic, %partition, to = %due.to, %error, "a leadership is not handed over");
+                    tracing::debug!(%topic, %partition, to = %due.to, %error, "leadership transfer failed");
                     Some(due.group)
                 }
             }
@@ -184,7 +183,7 @@ impl Broker {
         failed.collect().await
     }
 
-    /// Whether somebody else could take anything that this broker leads.
+    /// Whether any partition led here has another eligible replica.
     pub(crate) fn leads_what_others_could(&self) -> bool {
         let given = HashMap::new();
         let mut led = self.led().into_iter();

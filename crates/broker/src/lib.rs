@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! Broker ── use cases (one file each)
-//!   ├─ cluster state   the metadata group: commands in, answers out
+//!   ├─ cluster state   the metadata group: commands in, results out
 //!   ├─ partitions      which topics there are and which local partitions are open; kept in step with the
 //!   │                  cluster's state by one loop (`reconcile`)
 //!   └─ in background   reconcile, retention, scrub
@@ -41,7 +41,7 @@ mod test_seed;
 mod throttles;
 mod topics;
 
-// What the answers and errors of the broker speak of, so that its users need not name the crate.
+// Types in the broker's results and errors, re-exported so that users need not depend on their crates.
 pub use metadata::plan::TopicWarning;
 pub use metadata::{
     BrokerState, ConfigDescription, ConfigError, ConfigKind, ConfigSource, DoubtState, Refusal,

@@ -1,4 +1,4 @@
-//! Finds offsets: the first, the one behind the last, or the first at a time.
+//! Finds the earliest offset, the latest, or the first at a timestamp.
 
 mod by_time;
 mod record_from;
@@ -13,22 +13,20 @@ use crate::partitions::LocalPartition;
 use crate::{At, Broker, ListOffsetsError};
 
 /// Which offset of which partition.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetQuery {
-    /// The topic.
     pub topic: TopicName,
-    /// The partition.
     pub partition: PartitionIndex,
-    /// Which offset.
     pub at: OffsetAt,
 }
 
-/// Which offset is wanted. A quorum confirms that whoever answers leads.
+/// The offset to find. A quorum confirms the leadership first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OffsetAt {
-    /// The first there is.
+    /// The log start.
     Earliest,
-    /// The one behind the last record that may be read.
+    /// The high watermark.
     Latest,
     /// The first record with this timestamp or a later one.
     Timestamp(Timestamp),
@@ -39,13 +37,13 @@ pub enum OffsetAt {
 }
 
 /// An offset that was found.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FoundOffset {
-    /// The offset.
     pub offset: Offset,
     /// The record's timestamp; only where a timestamp was asked for.
     pub timestamp: Option<Timestamp>,
-    /// The leader epoch of the record there, or of the next one to come; `None` where that is forgotten.
+    /// The leader epoch of that record, or of the next one; `None` if no longer known.
     pub leader_epoch: Option<Term>,
 }
 
@@ -111,11 +109,11 @@ impl Broker {
     }
 }
 
-/// The high watermark that a quorum confirms: what is told after that is no older than what any leader has told before.
+/// The high watermark, confirmed by a quorum: no older than any that a leader reported before.
 pub(crate) async fn latest(partition: &LocalPartition) -> Result<Offset, ListOffsetsError> {
     let status = partition.serving()?;
     match partition.group.latest().await {
-        // Nobody writes any more, and this replica holds all there is.
+        // The group has stopped, so no more records are written and this replica has them all.
         Err(ReadIndexError::Stopped { .. }) if status.stopped.is_some() => {
             Ok(status.high_watermark)
         }

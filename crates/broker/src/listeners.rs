@@ -1,4 +1,4 @@
-//! The further listeners for Kafka's clients: each broker publishes where its own are reached, in the cluster's metadata.
+//! Publishes the addresses of this broker's additional Kafka listeners in the metadata.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ const CONFIG: &str = "kafka.listeners";
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
-/// It is logged why they are not published once in so many attempts, and not in the first.
+/// Failures are logged once per this many attempts, starting with the tenth.
 const LOGGED_EVERY: u32 = 60;
 
 /// The addresses that a broker has published, by the listener's name.

@@ -19,9 +19,9 @@ pub(crate) struct Meters {
     pub(crate) accepted_losses: Counter,
     /// From the submission of a batch to its result.
     pub(crate) produce_seconds: Histogram,
-    /// From when Raft has a batch to its result: writing, syncing, the other brokers.
+    /// From proposal to result: write, sync and replication.
     pub(crate) commit_seconds: Histogram,
-    /// Of a fetch, once there was enough: reading, and waiting for room among the answers.
+    /// The last read of a fetch plus the wait for memory; excludes the long poll.
     pub(crate) fetch_seconds: Histogram,
     pub(crate) fetched_records: Counter,
 }

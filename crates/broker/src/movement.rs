@@ -1,5 +1,5 @@
-//! Carries out what the cluster's state wants of groups' members: each leader for its own groups, one committed step at
-//! a time. Nothing is remembered here: whoever leads next compares what is wanted with what is, and goes on.
+//! Changes Raft memberships to match the metadata: each leader for its own groups, one committed step at a time. It
+//! keeps no state, so a new leader resumes by comparing the two.
 
 mod departures;
 
@@ -15,19 +15,19 @@ use replication::{Members, ReconfigureError, Reconfigured, StateGroup, StateMach
 use crate::partitions::LocalPartition;
 use crate::{Broker, hearsay};
 
-/// How soon the next step is tried where something is under way.
+/// The pause between passes while a move is in progress.
 const STEP_INTERVAL: Duration = Duration::from_millis(200);
 
-/// How soon it is looked again where nothing is.
+/// The pause between passes otherwise.
 const IDLE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How long one group's step may hold up the others. It goes on by itself.
+/// How long one group's step may delay the others. It continues in the background.
 const STEP_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The most steps of one group in one round.
 const STEPS_MAX: usize = 8;
 
-/// How many completed moves are noted at a time.
+/// The most completed moves per metadata command.
 const COMPLETED_AT_A_TIME: usize = 1_000;
 
 /// A partition led here whose members are not yet as wanted.
@@ -39,7 +39,7 @@ struct Moving {
     local: Arc<LocalPartition>,
 }
 
-/// Goes on until the broker stops.
+/// Runs until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut applied = broker.metadata.applied();
     loop {
@@ -64,7 +64,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
-/// One step of everything. Whether anything is under way.
+/// Runs one pass; returns whether any move is in progress.
 async fn pass(broker: &Broker) -> bool {
     if !broker.is_registered() {
         return false;
@@ -75,8 +75,7 @@ async fn pass(broker: &Broker) -> bool {
     state || departures || moves
 }
 
-/// Gives the groups of the cluster's state, those of coordinators among them, the members that they shall have, as far as they
-/// can be reached, where this broker leads them.
+/// Reconfigures the state groups led here (metadata and coordinators) to their reachable target members.
 async fn reconfigure_state_groups(broker: &Broker) -> bool {
     let mut is_busy = reconfigure(broker, &broker.metadata, "metadata").await;
     for coordinator in broker.coordinators.iter() {
@@ -98,7 +97,8 @@ async fn reconfigure<M: StateMachine>(
     let now = group.members();
     let away = broker.unreachable();
     let wanted = broker.state(|state| {
-        // A voter that is away for a while stays one. A new one would be waited for, and whom it succeeds go on voting.
+        // An unreachable voter stays a voter. An unreachable new one is skipped: the change would wait for it while its
+        // predecessor kept voting.
         let away = away.iter().filter_map(|away| state.broker(*away));
         let barred = away.map(|away| away.replica);
         state.metadata_members(&barred.filter(|one| !now.voters.contains(one)).collect())
@@ -124,8 +124,8 @@ async fn reconfigure<M: StateMachine>(
     }
 }
 
-/// One round of steps of all partitions that are led here and move, then what is done is noted. Whether any replica here
-/// is of a partition that moves: this one may lead it soon.
+/// Advances all moving partitions led here and records completed moves. Returns whether any local replica is moving,
+/// since it may lead soon.
 async fn step_all(broker: &Broker) -> bool {
     let (moving, are_there_more) = moving(broker);
     if moving.is_empty() {
@@ -139,7 +139,8 @@ async fn step_all(broker: &Broker) -> bool {
         .collect()
         .await;
     if !completed.is_empty() {
-        // Once its move is over, a replica that has come counts as one that does not keep up until it is told that it does.
+        // Gossip first: once the move completes, a new replica counts as out of sync until its leader reports
+        // otherwise.
         hearsay::tell(broker);
     }
     for some in completed.chunks(COMPLETED_AT_A_TIME) {
@@ -148,7 +149,9 @@ async fn step_all(broker: &Broker) -> bool {
         });
         match broker.change(command).await {
             Ok(_) => tracing::info!(partitions = some.len(), "replicas have moved"),
-            Err(error) => tracing::debug!(%error, "completed moves are not noted yet"),
+            Err(error) => {
+                tracing::debug!(%error, "completed moves not recorded, the next pass retries")
+            }
         }
     }
     true
@@ -184,7 +187,7 @@ fn moving(broker: &Broker) -> (Vec<Moving>, bool) {
     (moving, are_there_more)
 }
 
-/// Brings one partition as far as it goes now; returns the move once it is done.
+/// Advances one partition; returns the move once it is complete.
 async fn step(moving: Moving) -> Option<CompletedMove> {
     let wanted = Members::of_voters(moving.replicas.iter().copied());
     let group = &moving.local.group;
@@ -200,7 +203,7 @@ async fn step(moving: Moving) -> Option<CompletedMove> {
                 });
             }
             Ok(Ok(Reconfigured::Stepped)) => continue,
-            // No problem, but a matter of time.
+            // Transient: not reported as a problem.
             Ok(Ok(Reconfigured::CatchingUp { .. }))
             | Ok(Err(ReconfigureError::Busy | ReconfigureError::NotLeader { .. })) => None,
             Ok(Err(error)) => Some(error.to_string()),

@@ -1,16 +1,16 @@
-//! The seam to what brokers tell each other beside Raft: who leads what, who is there, how much each bears.
+//! The interface to gossip between brokers, outside Raft: leaderships, reachability and load.
 
 use std::collections::HashSet;
 
 use metadata::format::FORMAT_VERSION;
 use model::{BrokerId, GroupId, ReplicaId, Term, TopicId};
 
-/// What is known of other brokers by hearsay. It may be old; only a group's own leader is certain.
+/// What gossip says about other brokers. It may be stale; only a group's leader is authoritative.
 pub trait Neighbours: Send + Sync + 'static {
-    /// Who leads a group, as its leader told last; `None` where nobody has told, or the one who has is gone.
+    /// A group's last reported leader; `None` if there is no report or its sender has disconnected.
     fn leader(&self, group: GroupId) -> Option<LeaderView>;
 
-    /// Whether a broker is heard of. This one always is.
+    /// Always true for this broker.
     fn is_reachable(&self, broker: BrokerId) -> bool;
 
     /// The newest version of the metadata's format that another broker reads; `None` where it is not connected.
@@ -18,47 +18,46 @@ pub trait Neighbours: Send + Sync + 'static {
         self.is_reachable(broker).then_some(FORMAT_VERSION)
     }
 
-    /// Whether a broker was of the first release when it was last heard of, connected or not.
+    /// Whether a broker ran the first release at the last contact, connected or not.
     fn was_of_first_release(&self, _broker: BrokerId) -> bool {
         false
     }
 
-    /// What a broker bears, as it told last.
+    /// A broker's last reported load.
     fn load(&self, broker: BrokerId) -> Option<BrokerLoad>;
 
-    /// Tells the others what this broker bears.
+    /// Publishes this broker's load.
     fn tell_load(&self, load: BrokerLoad);
 
-    /// Tells the others what this broker leads, all of it.
+    /// Publishes the complete list of this broker's leaderships.
     fn tell_leaderships(&self, leads: Vec<(GroupId, LeaderView)>);
 
-    /// A group is no more, whoever told of it.
+    /// Drops the gossip about a deleted group.
     fn forget(&self, group: GroupId);
 
-    /// These topics exist. What was told of others long ago is forgotten: it came after they were deleted.
+    /// Drops old gossip about all other topics, which arrived after their deletion.
     fn forget_all_but(&self, _topics: &HashSet<TopicId>) {}
 
-    /// Which brokers there are now, and where: what the connections follow.
+    /// Updates the brokers to connect to.
     fn brokers_changed(&self, brokers: Vec<BrokerAddress>);
 
-    /// The replicas of the other brokers that can be reached, as they say themselves: known before the metadata is.
+    /// The replica ids that reachable peers report; available before the metadata is.
     fn replicas(&self) -> Vec<ReplicaId> {
         Vec::new()
     }
 }
 
-/// Who leads a group.
+/// A group's leader and in-sync set.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaderView {
-    /// The leader.
     pub leader: ReplicaId,
-    /// Its term.
     pub term: Term,
-    /// The voters that keep up, the leader among them.
+    /// The in-sync voters, including the leader.
     pub in_sync: Vec<ReplicaId>,
 }
 
-/// What a broker bears.
+/// A broker's load.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BrokerLoad {
     /// The bytes of all its logs.
@@ -67,7 +66,7 @@ pub struct BrokerLoad {
     pub replicas: u64,
     /// How many of them lead.
     pub leaders: u64,
-    /// Whether it hands its leaderships on, because it drains or stops.
+    /// Whether it is transferring its leaderships because it drains or stops.
     pub is_leaving: bool,
     /// The most replicas that it takes; earlier versions do not say.
     pub replicas_max: Option<u64>,
@@ -76,19 +75,18 @@ pub struct BrokerLoad {
 }
 
 /// Where a broker is.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerAddress {
-    /// The broker.
     pub broker: BrokerId,
-    /// The replica that it is.
     pub replica: ReplicaId,
     /// Where other brokers reach it: `host:port`.
     pub peer_address: String,
-    /// Whether it has left for good and holds nothing any more.
+    /// Whether it is fully decommissioned.
     pub has_left: bool,
 }
 
-/// Nobody is near: for a broker alone.
+/// The implementation for a standalone broker.
 #[derive(Clone, Copy, Debug)]
 pub struct NoNeighbours {
     /// The only broker there is.

@@ -1,5 +1,4 @@
-//! Which topics there are and which of their partitions are open here. One loop keeps it in step with the
-//! cluster's state ([`reconcile`]); everybody else looks things up.
+//! The table of topics and their local partitions. Only the [`reconcile`] loop updates it from the metadata.
 
 mod doubts;
 pub(crate) mod free_memory;
@@ -29,7 +28,7 @@ pub(crate) use slot::{Local, Slot};
 /// The topics by name.
 pub(crate) type TopicMap = HashMap<TopicName, Arc<OpenTopic>>;
 
-/// A topic with what is open of it.
+/// A topic and its partition slots.
 #[derive(Debug)]
 pub(crate) struct OpenTopic {
     /// The topic as the cluster's state has it.
@@ -42,16 +41,16 @@ pub(crate) struct OpenTopic {
 #[derive(Debug)]
 pub(crate) struct Partitions {
     topics: RwLock<Arc<TopicMap>>,
-    /// Whether it shows, or has shown, a state as new as the registration of this start.
+    /// Whether the table has reflected this start's registration.
     is_complete: AtomicBool,
-    /// How many commands had been applied when the state was read that this table shows in full.
+    /// The count of applied commands that the table fully reflects.
     reconciled: watch::Sender<u64>,
-    /// Counts the tables published: wakes those who wait on a partition that is gone.
+    /// Counts published tables; wakes tasks that wait on a removed partition.
     version: watch::Sender<u64>,
     pub(crate) names: ReplicaNames,
-    /// Has the reconciler look again.
+    /// Wakes the reconciler.
     wake: Notify,
-    /// A read has met damage that others can repair.
+    /// Notified when a read finds damage that other replicas can repair.
     damage_met: Notify,
 }
 
@@ -73,7 +72,7 @@ impl Partitions {
         self.topics.read().clone()
     }
 
-    /// Whether every partition that this broker had a replica of when it was registered is, or was, among them.
+    /// Whether the table has included every replica that this broker had at registration.
     pub(crate) fn is_complete(&self) -> bool {
         self.is_complete.load(Ordering::Acquire)
     }

@@ -17,7 +17,7 @@ pub use session::{OwnSlot, ProduceSession, Results};
 
 use crate::{At, ProduceError};
 
-/// Where a batch goes, and upon what.
+/// A batch's partition and preconditions.
 #[derive(Clone, Copy, Debug)]
 pub struct Destination<'a> {
     /// The topic.
@@ -30,12 +30,12 @@ pub struct Destination<'a> {
     pub offset: Option<Offset>,
 }
 
-/// What became of one batch.
+/// The result of one batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProduceResult<L = u64> {
     /// The caller's own label for the batch.
     pub tag: L,
-    /// Where it was written, or why not. `None`: the caller has answered it, or has given it up before there was a result.
+    /// `None` if the caller answered the batch itself or stopped waiting for it.
     pub outcome: Option<Result<Produced, At<ProduceError>>>,
 }
 

@@ -1,4 +1,4 @@
-//! Issues producer ids from blocks that the cluster hands out.
+//! Issues producer ids from blocks allocated in the metadata.
 
 use std::time::Duration;
 
@@ -13,18 +13,18 @@ use crate::{Broker, ChangeError, InitProducerError};
 /// How many ids are asked for at a time.
 const BLOCK: u64 = 1_000;
 
-/// How often a broker that waits for a block looks whether the metadata has a leader. A block that comes later is never used.
+/// How often the wait for a block checks that the metadata has a leader. A block that arrives later is never used.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The block at hand: ids that nobody was given yet.
+/// The unissued ids of the current block.
 #[derive(Debug, Default)]
 pub(crate) struct ProducerIds(Mutex<std::ops::Range<u64>>);
 
 impl Broker {
-    /// Issues a producer id, nobody else's. Its epoch is 0.
+    /// Issues a unique producer id with epoch 0.
     ///
     /// # Errors
-    /// [`InitProducerError`], where a new block of ids was needed and not to be had.
+    /// [`InitProducerError`] if a new block could not be allocated.
     pub async fn init_producer(&self) -> Result<ProducerId, InitProducerError> {
         let mut block = self.producer_ids.0.lock().await;
         if let Some(id) = block.next() {
@@ -34,7 +34,7 @@ impl Broker {
             broker: self.settings.identity.broker,
             count: BLOCK,
         });
-        // Clients try again, and elsewhere: a broker that is cut off must not keep them waiting.
+        // An isolated broker must fail fast, so that clients retry elsewhere.
         let cut_off = async {
             sleep(LOOK_INTERVAL).await;
             while self.metadata.leader().is_some() && self.metadata.hears_leader() {

@@ -14,11 +14,11 @@ use crate::groups::Coordinator;
 use crate::partitions::{Local, LocalPartition};
 use crate::{At, Broker, NotJoined, PartitionError};
 
-/// How long after its start a broker waits for others that it has not heard: partitions which cannot do without them
-/// may have been served until a moment ago.
+/// How long after its start a broker stays unready for partitions that need an unreachable broker: they may have been
+/// served until just now.
 const OTHERS_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// Whether every local partition is recovered, has a leader that is there, keeps up with it, and shows everything that was
+/// Whether every local partition is recovered, has a reachable leader, is in sync, and exposes everything that was
 /// durable before the start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Readiness {
@@ -38,35 +38,31 @@ impl Readiness {
 }
 
 /// A partition that is not ready.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NotReady {
-    /// The topic.
     pub topic: TopicName,
-    /// The partition.
     pub partition: PartitionIndex,
-    /// Why.
     pub reason: NotReadyReason,
 }
 
 /// Why a partition is not ready.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NotReadyReason {
     /// It is being opened, could not be opened, or has stopped.
     Unusable(At<PartitionError>),
-    /// Nobody leads it, or somebody who is gone though the group can do without one replica.
+    /// It has no leader, or an unreachable one although the group can spare a replica.
     NoLeader,
     /// Its leader has not yet committed an entry of its own term.
     LeaderNotYetServing,
-    /// It is led from here, and too few of the other replicas answer to be a quorum; never said of a group that cannot
-    /// spare any.
+    /// This broker leads but reaches no quorum. Never reported for a group that cannot spare a replica.
     NoQuorum,
-    /// This replica lacks more than the bound of what the leader has, as the leader tells.
+    /// The leader reports this replica out of sync.
     CatchingUp,
     /// Its high watermark lies below what was durable before the start.
     Behind {
-        /// The high watermark.
         high_watermark: Offset,
-        /// The end that was durable.
         durable_end: Offset,
     },
 }
@@ -93,8 +89,8 @@ impl fmt::Display for NotReadyReason {
 /// What is known of an open partition.
 #[derive(Clone, Copy, Debug)]
 struct Facts {
-    /// Whether nothing that this broker does can bring the partition back: too few replicas are left that knew its
-    /// records, or it cannot spare any, and one is away for long.
+    /// Whether this broker cannot restore the partition: it is lost, or it cannot spare a replica and one stays
+    /// unreachable.
     is_out_of_hands: bool,
     leader: Option<ReplicaId>,
     /// Whether this replica leads.
@@ -104,9 +100,9 @@ struct Facts {
     has_quorum: bool,
     /// Whether the leader counts this replica as keeping up.
     keeps_up: bool,
-    /// Whether this replica comes or goes in a move that began under a broker which was ready. Its catching up is the
-    /// move's progress: it takes nothing from anybody, and must not hold up evictions and updates. (What takes the place
-    /// of a lost disk was there before this broker was ready.)
+    /// Whether this replica is added or removed by a move that began after the broker was ready. Its lag reduces no
+    /// availability and must not block evictions or updates. (A lost disk's replacement exists before the broker is
+    /// ready.)
     passes_through: bool,
     high_watermark: Offset,
     durable_at_start: Offset,
@@ -143,8 +139,7 @@ impl Broker {
         readiness
     }
 
-    /// Whether the leader of a partition counts the replica here as keeping up; `None` where it has not told: for a moment
-    /// after each change of leaders.
+    /// Whether the leader reports the local replica in sync; `None` until it reports, briefly after each leader change.
     fn told_to_keep_up(&self, topic: TopicId, partition: &LocalPartition) -> Option<bool> {
         let group = GroupId::Log {
             topic,
@@ -188,7 +183,7 @@ impl Broker {
     ) -> Option<String> {
         let status = group.status();
         let voters = group.members().voters;
-        // Of two brokers the one that is left serves what it can, as with partitions.
+        // With two brokers the survivor serves what it can, as with partitions.
         let can_spare_one = voters.len() > 2;
         let is_there = |leader: &ReplicaId| !can_spare_one || self.hears(*leader);
         let leader = status.leader.filter(is_there);
@@ -200,12 +195,12 @@ impl Broker {
         }
     }
 
-    /// Whether this broker votes on the cluster's state, in the place of any that is gone with its disk, where it is to.
-    /// Were the next disk replaced before, too few would be left that knew the state.
+    /// Whether this broker votes in the state group if it should, and voters on replaced disks are removed. Replacing
+    /// another disk before that could lose the quorum.
     fn counts_for_the_state(&self, voters: &BTreeSet<ReplicaId>) -> bool {
         let here = self.replica();
         let wanted = self.state(|state| state.metadata_members(&BTreeSet::new()).voters);
-        // One of the first brokers may have yet to come.
+        // An initial broker may not have registered yet.
         let is_gone =
             |voter: &ReplicaId| self.broker_of(*voter).is_none() && !wanted.contains(voter);
         !wanted.contains(&here) || (voters.contains(&here) && !voters.iter().any(is_gone))
@@ -225,8 +220,8 @@ impl Broker {
         }
     }
 
-    /// Whether an operator's move has brought the replica here, and no leader has let it vote yet: with or without one, it
-    /// takes nothing from anybody. (What takes the place of a lost disk does: that one had voted.)
+    /// Whether an operator's move added this replica and it does not vote yet, so it cannot affect availability. (A
+    /// lost disk's replacement does: its predecessor voted.)
     fn is_guest(&self, partition: &Partition, voters: &[ReplicaId]) -> bool {
         let here = self.replica();
         let is_known = |replica: &ReplicaId| self.broker_of(*replica).is_some();
@@ -235,7 +230,7 @@ impl Broker {
             && partition.moved_from.iter().all(is_known)
     }
 
-    /// Whether the replica here comes or goes in a move.
+    /// Whether a move adds or removes the local replica.
     fn is_moving(&self, topic: &Topic, partition: PartitionIndex) -> bool {
         let here = self.replica();
         topic.partition(partition).is_some_and(|placed| {
@@ -253,8 +248,8 @@ impl Broker {
         if placed.is_some_and(|placed| self.is_guest(placed, &status.voters)) {
             return None;
         }
-        // Of one or two replicas none can be spared: were those that are left not ready, the death of one broker would take
-        // all others from clients, and with them the partitions that can do without it.
+        // With one or two replicas none can be spared. If the survivor became unready, one failure would take all
+        // brokers out of service, including partitions that still have a quorum.
         let can_spare_one = status.voters.len() > 2;
         let does_quorum_keep_up = status.in_sync.len() > status.voters.len() / 2;
         // A leader's broker may be back while its replica does not lead, and no quorum is left to elect another.
@@ -269,13 +264,13 @@ impl Broker {
             leader: status.leader.filter(is_there),
             leads: status.leader == Some(self.replica()),
             serves: status.serves,
-            // Under much load a quorum may answer and lag, and on a busy machine keep up and answer late.
+            // Under load a quorum may respond but lag; on a busy machine it may be in sync but respond late.
             has_quorum: !can_spare_one || does_quorum_keep_up || partition.group.is_confirmed(),
             keeps_up: partition.keeps_up(self.told_to_keep_up(topic.id(), partition)),
             passes_through: self.was_ready.load(Ordering::Relaxed)
                 && self.is_moving(topic, partition.partition),
             high_watermark: status.high_watermark,
-            // A leader without them has cut records off that no quorum had: nobody waits for those.
+            // A new leader may have truncated uncommitted records: do not wait for those.
             durable_at_start: partition.durable_at_start.min(status.log_end),
         })
     }
@@ -359,7 +354,7 @@ mod tests {
             ..READY
         };
         assert_eq!(judge(alone), Some(NotReadyReason::NoQuorum));
-        // A follower serves nobody, and is ready all the same.
+        // A follower is ready although it serves no clients.
         let follower = Facts {
             leads: false,
             serves: false,

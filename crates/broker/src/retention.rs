@@ -1,4 +1,4 @@
-//! Retention: old segments go by time and size, in the background and on demand.
+//! Deletes old segments by time and size, in the background and on demand.
 
 mod decide;
 mod rounds;
@@ -11,7 +11,7 @@ use crate::partitions::{LocalPartition, OpenTopic};
 use crate::{At, Broker, ChangeError, DeleteRecordsError};
 use decide::{Facts, decide};
 
-/// Applies retention to every partition that this broker leads, again and again, until the broker stops.
+/// Periodically applies retention to the partitions led here, until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let interval = broker.settings().retention_interval;
     let open = || {
@@ -63,7 +63,7 @@ impl Broker {
         topic: TopicId,
     ) -> Result<Offset, DeleteRecordsError> {
         let status = partition.group.status();
-        // Before a broker is registered it knows the configs of some time ago only.
+        // Before registration the configs may be stale.
         if !status.serves || status.stopped.is_some() || !self.is_registered() {
             return Ok(status.log_start);
         }
@@ -72,7 +72,7 @@ impl Broker {
             self.roll(partition).await;
             decision = self.decide_now(partition, topic);
         }
-        // Of a topic that was deleted meanwhile everything goes by other means.
+        // If the topic was deleted meanwhile, the reconciler removes its files.
         let log_start = decision.map_or(status.log_start, |decision| decision.log_start);
         if log_start <= status.log_start {
             return self
@@ -97,7 +97,7 @@ impl Broker {
         self.move_log_start(partition, log_start).await
     }
 
-    /// By the configs as they are now: they may have changed since the round began. `None` where the topic is gone.
+    /// Decides with the current configs, which may have changed during the pass. `None` if the topic was deleted.
     fn decide_now(&self, partition: &LocalPartition, topic: TopicId) -> Option<decide::Decision> {
         let topic = self.state(|state| state.topic(topic).cloned())?;
         let segments = partition.group.log().segments();

@@ -1,6 +1,5 @@
-//! The scrub: reads every sealed segment now and then and checks all that can be checked, slowly enough not to be
-//! in the way. What it finds is told to the operator, and repaired where other replicas hold the partition too; else
-//! reads of the damaged range are refused from then on.
+//! The scrub: periodically verifies every sealed segment at a limited rate. Damage is logged and repaired from other
+//! replicas; without any, reads of the damaged range fail from then on.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +12,7 @@ use crate::partitions::{LocalPartition, heal};
 /// How long after a start the first round begins.
 const FIRST_AFTER: Duration = Duration::from_secs(10 * 60);
 
-/// Scrubs all partitions again and again until the broker stops.
+/// Scrubs periodically until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let interval = broker.settings().scrub_interval;
     let mut wait = FIRST_AFTER.min(interval);
@@ -76,7 +75,7 @@ async fn scrub(broker: &Broker, partition: &Arc<LocalPartition>) -> bool {
     !broker.is_stopping()
 }
 
-/// How long so many bytes should take.
+/// How long `bytes` take at this rate.
 fn time_for(bytes: u64, bytes_per_second: u64) -> Duration {
     Duration::from_secs_f64(bytes as f64 / bytes_per_second.max(1) as f64)
 }

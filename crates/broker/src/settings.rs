@@ -1,4 +1,4 @@
-//! What can be set of a broker. Each setting stands with its default and its bounds; `server` checks them once.
+//! Broker settings with their defaults and bounds; `server` validates them.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use model::{BrokerId, ClusterId, DiskEpoch, DiskId};
 
-/// Who this broker is. The caller keeps `disk`, `start_counter` and `epoch` on the data directory, durably, and counts
-/// up before every start; the epoch only once the one before is registered.
+/// This broker's identity. The caller stores `disk`, `start_counter` and `epoch` durably in the data directory. It
+/// increments the counter before every start, and the epoch only once the previous one is registered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerIdentity {
     /// The broker, as the operator numbers it.
@@ -22,13 +22,13 @@ pub struct BrokerIdentity {
     pub grpc_address: String,
     /// Where brokers reach it: `host:port`.
     pub peer_address: String,
-    /// Where Kafka clients reach it: `host:port`; `None`: nowhere.
+    /// Where Kafka clients reach it: `host:port`; `None` without a Kafka listener.
     pub kafka_address: Option<String>,
     /// Its failure domain, where the operator names one.
     pub rack: Option<String>,
 }
 
-/// How a broker has come to its cluster; the server finds out before anything is opened.
+/// How a broker entered its cluster; the server determines it before opening any log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Formation {
     /// It forms a cluster of its own, with an id drawn at random, where its directory has none.
@@ -41,19 +41,19 @@ pub enum Formation {
         /// How many there are: brokers 0 to this number, exclusive.
         initial_brokers: u32,
     },
-    /// It has come later, or on another disk: its groups wait for their leaders.
+    /// It joined later, or on a new disk: its groups wait for their leaders.
     Joined {
         /// The cluster.
         cluster: ClusterId,
     },
 }
 
-/// Limits and habits of a broker.
+/// A broker's settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerSettings {
-    /// Who it is.
+    /// The broker's identity.
     pub identity: BrokerIdentity,
-    /// How it has come to its cluster. Default alone.
+    /// How it entered its cluster. Default alone.
     pub formation: Formation,
     /// Where Kafka clients reach its further listeners, by name: `host:port`. Default none.
     pub kafka_listeners: BTreeMap<String, String>,
@@ -89,11 +89,10 @@ pub struct BrokerSettings {
     pub scrub_bytes_per_second: u64,
     /// How many partitions are opened at a time. Default 16, bounds [`BrokerSettings::PARALLEL_OPENS`].
     pub parallel_opens_max: usize,
-    /// How long the replica preferred to lead must be in sync before it is handed the leadership, and how long a
-    /// failed attempt rests; also how often it is seen to that all brokers are preferred equally often. Default 30 s,
-    /// bounds [`BrokerSettings::INTERVAL`].
+    /// How long a preferred replica must be in sync before it gets the leadership. Also the delay after a failed
+    /// transfer and the interval of preferred-leader balancing. Default 30 s, bounds [`BrokerSettings::INTERVAL`].
     pub leader_balance_after: Duration,
-    /// `offsets.retention.minutes`: how long a group's offsets are kept once nobody uses them. Default 7 days, bounds
+    /// `offsets.retention.minutes`: how long a group's offsets are kept after their last use. Default 7 days, bounds
     /// [`BrokerSettings::OFFSETS_RETENTION`].
     pub offsets_retention: Duration,
     /// How many partitions' members are changed at a time. Default 64, bounds [`BrokerSettings::PARALLEL_OPENS`].
@@ -112,7 +111,7 @@ impl BrokerSettings {
     /// Bounds of `fetch_wait_max`.
     pub const FETCH_WAIT: RangeInclusive<Duration> =
         Duration::from_millis(1)..=Duration::from_secs(60 * 60);
-    /// Bounds of what happens again and again.
+    /// Bounds of the intervals of periodic tasks.
     pub const INTERVAL: RangeInclusive<Duration> =
         Duration::from_millis(10)..=Duration::from_secs(366 * 24 * 60 * 60);
     /// Bounds of `producer_expiry`.

@@ -1,5 +1,5 @@
-//! Stops a broker: leaderships are handed on, no more work is taken, what is in flight is answered, all within the time
-//! that is set. Then the groups stop and files are closed, as soon as the disk lets them.
+//! Stops a broker. Within the deadline it transfers leaderships, refuses new work and completes requests in flight.
+//! Then it stops the groups and closes the files, however long the disk takes.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -8,19 +8,19 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::Broker;
 
-/// How soon those that were not in sync are looked at again.
+/// The pause before retrying partitions that had no in-sync successor.
 const LEAVE_RETRY: Duration = Duration::from_millis(50);
 
 impl Broker {
-    /// Hands on every leadership that somebody else can take, in at most half of the time until `deadline`, and takes none
-    /// back. What is produced meanwhile is still taken. For before a shutdown; another call does nothing.
+    /// Transfers all the leaderships it can, in at most half the time until `deadline`, and accepts none back. Produce
+    /// requests are still served. Call it before a shutdown; further calls do nothing.
     pub async fn leave(&self, deadline: Instant) {
         if self.leaving.swap(true, Ordering::AcqRel) {
             return;
         }
         let now = Instant::now();
         let deadline = now + deadline.saturating_duration_since(now) / 2;
-        // The others hand nothing to this broker meanwhile.
+        // Keeps peers from transferring leaderships to this broker.
         self.neighbours.tell_load(self.load());
         let handing_on = async {
             let mut handed = 0;
@@ -34,8 +34,8 @@ impl Broker {
         };
         match timeout_at(deadline, handing_on).await {
             Ok(0) => {}
-            Ok(leaderships) => tracing::info!(leaderships, "handed on what this broker led"),
-            Err(_) => tracing::warn!("not everything that this broker led could be handed on"),
+            Ok(leaderships) => tracing::info!(leaderships, "transferred this broker's leaderships"),
+            Err(_) => tracing::warn!("leadership transfers timed out, shutdown continues"),
         }
     }
 

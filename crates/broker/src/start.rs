@@ -1,8 +1,8 @@
-//! Starts a broker: metadata, identity, partitions, then what runs in the background.
+//! Starts a broker: metadata, registration, partitions, then background tasks.
 //!
-//! A broker alone waits until it serves. One among others does not wait for them: where too few are there to lead the
-//! metadata, it opens what it holds, answers what it can, and goes on joining in the background. Where its own copy of the
-//! metadata is damaged it does nothing before that is repaired: an old copy must not be taken for the truth.
+//! A standalone broker waits until it serves. A cluster member does not wait for a metadata quorum: it opens its
+//! partitions, serves what it can and keeps joining in the background. A damaged local copy of the metadata is repaired
+//! before anything else, so that stale state is never trusted.
 
 mod join;
 mod metadata;
@@ -32,7 +32,7 @@ use crate::topics::Placing;
 use crate::{Broker, BrokerSettings, Formation, StartError};
 use crate::{hearsay, leadership, listeners, movement, retention, scrub, throttles};
 
-/// How long a start waits for the rest of the cluster before it goes on without.
+/// How long a start waits to join before it continues in the background.
 const JOIN_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Each may decompress a batch to 64 MiB.
@@ -55,12 +55,12 @@ impl Broker {
         Self::start_among(replication, Arc::new(neighbours), clock, settings).await
     }
 
-    /// Starts a broker among others, which are reached through the peers that `replication` was opened with and heard of
-    /// through `neighbours`. It may not belong to the cluster yet when this returns; then the partitions that have files
-    /// here are open, and it goes on trying: see [`Broker::readiness`] and [`Broker::cast_out`].
+    /// Starts a cluster member, which reaches its peers through `replication` and gets gossip from `neighbours`. It may
+    /// return before the broker has joined; then the partitions with local files are open and it keeps trying: see
+    /// [`Broker::readiness`] and [`Broker::cast_out`].
     ///
     /// # Errors
-    /// [`StartError`]. A damaged partition is no reason: it refuses what is asked of it.
+    /// [`StartError`]. A damaged partition does not prevent a start; its requests fail.
     pub async fn start_among(
         replication: Arc<Replication>,
         neighbours: Arc<dyn Neighbours>,
@@ -119,7 +119,7 @@ impl Broker {
         Ok(broker)
     }
 
-    /// Joins, where that does not take long. A broker alone has nobody to wait for but itself.
+    /// Joins within `JOIN_WAIT_MAX`, or returns false. A standalone broker waits until it has joined.
     async fn join_at_first(&self) -> Result<bool, StartError> {
         if self.settings.formation == Formation::Alone {
             self.serve_metadata().await?;

@@ -1,4 +1,4 @@
-//! Random tests that can be had again: the seed is printed, and may be given as STRAND_TEST_SEED.
+//! Reproducible random tests: the seed is printed and can be set with STRAND_TEST_SEED.
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};

@@ -1,7 +1,7 @@
-//! Kafka's replication throttles: set for one broker or for all while they run, and kept in the cluster's metadata.
+//! Kafka's replication throttles: dynamic per-broker or default configs in the metadata.
 //!
-//! The sender keeps the rate. It feeds the new replicas of all partitions that move, together, no faster than its own leader rate and the lowest
-//! follower rate of the other brokers.
+//! The sender enforces them. It limits its total traffic to new replicas to its own leader rate and the lowest follower
+//! rate of the other brokers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -80,7 +80,7 @@ impl Broker {
     }
 }
 
-/// Keeps the rate in force that the metadata says, until the broker stops.
+/// Applies the rate from the metadata until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let here = broker.settings.identity.broker;
     let mut applied = broker.metadata.applied();

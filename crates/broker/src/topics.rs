@@ -1,4 +1,4 @@
-//! Creates, shows, changes and deletes topics.
+//! Creates, describes, changes and deletes topics.
 
 mod accept_loss;
 mod capacity;
@@ -22,18 +22,17 @@ pub use accept_loss::AcceptedLoss;
 pub(crate) use create::BROKERS_WAIT_MAX;
 pub(crate) use placing::Placing;
 
-/// A topic as a user asks for it.
+/// A request to create a topic.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateTopic {
-    /// Its name.
     pub name: TopicName,
     /// How many partitions it has; `None`: the broker's default.
     pub partitions: Option<u32>,
-    /// How many replicas each has; `None`: 3, or as many as there are brokers, those of the first that have yet to
-    /// register included.
+    /// `None`: 3, or the number of brokers if smaller, counting initial brokers that have not registered yet.
     pub replication_factor: Option<u16>,
-    /// Which brokers hold each partition, the one that is preferred to lead first; `None`: as spreads them best. It says how
-    /// many partitions and replicas there are, too.
+    /// Each partition's brokers, preferred leader first; this also sets the partition and replica counts. `None`
+    /// spreads them evenly.
     pub placement: Option<Vec<Vec<BrokerId>>>,
     /// The configs it overrides.
     pub configs: BTreeMap<String, String>,
@@ -51,9 +50,9 @@ pub struct CreatedTopic {
 }
 
 /// A topic.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicDescription {
-    /// Its name.
     pub name: TopicName,
     /// This incarnation; `None` for a topic that was only checked.
     pub id: Option<TopicId>,
@@ -66,29 +65,25 @@ pub struct TopicDescription {
 }
 
 /// A partition.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionDescription {
-    /// Its number.
     pub partition: PartitionIndex,
-    /// Who leads; `None` where nobody does.
     pub leader: Option<BrokerId>,
-    /// Whether the leader was heard lately; the last one stays known where no quorum is left to elect another.
+    /// Whether the leader had recent contact. Without a quorum the last leader stays listed.
     pub hears_leader: bool,
-    /// Who holds a replica; the first is preferred to lead.
+    /// The first is the preferred leader.
     pub replicas: Vec<BrokerId>,
-    /// Those in sync with the leader.
     pub in_sync: Vec<BrokerId>,
-    /// The first offset there is.
     pub log_start: Offset,
-    /// The offset behind the last record that may be read.
     pub high_watermark: Offset,
     /// The leader's term.
     pub term: Term,
-    /// Whose replica comes in a move that is under way; among `replicas`.
+    /// Brokers that a move is adding; included in `replicas`.
     pub adding: Vec<BrokerId>,
-    /// Whose replica goes in it; not among `replicas`.
+    /// Brokers that a move is removing; not in `replicas`.
     pub removing: Vec<BrokerId>,
-    /// How often the replicas were assigned anew.
+    /// The number of reassignments.
     pub epoch: u64,
     /// Bytes on this broker's disk.
     pub bytes: u64,
@@ -99,22 +94,21 @@ pub struct PartitionDescription {
 }
 
 /// A replica that was on `page-cache` in a power cut.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaDoubt {
-    /// The replica's broker.
     pub broker: BrokerId,
     /// The run of its data directory at which that arose.
     pub since: u64,
-    /// What has become of it.
     pub state: DoubtState,
 }
 
 /// A page of topics, sorted by name, without their configs.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicListing {
-    /// The topics.
     pub topics: Vec<TopicDescription>,
-    /// Ask for the page after this name to go on; `None` on the last page.
+    /// The `after` argument for the next page; `None` on the last page.
     pub next_after: Option<TopicName>,
 }
 

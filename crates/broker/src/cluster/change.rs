@@ -1,5 +1,5 @@
-//! Moves replicas and leaderships about: reassign, rebalance, drain, decommission. What is decided is carried out by
-//! the leaders of the groups, whatever crashes in between.
+//! Reassign, rebalance, drain and decommission. Decisions are stored in the metadata and carried out by the partition
+//! leaders, so they survive crashes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,29 +13,26 @@ use crate::{Broker, ChangeError};
 /// How many partitions one command moves.
 const MOVES_AT_A_TIME: usize = 1_000;
 
-/// Where a user wants a partition.
+/// The requested replicas of a partition.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionWish {
-    /// The topic.
     pub topic: TopicName,
-    /// The partition.
     pub partition: PartitionIndex,
-    /// The brokers that are to hold a replica, all of them; the first is preferred to lead.
+    /// The complete replica list; the first is the preferred leader.
     pub brokers: Vec<BrokerId>,
 }
 
-/// What a rebalance moves, or would.
+/// The moves of a rebalance or its dry run.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rebalanced {
-    /// The replicas' moves.
     pub moves: Vec<Move>,
-    /// The leaderships' moves.
     pub leader_moves: Vec<LeaderMove>,
 }
 
 impl Broker {
-    /// Gives partitions other replicas; one answer for each, in the same order. The partitions of one topic are
-    /// decided together, those of others apart.
+    /// Reassigns partitions: one result each, in request order. Each topic is proposed separately.
     pub async fn reassign(
         &self,
         wishes: Vec<PartitionWish>,
@@ -56,7 +53,7 @@ impl Broker {
                 }
             }
         }
-        // Each has its answer: every wish has a topic.
+        // Every request belongs to a topic, so every slot is filled.
         answers.into_iter().flatten().collect()
     }
 
@@ -129,10 +126,7 @@ impl Broker {
         Ok(shown)
     }
 
-    /// Wants a broker's leaderships elsewhere until it starts again; returns how many it still has.
-    ///
-    /// # Errors
-    /// [`ChangeError`].
+    /// Drains a broker's leaderships until it restarts; returns how many it still has.
     pub async fn drain(&self, broker: BrokerId) -> Result<u64, ChangeError> {
         let start_counter = self.state(|state| {
             let known = state.broker(broker);
@@ -150,19 +144,15 @@ impl Broker {
     }
 
     /// Ends a drain.
-    ///
-    /// # Errors
-    /// [`ChangeError`].
     pub async fn undrain(&self, broker: BrokerId) -> Result<(), ChangeError> {
         self.change(Command::UndrainBroker(broker)).await?;
         Ok(())
     }
 
-    /// Wants a broker to go for good; returns the moves of its replicas, of which the leader of the metadata decides
-    /// some at a time.
+    /// Starts decommissioning a broker and returns its replica moves, which the metadata leader proposes in batches.
     ///
     /// # Errors
-    /// [`ChangeError::Refused`] where too few brokers would remain.
+    /// [`ChangeError::Refused`] if too few brokers would remain.
     pub async fn decommission(&self, broker: BrokerId) -> Result<Vec<Move>, ChangeError> {
         self.change(Command::DecommissionBroker(broker)).await?;
         let avoid = self.unreachable();
@@ -182,7 +172,7 @@ impl Broker {
         Ok(moves)
     }
 
-    /// The replicas that moves make.
+    /// The replicas that the moves add.
     fn added_by(&self, moves: &[Reassignment]) -> Vec<Placement> {
         let added = |wanted: &Reassignment| {
             let mut replicas = wanted.replicas.clone();
@@ -195,7 +185,7 @@ impl Broker {
         moves.iter().filter_map(added).collect()
     }
 
-    /// Proposes moves, or only tries them out.
+    /// Proposes moves, or only validates them.
     pub(crate) async fn propose_moves(
         &self,
         moves: Vec<Reassignment>,
@@ -220,13 +210,13 @@ impl Broker {
         let partition = topic.partition(wanted.partition).ok_or(unknown)?;
         let (from, to) = (&partition.replicas, &wanted.replicas);
         Ok(Move {
-            // What changes nothing is no move of its own.
+            // A reassignment that changes nothing keeps the epoch.
             epoch: wanted.epoch.saturating_add(u64::from(from != to)),
             ..self.planned_move(&topic, wanted.partition, from, to)
         })
     }
 
-    /// The registered brokers that are not heard of.
+    /// The registered brokers that are unreachable.
     pub(crate) fn unreachable(&self) -> BTreeSet<BrokerId> {
         let here = self.settings.identity.broker;
         let known: Vec<BrokerId> = self.state(|state| state.brokers().map(|b| b.id).collect());

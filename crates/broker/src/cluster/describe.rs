@@ -1,4 +1,4 @@
-//! Shows the cluster and its brokers.
+//! Describes the cluster and its brokers.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::Ordering;
@@ -13,6 +13,7 @@ use crate::neighbours::BrokerLoad;
 use crate::partitions::LocalPartition;
 
 /// The cluster as this broker knows it.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterDescription {
     /// The cluster's id; `None` before it has formed.
@@ -21,24 +22,22 @@ pub struct ClusterDescription {
     pub broker: BrokerId,
     /// Every broker, sorted by id.
     pub brokers: Vec<BrokerDescription>,
-    /// How many topics there are.
     pub topics: u64,
-    /// How many partitions there are.
     pub partitions: u64,
     /// How many partitions have fewer replicas in sync than they should have, as far as this broker knows.
     pub under_replicated: u64,
-    /// How many partitions nobody leads, as far as this broker knows.
+    /// Partitions without a known leader.
     pub leaderless: u64,
-    /// How many partitions have a replica that may have forgotten what it acknowledged before a power cut.
+    /// Partitions with a replica that may have lost acknowledged records in a power cut.
     pub in_doubt: u64,
-    /// How many have a replica that has started with what was left after one, by an operator's leave.
+    /// Partitions with a replica that started after an operator accepted such a loss.
     pub lossy: u64,
 }
 
 /// A broker as this broker knows it.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerDescription {
-    /// Its number.
     pub id: BrokerId,
     /// Where clients reach its gRPC API: `host:port`.
     pub grpc_address: String,
@@ -46,21 +45,21 @@ pub struct BrokerDescription {
     pub peer_address: String,
     /// Its failure domain, where the operator names one.
     pub rack: Option<String>,
-    /// What the operator wants of it. Decommissioned once it may be stopped.
+    /// The administrative state. `Decommissioned` means that it may be stopped.
     pub state: BrokerState,
-    /// Whether the broker that answers hears from it. Where not, its numbers are old, or not known.
+    /// Whether the responding broker reaches it. If not, its numbers are stale or unknown.
     pub is_reachable: bool,
     /// How many partitions it leads.
     pub leaders: u64,
-    /// How many of those leaderships nobody can take over: there is no other replica, or all brokers are to stop.
+    /// Leaderships that cannot be transferred: there is no other replica, or all brokers are stopping.
     pub leads_alone: u64,
-    /// How many partitions have a replica on it, those on their way to it included.
+    /// Partitions with a replica on it, including incoming ones.
     pub replicas: u64,
-    /// The bytes of its logs, as it told last.
+    /// The last reported size of its logs.
     pub disk_bytes: Option<u64>,
-    /// How many partitions have too few other replicas in sync for a quorum, as far as the broker that answers knows, those
-    /// that drain and go before it left out; the cluster's metadata counts as one. Those of one or two replicas do not count,
-    /// which can never do without any, nor lost ones; none does where all brokers are to stop.
+    /// Partitions that would lose their quorum without this broker, not counting on draining brokers that stop before
+    /// it. The metadata counts as one. Excludes lost partitions and those with one or two replicas, which can never
+    /// spare one. Zero if all brokers are stopping.
     pub needed_by: u64,
 }
 
@@ -77,9 +76,9 @@ struct Counts {
     lossy: u64,
 }
 
-/// How many replicas a partition should have in sync: those that it is to have, and in a move no more than it had before.
-/// A replica that has yet to arrive is no reason to worry, and one that takes another's place counts like that one. (As in
-/// Kafka, which leaves out those that a reassignment adds.)
+/// The expected number of in-sync replicas: the target count, but during a move at most the previous count. As in
+/// Kafka, replicas that a reassignment adds do not make a partition under-replicated; a replacement counts as the
+/// replica that it replaces.
 pub(crate) fn should_be_in_sync(partition: &Partition) -> usize {
     let wanted = partition.replicas.len();
     match partition.is_moving() {
@@ -89,8 +88,7 @@ pub(crate) fn should_be_in_sync(partition: &Partition) -> usize {
 }
 
 impl Broker {
-    /// Whether another broker may speak as a replica, on this disk and at this start of it, as far as the metadata is
-    /// known here.
+    /// Checks a peer's replica id, disk and start against the local metadata.
     ///
     /// # Errors
     /// [`Refusal`]: the disk was replaced, is another broker's, is an older copy of itself, or its broker has left.
@@ -129,7 +127,7 @@ impl Broker {
         self.state(|state| Some(state.broker(broker)?.grpc_address.clone()))
     }
 
-    /// What this broker bears.
+    /// This broker's load.
     pub(crate) fn load(&self) -> BrokerLoad {
         let open = self.partitions.open();
         let leads =
@@ -163,7 +161,7 @@ impl Broker {
             peer_address: broker.peer_address.clone(),
             rack: broker.rack.clone(),
             state: self.shown_state(broker),
-            // One that has not told of itself yet has not told what it leads either.
+            // A broker that has not reported its load has not reported its leaderships either.
             is_reachable: load.is_some() && (is_this || self.neighbours.is_reachable(broker.id)),
             leaders: count(&counts.leaders).unwrap_or(0),
             leads_alone: count(&counts.lead_alone).unwrap_or(0),
@@ -173,7 +171,7 @@ impl Broker {
         }
     }
 
-    /// A broker that bears nothing any more may still vote on the cluster's state: were it stopped then, too few might be left.
+    /// An emptied broker may still vote in a state group, and stopping it could lose that quorum.
     fn shown_state(&self, broker: &metadata::Broker) -> BrokerState {
         let votes = || {
             let mut all = self.state_voters().into_iter();
@@ -226,7 +224,7 @@ impl Broker {
                 let size = should_be_in_sync(partition);
                 counts.under_replicated += u64::from(in_sync.len() < size);
                 if self.lost(&topic, index, partition).is_none() {
-                    // One that has just died is in sync for a while still.
+                    // A replica stays in sync for a while after its broker dies.
                     in_sync.retain(|replica| self.hears(*replica));
                     let holders = partition.replicas.iter().chain(&partition.removing);
                     counts.needed(needed(holders, size, &in_sync, &draining));
@@ -240,7 +238,7 @@ impl Broker {
         counts
     }
 
-    /// Without whom the cluster's state would have no quorum; it counts as one partition.
+    /// The replicas without which a state group has no quorum. All state groups count as one partition.
     fn who_the_state_needs(&self, draining: &[ReplicaId]) -> Vec<ReplicaId> {
         let mut all = BTreeSet::new();
         for voters in self.state_voters() {
@@ -251,7 +249,7 @@ impl Broker {
         all.into_iter().collect()
     }
 
-    /// Who votes on the cluster's metadata, and on the state of each coordinator of consumer groups.
+    /// The voters of the metadata group and of each coordinator.
     fn state_voters(&self) -> Vec<BTreeSet<ReplicaId>> {
         let coordinators = self.coordinators.iter().filter_map(|one| one.group());
         let coordinators = coordinators.map(|group| group.members().voters);

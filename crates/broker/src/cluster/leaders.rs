@@ -1,4 +1,4 @@
-//! Who leads: a replica here knows best, else what leaders tell.
+//! Finds leaders from the local replica and from gossip.
 
 use model::{BrokerId, GroupId, PartitionIndex, ReplicaId, TopicName};
 use replication::GroupStatus;
@@ -26,16 +26,14 @@ impl Broker {
         replicas.is_some_and(|replicas| replicas >= 3)
     }
 
-    /// Whether a leader is there: without a quorum its followers elect no other, and go on taking it for the leader when
-    /// its broker has died.
+    /// Whether a replica's broker is reachable. Followers without a quorum keep naming a dead leader.
     pub(crate) fn hears(&self, leader: ReplicaId) -> bool {
         let broker = self.broker_of(leader);
         leader == self.replica()
             || broker.is_some_and(|broker| self.neighbours.is_reachable(broker))
     }
 
-    /// What is known of a partition's leader: what the leader itself says where it is here or has told, else whom the
-    /// replica here follows.
+    /// The leader's own view, local or gossiped; otherwise the leader that the local replica follows.
     pub(crate) fn leader_view(&self, topic: &TopicName, group: GroupId) -> Option<LeaderView> {
         let GroupId::Log { partition, .. } = group else {
             return self.neighbours.leader(group);
@@ -43,7 +41,7 @@ impl Broker {
         let local = self.partitions.find(topic, partition).ok();
         let own = local.map(|found| found.partition.group.status());
         let told = self.neighbours.leader(group);
-        // What was told of a term that is over here is over, though nobody leads the next one yet.
+        // Ignore gossip from an older term, even if the new term has no leader yet.
         let is_over = |told: &LeaderView| own.as_ref().is_some_and(|own| told.term < own.term);
         newest(
             own.as_ref().and_then(of_status),
@@ -61,7 +59,7 @@ pub(crate) fn of_status(status: &GroupStatus) -> Option<LeaderView> {
     })
 }
 
-/// The view of the newer term; in the same term the one that knows who is in sync.
+/// Prefers the newer term, then the view with an in-sync set.
 fn newest(own: Option<LeaderView>, told: Option<LeaderView>) -> Option<LeaderView> {
     match (own, told) {
         (Some(own), Some(told)) => {

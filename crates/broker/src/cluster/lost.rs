@@ -1,4 +1,4 @@
-//! Partitions that nobody can lead any more: their replicas' disks were replaced, and those that are left are no quorum.
+//! Lost partitions: so many disks were replaced that the remaining replicas are no quorum.
 
 use metadata::{Partition, Topic};
 use model::{PartitionIndex, TopicName};
@@ -6,7 +6,7 @@ use model::{PartitionIndex, TopicName};
 use crate::{At, Broker, PartitionError};
 
 impl Broker {
-    /// What happened to a partition without a leader, where it will not get one by itself.
+    /// Why a partition is leaderless, if it cannot recover by itself.
     pub fn why_leaderless(
         &self,
         topic: &TopicName,
@@ -19,7 +19,7 @@ impl Broker {
         self.lost(&found, partition, found.partition(partition)?)
     }
 
-    /// Whether the replica here leads, as far as it knows, and no quorum says so.
+    /// Whether the local replica believes that it leads but no quorum confirms it.
     fn leads_in_vain(&self, topic: &TopicName, partition: PartitionIndex) -> bool {
         let local = self.partitions.find(topic, partition);
         local.is_ok_and(|found| {
@@ -28,7 +28,7 @@ impl Broker {
         })
     }
 
-    /// Whether too many of the replicas that knew a partition's records are gone with their disks.
+    /// The error if too many replicas that held the records were on replaced disks.
     pub(crate) fn lost(
         &self,
         topic: &Topic,

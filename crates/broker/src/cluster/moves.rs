@@ -1,4 +1,4 @@
-//! Shows the moves that are under way.
+//! Describes replica moves in progress.
 
 use std::collections::BTreeSet;
 
@@ -9,55 +9,51 @@ use crate::Broker;
 use crate::partitions::LocalPartition;
 
 /// A partition's move from some brokers to others.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Move {
-    /// The topic.
     pub topic: TopicName,
-    /// The partition.
     pub partition: PartitionIndex,
-    /// The brokers that held a replica before, as far as they are known still.
+    /// The previous replicas' brokers that are still registered.
     pub from: Vec<BrokerId>,
-    /// The brokers that are to hold one; the first is preferred to lead.
+    /// The target brokers; the first is the preferred leader.
     pub to: Vec<BrokerId>,
-    /// How far it is.
     pub state: MoveState,
-    /// By how many entries the slowest replica that comes is behind; known to the leader only.
+    /// The lag of the slowest new replica, in entries; known to the leader only.
     pub lag: Option<u64>,
-    /// About how many bytes a replica that comes has to copy; known to the leader only.
+    /// The approximate bytes that a new replica must copy; known to the leader only.
     pub bytes: Option<u64>,
-    /// What holds it up, for people.
+    /// What blocks the move, for display.
     pub problem: Option<String>,
-    /// The partition's epoch once it is decided: who describes the partition with a lower one has not heard of the move.
+    /// The partition epoch after the move is committed. A broker that reports a lower one has not applied it.
     pub epoch: u64,
 }
 
-/// How far a move is.
+/// The progress of a move.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MoveState {
-    /// It would be made: nothing was decided.
+    /// Computed but not committed.
     Planned,
-    /// It is decided and has not begun, as far as this broker knows.
+    /// Committed but not started, as far as this broker knows.
     Waiting,
-    /// Replicas that come are catching up.
+    /// New replicas are catching up.
     CatchingUp,
-    /// They have caught up; replicas that go are being let go.
+    /// Old replicas are being removed.
     Leaving,
-    /// It is done.
     Done,
 }
 
-/// A leadership that goes elsewhere.
+/// A leadership transfer.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaderMove {
-    /// The topic.
     pub topic: TopicName,
-    /// The partition.
     pub partition: PartitionIndex,
-    /// The broker that leads; `None` where nobody does.
+    /// The current leader, if any.
     pub from: Option<BrokerId>,
-    /// The broker that is to lead.
     pub to: BrokerId,
-    /// The partition's epoch once that is decided.
+    /// The partition epoch after the change is committed.
     pub epoch: u64,
 }
 
@@ -80,7 +76,6 @@ impl Broker {
             .collect()
     }
 
-    /// The move of a partition as it is under way.
     pub(crate) fn describe_move(
         &self,
         topic: &Topic,
@@ -103,7 +98,6 @@ impl Broker {
         shown
     }
 
-    /// A move from some replicas to others.
     pub(crate) fn planned_move(
         &self,
         topic: &Topic,
@@ -130,7 +124,7 @@ impl Broker {
         }
     }
 
-    /// What the leader knows.
+    /// Adds the progress that only the leader knows.
     fn show_progress(&self, shown: &mut Move, local: &LocalPartition, partition: &Partition) {
         let members = local.group.members();
         let comes = |replica: &ReplicaId| !members.voters.contains(replica);
@@ -153,7 +147,7 @@ impl Broker {
             .or_else(|| self.who_does_not_come(&coming));
     }
 
-    /// That the brokers of replicas that are to come are not there.
+    /// Names the unreachable brokers among the new replicas.
     fn who_does_not_come(&self, coming: &BTreeSet<ReplicaId>) -> Option<String> {
         let gone = coming.iter().filter(|replica| !self.hears(**replica));
         let gone: Vec<String> = gone

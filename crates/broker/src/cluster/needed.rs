@@ -1,10 +1,10 @@
-//! Without which brokers a group would have no quorum. Pure.
+//! Finds the replicas that a quorum depends on. Pure.
 
 use model::ReplicaId;
 
-/// Those of a group's replicas without whom too few are in sync for a quorum. Nobody where a group of that size never has
-/// one to spare: no waiting changes that. Of those that drain, which are about to stop, the lowest goes first: were two to
-/// count on each other, both would go, and were neither to, both would wait in vain.
+/// The replicas without which too few are in sync for a quorum. Empty if a group of this size can never spare one,
+/// since waiting would not help. Draining replicas stop in id order: otherwise two could count on each other and both
+/// stop, or both wait for ever.
 pub(super) fn needed<'a>(
     replicas: impl IntoIterator<Item = &'a ReplicaId>,
     size: usize,
@@ -39,7 +39,7 @@ mod tests {
     #[test]
     fn a_replica_is_needed_where_the_others_in_sync_are_no_quorum() {
         assert_eq!(needed_of(3, &[0, 1, 2]), []);
-        // The one that is behind may go all the same.
+        // The lagging replica may still stop.
         assert_eq!(needed_of(3, &[0, 1]), [0, 1]);
         assert_eq!(needed_of(3, &[]), [0, 1, 2]);
         assert_eq!(needed_of(5, &[0, 1, 2, 3]), []);
@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_waited_for_where_every_replica_is_needed_for_good() {
+    fn groups_that_can_never_spare_a_replica_need_none() {
         assert_eq!(needed_of(1, &[0]), []);
         assert_eq!(needed_of(2, &[0]), []);
     }

@@ -1,4 +1,4 @@
-//! The brokers as Kafka's clients see them: those that are there, and where.
+//! The broker list for Kafka clients.
 
 use metadata::{BrokerState, ClusterState};
 use model::{BrokerId, ClusterId, TopicId, TopicName};
@@ -18,10 +18,10 @@ pub struct KafkaNode {
 }
 
 impl Broker {
-    /// The brokers that are there and listen for Kafka's clients, by id. Where this one reaches fewer than half of them it is
-    /// rather cut off than left alone, and names them all: a client that knows no other broker could not go on elsewhere.
+    /// The reachable brokers with a Kafka listener, by id. If fewer than half are reachable, this broker is probably
+    /// the isolated one and lists all, so that clients can try another.
     ///
-    /// With the addresses of the listener of this name; `None`: of the first one.
+    /// `listener` selects the addresses; `None` means the first listener.
     pub fn kafka_nodes(&self, listener: Option<&str>) -> Vec<KafkaNode> {
         let here = self.settings.identity.broker;
         let node = |known: &metadata::Broker, state: &ClusterState| {

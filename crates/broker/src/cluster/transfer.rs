@@ -1,4 +1,4 @@
-//! Hands the leadership of a partition to another broker, on request.
+//! Transfers a partition's leadership on request.
 
 use model::{BrokerId, PartitionIndex, ReplicaId, TopicName};
 use replication::TransferError;
@@ -7,11 +7,8 @@ use crate::partitions::LocalPartition;
 use crate::{At, Broker, TransferLeadershipError};
 
 impl Broker {
-    /// Hands a partition's leadership on, to the broker named or to the best of those in sync, and waits until it
-    /// leads; returns who does then. Only its leader can: see [`Broker::leader_of`].
-    ///
-    /// # Errors
-    /// [`TransferLeadershipError`].
+    /// Transfers the leadership to `to`, or to the first eligible in-sync replica, then waits for the new leader and
+    /// returns it. Call it on the leader: see [`Broker::leader_of`].
     pub async fn transfer_leadership(
         &self,
         topic: &TopicName,
@@ -48,7 +45,7 @@ impl Broker {
             .ok_or_else(|| local.not_leader(None).into())
     }
 
-    /// Why none of `replicas` takes over: not now, or never.
+    /// The error when no replica is eligible.
     fn nobody_else(&self, replicas: &[ReplicaId]) -> TransferLeadershipError {
         match replicas == [self.replica()] {
             true => TransferLeadershipError::OnlyReplica,
@@ -83,7 +80,7 @@ impl Broker {
         replicas.iter().find(may).copied()
     }
 
-    /// Whether the broker of a replica is there and is meant to lead.
+    /// Whether a replica's broker is reachable, not leaving, and allowed to lead.
     pub(crate) fn may_lead(&self, replica: ReplicaId) -> bool {
         let known = self.state(|state| {
             let broker = state.broker_of_replica(replica)?;

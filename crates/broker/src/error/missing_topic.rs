@@ -6,20 +6,16 @@ use thiserror::Error;
 use super::{ChangeError, NotJoined};
 
 /// Why there is no topic to produce to, before a partition is chosen.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum MissingTopicError {
     /// No topic has this name.
-    #[error("there is no topic `{topic}`; create it, or list topics to see those there are")]
-    Unknown {
-        /// The name asked for.
-        topic: TopicName,
-    },
+    #[error("there is no topic `{topic}`; create it, or list topics to see which exist")]
+    Unknown { topic: TopicName },
     /// Automatic creation failed.
     #[error("topic `{topic}` does not exist and was not created: {reason}")]
     NotCreated {
-        /// The name asked for.
         topic: TopicName,
-        /// Why it failed.
         reason: ChangeError,
     },
     /// This broker's metadata may be stale.

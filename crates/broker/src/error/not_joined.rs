@@ -1,9 +1,8 @@
-//! Why a broker does not say what the cluster looks like.
+//! The error of a broker that has not joined its cluster.
 
 use thiserror::Error;
 
-/// This start of the broker is not registered, or the registration has not come here yet: what is known here of the
-/// cluster may be as old as the broker's last life, or nothing.
+/// This start's registration is not applied here yet, so the local metadata may be stale or empty.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error(
     "this broker has not joined its cluster yet: {reason}; ask another one, or try again in a moment"

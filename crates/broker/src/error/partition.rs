@@ -1,4 +1,4 @@
-//! Why a partition does not serve, whatever is asked of it.
+//! Errors common to all partition operations.
 
 use std::path::PathBuf;
 
@@ -10,39 +10,34 @@ use super::{Explain, MissingTopicError, NotJoined};
 pub(crate) const SHUTTING_DOWN: &str = "the broker is shutting down; try again in a moment";
 
 /// Why a partition does not serve.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PartitionError {
     /// No topic has this name.
     UnknownTopic,
     /// The topic has fewer partitions.
     UnknownPartition {
-        /// How many there are.
         partitions: u32,
     },
     /// Another broker leads, or none.
     NotLeader {
-        /// Who leads, where that is known.
         leader: Option<BrokerId>,
     },
-    /// This broker leads, as far as it knows, and hears from no quorum of the replicas.
+    /// This broker believes that it leads but cannot reach a quorum.
     NoQuorum,
-    /// The disks of too many replicas were replaced: nobody can lead it.
+    /// The disks of `gone` of the `of` replicas were replaced, so no leader can be elected.
     Lost {
-        /// How many replicas are gone.
         gone: usize,
-        /// How many there were.
         of: usize,
     },
     /// The partition's log is damaged below its durable end.
     Damaged {
         /// The file, relative to the data directory.
         file: PathBuf,
-        /// Where in it.
         byte: u64,
-        /// What is wrong there.
         reason: String,
     },
-    /// The replica here may have forgotten what it acknowledged before a power cut.
+    /// The local replica may have lost acknowledged records in a power cut.
     InDoubt {
         /// The run of the data directory at which the doubt arose.
         since: u64,
@@ -51,26 +46,20 @@ pub enum PartitionError {
     },
     /// The replica here is damaged, and what is missing is copied from the others.
     BeingRepaired {
-        /// Who leads, where that is known.
         leader: Option<BrokerId>,
-        /// What is damaged.
         damage: String,
     },
     /// The partition could not be opened.
     NotOpened {
-        /// What failed.
         reason: String,
     },
-    /// The partition is being opened still.
     Opening,
     /// The partition has stopped: a write or sync failed, or it is being deleted.
     Stopped {
-        /// Why.
         reason: String,
     },
     /// This broker does not know the cluster as it is: whether there is such a partition is for another one to say.
     NotJoined(NotJoined),
-    /// The broker is shutting down.
     ShuttingDown,
 }
 
@@ -89,10 +78,10 @@ impl Explain for PartitionError {
                 hint(*leader)
             ),
             Self::NoQuorum => format!(
-                "no quorum of the replicas of partition {partition} of topic `{topic}` answers its leader; try again, and see with `strand topic describe {topic}` who is away"
+                "partition {partition} of topic `{topic}` has no quorum; try again, or list missing replicas with `strand topic describe {topic}`"
             ),
             Self::Lost { gone, of } => format!(
-                "nobody leads partition {partition} of topic `{topic}`: {gone} of its {of} replicas were on disks that were replaced, and no quorum of those that knew its records is left; delete the topic, and create it anew"
+                "nobody leads partition {partition} of topic `{topic}`: {gone} of its {of} replicas were on disks that were replaced, and no quorum of those that knew its records is left; delete the topic, and create it again"
             ),
             Self::Damaged { file, byte, reason } => format!(
                 "partition {partition} of topic `{topic}` is damaged: {} at byte {byte}: {reason}; restore the file, or delete the topic",
@@ -107,13 +96,13 @@ impl Explain for PartitionError {
                 hint(*leader)
             ),
             Self::NotOpened { reason } => format!(
-                "partition {partition} of topic `{topic}` could not be opened: {reason}; restart the broker once that is cured"
+                "partition {partition} of topic `{topic}` could not be opened: {reason}; restart the broker once that is fixed"
             ),
             Self::Opening => {
                 format!("partition {partition} of topic `{topic}` is being opened; try again")
             }
             Self::Stopped { reason } => format!(
-                "partition {partition} of topic `{topic}` has stopped: {reason}; restart the broker once that is cured"
+                "partition {partition} of topic `{topic}` has stopped: {reason}; restart the broker once that is fixed"
             ),
             Self::NotJoined(error) => error.to_string(),
             Self::ShuttingDown => SHUTTING_DOWN.to_owned(),

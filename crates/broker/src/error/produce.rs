@@ -6,28 +6,24 @@ use replication::ProduceRefusal;
 
 use super::{ChangeError, Explain, MissingTopicError, PartitionError};
 
-/// Why a batch is not acknowledged. But for [`ProduceError::OutcomeUnknown`], nothing of it was written.
+/// Why a batch was not acknowledged. Nothing was written, except possibly with [`ProduceError::OutcomeUnknown`].
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProduceError {
     /// The partition does not serve.
     Partition(PartitionError),
-    /// The batch breaks a rule.
     Invalid {
-        /// The rule.
         reason: InvalidBatch,
     },
     /// The topic is missing and could not be created.
     NotCreated {
-        /// Why not.
         reason: ChangeError,
     },
     /// The log refuses the batch: its sequence number, producer epoch or expected offset does not fit.
     Refused(ProduceRefusal),
-    /// The disk is full.
+    /// The disk is full. Sizes are in bytes.
     NoSpace {
-        /// What the batch needs, in bytes.
         needed: u64,
-        /// What there is, in bytes.
         free: u64,
     },
     /// Leadership was lost, or the partition stopped, between the append and its commit.

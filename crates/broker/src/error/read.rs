@@ -1,4 +1,4 @@
-//! Why records are not read, and offsets not found.
+//! Errors of fetches and offset lookups.
 
 use std::path::PathBuf;
 
@@ -8,38 +8,26 @@ use model::{Offset, PartitionIndex, TopicName};
 use super::{Explain, PartitionError};
 
 /// Why a partition's records are not read.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FetchError {
     /// The partition does not serve.
     Partition(PartitionError),
     /// The records were deleted.
-    BelowLogStart {
-        /// The offset asked for.
-        wanted: Offset,
-        /// The first offset there is.
-        log_start: Offset,
-    },
+    BelowLogStart { wanted: Offset, log_start: Offset },
     /// The records do not exist.
-    AboveLogEnd {
-        /// The offset asked for.
-        wanted: Offset,
-        /// The offset behind the last record.
-        log_end: Offset,
-    },
+    AboveLogEnd { wanted: Offset, log_end: Offset },
     /// Stored bytes are not what was written.
     Damaged {
         /// The file, relative to the data directory.
         file: PathBuf,
-        /// Where in it.
         byte: u64,
-        /// What is wrong there.
         reason: String,
     },
-    /// The disk refused.
+    /// An I/O error.
     Unreadable {
         /// The file, relative to the data directory.
         file: PathBuf,
-        /// What the operating system said.
         reason: String,
     },
 }
@@ -55,7 +43,7 @@ impl Explain for FetchError {
                 "offset {wanted} of partition {partition} of topic `{topic}` is above its log end {log_end}; read from there"
             ),
             Self::Damaged { file, byte, reason } => format!(
-                "partition {partition} of topic `{topic}` is damaged: {} at byte {byte}: {reason}; restore the file, or read on behind it",
+                "partition {partition} of topic `{topic}` is damaged: {} at byte {byte}: {reason}; restore the file, or resume reading after the damage",
                 file.display()
             ),
             Self::Unreadable { file, reason } => format!(
@@ -73,15 +61,13 @@ impl From<PartitionError> for FetchError {
 }
 
 /// Why an offset is not found.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ListOffsetsError {
     /// The partition does not serve, or its bytes cannot be read.
     Read(FetchError),
     /// The batch at the time asked for has records that cannot be decoded.
-    Records {
-        /// What is wrong with them.
-        reason: RecordError,
-    },
+    Records { reason: RecordError },
 }
 
 impl Explain for ListOffsetsError {

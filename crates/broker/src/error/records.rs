@@ -5,24 +5,18 @@ use model::{Offset, PartitionIndex, TopicName};
 use super::{Explain, PartitionError};
 
 /// Why records are not deleted.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DeleteRecordsError {
     /// The partition does not serve.
     Partition(PartitionError),
     /// Records that are not committed cannot be deleted.
     AboveHighWatermark {
-        /// The offset asked for.
         wanted: Offset,
-        /// The offset behind the last committed record.
         high_watermark: Offset,
     },
-    /// The disk is too full to write down what is deleted.
-    NoSpace {
-        /// What is needed, in bytes.
-        needed: u64,
-        /// What there is, in bytes.
-        free: u64,
-    },
+    /// The disk is too full to record the deletion. Sizes are in bytes.
+    NoSpace { needed: u64, free: u64 },
     /// Leadership was lost, or the partition stopped, in between.
     OutcomeUnknown,
 }

@@ -1,10 +1,11 @@
-//! Why the cluster's state is not changed.
+//! Errors of metadata changes.
 
 use metadata::Refusal;
 use model::BrokerId;
 use thiserror::Error;
 
 /// Why a change of topics (or of anything else in the cluster's state) was not made.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum ChangeError {
     /// The change breaks a rule; nothing has changed.
@@ -12,35 +13,24 @@ pub enum ChangeError {
     Refused(#[from] Refusal),
     /// Another broker leads the cluster's metadata, or none.
     #[error("this broker does not lead the cluster's metadata; {}", match .leader { Some(leader) => format!("broker {leader} does"), None => "no leader is known now; try again".to_owned() })]
-    NotLeader {
-        /// Who leads, where that is known.
-        leader: Option<BrokerId>,
-    },
+    NotLeader { leader: Option<BrokerId> },
     /// No quorum of the brokers that keep the cluster's metadata answers; nothing has changed.
     #[error(
-        "no quorum of the brokers that keep the cluster's metadata answers; try again, and see with `strand cluster describe` who is away"
+        "no quorum of the brokers that keep the cluster's metadata answers; try again, or list unreachable brokers with `strand cluster describe`"
     )]
     NoQuorum,
     /// The disk is full; nothing has changed.
     #[error(
         "the cluster's metadata needs {needed} bytes of disk, {free} are free; delete records or enlarge the disk"
     )]
-    NoSpace {
-        /// What is needed, in bytes.
-        needed: u64,
-        /// What there is, in bytes.
-        free: u64,
-    },
+    NoSpace { needed: u64, free: u64 },
     /// A broker would hold more replicas than it has memory for; nothing has changed.
     #[error(
         "broker {broker} would hold {wanted} replicas, its replicas_max is {limit}; use fewer partitions, add brokers, or give it more memory"
     )]
     TooManyReplicas {
-        /// The broker.
         broker: BrokerId,
-        /// How many it would hold.
         wanted: u64,
-        /// How many it takes.
         limit: u64,
     },
     /// A broker has no disk space for new replicas; nothing has changed.
@@ -48,17 +38,13 @@ pub enum ChangeError {
         "the new partitions need {needed} bytes of disk on broker {broker}, {free} are free; delete records or enlarge the disk"
     )]
     NoSpaceForReplicas {
-        /// The broker.
         broker: BrokerId,
-        /// What is needed, in bytes.
         needed: u64,
-        /// What there is, in bytes.
         free: u64,
     },
     /// A broker may not be able to read the change; nothing has changed.
     #[error("the change needs version {needed} of the metadata's format on every broker, and broker {broker} {}", match .reads { Some(reads) => format!("reads only {reads}; upgrade it first"), None => "is down; start or decommission it".to_owned() })]
     UpgradeFirst {
-        /// The broker.
         broker: BrokerId,
         /// The version of the change.
         needed: u8,
@@ -69,29 +55,18 @@ pub enum ChangeError {
     #[error(
         "{bytes} bytes of changes wait to be committed, the limit is {limit}; try again in a moment"
     )]
-    TooManyWaiting {
-        /// How much waits, in bytes.
-        bytes: u64,
-        /// The limit, in bytes.
-        limit: u64,
-    },
+    TooManyWaiting { bytes: u64, limit: u64 },
     /// The metadata group has stopped.
     #[error(
-        "the cluster's metadata has stopped on this broker: {reason}; restart it once that is cured"
+        "the cluster's metadata has stopped on this broker: {reason}; restart it once that is fixed"
     )]
-    Stopped {
-        /// Why.
-        reason: String,
-    },
+    Stopped { reason: String },
     /// Leadership was lost, or the broker stopped, in between.
-    #[error("whether the change was made is unknown; look, and try again if it was not")]
+    #[error("whether the change was made is unknown; check, and try again if it was not")]
     OutcomeUnknown,
     /// A value that is too long to be stored; nothing has changed.
     #[error("the change cannot be stored: {reason}; shorten it")]
-    TooLarge {
-        /// What is too long.
-        reason: String,
-    },
+    TooLarge { reason: String },
     /// The broker is shutting down; nothing has changed.
     #[error("the broker is shutting down; try again in a moment")]
     ShuttingDown,

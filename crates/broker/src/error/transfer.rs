@@ -1,28 +1,24 @@
-//! Why a leadership is not handed over.
+//! Errors of leadership transfers.
 
 use model::{BrokerId, PartitionIndex, TopicName};
 
 use super::{Explain, PartitionError};
 
-/// Why a leadership is not handed over. The partition may have been without a leader for a moment.
+/// Why a leadership transfer failed. The partition may have been leaderless briefly.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TransferLeadershipError {
     /// The partition does not serve, or not here.
     Partition(PartitionError),
-    /// The broker holds none of it.
-    NoReplica {
-        /// The broker asked for.
-        broker: BrokerId,
-    },
-    /// No other broker is to have it: nobody else can ever lead.
+    /// The target broker has no replica.
+    NoReplica { broker: BrokerId },
+    /// The partition has no other replica.
     OnlyReplica,
     /// No other broker could lead now.
     NobodyElse,
-    /// It did not come about.
+    /// The transfer to `broker` did not complete.
     Refused {
-        /// The broker that was to lead.
         broker: Option<BrokerId>,
-        /// Why not.
         reason: String,
     },
 }

@@ -7,7 +7,7 @@ use replication::ByteBudget;
 use super::FetchPermit;
 use crate::Broker;
 
-/// Answers up to this size have an eighth of the budget to themselves: readers that keep up do not queue behind bulk.
+/// Responses up to this size have an eighth of the budget reserved, so tailing readers do not queue behind bulk reads.
 const SMALL_BYTES: u64 = 64 << 10;
 
 /// The memory that all fetches together may be sending.
@@ -49,7 +49,7 @@ impl FetchBudget {
 }
 
 impl Broker {
-    /// Whether a fetch waits for memory that other answers hold. Listeners then close connections that take theirs too slowly.
+    /// Whether a fetch is waiting for memory. Listeners then close connections that read their responses too slowly.
     pub fn is_short_of_fetch_memory(&self) -> bool {
         Arc::strong_count(&self.fetch_budget.waiters) > 1
     }

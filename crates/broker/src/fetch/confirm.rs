@@ -1,13 +1,12 @@
-//! Makes sure, before an answer goes out, that it is a leader's: one that was paused or cut off learns late that another
-//! leads, and would show an end that others have seen passed.
+//! Confirms the leadership before a fetch responds. A paused or isolated leader learns late of its successor and would
+//! report a stale log end.
 //!
-//! Records and ends are answered by a lease: without another word where a quorum has answered within two thirds of an
-//! election timeout. A voter that has answered elects nobody else for as long, unless it was started anew in between (it
-//! forgets what it has answered), its leader has handed over, or its connections with the leader's broker are closed.
-//! So for that long a fetch may be answered as things stood a
-//! moment ago: too few records, all of them committed, and an older high watermark; the next one brings the rest. That an
-//! offset lies above the log end is no such answer (a client begins somewhere else upon it), and what ListOffsets finds is
-//! none either: a quorum is asked.
+//! Records and offsets are served under a lease: no round trip is needed if a quorum responded within two thirds of an
+//! election timeout. A voter that responded elects no other leader for that long, unless it restarts (and forgets the
+//! response), the leader transfers leadership, or its connections to the leader's broker close. So within the lease a
+//! fetch may be slightly stale: fewer records, all committed, and an older high watermark; the next fetch returns the
+//! rest. "Offset above log end" must never be stale, because clients reset their position on it, and neither may
+//! ListOffsets results: both ask a quorum.
 
 use std::time::Duration;
 
@@ -20,11 +19,11 @@ use super::{FetchPartition, FetchedPartition};
 use crate::partitions::LocalPartition;
 use crate::{At, FetchError, PartitionError};
 
-/// How long a quorum is waited for. Where none answers, somebody else may lead by then.
+/// How long to wait for a quorum. After that another broker may be the leader.
 const QUORUM_WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// Asks a quorum for each partition whose leader has not heard from one a moment ago, or that is said to end below what is
-/// wanted; what is not confirmed becomes an error.
+/// Asks a quorum for each partition whose lease has expired or whose offset is above the log end. Unconfirmed results
+/// become errors.
 pub(super) async fn confirm(
     wanted: &[FetchPartition],
     found: &[FoundPartition],
@@ -65,7 +64,7 @@ async fn confirm_one(
     answer: &mut Result<FetchedPartition, At<FetchError>>,
 ) {
     let error = match timeout(QUORUM_WAIT_MAX, partition.group.latest()).await {
-        // Others have read that far: this replica has learned it since it was asked.
+        // The offset exists: this replica learned of it after the read.
         Ok(Ok(latest)) if answer.is_err() && wanted.offset <= latest => partition.not_leader(None),
         Ok(Ok(_)) => return,
         Ok(Err(error)) => partition.unconfirmed(error),

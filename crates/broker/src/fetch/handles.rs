@@ -1,5 +1,4 @@
-//! Topics that a client has read before: it mostly wants the same ones again, so they are looked up by name only once the
-//! table of topics has changed.
+//! Caches a client's topic lookups until the topic table changes.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -12,13 +11,13 @@ use super::FetchPartition;
 use crate::partitions::{LocalPartition, Located, OpenTopic};
 use crate::{Broker, FetchError};
 
-/// Further topics are looked up each time: what an idle connection holds is bounded.
+/// Bounds an idle connection's memory; further topics are looked up each time.
 const TOPICS_MAX: usize = 100;
 
 /// An open partition, or why there is none to read from.
 pub(super) type FoundPartition = Result<Arc<LocalPartition>, FetchError>;
 
-/// The topics that a client reads, as of one version of the table. A closed topic does not stay in memory because of them.
+/// A client's topics in one version of the table. Weak references let closed topics be freed.
 pub(super) struct TopicHandles {
     tables: watch::Receiver<u64>,
     topics: HashMap<TopicName, Weak<OpenTopic>>,
@@ -46,14 +45,14 @@ impl TopicHandles {
         })
     }
 
-    /// Every partition that is wanted, in the same order.
+    /// Looks up all partitions, in request order.
     pub(super) async fn find(
         &mut self,
         broker: &Broker,
         wanted: &[FetchPartition],
     ) -> Vec<FoundPartition> {
         if self.tables.has_changed().unwrap_or(true) {
-            // Before the look-up: what changes from here on is noticed the next time.
+            // Mark before the lookup, so that the next call notices later changes.
             self.tables.mark_unchanged();
             self.topics.clear();
         }
@@ -67,7 +66,7 @@ impl TopicHandles {
             Ok(located)
         }));
         let located: Vec<Result<Located, FetchError>> = located.await;
-        // Before that, a partition may be one that was deleted, or moved away, while the broker was down.
+        // Until registration, a partition may be one that was deleted or moved while the broker was down.
         if broker.is_registered() {
             for Located { topic, .. } in located.iter().flatten() {
                 let name = topic.topic.name();
@@ -80,7 +79,7 @@ impl TopicHandles {
         partitions.collect()
     }
 
-    /// Waits until the table is another one than the partitions were found in.
+    /// Waits until the table changes.
     pub(super) async fn outdated(&self) {
         // An error means that the broker has stopped.
         let _ = self.tables.clone().changed().await;

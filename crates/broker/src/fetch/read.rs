@@ -1,4 +1,4 @@
-//! Reads what there is now of several partitions.
+//! Reads several partitions once, without waiting.
 
 use std::sync::Arc;
 
@@ -32,10 +32,10 @@ impl ReadOnce {
     }
 }
 
-/// How the bytes that are read go on.
+/// How the caller sends the bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Delivery {
-    /// Somebody reads them.
+    /// The caller reads them from memory.
     InMemory,
     /// The kernel sends them from their files.
     FromFiles,
@@ -66,7 +66,7 @@ pub(super) async fn read_all(
     all
 }
 
-/// What is left for a partition of what a request may read.
+/// The request's remaining byte limit.
 #[derive(Clone, Copy)]
 struct Limits {
     left: u64,

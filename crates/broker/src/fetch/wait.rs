@@ -1,4 +1,4 @@
-//! The long poll: reads, and where that is not enough, waits until a partition has more, or time is up.
+//! The long poll: reads again whenever a partition changes, until there is enough or the wait expires.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use super::read::{Delivery, ReadOnce, read_all};
 use super::{FetchAnswer, FetchPartition, FetchRequest};
 use crate::Broker;
 
-/// How often a fetch that waits looks whether its leaders hear from a quorum.
+/// How often a waiting fetch checks that its leaders still have a quorum.
 const LOOKS_EVERY: Duration = Duration::from_secs(1);
 
-/// Becomes ready when there may be more to read, or something else.
+/// Resolves when a partition's offsets change or it stops serving.
 type Change = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Reads for one client, and keeps handles of the partitions that it reads.
@@ -50,8 +50,8 @@ impl PartitionReader {
         self.fetch_for(request, Delivery::InMemory).await
     }
 
-    /// As [`PartitionReader::fetch`], for a caller that has the kernel send what stands in files: of those runs nothing
-    /// may have been read in, and the slices are only good for their lengths.
+    /// Like [`PartitionReader::fetch`], for zero-copy sends. Runs with a file range may not be paged in: use only the
+    /// lengths of their slices.
     pub async fn fetch_to_send(&mut self, request: &FetchRequest) -> FetchAnswer {
         self.fetch_for(request, Delivery::FromFiles).await
     }
@@ -77,7 +77,7 @@ impl PartitionReader {
         let deadline = Instant::now() + wait_max;
         let limit = broker.settings.fetch_bytes_max;
         let bytes_max = request.bytes_max.map_or(limit, |wanted| wanted.min(limit));
-        // More than can be answered would be waited for in vain.
+        // Never wait for more than a response can hold.
         let bytes_min = request.bytes_min.clamp(1, bytes_max.max(1));
         let (found, mut read, began) = loop {
             let found = self.handles.find(broker, wanted).await;
@@ -114,7 +114,7 @@ impl PartitionReader {
 }
 
 impl Broker {
-    /// Hands the bytes out once there is room for them among all answers under way.
+    /// Builds the response once the fetch memory budget allows.
     async fn answer(
         &self,
         wanted: &[FetchPartition],
@@ -149,7 +149,7 @@ impl Broker {
     }
 }
 
-/// Becomes ready when a partition's leader hears from no quorum: nothing will come, and somebody else may lead.
+/// Resolves when a leader loses its quorum: no records will arrive, and another broker may lead.
 async fn cut_off(found: &[FoundPartition]) {
     while !are_cut_off(found) {
         sleep(LOOKS_EVERY).await;

@@ -1,4 +1,4 @@
-//! Asks a group's coordinator, where that is this broker.
+//! The group API of [`Broker`]: queues requests for a coordinator that this broker leads.
 
 use std::time::Duration;
 
@@ -19,21 +19,19 @@ use super::{
 };
 use crate::{Broker, ChangeError, CommitError, DeleteOffsetError, GroupError};
 
-/// How long a member may be silent that does not say. Longer than a coordinator's successor takes; whose connection breaks is
-/// missed much sooner.
+/// The default session timeout, longer than a coordinator failover. A broken connection is detected much sooner.
 pub const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How often a member is to be heard of, at least.
+/// The longest interval between a member's heartbeats.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Bounds of session timeouts; the longest is Kafka's.
 const SESSION_TIMEOUTS: std::ops::RangeInclusive<Duration> =
     Duration::from_secs(1)..=Duration::from_secs(30 * 60);
 
-/// How long a request waits for somebody to coordinate.
+/// How long a request waits for a coordinator to be elected.
 const COORDINATOR_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// How soon it looks again.
 const COORDINATOR_RETRY: Duration = Duration::from_millis(20);
 
 impl Broker {
@@ -42,7 +40,7 @@ impl Broker {
         self.leader_of_coordinator(self.coordinators.of(group))
     }
 
-    /// The brokers that coordinate any groups; `None` for those of which nobody is known now.
+    /// Each coordinator's broker; `None` if unknown.
     pub fn coordinators(&self) -> Vec<Option<BrokerId>> {
         let all = self.coordinators.iter();
         all.map(|one| self.leader_of_coordinator(one)).collect()
@@ -56,7 +54,7 @@ impl Broker {
             Some((status.term, status.leader?, group.hears_leader()))
         });
         let newest = match own {
-            // Whoever is cut off knows the last leader for ever, perhaps itself: members are to ask others.
+            // An isolated replica remembers its last leader for ever, possibly itself: members must try other brokers.
             Some((term, _, false)) => told.filter(|(newer, _)| *newer > term),
             Some((term, leader, true)) => {
                 let known = [(term, leader)].into_iter().chain(told);
@@ -67,28 +65,22 @@ impl Broker {
         self.broker_of(newest?.1)
     }
 
-    /// Joins a group, or changes what a member wants. A member that joins anew holds nothing.
-    ///
-    /// # Errors
-    /// [`GroupError`].
+    /// Joins a group or updates a member's subscription. A joining member holds no partitions.
     pub async fn join_group(&self, request: JoinGroup) -> Result<Assigned, GroupError> {
         check_session_timeout(request.settings.session_timeout_ms)?;
         request.settings.subscription.check()?;
         self.ask(request).await
     }
 
-    /// Says that a member is there and what it holds; learns what it shall hold.
+    /// Renews a member's session, reports the partitions that it holds and returns its assignment.
     ///
     /// # Errors
-    /// [`GroupError`]: a member that is unknown gives all its partitions up, and joins again.
+    /// After [`GroupError::UnknownMember`] the member must release all partitions and rejoin.
     pub async fn heartbeat_group(&self, request: GroupHeartbeat) -> Result<Assigned, GroupError> {
         self.ask(request).await
     }
 
     /// Leaves a group.
-    ///
-    /// # Errors
-    /// [`GroupError`].
     pub async fn leave_group(&self, request: LeaveGroup) -> Result<(), GroupError> {
         self.ask(request).await
     }
@@ -104,10 +96,7 @@ impl Broker {
         self.ask(request).await
     }
 
-    /// How far a group has come.
-    ///
-    /// # Errors
-    /// [`GroupError`].
+    /// Fetches a group's committed offsets.
     pub async fn committed_offsets(
         &self,
         request: FetchOffsets,
@@ -135,10 +124,10 @@ impl Broker {
         Ok(groups)
     }
 
-    /// Forgets what a group has committed for some partitions: one result for each, in the same order.
+    /// Deletes committed offsets: one result per partition, in request order.
     ///
     /// # Errors
-    /// [`GroupError`]: nothing was forgotten, or that is unknown.
+    /// [`GroupError`]: nothing was deleted, or the outcome is unknown.
     pub async fn delete_offsets(
         &self,
         request: DeleteOffsets,
@@ -147,25 +136,16 @@ impl Broker {
     }
 
     /// One group, with its members and offsets.
-    ///
-    /// # Errors
-    /// [`GroupError`].
     pub async fn describe_group(&self, group: GroupName) -> Result<GroupDescription, GroupError> {
         self.ask(DescribeGroup { group }).await
     }
 
     /// Deletes a group that has no members, with all that it has committed.
-    ///
-    /// # Errors
-    /// [`GroupError`].
     pub async fn delete_group(&self, group: GroupName) -> Result<(), GroupError> {
         self.ask(DeleteGroup { group }).await
     }
 
-    /// Joins a classic group; the answer waits until all have.
-    ///
-    /// # Errors
-    /// [`GroupError`].
+    /// Joins a classic group; returns once the join phase completes.
     pub async fn join_classic_group(
         &self,
         request: JoinClassicGroup,
@@ -174,18 +154,12 @@ impl Broker {
         self.ask(request).await
     }
 
-    /// What a classic group's leader has given a member; the leader brings it.
-    ///
-    /// # Errors
-    /// [`GroupError`].
+    /// Returns a classic member's assignment. The leader's request supplies all assignments.
     pub async fn sync_classic_group(&self, request: SyncClassicGroup) -> Result<Bytes, GroupError> {
         self.ask(request).await
     }
 
-    /// Says that a member of a classic group is there.
-    ///
-    /// # Errors
-    /// [`GroupError`].
+    /// Renews a classic member's session.
     pub async fn heartbeat_classic_group(
         &self,
         request: ClassicHeartbeat,
@@ -193,7 +167,7 @@ impl Broker {
         self.ask(request).await
     }
 
-    /// Waits a while for somebody to coordinate: between two there is none for a moment.
+    /// Queues a request, waiting up to `COORDINATOR_WAIT_MAX` for an election.
     async fn ask<R: Request>(&self, request: R) -> Result<R::Answer, GroupError> {
         let coordinator = self.coordinators.of(request.group());
         let deadline = Instant::now() + COORDINATOR_WAIT_MAX;

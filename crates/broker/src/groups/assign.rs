@@ -1,4 +1,4 @@
-//! Who shall have which partitions. Pure: the same members and topics give the same answer.
+//! Computes the target assignment. Pure and deterministic.
 
 mod range;
 mod uniform;
@@ -11,14 +11,14 @@ use serde::{Deserialize, Serialize};
 
 use super::PartitionId;
 
-/// How partitions are shared out.
+/// A server-side partition assignor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Assignor {
-    /// Each member has as many as any other, or one more, and keeps what it has as far as that allows.
+    /// Balances partition counts to within one and moves as few partitions as possible.
     #[default]
     Uniform,
-    /// Each topic is cut into as many ranges as it has subscribers, so that partitions of one number, of topics with as many
-    /// partitions, meet at one member: for joins.
+    /// Splits each topic into one range per subscriber, so that one member gets the same partitions of equally sized
+    /// topics (for joins).
     Range,
 }
 
@@ -38,7 +38,7 @@ impl Assignor {
             .find(|assignor| assignor.as_str() == name)
     }
 
-    /// Shares out every partition of every topic that anybody subscribes to, each to one subscriber.
+    /// Assigns each partition of each subscribed topic to one subscriber.
     pub(super) fn assign(self, wishes: &Wishes<'_>) -> Assignment {
         match self {
             Self::Uniform => uniform::assign(wishes),
@@ -53,10 +53,10 @@ impl fmt::Display for Assignor {
     }
 }
 
-/// What each member shall have.
+/// The target assignment, by member.
 pub(super) type Assignment = BTreeMap<MemberId, BTreeSet<PartitionId>>;
 
-/// What there is to share, and among whom.
+/// The assignor's input.
 #[derive(Debug)]
 pub(super) struct Wishes<'a> {
     /// How many partitions each topic has.
@@ -65,17 +65,15 @@ pub(super) struct Wishes<'a> {
     pub(super) members: Vec<Wish<'a>>,
 }
 
-/// One member's part in it.
 #[derive(Debug)]
 pub(super) struct Wish<'a> {
     pub(super) member: &'a MemberId,
-    /// Topics that do not exist count for nothing.
+    /// Subscribed topics; those that do not exist are ignored.
     pub(super) topics: BTreeSet<TopicId>,
-    /// What it was to have before.
+    /// The previous target assignment.
     pub(super) before: &'a BTreeSet<PartitionId>,
 }
 
-/// The partitions of a topic.
 fn partitions(topic: TopicId, count: u32) -> impl Iterator<Item = PartitionId> {
     (0..count).map(move |index| PartitionId {
         topic,

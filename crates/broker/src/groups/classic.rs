@@ -1,12 +1,12 @@
-//! Groups whose members share partitions out among themselves: Kafka's first group protocol. The coordinator sees that all
-//! join, names a leader, and hands on what that one assigns; it assigns nothing itself (but see `mixed`).
+//! Kafka's classic group protocol. The coordinator waits for all members to
+//! join, picks a leader and distributes the leader's assignment; it assigns nothing itself (but see `mixed`).
 //!
 //! ```text
 //! Empty ──join──▶ Preparing ──all have joined, or time is over──▶ Completing ──the leader assigns──▶ Stable
-//!                     ▲────────── a join, a leave, a death, another subscription ──────────┴─────────────┘
+//!                     ▲────────── join, leave, session expiry, new subscription  ──────────┴─────────────┘
 //! ```
 //!
-//! Source: Kafka's `ClassicGroup`. One thing differs: a rebalance under way is replicated as it goes, so it survives its
+//! Source: Kafka's `ClassicGroup`. One thing differs: each step of a rebalance is replicated, so it survives a change of
 //! coordinator.
 
 pub(super) mod embedded;
@@ -28,26 +28,22 @@ pub use member::JoinProtocol;
 pub(crate) use member::{ClassicMember, bytes_told};
 pub use progress::Progress;
 
-/// The members of such a group. Its generation is the group's epoch.
+/// The state of a classic group. Its generation is the group epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClassicGroup {
-    /// What the protocols are about: `consumer`, `connect`.
+    /// For example `consumer` or `connect`.
     pub(crate) protocol_type: String,
-    /// How far it is.
     pub(crate) phase: Phase,
-    /// The protocol that all members of this generation speak. In a group without members: the coordinator's assignor, where
-    /// that has assigned last.
+    /// The protocol selected for this generation. In an empty group: the server-side assignor, if that assigned last.
     pub(crate) protocol: Option<String>,
-    /// Who shares the partitions out.
+    /// The member that computes the assignment.
     pub(crate) leader: Option<MemberId>,
-    /// By id.
     pub(crate) members: BTreeMap<MemberId, Arc<ClassicMember>>,
-    /// Ids that were issued to clients which have yet to join under them (KIP-394), each with its session timeout in
-    /// milliseconds: so long they are waited for.
+    /// Pending member ids (KIP-394), each with the session timeout in milliseconds after which it expires.
     pub(crate) issued: BTreeMap<MemberId, u32>,
 }
 
-/// How far a classic group is.
+/// The rebalance phase of a classic group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Phase {
     /// Members join.
@@ -55,12 +51,12 @@ pub(crate) enum Phase {
     Preparing,
     /// All have joined: the leader has yet to assign.
     Completing,
-    /// All know what they have.
+    /// The leader has assigned.
     Stable,
 }
 
 impl ClassicGroup {
-    /// What it is up to, where it has members.
+    /// The state of a non-empty group.
     pub(crate) fn state(&self) -> GroupState {
         match self.phase {
             Phase::Preparing => GroupState::PreparingRebalance,
@@ -69,14 +65,14 @@ impl ClassicGroup {
         }
     }
 
-    /// The member that an instance is, whatever run of it.
+    /// The current member id of a static instance.
     pub(crate) fn instance(&self, instance: &str) -> Option<&MemberId> {
         let mut members = self.members.iter();
         let found = members.find(|(_, one)| one.instance.as_deref() == Some(instance));
         found.map(|(id, _)| id)
     }
 
-    /// Has everybody join anew.
+    /// Starts a rebalance: every member must rejoin.
     pub(crate) fn rebalance(&mut self) {
         if self.phase != Phase::Preparing {
             self.phase = Phase::Preparing;
@@ -84,13 +80,12 @@ impl ClassicGroup {
         }
     }
 
-    /// Whether nobody is missing.
     pub(crate) fn have_all_joined(&self) -> bool {
         self.issued.is_empty() && self.members.values().all(|member| member.has_joined)
     }
 
-    /// Begins the next generation with those that have joined; static members are waited for as long as their sessions last.
-    /// The caller counts the generation up.
+    /// Starts the next generation with the members that joined; static members stay until their sessions expire. The
+    /// caller increments the generation.
     pub(crate) fn complete_join(&mut self) {
         self.members
             .retain(|_, one| one.has_joined || one.instance.is_some());
@@ -108,7 +103,7 @@ impl ClassicGroup {
         self.phase = Phase::Completing;
     }
 
-    /// The protocol that most members like best, of those that all speak.
+    /// The protocol that most members prefer among those that all support.
     fn elect_protocol(&self) -> Option<String> {
         let common = self.common_protocols(None)?;
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
@@ -122,7 +117,7 @@ impl ClassicGroup {
         best.map(|(name, _)| (*name).to_owned())
     }
 
-    /// The protocols that all members speak, one of them left out; `None` where there are none.
+    /// The protocols that all members except `but` support; `None` if there are no such members.
     fn common_protocols(&self, but: Option<&MemberId>) -> Option<BTreeSet<&str>> {
         let members = self.members.iter().filter(|(id, _)| Some(*id) != but);
         let names = members.map(|(_, one)| -> BTreeSet<&str> {
@@ -131,7 +126,7 @@ impl ClassicGroup {
         names.reduce(|common, names| &common & &names)
     }
 
-    /// Whether a member that speaks these protocols gets on with the others.
+    /// Whether these protocols are compatible with the other members'.
     pub(crate) fn agrees_with(
         &self,
         id: Option<&MemberId>,
@@ -147,7 +142,7 @@ impl ClassicGroup {
         self.protocol_type == protocol_type && speaks
     }
 
-    /// Takes in what the leader assigns. Who is not named has nothing.
+    /// Stores the leader's assignment. Omitted members get an empty one.
     pub(crate) fn assign(&mut self, mut assignments: BTreeMap<MemberId, Bytes>) {
         for (id, member) in &mut self.members {
             let assignment = assignments.remove(id).unwrap_or_default();
@@ -156,7 +151,7 @@ impl ClassicGroup {
         self.phase = Phase::Stable;
     }
 
-    /// Takes members out. The others join anew, where any was there.
+    /// Removes members and pending ids. Removing a member starts a rebalance.
     pub(crate) fn remove(&mut self, gone: &BTreeSet<MemberId>) {
         let before = self.members.len();
         self.members.retain(|id, _| !gone.contains(id));
@@ -168,7 +163,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Nobody is left: the next member begins again.
+    /// Resets the group after its last member has left.
     fn end(&mut self) {
         *self = Self {
             protocol_type: std::mem::take(&mut self.protocol_type),
@@ -177,18 +172,17 @@ impl ClassicGroup {
         };
     }
 
-    /// The bytes of all that members have told and were told.
+    /// The size of all members' metadata and assignments.
     pub(crate) fn bytes(&self) -> usize {
         self.members.values().map(|member| member.bytes()).sum()
     }
 
-    /// The bytes of what the others tell the leader.
+    /// The size of the other members' protocol metadata.
     pub(crate) fn bytes_told_by_others(&self, id: &MemberId) -> usize {
         let others = self.members.iter().filter(|(other, _)| *other != id);
         others.map(|(_, other)| bytes_told(&other.protocols)).sum()
     }
 
-    /// All but its members.
     pub(crate) fn without_members(&self) -> Self {
         Self {
             protocol_type: self.protocol_type.clone(),

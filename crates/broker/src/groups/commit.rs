@@ -1,4 +1,4 @@
-//! Commits offsets: how far a group has come.
+//! Commits offsets.
 
 use model::{GroupName, MemberId, Offset};
 
@@ -11,12 +11,12 @@ use super::request::{Desk, Request};
 use super::round::{Place, Round};
 use crate::{CommitError, GroupError};
 
-/// Commits offsets of some partitions, each for itself.
+/// Commits offsets; each partition succeeds or fails independently.
 #[derive(Clone, Debug)]
 pub struct CommitOffsets {
-    /// The group; a new one where there is none.
+    /// Created if missing.
     pub group: GroupName,
-    /// Who commits. `None`: nobody in the group, which must be empty then.
+    /// `None` for a commit from outside the group, which must then be empty.
     pub by: Option<Committer>,
     /// At least one.
     pub offsets: Vec<(Place, NewOffset)>,
@@ -27,11 +27,11 @@ pub struct CommitOffsets {
 pub struct Committer {
     /// Its id.
     pub member: MemberId,
-    /// The name that outlives its runs, where it has one and belongs to a classic group.
+    /// The static instance id of a classic member.
     pub instance: Option<String>,
-    /// The newest epoch that it was told; a classic group's generation.
+    /// The member epoch, or the generation in a classic group.
     pub epoch: u32,
-    /// Whether it must own the partitions, since that epoch or longer. Kafka's clients are not asked for that.
+    /// Whether the member must have owned the partitions since `epoch` or earlier. False for Kafka clients.
     pub must_own: bool,
 }
 
@@ -42,7 +42,7 @@ pub struct NewOffset {
     pub offset: Offset,
     /// The leader epoch of the last processed record, where the consumer knows.
     pub leader_epoch: Option<u32>,
-    /// What the consumer wants to find again; at most [`COMMIT_METADATA_BYTES_MAX`] bytes.
+    /// Opaque to the broker; at most [`COMMIT_METADATA_BYTES_MAX`] bytes.
     pub metadata: String,
 }
 
@@ -107,7 +107,7 @@ impl CommitOffsets {
         if is_classic && group.classic.phase == Phase::Completing && by.epoch == current {
             return Err(GroupError::RebalanceInProgress { group: name() });
         }
-        // What a member of a consumer group owns may have been its own for long.
+        // With `must_own` an older member epoch is valid: ownership is checked per partition.
         let is_stale = match is_classic {
             true => !group.is_generation_of(&by.member, by.epoch),
             false => by.epoch > current || (by.epoch < current && !by.must_own),

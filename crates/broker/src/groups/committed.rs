@@ -1,4 +1,4 @@
-//! Tells how far a group has come.
+//! Fetches committed offsets.
 
 use model::GroupName;
 
@@ -7,16 +7,16 @@ use super::request::{Desk, Request};
 use super::round::Place;
 use crate::GroupError;
 
-/// Asks for what a group has committed. A group that does not exist has committed nothing.
+/// Requests a group's committed offsets. An unknown group has none.
 #[derive(Clone, Debug)]
 pub struct FetchOffsets {
     /// The group.
     pub group: GroupName,
-    /// For which partitions; `None`: all for which there is anything.
+    /// `None`: all partitions with a committed offset.
     pub partitions: Option<Vec<Place>>,
 }
 
-/// How far a group has come in a partition; `None` where it has committed nothing there.
+/// A partition and its committed offset, if any.
 pub type CommittedOffset = (Place, Option<Committed>);
 
 impl Request for FetchOffsets {

@@ -1,15 +1,15 @@
-//! Groups whose partitions the coordinator assigns, as in KIP-848: nobody pauses who keeps what it has.
+//! The consumer protocol (KIP-848): the coordinator assigns, and members keep reading the partitions that do not move.
 //!
-//! Each member has a *target*, what it shall have, and what it *owns*: partitions assigned to it, and those that it is to
-//! give up and has not yet said to have given up. A partition is assigned to its next owner only then. A member learns all
-//! of that by its heartbeats, which say what it holds.
+//! Each member has a *target* assignment and *owns* its assigned partitions plus those whose revocation it has not
+//! acknowledged. Reconciliation gives a partition to its next owner only after that acknowledgement. Heartbeats report
+//! what a member holds and return its assignment.
 //!
 //! ```text
-//! target changes ──▶ assigned ──▶ revoking ──(the member holds it no more)──▶ free ──▶ assigned to another, at a new epoch
+//! target changes ──▶ assigned ──▶ revoking ──(the member releases it)──▶ free ──▶ assigned to another, at a new epoch
 //! ```
 //!
-//! Every assignment counts the group's epoch up. So a partition's owner is named by (partition, epoch), and a heartbeat or
-//! commit from before, however late it comes, is told by its epoch.
+//! Every assignment increments the group epoch, so (partition, epoch) identifies an owner, and the epoch exposes a
+//! stale heartbeat or commit however late it arrives.
 
 mod member;
 mod subscription;
@@ -29,38 +29,38 @@ pub use member::MemberSettings;
 use subscription::Subscribed;
 pub use subscription::{PatternError, Subscription};
 
-/// The members of such a group.
+/// The state of a group that uses the consumer protocol.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ConsumerGroup {
-    /// How partitions are shared out: as the member wants it that joined last.
+    /// Chosen by the last member that joined and named one.
     pub(crate) assignor: Assignor,
-    /// How many partitions each topic has that anybody subscribes to, as far as the targets know.
+    /// The partition count of each subscribed topic when the target assignment was computed.
     pub(crate) topics: BTreeMap<TopicId, u32>,
-    /// Whether it has yet to be worked out who shall have what: members have come or gone since, or topics.
+    /// Whether the target assignment is stale because members or topics changed.
     pub(crate) is_to_aim: bool,
-    /// By id. Shared, so that a change of one costs no copy of the others.
+    /// In `Arc`s, so that changing one member does not copy the others.
     pub(crate) members: BTreeMap<MemberId, Arc<Member>>,
 }
 
 impl ConsumerGroup {
-    /// Whether everybody has what it shall have.
+    /// Whether the target assignment is current and every member has reconciled to it.
     pub(crate) fn is_settled(&self) -> bool {
         !self.is_to_aim && self.members.values().all(|member| member.is_settled())
     }
 
-    /// The member that an instance is, whatever run of it.
+    /// The current member id of a static instance.
     pub(crate) fn instance(&self, instance: &str) -> Option<&MemberId> {
         let mut members = self.members.iter();
         let found = members.find(|(_, one)| one.settings.instance.as_deref() == Some(instance));
         found.map(|(id, _)| id)
     }
 
-    /// Whether the targets were set by the topics as they are.
+    /// Whether the target assignment reflects the current topics.
     pub(crate) fn knows_topics(&self, cluster: &ClusterState) -> bool {
         Subscribed::resolve(&self.members, cluster).topics(cluster) == self.topics
     }
 
-    /// Sets the targets anew.
+    /// Computes the target assignment.
     pub(crate) fn aim(&mut self, cluster: &ClusterState) {
         let subscribed = Subscribed::resolve(&self.members, cluster);
         self.topics = subscribed.topics(cluster);
@@ -93,14 +93,14 @@ impl ConsumerGroup {
         }
     }
 
-    /// All that any member owns.
+    /// The partitions that any member owns.
     pub(crate) fn owned(&self) -> HashSet<PartitionId> {
         let members = self.members.values();
         members.flat_map(|member| member.owned().copied()).collect()
     }
 
-    /// Has a member begin to give up what it shall not have, and gives it nothing. Whether it has anything to give up, or could get
-    /// anything now.
+    /// Starts revoking a member's partitions outside its target, and assigns none. Returns whether it has partitions to
+    /// release or free ones to receive.
     pub(super) fn has_news_for(&mut self, id: &MemberId) -> bool {
         let owned = self.owned();
         let Some(member) = self.members.get_mut(id).map(Arc::make_mut) else {
@@ -111,8 +111,8 @@ impl ConsumerGroup {
         !member.revoking.is_empty() || member.missing().any(|of| !owned.contains(of))
     }
 
-    /// Brings a member as far as it can come now, given what it held when it was at `epoch`. What is free by now and shall be
-    /// its own is assigned at `next_epoch`; whether anything was. `owned` is kept as [`ConsumerGroup::owned`] has it.
+    /// Reconciles a member that held `held` at `epoch`. Assigns the free partitions of its target at `next_epoch` and
+    /// returns whether there were any. Keeps `owned` equal to [`ConsumerGroup::owned`].
     pub(super) fn advance(
         &mut self,
         id: &MemberId,

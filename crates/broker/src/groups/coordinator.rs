@@ -1,8 +1,8 @@
-//! Coordinates groups where this broker leads their replicated state: round after round.
+//! The coordinator loop, active while this broker leads the coordinator's state group.
 //!
-//! A round takes all that is asked at the moment, decides it upon the state as it is applied, and proposes what has changed as
-//! one entry: the commits of a thousand consumers take one sync. The next round begins when that is applied, so nothing is
-//! ever decided upon what may not come true. Who waits for news is asked again once its group has changed.
+//! A round decides the pending requests against the applied state and proposes all changes as one entry, so a thousand
+//! offset commits cost one sync. The next round starts once that entry is applied: no decision depends on uncommitted
+//! state. A parked request is decided again when its group changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,22 +23,22 @@ use super::state::Entry;
 use super::work::Work;
 use crate::{Broker, ChangeError};
 
-/// How often it is looked at what nobody needs any more.
+/// How often old offsets and unused groups are expired.
 const FORGET_INTERVAL: Duration = Duration::from_secs(60);
 
 /// How many requests one round takes.
 const ROUND_REQUESTS_MAX: usize = 4_096;
 
-/// How long one round takes requests, and looks at topics: others want to look at the state, too.
+/// Limits how long a round decides requests, and checks topics, while it holds the state locks.
 const ROUND_TIME_MAX: Duration = Duration::from_millis(20);
 
 /// The most bytes of an entry: it is sent in one message.
 const ENTRY_BYTES_MAX: usize = 16 << 20;
 
-/// How long a quorum is waited for. Where none answers, somebody else may coordinate by then.
+/// How long to wait for a quorum. After that another broker may be the coordinator.
 const QUORUM_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// How soon it is looked again whether the metadata here is as new as what the groups were decided by.
+/// The poll interval of `catch_up`.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(20);
 
 type Queue = mpsc::Receiver<Box<dyn Work>>;
@@ -65,7 +65,7 @@ pub(super) async fn run(broker: Arc<Broker>, group: StateGroup<GroupsMachine>, m
             biased;
             () = broker.stops() => {}
             () = group.stops_serving() => {}
-            reason = tenure.go_on(&mut queue) => tracing::debug!(%reason, "the coordinator begins anew"),
+            reason = tenure.go_on(&mut queue) => tracing::debug!(%reason, "coordinator restarts"),
         }
         tenure.end();
     }
@@ -98,26 +98,26 @@ fn not_leading(broker: &Broker, group: &StateGroup<GroupsMachine>) -> ChangeErro
     }
 }
 
-/// The time in which this broker coordinates without a break.
+/// The in-memory state of one uninterrupted period as coordinator.
 struct Tenure<'a> {
     broker: &'a Broker,
     group: &'a StateGroup<GroupsMachine>,
     sessions: Sessions,
-    /// Those that wait for news of their group.
+    /// Requests parked until their group changes.
     held: BTreeMap<GroupName, Vec<Box<dyn Work>>>,
-    /// Decided and not yet certain.
+    /// Requests decided but not yet committed or confirmed.
     decided: Vec<Box<dyn Work>>,
     /// Groups that have changed in the last round.
     changed: BTreeSet<GroupName>,
     /// Taken from the queue, and not yet decided.
     waiting: Vec<Box<dyn Work>>,
-    /// Groups whose members may not know of all topics.
+    /// Groups to check for topic changes.
     unaware: BTreeSet<GroupName>,
-    /// Groups for which is to be worked out who shall have what.
+    /// Groups whose target assignment is stale.
     to_aim: BTreeSet<GroupName>,
     /// The version of the state whose members all have sessions.
     known_version: Option<u64>,
-    /// When it is looked at all that are held.
+    /// When parked requests are next checked.
     next_look: Instant,
     next_forgetting: Instant,
 }
@@ -141,7 +141,7 @@ impl<'a> Tenure<'a> {
         }
     }
 
-    /// Whoever waits is to ask whoever coordinates now.
+    /// Fails all pending requests, so that clients retry at the new coordinator.
     fn end(self) {
         let reason = match self.broker.is_stopping() {
             true => ChangeError::ShuttingDown,
@@ -151,19 +151,19 @@ impl<'a> Tenure<'a> {
         for work in held.chain(self.waiting) {
             work.refuse(&reason);
         }
-        // These may be on their way to the others.
+        // Their entry may still commit.
         for work in self.decided {
             work.refuse(&ChangeError::OutcomeUnknown);
         }
     }
 
-    /// Goes on until something is not certain any more; returns that.
+    /// Runs rounds until an error leaves the state or the leadership uncertain; returns that error.
     async fn go_on(&mut self, queue: &mut Queue) -> ChangeError {
         catch_up(self.broker, self.group, queue).await;
         let mut topics = self.broker.metadata.applied();
         topics.mark_changed();
         loop {
-            // Whoever asks is heard, however much else there is to do.
+            // Drain the queue even when other work is pending.
             while self.waiting.len() < ROUND_REQUESTS_MAX
                 && let Ok(work) = queue.try_recv()
             {
@@ -178,7 +178,7 @@ impl<'a> Tenure<'a> {
             let decided = self.decide();
             let began = Instant::now();
             let outcome = self.make_certain(decided).await;
-            // Meanwhile nobody was heard.
+            // No heartbeat was processed meanwhile.
             self.sessions.wait(began.elapsed());
             match outcome {
                 Ok(()) => self.decided.drain(..).for_each(|work| work.answer()),
@@ -190,7 +190,7 @@ impl<'a> Tenure<'a> {
                         return reason;
                     }
                     tracing::warn!(%reason, "changes of consumer groups are refused");
-                    // What was decided did not happen: all is looked at anew in a moment.
+                    // The round had no effect: decide everything again after a tick.
                     self.known_version = None;
                     let held = std::mem::take(&mut self.held);
                     self.waiting.extend(held.into_values().flatten());
@@ -200,7 +200,7 @@ impl<'a> Tenure<'a> {
             }
             let has_more = !self.unaware.is_empty() || !self.to_aim.is_empty();
             if has_more || !self.changed.is_empty() || !self.waiting.is_empty() {
-                // Where nothing was to be written, nothing has waited.
+                // A round that wrote nothing has not yielded yet.
                 yield_now().await;
                 continue;
             }
@@ -229,7 +229,7 @@ impl<'a> Tenure<'a> {
                 let mut round = Round::new(state, cluster, (now, time));
                 round.is_first_release = &is_first_release;
                 if self.known_version != Some(state.version) {
-                    // Somebody may have joined in an entry whose outcome was unknown.
+                    // A member may have joined in an entry whose outcome was unknown.
                     self.sessions.adopt(state, now);
                     self.known_version = Some(state.version);
                     let groups = state.groups.iter();
@@ -252,7 +252,7 @@ impl<'a> Tenure<'a> {
                 }
                 self.waiting = work.collect();
                 self.notice_topics(&mut round);
-                // Those who have joined learn at once what is theirs, and others of what they are to give up.
+                // Compute targets in this round, so that parked joins and heartbeats get their new assignments at once.
                 self.to_aim.append(&mut round.take_to_aim());
                 while round.has_room_to_aim()
                     && let Some(name) = self.to_aim.pop_first()
@@ -267,7 +267,7 @@ impl<'a> Tenure<'a> {
         })
     }
 
-    /// Where nobody waits for the answer any more, nothing is done.
+    /// Skips a request whose caller has disconnected.
     fn decide_upon(&mut self, mut work: Box<dyn Work>, round: &mut Round<'_>) {
         if work.is_abandoned() {
             return work.lose(&mut self.sessions, round.now);
@@ -284,7 +284,7 @@ impl<'a> Tenure<'a> {
         }
     }
 
-    /// Has those groups share out anew whose topics have come or gone, or have more partitions.
+    /// Invalidates the target assignment of groups whose topics were created, deleted or extended.
     fn notice_topics(&mut self, round: &mut Round<'_>) {
         let began = Instant::now();
         while !round.is_full()
@@ -301,7 +301,7 @@ impl<'a> Tenure<'a> {
         }
     }
 
-    /// Those that are to be decided upon again: their group has changed, their time has come, or nobody waits for them any more.
+    /// Takes the parked requests whose group changed, whose deadline passed or whose caller disconnected.
     fn wake(&mut self, now: Instant) -> Vec<Box<dyn Work>> {
         let changed = std::mem::take(&mut self.changed);
         let held = &mut self.held;
@@ -320,7 +320,7 @@ impl<'a> Tenure<'a> {
         woken
     }
 
-    /// Has what was decided replicated, or at least confirmed that it was this broker's to decide.
+    /// Replicates the round's changes; without changes, confirms the leadership.
     async fn make_certain(&mut self, decided: Decided) -> Result<(), ChangeError> {
         if decided.changes.is_empty() {
             let is_read = self.decided.iter().any(|work| work.is_read());
@@ -342,7 +342,7 @@ impl<'a> Tenure<'a> {
                 "{bytes} bytes at once, the limit is {limit}"
             )));
         }
-        // Another coordinator has decided upon something else by now: it must not get this one.
+        // Never forward the entry: another coordinator may have decided differently.
         let proposed = self.group.propose_here(bytes).await;
         match proposed.map_err(|error| self.broker.change_error(error))? {
             taken if taken == TAKEN => {
@@ -356,8 +356,8 @@ impl<'a> Tenure<'a> {
     }
 }
 
-/// Waits until the topics are known here as well as where the groups were decided: an older view of them would take
-/// partitions from members for a moment. Where that takes long, whoever asks is not kept.
+/// Waits until the local metadata is as new as that of the last decision: stale topics would briefly revoke partitions.
+/// Refuses requests after `QUORUM_WAIT_MAX`.
 async fn catch_up(broker: &Broker, group: &StateGroup<GroupsMachine>, queue: &mut Queue) {
     let known = group.read(|machine| machine.groups().metadata);
     let patience = Instant::now() + QUORUM_WAIT_MAX;
@@ -371,7 +371,7 @@ async fn catch_up(broker: &Broker, group: &StateGroup<GroupsMachine>, queue: &mu
     }
 }
 
-/// Whether nothing was written, and this broker may coordinate still.
+/// Whether nothing was written and this broker may still be the coordinator.
 const fn is_without_effect(reason: &ChangeError) -> bool {
     matches!(
         reason,
@@ -382,7 +382,7 @@ const fn is_without_effect(reason: &ChangeError) -> bool {
     )
 }
 
-/// Has a quorum confirm that this broker coordinates still: what it tells is no older than what any coordinator has told.
+/// Confirms the leadership with a quorum, so that the response is no older than any coordinator's earlier one.
 pub(super) async fn confirm(
     broker: &Broker,
     group: &StateGroup<GroupsMachine>,

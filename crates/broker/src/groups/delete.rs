@@ -1,4 +1,4 @@
-//! Deletes groups: on request, and those that nobody has used for long.
+//! Deletes groups on request and expires unused ones.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -37,18 +37,19 @@ impl Request for DeleteGroup {
     }
 }
 
-/// Forgets what was committed for topics that are deleted, or so long ago that nobody will ask: a group's offsets live as long
-/// as it has members that subscribe to their topics, and `retention` longer. With the last one the group goes.
+/// Deletes expired offsets and those of deleted topics. An offset does not expire while members subscribe to its topic;
+/// otherwise it expires `retention` after its commit, or after the group became empty if that is later. A group that
+/// has been empty for `retention` is deleted with its last offset.
 pub(crate) fn forget_the_old(round: &mut Round<'_>, retention: Duration) {
     for (name, kept) in &round.state.groups {
         if round.is_full() {
-            // The rest has waited for so long that it may wait for the next time.
+            // The rest can wait for the next pass.
             return;
         }
         let old = old_offsets(round, kept, retention);
         let is_idle = kept.group.is_empty() && kept.group.empty_since.plus(retention) <= round.time;
         if is_idle && old.len() == kept.offsets.len() {
-            tracing::info!(group = %name, "a group that nobody has used for long is deleted");
+            tracing::info!(group = %name, "deleted an expired group");
             round.remove(name);
         } else {
             round.forget(name, old);
@@ -59,7 +60,7 @@ pub(crate) fn forget_the_old(round: &mut Round<'_>, retention: Duration) {
 fn old_offsets(round: &Round<'_>, kept: &Kept, retention: Duration) -> BTreeSet<PartitionId> {
     let group = &kept.group;
     let is_wanted = |of: &PartitionId| {
-        // What members of a classic group subscribe to, only they know.
+        // Classic subscriptions are treated as opaque.
         !group.classic.members.is_empty() || group.consumer.topics.contains_key(&of.topic)
     };
     let is_old = |(of, one): &(&PartitionId, &super::offsets::Committed)| {

@@ -1,4 +1,4 @@
-//! Forgets what a group has committed for some partitions, on request.
+//! Deletes committed offsets on request.
 
 use std::collections::BTreeSet;
 
@@ -9,12 +9,11 @@ use super::request::{Desk, Request};
 use super::round::Place;
 use crate::{DeleteOffsetError, GroupError};
 
-/// Forgets what a group has committed for some partitions, each for itself.
+/// Deletes committed offsets; each partition succeeds or fails independently.
+#[allow(missing_docs)]
 #[derive(Clone, Debug)]
 pub struct DeleteOffsets {
-    /// The group.
     pub group: GroupName,
-    /// The partitions.
     pub partitions: Vec<Place>,
 }
 
@@ -32,7 +31,7 @@ impl Request for DeleteOffsets {
             let group = self.group.clone();
             return Some(Err(GroupError::UnknownGroup { group }));
         };
-        // What members that are no consumers subscribe to, only they know.
+        // The subscriptions of other protocol types are opaque.
         let is_of_consumers = group.classic.protocol_type == CONSUMER_TYPE;
         let subscriptions = group
             .classic

@@ -1,4 +1,4 @@
-//! Shows groups.
+//! Describes groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,60 +12,55 @@ use super::request::{Desk, Request};
 use super::round::{Place, Round};
 use crate::GroupError;
 
-/// A group in a few words.
+/// A group's summary.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupListing {
-    /// Its name.
     pub group: GroupName,
-    /// What it is up to.
     pub state: GroupState,
-    /// What its members speak; `None` where it has none.
+    /// `None` for an empty group.
     pub protocol: Option<GroupProtocol>,
-    /// The same, or what its last members spoke.
+    /// The protocol of the current members, or else of the last ones.
     pub kind: GroupProtocol,
-    /// What they share out, in Kafka's words: `consumer` or `connect`; empty where it never had any.
+    /// `consumer` or `connect`; empty if the group never had members.
     pub protocol_type: String,
-    /// How many members it has.
     pub members: usize,
 }
 
-/// A group with its members and what it has committed.
+/// A group with its members and committed offsets.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupDescription {
-    /// In a few words.
     pub listing: GroupListing,
-    /// Its epoch; a classic group's generation.
+    /// The group epoch, or a classic group's generation.
     pub epoch: u32,
-    /// How partitions are shared out: an assignor of the coordinator's, or the protocol of a classic group's members.
+    /// The server-side assignor, or a classic group's selected protocol.
     pub assignor: Option<String>,
     /// The coordinator's assignor, as it was set last.
     pub last_assignor: &'static str,
-    /// By id.
     pub members: BTreeMap<MemberId, MemberDescription>,
-    /// What it has committed, by partition.
     pub committed: BTreeMap<Place, Committed>,
 }
 
 /// A member of a group.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberDescription {
-    /// What it has said of itself. What members of a classic group subscribe to, only they know.
+    /// The subscription is empty in a classic group.
     pub settings: MemberSettings,
-    /// The epoch at which it was last given anything; a classic group's generation.
+    /// The member epoch, or a classic group's generation.
     pub epoch: u32,
-    /// What nobody else may process, partitions that it is to give up among them; not known of members of a classic group, who tell each other in words of their own.
+    /// The owned partitions, including those being revoked. Empty in a classic group, whose assignments are opaque.
     pub assigned: BTreeSet<Place>,
-    /// What it shall have in the end.
+    /// The target assignment.
     pub target: BTreeSet<Place>,
-    /// Whether it speaks the classic protocol.
     pub is_classic: bool,
-    /// What a member of a classic group has told the leader, in the protocol that all speak.
+    /// A classic member's metadata for the selected protocol.
     pub told: Bytes,
-    /// What the leader has given it.
+    /// A classic member's assignment from the leader.
     pub given: Bytes,
 }
 
-/// Shows a group.
 #[derive(Clone, Debug)]
 pub(crate) struct DescribeGroup {
     pub(crate) group: GroupName,
@@ -100,7 +95,6 @@ impl Request for DescribeGroup {
     }
 }
 
-/// A group in a few words.
 pub(super) fn listing(name: &GroupName, group: &Group) -> GroupListing {
     GroupListing {
         group: name.clone(),
@@ -147,6 +141,6 @@ fn members(group: &Group, round: &Round<'_>) -> BTreeMap<MemberId, MemberDescrip
         };
         (id.clone(), described)
     });
-    // Of a member that stands among both, the later one counts.
+    // For a member in both maps, the consumer entry wins.
     classic.chain(consumer).collect()
 }

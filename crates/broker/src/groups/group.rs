@@ -1,4 +1,4 @@
-//! A consumer group, whichever protocol its members speak.
+//! A consumer group of either protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,31 +12,29 @@ use super::classic::embedded::CONSUMER_TYPE;
 use super::consumer::ConsumerGroup;
 use super::mixed::hand_back;
 
-/// Most members of a group.
 pub(crate) const MEMBERS_MAX: usize = 10_000;
 
-/// Most bytes of what the members of a group want, or tell each other: a group is replicated in one message where all of it
-/// changes.
+/// Limits a group's subscriptions, metadata and assignments: a change of the whole group is replicated in one message.
 pub(crate) const GROUP_BYTES_MAX: usize = 4 << 20;
 
-/// What an assigned partition takes, about, in bytes.
+/// The approximate size of an assigned partition.
 const PARTITION_BYTES: usize = 24;
 
-/// A consumer group but for its offsets. Where it has members of both protocols, the classic ones stand among both.
+/// A group without its offsets. In a mixed group, classic members appear in both `consumer` and `classic`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Group {
-    /// Counts up whenever anybody is given partitions: no partition has two owners at one epoch. A classic group's
-    /// generation. It does not go back as long as the group exists, whichever protocol is spoken.
+    /// The group epoch, or a classic group's generation. Every assignment increments it, so no partition has two owners
+    /// in one epoch. It never decreases while the group exists, even across protocols.
     pub(crate) epoch: u32,
     /// Since when it has no members.
     pub(crate) empty_since: Timestamp,
-    /// The members that are told their partitions by the coordinator (KIP-848).
+    /// Members that the coordinator assigns to (KIP-848).
     pub(crate) consumer: ConsumerGroup,
-    /// The members that share them out among themselves (Kafka's first protocol).
+    /// Members of the classic protocol.
     pub(crate) classic: ClassicGroup,
 }
 
-/// How a group's members come by their partitions.
+/// Which side assigns partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupProtocol {
     /// The coordinator assigns (KIP-848).
@@ -55,27 +53,26 @@ impl GroupProtocol {
     }
 }
 
-/// How long a group waits for one of its members.
+/// A member's session timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Patience {
-    /// How long it may be silent.
     pub(crate) silence: Duration,
-    /// It has a name that outlives its runs: its next one is waited for though its connection has broken.
+    /// A static member keeps its whole session timeout when its connection breaks.
     pub(crate) is_instance: bool,
 }
 
-/// What a group is up to, in Kafka's words.
+/// Kafka's group states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupState {
     /// It has no members.
     Empty,
-    /// Its members have what they shall have.
+    /// Every member has its target assignment.
     Stable,
-    /// Partitions are on their way from one member to another.
+    /// Members are reconciling to the target assignment.
     Reconciling,
-    /// Its members join anew.
+    /// Members are rejoining.
     PreparingRebalance,
-    /// It waits for the member that shares out the partitions.
+    /// The group waits for the leader's assignment.
     CompletingRebalance,
 }
 
@@ -112,7 +109,7 @@ impl Group {
         })
     }
 
-    /// Takes members out. An empty group stays of its kind.
+    /// Removes members. An empty group keeps its kind.
     pub(crate) fn remove(&mut self, gone: &BTreeSet<MemberId>, cluster: &ClusterState) {
         let kind = self.kind();
         self.consumer.members.retain(|id, _| !gone.contains(id));
@@ -130,8 +127,8 @@ impl Group {
         assigned.map_or(self.epoch, |member| member.epoch)
     }
 
-    /// Whether a classic member may speak of this generation. Until the first join after the coordinator has assigned, each has
-    /// one of its own, also where the coordinator has taken over again since.
+    /// Whether a classic member may use this generation. After a downgrade each member has its own until it rejoins,
+    /// even if the group has been upgraded again since.
     pub(crate) fn is_generation_of(&self, member: &MemberId, generation: u32) -> bool {
         let is_handed_back = self.consumer.members.is_empty() && self.classic.leader.is_none();
         let current = self.generation_of(member);
@@ -140,12 +137,10 @@ impl Group {
         generation == current || ((is_handed_back || is_taken_over) && generation < current)
     }
 
-    /// Whether nobody is a member.
     pub(crate) fn is_empty(&self) -> bool {
         self.protocol().is_none()
     }
 
-    /// What it is up to.
     pub(crate) fn state(&self) -> GroupState {
         match self.protocol() {
             None => GroupState::Empty,
@@ -155,7 +150,7 @@ impl Group {
         }
     }
 
-    /// How long a member is waited for; `None` where it is none, and is not about to be one.
+    /// `None` if the id is neither a member nor pending.
     pub(crate) fn patience(&self, member: &MemberId) -> Option<Patience> {
         let consumer = self.consumer.members.get(member).map(|one| &one.settings);
         let consumer = consumer.map(|one| (one.session_timeout_ms, one.instance.is_some()));
@@ -171,14 +166,13 @@ impl Group {
         })
     }
 
-    /// Its members.
     pub(crate) fn members(&self) -> impl Iterator<Item = &MemberId> {
         let classic = self.classic.members.keys();
         let classic = classic.filter(|_| self.consumer.members.is_empty());
         self.consumer.members.keys().chain(classic)
     }
 
-    /// What it takes to write the whole group, about, in bytes.
+    /// The approximate encoded size.
     pub(crate) fn bytes(&self) -> usize {
         let consumer = self.consumer.members.values().map(|member| {
             let partitions = member.owned().count() + member.target.len();

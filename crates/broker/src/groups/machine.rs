@@ -1,11 +1,11 @@
-//! The groups of one coordinator as they are replicated: entries in, and whether they counted out.
+//! A coordinator's replicated state machine.
 //!
 //! ```text
-//! u8  the version of the form, 1; then the entry or the whole state, as postcard writes it (https://postcard.jamesmunns.com)
+//! u8  the version of the format, 1; then the entry or the whole state, as postcard writes it (https://postcard.jamesmunns.com)
 //! ```
 //!
-//! Who changes a type that is stored here has brokers read the new version one release before any of them writes it: while
-//! they are upgraded one by one, a replica of the older release stops at what it cannot read.
+//! postcard encodes fields and variants by position. To change a stored type, ship the reader one release before the writer:
+//! in a rolling upgrade, a replica of the older release stops at an entry that it cannot read.
 
 use bytes::Bytes;
 use replication::StateMachine;
@@ -16,10 +16,10 @@ use super::state::{Entry, Groups};
 
 const VERSION: u8 = 1;
 
-/// What the proposer is told where its entry counted.
+/// The result of an entry that was applied.
 pub(crate) const TAKEN: &[u8] = &[1];
 
-/// What it is told where the state was another one by then.
+/// The result of an entry decided against another state version.
 pub(crate) const SUPERSEDED: &[u8] = &[0];
 
 /// Applies entries to the groups.
@@ -47,7 +47,7 @@ impl StateMachine for GroupsMachine {
     }
 
     fn snapshot(&self) -> Bytes {
-        // What is in memory can be written.
+        // Encoding the in-memory state cannot fail.
         encode(&self.groups).unwrap_or_default()
     }
 
@@ -57,10 +57,7 @@ impl StateMachine for GroupsMachine {
     }
 }
 
-/// An entry's bytes.
-///
-/// # Errors
-/// A text, where no replica could read them back.
+/// Encodes an entry or a snapshot with its format version.
 pub(crate) fn encode(value: &impl Serialize) -> Result<Bytes, String> {
     let written = postcard::to_extend(value, vec![VERSION]);
     written.map(Bytes::from).map_err(|error| error.to_string())
@@ -71,7 +68,7 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     match bytes.split_first() {
         Some((&VERSION, body)) => match postcard::take_from_bytes(body) {
             Ok((value, [])) => Ok(value),
-            Ok(_) => Err(wrong("there are bytes behind its end")),
+            Ok(_) => Err(wrong("it has trailing bytes")),
             Err(error) => Err(wrong(&error.to_string())),
         },
         Some((version, _)) => Err(wrong(&format!(

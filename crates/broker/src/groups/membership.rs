@@ -1,4 +1,4 @@
-//! Joins, stays in and leaves a group whose partitions the coordinator assigns.
+//! Join, heartbeat and leave of the consumer protocol.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,52 +15,50 @@ use super::round::{Place, Round};
 use super::sessions::Sessions;
 use crate::GroupError;
 
-/// Joins a group, or tells a member's new wishes.
+/// Joins a group or updates a member's settings.
+#[allow(missing_docs)]
 #[derive(Clone, Debug)]
 pub struct JoinGroup {
-    /// The group; a new one where there is none.
+    /// Created if missing.
     pub group: GroupName,
-    /// The member: drawn at random for each run of a consumer.
+    /// Chosen at random each time a consumer starts.
     pub member: MemberId,
-    /// What it wants.
     pub settings: MemberSettings,
-    /// How partitions are to be shared out; `None`: as they are, or `uniform`.
+    /// `None` keeps the group's assignor, initially `uniform`.
     pub assignor: Option<Assignor>,
     is_in: bool,
 }
 
-/// Says that a member is there, and what it holds.
+/// Renews a member's session and reports the partitions that it holds.
+#[allow(missing_docs)]
 #[derive(Clone, Debug)]
 pub struct GroupHeartbeat {
-    /// The group.
     pub group: GroupName,
-    /// The member.
     pub member: MemberId,
-    /// The newest epoch that it was told.
+    /// The last member epoch that it received.
     pub epoch: u32,
-    /// All that it processes at this moment; `None`: as it said last, so it gives nothing up.
+    /// The partitions that it is processing; `None` means unchanged and releases none.
     pub held: Option<BTreeSet<Place>>,
-    /// The answer may wait so long for news.
+    /// The deadline of the long poll for a new assignment.
     pub answer_by: Instant,
-    /// How often the member had been heard of when this came.
+    /// The session's renewal count after this heartbeat.
     pub(super) heard: Option<u64>,
 }
 
 /// Leaves a group.
+#[allow(missing_docs)]
 #[derive(Clone, Debug)]
 pub struct LeaveGroup {
-    /// The group.
     pub group: GroupName,
-    /// The member.
     pub member: MemberId,
 }
 
-/// What a member is told.
+/// A member's current assignment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Assigned {
-    /// The epoch to name in heartbeats and commits.
+    /// The member epoch for heartbeats and commits.
     pub epoch: u32,
-    /// All that it may process. What it holds beside that it is to give up.
+    /// The partitions that it may process. It must release all others.
     pub partitions: BTreeSet<Place>,
 }
 
@@ -110,14 +108,14 @@ impl Request for JoinGroup {
     }
 
     fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Assigned, GroupError>> {
-        // What was decided before may not have been written.
+        // An earlier decision may not have been committed.
         if !self.is_in || member(desk.round, &self.group, &self.member).is_err() {
             match self.enter_any_group(desk) {
                 Err(error) => return Some(Err(error)),
                 Ok(has_news) => {
                     self.is_in = true;
                     desk.hear(&self.group, &self.member);
-                    // What it gets is known once all who join in this round are in.
+                    // The target assignment is computed after all joins of this round.
                     if has_news {
                         return None;
                     }
@@ -141,18 +139,18 @@ impl JoinGroup {
         if entered.is_ok() {
             group.classic.members.remove(&self.member);
         }
-        // It may have replaced a classic run of its instance, or have been refused.
+        // It may have replaced a classic member of the same instance, or have been refused.
         round.hand_back(name);
         desk.sessions.watch_rebalance(name, desk.round);
         entered
     }
 
-    /// Takes the member in; whether that changes who shall have what.
+    /// Adds the member; returns whether the target assignment is now stale.
     pub(super) fn enter(&self, round: &mut Round<'_>) -> Result<bool, GroupError> {
         let name = &self.group;
         self.check_limits(round.group(name))?;
         let group = round.group_mut(name);
-        // Kafka's members say 0 before they are in.
+        // Kafka clients use epoch 0 to mean "not joined".
         group.epoch = group.epoch.max(1);
         let consumer = &mut group.consumer;
         let assignor = self.assignor.unwrap_or(consumer.assignor);
@@ -161,7 +159,7 @@ impl JoinGroup {
         let was_known = consumer.members.contains_key(&self.member);
         let replaced = self.replaces(consumer).cloned();
         if let Some(last_run) = replaced.and_then(|id| consumer.members.remove(&id)) {
-            // What the last run of the same instance had is its own, from a new epoch on. What it had itself is free.
+            // Inherit the replaced member's partitions at a new epoch, and free any that this id owned before.
             group.epoch += 1;
             let owned = last_run.owned().filter(|of| last_run.target.contains(of));
             let assigned = owned.map(|of| (*of, group.epoch)).collect();
@@ -188,7 +186,7 @@ impl JoinGroup {
         Ok(has_news)
     }
 
-    /// The last run of the same instance, where that was another member.
+    /// The other member that has this instance id.
     fn replaces<'g>(&self, consumer: &'g ConsumerGroup) -> Option<&'g MemberId> {
         let instance = self.settings.instance.as_deref()?;
         let member = consumer.instance(instance)?;
@@ -247,7 +245,7 @@ impl Request for GroupHeartbeat {
                 protocol: GroupProtocol::Consumer,
             }));
         }
-        // What it holds matters only while it has yet to give something up, or to get it.
+        // The held partitions matter only during reconciliation.
         let held = (!member.is_settled()).then(|| match &self.held {
             Some(places) => {
                 let known = places.iter();
@@ -259,7 +257,7 @@ impl Request for GroupHeartbeat {
         });
         if self.heard.is_none() {
             self.heard = desk.hear(name, id);
-            // It must not run out of time while it waits.
+            // The session must not expire during the long poll.
             let longest = desk.hear_again_at(name, id);
             self.answer_by = longest.map_or(self.answer_by, |by| by.min(self.answer_by));
         }

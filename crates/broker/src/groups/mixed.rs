@@ -1,8 +1,8 @@
-//! Groups with members of both protocols: KIP-848's migration, one member after the other and in both directions.
+//! Groups with members of both protocols: KIP-848's online upgrade and downgrade.
 //!
-//! As long as one member speaks the consumer protocol, the coordinator assigns. A classic member then stands among the members of
-//! both kinds. Its heartbeats tell it to join again whenever it has something to give up or to get; what it says it owns when it
-//! joins is what it holds; its generation is its own epoch.
+//! While any member uses the consumer protocol, the coordinator assigns, and classic members appear in both member
+//! maps. A classic member's heartbeat makes it rejoin whenever it has partitions to release or receive. Its join
+//! reports the partitions that it holds, and its generation is its member epoch.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -20,10 +20,10 @@ use super::group::{Group, GroupProtocol};
 use super::round::{Place, Round, place_in};
 use crate::GroupError;
 
-/// Has the coordinator assign from now on, where the group's members are classic ones. Each keeps what it may be reading.
+/// Upgrades a classic group to server-side assignment. Each member keeps the partitions that it may be reading.
 ///
 /// # Errors
-/// [`GroupError::OtherProtocol`]: they are no consumers, but Kafka Connect's workers, say.
+/// [`GroupError::OtherProtocol`] if the members are not consumers, e.g. Kafka Connect workers.
 pub(super) fn take_over(round: &mut Round<'_>, name: &GroupName) -> Result<(), GroupError> {
     let Some(group) = round
         .group(name)
@@ -77,7 +77,7 @@ fn as_consumers(group: &Group, round: &Round<'_>) -> Option<BTreeMap<MemberId, A
         };
         members.insert(id.clone(), member);
         claims.push((id, assigned));
-        // With a cooperative assignor it reads these until it has joined again; the leader gives them to nobody before.
+        // With a cooperative assignor it reads these until it rejoins; the leader does not reassign them earlier.
         later_claims.push((id, subscription.owned));
     }
     let mut taken = HashSet::new();
@@ -99,7 +99,7 @@ fn as_consumers(group: &Group, round: &Round<'_>) -> Option<BTreeMap<MemberId, A
     )
 }
 
-/// Lets the members assign again, where only classic ones are left: all join the next generation.
+/// Downgrades the group and starts a rebalance if only classic members remain.
 pub(super) fn hand_back(group: &mut Group, cluster: &ClusterState) {
     let (consumer, classic) = (&mut group.consumer, &mut group.classic);
     if consumer.members.is_empty() {
@@ -111,7 +111,7 @@ pub(super) fn hand_back(group: &mut Group, cluster: &ClusterState) {
     if classic.members.len() < consumer.members.len() {
         return;
     }
-    // Each reads on until it has joined. The coordinator may take over again before that.
+    // Members keep reading until they rejoin. The group may be upgraded again before that.
     for (member, held) in classic.members.values_mut().zip(consumer.members.values()) {
         let owned = held.owned().filter_map(|of| place_in(cluster, of));
         Arc::make_mut(member).assignment = encode_assignment(owned);
@@ -121,8 +121,7 @@ pub(super) fn hand_back(group: &mut Group, cluster: &ClusterState) {
     classic.rebalance();
 }
 
-/// Takes from a classic member what it shall not have, and says whether it has to join again: to give that up, or to get what is
-/// free.
+/// Starts revocation for a classic member; returns whether it must rejoin to release or receive partitions.
 pub(super) fn must_join_again(round: &mut Round<'_>, name: &GroupName, id: &MemberId) -> bool {
     let member = round
         .group(name)
@@ -133,7 +132,7 @@ pub(super) fn must_join_again(round: &mut Round<'_>, name: &GroupName, id: &Memb
     round.group_mut(name).consumer.has_news_for(id)
 }
 
-/// What a classic member may read, in its own words.
+/// A classic member's assignment, in the embedded format.
 pub(super) fn assignment(round: &Round<'_>, name: &GroupName, id: &MemberId) -> Bytes {
     let member = round
         .group(name)
@@ -142,7 +141,7 @@ pub(super) fn assignment(round: &Round<'_>, name: &GroupName, id: &MemberId) -> 
     encode_assignment(assigned.filter_map(|of| round.place(of)))
 }
 
-/// Brings a classic member that has joined as far as it can come, given what it owns.
+/// Reconciles a classic member that has joined and reported `owned`.
 pub(super) fn advance(
     round: &mut Round<'_>,
     name: &GroupName,
@@ -153,12 +152,12 @@ pub(super) fn advance(
         .iter()
         .filter_map(|place| round.partition(place))
         .collect();
-    // It learns of partitions only after it has joined, so it knows of all that it was ever given.
+    // It receives partitions only after a join, so it knows of every earlier assignment.
     round.advance(name, id, &held, u32::MAX);
 }
 
 impl ClassicMember {
-    /// What it says in the protocol that it likes best; `None` where that is no plain consumer's subscription.
+    /// The subscription in its preferred protocol; `None` unless it is a plain consumer.
     pub(super) fn subscription(&self) -> Option<ClassicSubscription> {
         // Kafka Streams finds its tasks in what its own leader adds to an assignment.
         let best = self
@@ -168,7 +167,7 @@ impl ClassicMember {
         ClassicSubscription::decode(&best.metadata)
     }
 
-    /// What it says of itself, as a member with these topics.
+    /// Its settings as a subscriber of `topics`.
     pub(super) fn settings(&self, topics: BTreeSet<model::TopicName>) -> MemberSettings {
         MemberSettings {
             instance: self.instance.clone(),

@@ -1,4 +1,4 @@
-//! What groups have committed.
+//! Committed offsets.
 
 use model::{Offset, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -6,15 +6,15 @@ use serde::{Deserialize, Serialize};
 /// The longest metadata of a committed offset, in bytes: `offset.metadata.max.bytes`, as in Kafka.
 pub const COMMIT_METADATA_BYTES_MAX: usize = 4_096;
 
-/// How far a group has come in a partition.
+/// A committed offset.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Committed {
     /// The first offset that is not processed yet.
     pub offset: Offset,
-    /// The leader epoch of the last processed record, where the consumer told.
+    /// The leader epoch of the last processed record, if the consumer sent it.
     pub leader_epoch: Option<u32>,
-    /// What the consumer wants to find again.
+    /// Opaque to the broker.
     pub metadata: String,
-    /// When that was.
+    /// The commit time.
     pub at: Timestamp,
 }

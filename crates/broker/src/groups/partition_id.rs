@@ -3,11 +3,9 @@
 use model::{PartitionIndex, TopicId};
 use serde::{Deserialize, Serialize};
 
-/// A partition of one incarnation of a topic: what was committed for a deleted topic says nothing of a new one of its name.
+/// A partition by topic id, so that a recreated topic does not inherit committed offsets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct PartitionId {
-    /// The topic's incarnation.
     pub(crate) topic: TopicId,
-    /// The partition.
     pub(crate) partition: PartitionIndex,
 }

@@ -1,4 +1,4 @@
-//! What may be asked of a coordinator. Each request decides for itself, in its own file, given the round.
+//! The trait of coordinator requests. Each request type implements it in its own file.
 
 use model::{GroupName, MemberId};
 use tokio::time::Instant;
@@ -7,45 +7,43 @@ use super::round::Round;
 use super::sessions::Sessions;
 use crate::GroupError;
 
-/// A request of a group.
 pub(crate) trait Request: Send + 'static {
-    /// What the caller gets.
     type Answer: Send + 'static;
 
-    /// Whether it changes nothing and tells what others may have changed.
+    /// Whether the request only reads, and so needs a quorum to confirm the leadership.
     const IS_READ: bool = false;
 
-    /// The group that it is about: once that changes, whoever waits is asked again.
+    /// The group whose changes wake this request.
     fn group(&self) -> &GroupName;
 
-    /// Decides; `None` where there is no answer yet: it is asked again once the group has changed, in the same round where that
-    /// works out who shall have what. Changes are made before the answer goes out, or the caller is told that they were not.
+    /// Returns `None` to park the request until its group changes, or until this round computes the target assignment.
+    /// The response is sent after the changes commit; otherwise the caller gets an error.
     fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Self::Answer, GroupError>>;
 
-    /// When it is to be asked again at the latest, where it waits.
+    /// When a parked request must be decided again at the latest.
     fn ask_again_at(&self) -> Option<Instant> {
         None
     }
 
-    /// The caller is gone, and had no answer.
+    /// Called when the caller disconnects before the response.
     fn is_lost(&self, _sessions: &mut Sessions, _now: Instant) {}
 }
 
-/// What decisions are made with.
+/// The round and the sessions that a request is decided against.
 pub(crate) struct Desk<'r, 'a> {
     pub(crate) round: &'r mut Round<'a>,
     pub(crate) sessions: &'r mut Sessions,
 }
 
 impl Desk<'_, '_> {
-    /// Hears of a member. Returns how often it was heard of; `None` where it is none.
+    /// Renews a member's session and returns its renewal count; `None` for an unknown member.
     pub(crate) fn hear(&mut self, group: &GroupName, member: &MemberId) -> Option<u64> {
         let patience = self.round.group(group)?.patience(member)?;
         let now = self.round.now;
         Some(self.sessions.hear(group, member, patience, now))
     }
 
-    /// When a member that waits is to be heard of again: it says nothing more until it has its answer.
+    /// When to renew the session of a parked member, which sends nothing until it gets its response.
     pub(crate) fn hear_again_at(&self, group: &GroupName, member: &MemberId) -> Option<Instant> {
         let patience = self.round.group(group)?.patience(member)?;
         Some(self.round.now + patience.silence / 3)

@@ -1,4 +1,4 @@
-//! One round of decisions: upon the state as it is applied, and upon what was decided before in the same round. Pure.
+//! One round of decisions, made against the applied state plus the round's earlier decisions. Pure.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -15,26 +15,26 @@ use crate::GroupError;
 /// How many bytes are written in one round, about. A group that is touched last may add all of its own.
 pub(crate) const ROUND_BYTES_MAX: usize = 1 << 20;
 
-/// The most groups of one coordinator, and the most bytes of their members. Small members are let in without counting those.
+/// Limits on one coordinator's groups and on their members' bytes. Small members are exempt from the byte limit.
 const GROUPS_MAX: usize = 100_000;
 const MEMBERS_BYTES_MAX: usize = 128 << 20;
 const SMALL_MEMBER_BYTES: usize = 2 << 10;
 
-/// What is decided, and upon what.
+/// A round's inputs and accumulated changes.
 pub(crate) struct Round<'a> {
     pub(crate) state: &'a Groups,
     pub(crate) cluster: &'a ClusterState,
     pub(crate) now: Instant,
-    /// The same moment by the wall's clock.
+    /// `now` as wall-clock time.
     pub(crate) time: Timestamp,
     /// Whether a broker runs the first release, which cannot coordinate a group with members of both protocols.
     pub(crate) is_first_release: &'a dyn Fn(BrokerId) -> bool,
     touched: BTreeMap<GroupName, Touched>,
-    /// What has changed beside them, in order.
+    /// Changes other than those in `touched`, in order.
     changes: Vec<Change>,
     bytes: usize,
     has_aimed: bool,
-    /// Groups for which is to be worked out who shall have what.
+    /// Groups whose target assignment is stale.
     to_aim: BTreeSet<GroupName>,
 }
 
@@ -43,17 +43,17 @@ pub(crate) struct Round<'a> {
 struct Touched {
     before: Group,
     now: Group,
-    /// [`ConsumerGroup::owned`](super::consumer::ConsumerGroup::owned), once anybody had to know.
+    /// [`ConsumerGroup::owned`](super::consumer::ConsumerGroup::owned), computed lazily.
     owned: Option<HashSet<PartitionId>>,
 }
 
-/// What was decided.
+/// The outcome of a round.
 #[derive(Debug, Default)]
 pub(crate) struct Decided {
-    /// The version of the state that it was decided upon.
+    /// The state version that the round read.
     pub(crate) version: u64,
     pub(crate) changes: Vec<Change>,
-    /// The groups whose members, or what they have, are not what they were.
+    /// The groups whose members or assignments changed.
     pub(crate) changed: BTreeSet<GroupName>,
 }
 
@@ -116,34 +116,34 @@ impl<'a> Round<'a> {
         })
     }
 
-    /// Has the coordinator work out anew who shall have what, once this round knows all who come and go, or in a later one.
+    /// Marks the target assignment stale. It is computed at the end of this round, or in a later one.
     pub(crate) fn aim_later(&mut self, name: &GroupName) {
         self.touch(name).now.consumer.is_to_aim = true;
         self.to_aim.insert(name.clone());
     }
 
-    /// The groups for which that is to be done since this was asked last.
+    /// Takes the groups marked stale since the last call.
     pub(crate) fn take_to_aim(&mut self) -> BTreeSet<GroupName> {
         std::mem::take(&mut self.to_aim)
     }
 
-    /// Whether it may be done for another one in this round: for one in any case.
+    /// Whether another target assignment fits in this round. The first always does.
     pub(crate) fn has_room_to_aim(&self) -> bool {
         !self.has_aimed || self.bytes < 2 * ROUND_BYTES_MAX
     }
 
-    /// Works out who shall have what.
+    /// Computes the target assignment.
     pub(crate) fn aim(&mut self, name: &GroupName) {
         let cluster = self.cluster;
         let group = &mut self.touch(name).now;
         group.consumer.aim(cluster);
-        // What they shall have is written, and again once they have it.
+        // Partitions are written twice: as target, then as assigned.
         let bytes = 2 * group.bytes();
         self.weigh(bytes);
         self.has_aimed = true;
     }
 
-    /// Brings a member as far as it can come now, given what it held when it was at `epoch`.
+    /// Reconciles a member that held `held` at `epoch`.
     pub(crate) fn advance(
         &mut self,
         name: &GroupName,
@@ -163,10 +163,7 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Sees that the coordinator can take this group, where it is new, and so many more bytes of what members say.
-    ///
-    /// # Errors
-    /// [`GroupError::CoordinatorFull`].
+    /// Checks that the coordinator has capacity for this group, if new, and for `bytes` more of member data.
     pub(crate) fn check_room(&self, name: &GroupName, bytes: usize) -> Result<(), GroupError> {
         let groups = &self.state.groups;
         let full = |limit, of| {
@@ -180,7 +177,7 @@ impl<'a> Round<'a> {
             return full(GROUPS_MAX, "groups");
         }
         let others = groups.iter().filter(|(other, _)| *other != name);
-        // Groups that run go on rebalancing where new ones are refused.
+        // Active groups can still rebalance when new ones are refused.
         let limit = match self.group(name).is_none_or(Group::is_empty) {
             true => MEMBERS_BYTES_MAX,
             false => 2 * MEMBERS_BYTES_MAX,
@@ -193,7 +190,7 @@ impl<'a> Round<'a> {
         Ok(())
     }
 
-    /// Takes note of what a request adds that is to be written.
+    /// Adds to the estimated size of the round's entry.
     pub(crate) fn weigh(&mut self, bytes: usize) {
         self.bytes += bytes;
     }
@@ -203,7 +200,7 @@ impl<'a> Round<'a> {
         self.bytes >= ROUND_BYTES_MAX
     }
 
-    /// Notes what a group has committed.
+    /// Records committed offsets.
     pub(crate) fn commit(&mut self, name: &GroupName, offsets: Vec<(PartitionId, Committed)>) {
         let metadata = offsets.iter().map(|(_, one)| one.metadata.len());
         self.weigh(metadata.sum::<usize>() + offsets.len() * size_of::<(PartitionId, Committed)>());
@@ -213,7 +210,7 @@ impl<'a> Round<'a> {
         });
     }
 
-    /// Forgets what a group has committed for some partitions.
+    /// Deletes committed offsets.
     pub(crate) fn forget(&mut self, name: &GroupName, partitions: BTreeSet<PartitionId>) {
         if !partitions.is_empty() {
             self.weigh(partitions.len() * size_of::<PartitionId>());
@@ -228,13 +225,13 @@ impl<'a> Round<'a> {
         self.changes.push(Change::Remove { name: name.clone() });
     }
 
-    /// Lets a group's members assign again, where only classic ones are left.
+    /// Downgrades the group if only classic members remain.
     pub(crate) fn hand_back(&mut self, name: &GroupName) {
         let cluster = self.cluster;
         super::mixed::hand_back(self.group_mut(name), cluster);
     }
 
-    /// Takes members out of a group: they have left, or are gone.
+    /// Removes members that left or expired.
     pub(crate) fn remove_members(&mut self, name: &GroupName, gone: &BTreeSet<MemberId>) {
         let (time, cluster) = (self.time, self.cluster);
         let group = self.group_mut(name);
@@ -249,7 +246,7 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// The partition that a name means now; `None` where there is no such topic or partition.
+    /// Resolves a topic name to its id; `None` if the topic or partition does not exist.
     pub(crate) fn partition(&self, (topic, partition): &Place) -> Option<PartitionId> {
         let topic = self.cluster.topic_named(topic)?;
         topic.partition(*partition)?;
@@ -259,7 +256,7 @@ impl<'a> Round<'a> {
         })
     }
 
-    /// What clients call a partition; `None` where its topic is gone.
+    /// The inverse of `partition`; `None` if the topic was deleted.
     pub(crate) fn place(&self, partition: &PartitionId) -> Option<Place> {
         place_in(self.cluster, partition)
     }
@@ -282,7 +279,7 @@ impl<'a> Round<'a> {
     }
 }
 
-/// A partition as clients call it.
+/// A partition by topic name.
 pub type Place = (TopicName, PartitionIndex);
 
 /// Resolves a partition's topic id to its name; `None` if the topic was deleted.

@@ -1,5 +1,4 @@
-//! Who was heard of, and when: known to the coordinator alone, and forgotten with it. Whoever coordinates next gives every
-//! member its whole time again.
+//! Session timers of group members, in the coordinator's memory. A new coordinator restarts every timer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,14 +12,14 @@ use super::group::{Group, Patience};
 use super::round::{ROUND_BYTES_MAX, Round};
 use super::state::Groups;
 
-/// How often it is looked at whose time is over.
+/// How often timers are checked.
 pub(super) const TICK: Duration = Duration::from_millis(250);
 
-/// How long a member is waited for whose connection has broken while it waited for an answer. Another broker may take it up
-/// again; a process that was killed does not come back.
+/// The remaining session time of a member that disconnects during a request: enough to reconnect through another
+/// broker, short enough to detect a killed process.
 const LOST_CONNECTION_WAIT: Duration = Duration::from_secs(3);
 
-/// How long the first members of a classic group wait for others, so that not each of them makes all others join again.
+/// Delays a classic group's first rebalance, so that members starting together join one generation.
 const FIRST_JOIN_WAIT: Duration = Duration::from_millis(300);
 
 /// The sessions of all members of one coordinator's groups.
@@ -35,17 +34,16 @@ pub(crate) struct Sessions {
 #[derive(Clone, Debug)]
 struct Session {
     expires: Instant,
-    /// Counts what was heard of the member.
+    /// The renewal count.
     heard: u64,
-    /// It is waited for though its connection has broken.
+    /// A static member keeps its whole timeout when its connection breaks.
     is_instance: bool,
-    /// What it is to give up.
     revocation: Option<Revocation>,
 }
 
 #[derive(Clone, Debug)]
 struct Revocation {
-    /// Those for which the time has begun. Once they are gone it begins anew for the next ones.
+    /// The partitions that the deadline covers. Once they are released, a new deadline starts for the next ones.
     partitions: BTreeSet<PartitionId>,
     at_latest: Instant,
 }
@@ -58,7 +56,7 @@ struct Rebalance {
 }
 
 impl Sessions {
-    /// Everybody who is not known here has just been heard of.
+    /// Starts a session for each member that has none.
     pub(crate) fn adopt(&mut self, state: &Groups, now: Instant) {
         for (name, kept) in &state.groups {
             let group = &kept.group;
@@ -71,7 +69,7 @@ impl Sessions {
         }
     }
 
-    /// Gives everybody more time, where nobody could be heard for long.
+    /// Extends all sessions after the coordinator was blocked for longer than a tick.
     pub(crate) fn wait(&mut self, time: Duration) {
         if time > TICK {
             for session in self.members.values_mut() {
@@ -80,12 +78,12 @@ impl Sessions {
         }
     }
 
-    /// Whether anybody's time may run out.
+    /// Whether any timer is running.
     pub(crate) fn are_any(&self) -> bool {
         !self.members.is_empty() || !self.rebalances.is_empty()
     }
 
-    /// Hears of a member. Returns how often it was heard of.
+    /// Renews a session and returns its renewal count.
     pub(crate) fn hear(
         &mut self,
         group: &GroupName,
@@ -107,7 +105,7 @@ impl Sessions {
         session.heard
     }
 
-    /// The connection has broken over which the member was heard of for the `heard`th time.
+    /// Shortens a session whose connection broke, unless it was renewed after count `heard` or is static.
     pub(crate) fn lose(&mut self, group: &GroupName, member: &MemberId, heard: u64, now: Instant) {
         let session = self.members.get_mut(&(group.clone(), member.clone()));
         let is_missed = |session: &&mut Session| session.heard == heard && !session.is_instance;
@@ -116,7 +114,7 @@ impl Sessions {
         }
     }
 
-    /// Ends what has taken too long: sessions, revocations, rebalances.
+    /// Expires sessions, revocations and rebalances.
     pub(crate) fn expire(&mut self, round: &mut Round<'_>) {
         if self.next_look.is_none_or(|at| at <= round.now) {
             self.next_look = Some(round.now + TICK);
@@ -149,20 +147,20 @@ impl Sessions {
                 return true;
             }
             if !gone.contains_key(name) {
-                // What that changes is written in one message: the other groups have to wait a moment.
+                // The round's entry is full: the other groups wait for the next tick.
                 if bytes >= ROUND_BYTES_MAX {
                     return true;
                 }
                 bytes += group.bytes();
             }
-            tracing::info!(group = %name, %member, is_late, "a member is gone: it was silent for too long, or did not give its partitions up");
+            tracing::info!(group = %name, %member, is_late, "member removed: its session expired or it did not release revoked partitions in time");
             gone.entry(name.clone()).or_default().insert(member.clone());
             false
         });
         gone
     }
 
-    /// Brings a classic group's rebalance as far as it can come: to be called whenever anybody has come or gone.
+    /// Advances a classic group's rebalance. Call it after every membership change.
     pub(crate) fn watch_rebalance(&mut self, name: &GroupName, round: &mut Round<'_>) {
         let now = round.now;
         let group = round
@@ -215,7 +213,7 @@ impl Sessions {
             }
             Phase::Completing if is_over => {
                 let leader = classic.leader.iter().cloned().collect();
-                tracing::info!(group = %name, ?leader, "a group's leader does not assign anything, and is taken out");
+                tracing::info!(group = %name, ?leader, "group leader removed: it sent no assignment within the rebalance timeout");
                 round.remove_members(name, &leader);
                 self.rebalances.remove(name);
                 self.watch_rebalance(name, round);
@@ -225,7 +223,7 @@ impl Sessions {
     }
 }
 
-/// What a member is to give up and until when, given what is known of that.
+/// Updates a member's pending revocation and its deadline.
 fn revocation(
     known: Option<Revocation>,
     group: &Group,

@@ -14,18 +14,16 @@ use super::offsets::Committed;
 
 pub(crate) use change::{Change, Entry, changes};
 
-/// The groups of one coordinator.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Groups {
-    /// How many entries were taken in. Each was decided upon a certain version, and counts for nothing upon another.
+    /// The number of applied entries. An entry decided against another version is ignored.
     pub(crate) version: u64,
-    /// The newest entry of the cluster's metadata that anything here was decided by.
+    /// The newest metadata log index that any decision used.
     pub(crate) metadata: u64,
-    /// By name.
     pub(crate) groups: BTreeMap<GroupName, Kept>,
 }
 
-/// A group and what it has committed.
+/// A group and its committed offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Kept {
     pub(crate) group: Arc<Group>,
@@ -33,7 +31,7 @@ pub(crate) struct Kept {
 }
 
 impl Groups {
-    /// Takes an entry in, if it was decided upon this version; whether it was.
+    /// Applies an entry if it was decided against this version; returns whether it was.
     pub(crate) fn apply(&mut self, entry: Entry) -> bool {
         if entry.version != self.version {
             return false;

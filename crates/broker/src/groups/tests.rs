@@ -1,4 +1,4 @@
-//! The coordinator's decisions, without any broker: rounds upon a state that each entry is replicated to.
+//! Tests the coordinator's decisions without a broker, replicating each round's entry to the state.
 
 mod classic;
 mod commits;

@@ -1,4 +1,4 @@
-//! A request on its way through the coordinator, whatever its kind: decided upon, perhaps more than once, then answered.
+//! A type-erased coordinator request: decided one or more times, then answered.
 
 use model::GroupName;
 use tokio::sync::oneshot;
@@ -10,32 +10,31 @@ use crate::{ChangeError, GroupError};
 
 /// A request whose caller waits.
 pub(crate) trait Work: Send {
-    /// The group that it is about.
     fn group(&self) -> &GroupName;
 
-    /// Decides; whether there is an answer.
+    /// Returns whether the response is ready.
     fn decide(&mut self, desk: &mut Desk<'_, '_>) -> bool;
 
-    /// Whether the answer is worth nothing unless a quorum confirms that it comes from the coordinator.
+    /// Whether a quorum must confirm the leadership before the response.
     fn is_read(&self) -> bool;
 
-    /// When it must be decided upon again at the latest.
+    /// When a parked request must be decided again at the latest.
     fn ask_again_at(&self) -> Option<Instant>;
 
-    /// Whether nobody waits any more.
+    /// Whether the caller has disconnected.
     fn is_abandoned(&self) -> bool;
 
-    /// Nobody waits any more.
+    /// Handles the caller's disconnect.
     fn lose(&self, sessions: &mut Sessions, now: Instant);
 
-    /// Gives the answer that was decided.
+    /// Sends the response.
     fn answer(self: Box<Self>);
 
-    /// Nothing was done, or that is not known.
+    /// Fails the request: it had no effect, or its outcome is unknown.
     fn refuse(self: Box<Self>, reason: &ChangeError);
 }
 
-/// A request, its answer once there is one, and who waits for it.
+/// A request, its response once decided, and the channel to its caller.
 pub(crate) struct Asked<R: Request> {
     pub(crate) request: R,
     pub(crate) answer: Option<Result<R::Answer, GroupError>>,
@@ -69,7 +68,6 @@ impl<R: Request> Work for Asked<R> {
     }
 
     fn answer(self: Box<Self>) {
-        // A caller that has gone away needs none.
         if let Some(answer) = self.answer {
             let _ = self.caller.send(answer);
         }

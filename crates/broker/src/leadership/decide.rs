@@ -1,31 +1,29 @@
-//! Who should lead one partition. Pure.
+//! Chooses a partition's next leader. Pure.
 
 use std::collections::HashMap;
 
 use model::ReplicaId;
 
-/// What the decision depends on.
 #[derive(Clone, Debug)]
 pub(super) struct Facts {
     /// The replica that leads.
     pub(super) here: ReplicaId,
     /// Whether its members are being changed.
     pub(super) is_moving: bool,
-    /// Where it shall be; the first is preferred to lead.
+    /// The assigned replicas; the first is the preferred leader.
     pub(super) replicas: Vec<ReplicaId>,
-    /// Those in sync whose brokers are there and meant to lead.
+    /// The in-sync replicas whose brokers are reachable and may lead.
     pub(super) able: Vec<ReplicaId>,
 }
 
-/// The preferred replica, where that could lead and does not. What moves is left alone until it has arrived.
+/// The preferred replica, if it is eligible, does not lead, and the partition is not moving.
 pub(super) fn drift(facts: &Facts) -> Option<ReplicaId> {
     let preferred = *facts.replicas.first()?;
     let could = preferred != facts.here && facts.able.contains(&preferred) && !facts.is_moving;
     could.then_some(preferred)
 }
 
-/// The one to hand a leadership on to: of those that can lead, the one that was `given` the fewest, the more preferred
-/// one among equals.
+/// The eligible replica that was `given` the fewest leaderships; ties follow replica order.
 pub(super) fn hand_on(facts: &Facts, given: &HashMap<ReplicaId, u64>) -> Option<ReplicaId> {
     let place = |replica: &ReplicaId| {
         let place = facts.replicas.iter().position(|known| known == replica);

@@ -1,5 +1,7 @@
-//! Sees that the brokers are preferred to lead equally often: topics come and go, and what is preferred stays. Only the
-//! order of replicas changes; leadership then drifts there.
+//! Periodically proposes the preferred-leader plan of the `metadata` crate. The balancing algorithm is there
+//! (`ClusterState::plan_even_leaders`), not here.
+//!
+//! The plan only reorders replicas; each leader later transfers to the new preferred replica.
 
 use metadata::command::Reassignment;
 use model::GroupId;
@@ -8,18 +10,18 @@ use replication::process::blocking;
 use crate::Broker;
 use crate::neighbours::LeaderView;
 
-/// How many steps are taken at a time.
+/// The most steps in one plan.
 const STEPS_MAX: usize = 32;
 
 impl Broker {
-    /// Takes some steps, where this broker leads the metadata.
+    /// Proposes the plan's changes for fully in-sync partitions, if this broker leads the metadata.
     pub(super) async fn even_preferences(&self) {
         if !self.metadata.status().serves {
             return;
         }
         let avoid = self.unreachable();
         let state = self.state(Clone::clone);
-        // With many partitions it takes a while.
+        // Planning is slow with many partitions.
         let planned = blocking(move || state.plan_even_leaders(&avoid, STEPS_MAX)).await;
         let mut moves = planned.unwrap_or_default();
         moves.retain(|one| self.is_in_sync(one));
@@ -28,15 +30,15 @@ impl Broker {
         }
         tracing::info!(
             partitions = moves.len(),
-            "other replicas are preferred to lead, so that brokers lead equally often"
+            "changing preferred leaders to balance leadership"
         );
         if let Err(error) = self.propose_moves(moves, false).await {
-            tracing::debug!(%error, "other replicas are not preferred yet");
+            tracing::debug!(%error, "preferred leaders not changed, the next pass retries");
         }
     }
 
-    /// Whether every replica follows: one that has yet to found the group with the others could not vote in it any more once
-    /// the change was completed.
+    /// Whether every replica is in sync. One that has not yet bootstrapped the group could not vote in it after the
+    /// change completes.
     fn is_in_sync(&self, change: &Reassignment) -> bool {
         let topic = self.state(|state| state.topic(change.topic).cloned());
         let group = GroupId::Log {

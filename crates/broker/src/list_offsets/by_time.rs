@@ -39,7 +39,7 @@ pub(super) async fn newest(partition: Arc<LocalPartition>) -> Found {
 fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsError> {
     let ends = *partition.group.watch().borrow();
     let segments = partition.group.log().segments();
-    // Segments know theirs; only where records are deleted, or have yet to be committed, is that looked up batch by batch.
+    // Use a segment's own maximum, unless it has deleted or uncommitted records: then scan its batches.
     let is_whole = |one: &replication::SegmentInfo| {
         one.base_offset >= ends.log_start && one.end_offset <= ends.high_watermark
     };
@@ -80,7 +80,7 @@ fn look_up(partition: &LocalPartition, wanted: Timestamp) -> Found {
     loop {
         let read = match partition.group.read(from, bytes_max) {
             Err(ReadFromError::BelowLogStart { log_start: now, .. }) if now > from => {
-                // What was located is deleted meanwhile: the first record that is not is looked for.
+                // The batch was deleted meanwhile: continue at the new log start.
                 (from, log_start) = (now, now);
                 continue;
             }

@@ -1,4 +1,4 @@
-//! Finds the record at an offset or behind it, to learn how long it has waited. Reads the header of its batch, nothing else.
+//! Finds the first record at or after an offset, to learn its age. Decodes only the batch header.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub(super) async fn first_from(partition: Arc<LocalPartition>, wanted: Offset) -
 fn look_up(partition: &LocalPartition, wanted: Offset) -> Found {
     let mut from = wanted;
     loop {
-        // One byte stands for the first batch.
+        // A limit of one byte returns the first batch.
         let read = match partition.group.read(from, 1) {
             Err(ReadFromError::BelowLogStart { log_start, .. }) if log_start > from => {
                 from = log_start;

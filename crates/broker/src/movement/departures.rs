@@ -9,7 +9,7 @@ use crate::{Broker, ChangeError};
 /// How many partitions move off one broker at a time.
 const MOVES_AT_A_TIME: usize = 64;
 
-/// Plans the next moves. Whether any broker is on its way out.
+/// Proposes the next moves; returns whether any broker is being decommissioned.
 pub(super) async fn plan(broker: &Broker) -> bool {
     if !broker.metadata.status().serves {
         return false;

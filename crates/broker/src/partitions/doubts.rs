@@ -1,5 +1,5 @@
-//! Replicas here that may have forgotten what they acknowledged: each waits to be readmitted, and the cluster's state is
-//! told, so that every broker can show it and an operator's acceptance of the loss finds its way here.
+//! Local replicas in doubt, which may have lost acknowledged records. Each waits for readmission and is reported to the
+//! metadata, so that every broker can show it and an operator can accept the loss.
 
 use metadata::command::{EndedDoubt, NoteDoubts, NotedDoubt};
 use metadata::{Command, DoubtState};
@@ -12,7 +12,7 @@ use super::slot::{Local, Slot};
 use super::{OpenTopic, Partitions};
 use crate::{Broker, PartitionError};
 
-/// Has a replica that is in doubt since a run of this directory wait until it may start.
+/// Starts the wait for readmission of a replica in doubt since run `since` of this directory.
 pub(super) fn await_readmission(
     broker: &Broker,
     topic: &OpenTopic,
@@ -24,12 +24,12 @@ pub(super) fn await_readmission(
     let replication = &broker.replication;
     let settings = log_settings(LogSettings::default(), topic.topic.config());
     let others = others(broker, id, partition);
-    // Where it waits already, only what has been accepted since is news.
+    // If it is already waiting, only a newly accepted loss has any effect.
     replication.readmit_log_group(id, partition, settings, others, (since, accepted));
     replication.accept_loss(id, partition, accepted);
 }
 
-/// The newest run of which the loss of this replica's doubts is accepted; runs begin at 1.
+/// The newest run whose loss is accepted, or 0; runs start at 1.
 fn accepted(topic: &OpenTopic, partition: PartitionIndex, here: ReplicaId) -> u64 {
     let doubt = topic.topic.partition(partition);
     let doubt = doubt.and_then(|placed| placed.doubt_of(here));
@@ -37,7 +37,7 @@ fn accepted(topic: &OpenTopic, partition: PartitionIndex, here: ReplicaId) -> u6
     accepted.map_or(0, |doubt| doubt.since)
 }
 
-/// Tells the cluster's state which replicas here are in doubt, and which no more. False where it is to be told again.
+/// Reports new and ended doubts to the metadata. Returns false if it must be retried.
 pub(super) async fn tell(broker: &Broker) -> bool {
     let (news, lost) = news(broker);
     if news.arisen.is_empty() && news.ended.is_empty() {
@@ -52,13 +52,13 @@ pub(super) async fn tell(broker: &Broker) -> bool {
             true
         }
         Err(error) => {
-            tracing::debug!(%error, "the cluster is not told of doubts yet");
+            tracing::debug!(%error, "doubts not reported to the metadata, retrying");
             false
         }
     }
 }
 
-/// What the cluster's state does not know yet, and where it is a loss.
+/// The unreported changes, and the partitions that lost records.
 fn news(broker: &Broker) -> (NoteDoubts, Vec<(TopicName, PartitionIndex)>) {
     let here = broker.replica();
     let mut news = NoteDoubts {

@@ -28,7 +28,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         peak = awake.max(peak);
         if awake <= peak / 4 && peak - awake >= FREED_MIN {
             peak = awake;
-            // It fails only where the runtime is going down.
+            // Fails only during runtime shutdown.
             let _ = blocking(unmap_free_heap).await;
         }
     }

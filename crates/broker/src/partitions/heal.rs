@@ -1,5 +1,5 @@
-//! A damaged replica of a partition that others hold too: its group is stopped, and what is missing is copied from
-//! them, while the rest of the broker goes on. The reconciler opens it again once that is done.
+//! Repairs a damaged replica: stops its group and copies the missing data from other replicas while the broker keeps
+//! running. The reconciler then reopens it.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,10 +13,9 @@ use super::slot::Local;
 use super::{LocalPartition, Located, OpenTopic};
 use crate::{Broker, Explain, FetchError, PartitionError};
 
-/// How often it is looked whether reads have met damage.
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Looks for damage that reads have met until the broker stops.
+/// Checks for damage found by reads, until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
     loop {
         tokio::select! {
@@ -59,7 +58,7 @@ pub(crate) async fn heal_if_damaged(
 }
 
 impl Broker {
-    /// Where a read has met damage and others hold the partition: that it is being repaired, which it is from now on.
+    /// If other replicas exist, triggers a repair and turns a damage error into `BeingRepaired`.
     pub(crate) fn once_repaired(
         &self,
         topic: &TopicName,
@@ -82,7 +81,7 @@ impl Broker {
     }
 }
 
-/// Begins a repair. False where nobody else holds the partition.
+/// Starts a repair; false if there is no other replica.
 pub(super) async fn repair(
     broker: &Broker,
     topic: &OpenTopic,
@@ -106,7 +105,7 @@ pub(super) async fn repair(
     true
 }
 
-/// Who else holds the partition, whenever that is asked: it may move meanwhile.
+/// The other replicas, looked up on each call because the partition may move.
 pub(super) fn others(broker: &Broker, topic: TopicId, partition: PartitionIndex) -> OtherReplicas {
     let (metadata, here) = (broker.metadata.clone(), broker.replica());
     Arc::new(move || {

@@ -13,24 +13,22 @@ use super::ReplicaNames;
 use crate::figures::Traffic;
 use crate::{At, PartitionError};
 
-/// An open partition.
 pub(crate) struct LocalPartition {
     pub(crate) topic: TopicName,
     pub(crate) partition: PartitionIndex,
     pub(crate) group: LogGroup,
     here: ReplicaId,
     names: ReplicaNames,
-    /// Behind the last record that was durable when the partition was opened.
+    /// The durable end (exclusive) when the partition was opened.
     pub(crate) durable_at_start: Offset,
-    /// Whether this replica kept up, by the last word of whoever led it.
+    /// Whether the last leader reported this replica in sync.
     kept_up: AtomicBool,
-    /// What went in and out, for metrics.
     pub(crate) traffic: Traffic,
     /// Whether an append may be acknowledged before it is synced.
     is_page_cache: AtomicBool,
     /// How many elections were counted.
     elections: AtomicU64,
-    /// What holds its move up, for people.
+    /// What blocks its move, for display.
     moving_problem: Mutex<Option<String>>,
 }
 
@@ -58,12 +56,11 @@ impl LocalPartition {
         }
     }
 
-    /// Orders partitions for those who list them.
     pub(crate) fn place(&self) -> (&TopicName, PartitionIndex) {
         (&self.topic, self.partition)
     }
 
-    /// The weakest durability that an append on its way may get.
+    /// The weakest durability that an in-flight append may get.
     pub(crate) fn durability(&self) -> Durability {
         if self.is_page_cache.load(Ordering::Acquire) {
             Durability::PageCache
@@ -99,8 +96,7 @@ impl LocalPartition {
         })
     }
 
-    /// Whether this replica keeps up: as its leader has told, or, until a new one has, as the one before did. Who was
-    /// never told of does not.
+    /// Whether this replica is in sync, by the latest report of any leader. False before the first report.
     pub(crate) fn keeps_up(&self, told: Option<bool>) -> bool {
         if let Some(keeps_up) = told {
             self.kept_up.store(keeps_up, Ordering::Relaxed);
@@ -114,7 +110,6 @@ impl LocalPartition {
         Ok(self.group.status())
     }
 
-    /// What holds its move up, for people.
     pub(crate) fn moving_problem(&self) -> Option<String> {
         self.moving_problem.lock().clone()
     }
@@ -130,7 +125,7 @@ impl LocalPartition {
         }
     }
 
-    /// That another replica leads, or none. This one is no hint: it may lead, and does not serve yet.
+    /// The `NotLeader` error. It never names this replica, which may lead without serving yet.
     pub(crate) fn not_leader(&self, leader: Option<ReplicaId>) -> PartitionError {
         let other = leader.filter(|leader| *leader != self.here);
         PartitionError::NotLeader {
@@ -153,7 +148,6 @@ impl LocalPartition {
         counter.increment(seen.saturating_sub(counted));
     }
 
-    /// Notes what holds its move up.
     pub(crate) fn set_moving_problem(&self, problem: Option<String>) {
         *self.moving_problem.lock() = problem;
     }

@@ -21,7 +21,7 @@ pub(crate) struct Located {
 }
 
 impl Located {
-    /// Sees that the topic is the one that was meant, where that was said: it may have been deleted and created again.
+    /// Checks the topic id, if given: the topic may have been deleted and recreated.
     pub(crate) fn check_id(&self, meant: Option<TopicId>) -> Result<(), PartitionError> {
         match meant {
             Some(id) if id != self.topic.topic.id() => Err(PartitionError::UnknownTopic),
@@ -103,7 +103,7 @@ impl Broker {
         );
         if !may_come {
             let found = found?;
-            // Nobody else's vote is needed there, and nobody says that the topic was deleted, or this disk given up.
+            // A sole voter has no peer to reveal that the topic was deleted or this disk replaced.
             if !self.is_registered() && found.partition.group.members().voters.len() <= 1 {
                 self.joined()?;
             }
@@ -124,7 +124,7 @@ impl Broker {
                 () = self.stops() => {}
             }
         };
-        // Who comes too early looks, and is told that the partition is being opened.
+        // After a timeout the caller's lookup reports that the partition is opening.
         let _ = timeout(OPENING_WAIT_MAX, wait).await;
     }
 }

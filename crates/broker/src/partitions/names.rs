@@ -1,4 +1,4 @@
-//! Which broker each replica is, for those who need it on the hot path.
+//! Maps replica ids to broker ids for the hot path.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use model::{BrokerId, ReplicaId};
 use parking_lot::RwLock;
 
-/// The brokers by replica, as the loop that acts upon the state has seen them last.
+/// Updated by the reconciler.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReplicaNames(Arc<RwLock<HashMap<ReplicaId, BrokerId>>>);
 

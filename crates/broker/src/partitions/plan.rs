@@ -11,16 +11,15 @@ use super::{OpenTopic, Slot, TopicMap};
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
     pub(crate) topics: TopicMap,
-    /// Local partitions that are gone: of deleted topics, or moved away.
+    /// Local partitions that were deleted or moved away.
     pub(crate) close: Vec<(TopicId, PartitionIndex)>,
-    /// Topics that are no more.
+    /// Deleted topics.
     pub(crate) gone: Vec<Arc<OpenTopic>>,
     /// Topics whose configs differ from those in force.
     pub(crate) configure: Vec<Arc<OpenTopic>>,
 }
 
-/// The table that shows `wanted`, where `current` is shown now. Slots of a topic that stays are kept, and a topic
-/// created anew under an old name gets new ones.
+/// Plans the change from `current` to `wanted`. A remaining topic keeps its slots; a recreated one gets new ones.
 pub(crate) fn plan(current: &TopicMap, wanted: Vec<Arc<Topic>>, here: ReplicaId) -> Plan {
     let mut plan = Plan::default();
     for topic in wanted {
@@ -73,7 +72,7 @@ pub(crate) fn local_partitions(
         .map(|(index, _)| (topic.id(), index))
 }
 
-/// A slot for each partition: the known one, unless the partition has come here or gone.
+/// Reuses each partition's slot unless it moved to or from this broker.
 fn slots(topic: &Topic, known: &[Arc<Slot>], here: ReplicaId) -> Vec<Arc<Slot>> {
     let partitions = topic.partitions().iter().enumerate();
     let slot = |(at, partition): (usize, &Partition)| {

@@ -1,9 +1,9 @@
-//! The loop that acts upon the cluster's state: it compares what is applied with what is open, then opens, closes
-//! and configures. It needs no effect to be told: whatever was missed shows in the comparison.
+//! The loop that opens, closes and configures partitions to match the metadata. It compares states, so it cannot miss
+//! an event.
 //!
-//! **Until this start is registered** the state may be older than what this directory has seen: committed entries
-//! show only once a leader says so. Then only groups that have files are opened, none is founded and nothing is
-//! deleted: a group founded anew would vote with a memory that was given up on purpose.
+//! **Until this start is registered** the metadata may be older than this directory, because committed entries are
+//! applied only once a leader confirms them. Until then the loop opens only groups that have files, bootstraps none and
+//! deletes nothing: a group bootstrapped again would vote without the state that was deliberately deleted.
 
 mod delete;
 mod open;
@@ -25,19 +25,19 @@ use open::{ToOpen, open, to_open};
 /// How soon what failed is tried again.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
-/// The one who acts. There is one of it.
+/// The state of the loop; one per broker.
 #[derive(Debug, Default)]
 pub(crate) struct Reconciler {
     /// Groups whose files are still to be deleted.
     doomed: BTreeSet<(TopicId, PartitionIndex)>,
     /// The groups that had files at the start.
     stored: BTreeSet<(TopicId, PartitionIndex)>,
-    /// Whether those that no topic has were looked for.
+    /// Whether `find_leftovers` has run.
     leftovers_found: bool,
 }
 
 impl Reconciler {
-    /// Looks what there is on the data directory.
+    /// Lists the groups in the data directory.
     pub(crate) async fn new(broker: &Broker) -> Result<Self, StartError> {
         let stored = stored_groups(&broker.replication).await?;
         Ok(Self {
@@ -52,7 +52,7 @@ impl Reconciler {
         let mut registered = broker.registered.subscribe();
         let mut freed = broker.replication.freed();
         loop {
-            // What changes from here on is looked at once more.
+            // Later changes trigger another pass.
             applied.mark_unchanged();
             registered.mark_unchanged();
             freed.mark_unchanged();
@@ -74,10 +74,10 @@ impl Reconciler {
         }
     }
 
-    /// Brings what is open in step with the state. False where something is left to be tried again.
+    /// Runs one pass; false if something must be retried.
     pub(crate) async fn pass(&mut self, broker: &Broker) -> bool {
         let is_registered = broker.is_registered();
-        // Read before the state: what is applied in between shows, and is looked at once more.
+        // Read before the state: commands applied in between trigger another pass.
         let applied = *broker.metadata.applied().borrow();
         let wanted: Vec<_> = broker.state(|state| state.topics().cloned().collect());
         tell_brokers(broker);
@@ -112,7 +112,7 @@ impl Reconciler {
         opened && told && self.doomed.is_empty()
     }
 
-    /// Those that have come back in the meantime are opened like any other; their groups may not have been closed yet.
+    /// Cancels the deletion of partitions that moved back, and closes their groups so that they reopen normally.
     async fn spare_returned(
         &mut self,
         broker: &Broker,
@@ -125,7 +125,7 @@ impl Reconciler {
         }
     }
 
-    /// Dooms the groups that no topic has: those of topics deleted, or moved away, while the broker was down.
+    /// Schedules the deletion of groups that were deleted or moved away while the broker was down.
     fn find_leftovers(&mut self, local: &BTreeSet<(TopicId, PartitionIndex)>) {
         if !std::mem::replace(&mut self.leftovers_found, true) {
             let stored = std::mem::take(&mut self.stored);
@@ -162,7 +162,7 @@ fn configure(topic: &OpenTopic) {
     }
 }
 
-/// Forgets who led the partitions of a topic that is no more.
+/// Drops the gossip about a deleted topic.
 fn forget(broker: &Broker, topic: &OpenTopic) {
     for partition in (0..topic.topic.partition_count()).map(PartitionIndex::new) {
         broker.neighbours.forget(GroupId::Log {
@@ -172,7 +172,7 @@ fn forget(broker: &Broker, topic: &OpenTopic) {
     }
 }
 
-/// Tells who the brokers are and where.
+/// Publishes the broker list to the name cache and the peer connections.
 fn tell_brokers(broker: &Broker) {
     let brokers: Vec<BrokerAddress> = broker.state(|state| {
         let brokers = state.brokers().map(|broker| BrokerAddress {

@@ -1,4 +1,4 @@
-//! The place of one partition in the table: open, on its way there, or why not.
+//! A partition's entry in the table: opening, open, failed or not local.
 
 use std::sync::Arc;
 
@@ -7,7 +7,6 @@ use parking_lot::RwLock;
 use super::LocalPartition;
 use crate::PartitionError;
 
-/// The place of one partition.
 #[derive(Debug)]
 pub(crate) enum Slot {
     /// This broker holds a replica.
@@ -16,16 +15,12 @@ pub(crate) enum Slot {
     Elsewhere,
 }
 
-/// How far a local partition has come.
+/// The state of a local replica.
 #[derive(Clone, Debug)]
 pub(crate) enum Local {
-    /// Not opened yet.
     Opening,
-    /// Open.
     Open(Arc<LocalPartition>),
-    /// Could not be opened.
     Failed {
-        /// Why.
         error: PartitionError,
         /// Whether it may be opened without a restart.
         is_worth_another_try: bool,
@@ -57,7 +52,7 @@ impl Slot {
         }
     }
 
-    /// How far it has come; `None` where others hold it.
+    /// `None` if this broker has no replica.
     pub(crate) fn local(&self) -> Option<Local> {
         match self {
             Self::Local(state) => Some(state.read().clone()),

@@ -54,7 +54,7 @@ impl Broker {
 
     /// Proposes the topic once, however many producers ask for it at the same time.
     async fn auto_create(&self, name: &TopicName) -> Result<(), ChangeError> {
-        // Those who come together wait together, also where it is in vain.
+        // The deadline includes the wait for the lock, so concurrent callers time out together.
         let deadline = Instant::now() + BROKERS_WAIT_MAX;
         let turn = timeout_at(deadline, self.auto_creation.lock()).await;
         let _one_at_a_time = turn.map_err(|_| ChangeError::NoQuorum)?;
@@ -69,7 +69,7 @@ impl Broker {
             configs: BTreeMap::new(),
         };
         match self.propose_topic(&wanted, deadline).await {
-            // Somebody has created it by other means.
+            // Created concurrently by another request.
             Err(ChangeError::Refused(Refusal::TopicExists { .. })) => Ok(()),
             Err(reason) => Err(reason),
             Ok(_) => {

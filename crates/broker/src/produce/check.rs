@@ -9,7 +9,7 @@ use replication::process::blocking;
 
 use crate::{Broker, PartitionError, ProduceError};
 
-/// Checks a batch, and stamps it where the topic says so: with the time that is returned then.
+/// Validates a batch. With log-append time, stamps it and returns the timestamp.
 pub(super) async fn check(
     batch: &mut Batch,
     config: &TopicConfig,
@@ -46,8 +46,8 @@ pub(super) async fn check(
     Ok(Some(now))
 }
 
-/// Decompressing may take long and much memory: few batches at a time, and not on a core. Compacted topics have turns of their
-/// own: a backfill of old records does not hold them up.
+/// Scans the records. Decompression is slow and takes memory, so it runs on blocking threads, a few at a time.
+/// Compacted topics have their own permits, so a backfill of old records does not delay them.
 async fn survey(
     batch: &Batch,
     is_compacted: bool,

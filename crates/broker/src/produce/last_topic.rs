@@ -1,4 +1,4 @@
-//! Where a session's last batch went: most go to the same topic, which need not be looked up again.
+//! Caches a session's last topic lookup, since most batches go to the same topic.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ impl LastTopic {
 
     /// A partition of that topic, if it is open here.
     pub(super) fn find(&mut self, name: &TopicName, partition: PartitionIndex) -> Option<Located> {
-        // An error means that the broker is gone.
+        // An error means that the broker was dropped.
         if self.tables.has_changed().unwrap_or(true) {
             self.tables.mark_unchanged();
             self.topic = None;
@@ -51,7 +51,7 @@ impl LastTopic {
                     Some(_) => broker.locate(to.topic, to.partition).await?,
                     None => broker.locate_or_create(to.topic, to.partition).await?,
                 };
-                // Before that, a partition may be one that was deleted, or moved away, while the broker was down.
+                // Until registration, a partition may be one that was deleted or moved while the broker was down.
                 self.topic = Some(located.topic.clone()).filter(|_| broker.is_registered());
                 located
             }

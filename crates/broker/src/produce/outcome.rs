@@ -1,4 +1,4 @@
-//! What a group says of a batch, in the words of the topic and partition it went to.
+//! Converts replication outcomes into produce results.
 
 use model::Durability;
 use replication::{ProduceOutcome, ProposeError};
@@ -8,7 +8,7 @@ use super::slots::Proposed;
 use crate::partitions::LocalPartition;
 use crate::{At, PartitionError, ProduceError};
 
-/// The result of a batch that was handed on.
+/// The result of a proposed batch.
 pub(super) fn result_of(
     proposed: &Proposed,
     outcome: ProduceOutcome,
@@ -48,11 +48,11 @@ pub(super) fn weaker(one: Durability, other: Durability) -> Durability {
     }
 }
 
-/// Why a batch was not even handed on.
+/// The error for a failed proposal.
 pub(super) fn not_proposed(partition: &LocalPartition, error: ProposeError) -> ProduceError {
     match error {
         ProposeError::NotLeader { leader } => partition.not_leader(leader).into(),
-        // A batch waits where too much is uncommitted: none of that was committed for as long.
+        // A batch waits while too much is uncommitted; this error means that nothing committed during that wait.
         ProposeError::NoQuorum | ProposeError::TooManyUncommitted { .. } => {
             PartitionError::NoQuorum.into()
         }

@@ -1,14 +1,15 @@
-//! What an idempotent producer sends behind a refused batch is refused alike, for 10 s or until it sends that batch again.
+//! After an idempotent producer's batch is refused, its later batches are refused too, for 10 s or until it resends
+//! that batch.
 //!
-//! Its batches are on their way together. If the reason passes in between and a later one is appended, the log goes on behind a
-//! gap: the refused batch is out of order from then on, the client sends all of them again under a new epoch, and records are
-//! written twice. A partition that does not know the producer yet takes any sequence number, so the log alone cannot tell.
+//! Its batches are in flight together. If the cause clears and a later batch is appended, the sequence has a gap: the
+//! refused batch is then out of order, the client resends all batches under a new epoch, and records are duplicated.
+//! The log alone cannot detect this, because it accepts any sequence number from an unknown producer.
 //!
-//! Not covered, and left to the log's own check of sequence numbers:
+//! Not covered, and left to the log's own sequence check:
 //! - batches that had passed [`Refused::check`] when the one before them was refused;
-//! - batches whose slots were given up on a timeout: their refusals are not noted;
-//! - batches that are forwarded to another broker: they are neither noted nor checked here;
-//! - batches that the session takes more than 10 s after the refusal, because those before them waited so long.
+//! - batches whose slots were abandoned on a timeout: their refusals are not recorded;
+//! - batches forwarded to another broker: they are neither recorded nor checked here;
+//! - batches that the session takes more than 10 s after the refusal, because earlier ones waited that long.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -21,17 +22,17 @@ use tokio::time::Instant;
 use super::Destination;
 use crate::{PartitionError, ProduceError};
 
-/// Most refusals remembered; beyond, all are forgotten, and the log judges alone.
+/// At this many refusals the map is cleared, leaving only the log's check.
 const REFUSALS_MAX: usize = 10_000;
 
-/// How long a refusal counts. What is submitted later was not on its way with the refused batch: the client went on without it,
-/// or elsewhere.
+/// How long a refusal applies. A later batch was not in flight with the refused one: the client skipped that or sent it
+/// elsewhere.
 const REFUSAL_AGE_MAX: Duration = Duration::from_secs(10);
 
-/// Sequences wrap: what is further ahead than this is behind.
+/// Sequence numbers wrap: a larger distance means an earlier batch.
 const AHEAD_MAX: i32 = 1 << 30;
 
-/// Whose sequence numbers count where.
+/// The scope of a sequence.
 type Series = (TopicName, PartitionIndex, ProducerId);
 
 /// The sequence numbers of one batch.
@@ -74,7 +75,7 @@ impl Numbered {
 }
 
 impl Refused {
-    /// Remembers why a batch was refused, where clients send it again as it is.
+    /// Records a refusal if clients retry that error with the same batch.
     pub(super) fn note(&mut self, batch: &Numbered, error: &ProduceError, now: Instant) {
         if !is_sent_again(error) {
             return;
@@ -91,10 +92,10 @@ impl Refused {
         self.0.insert(batch.series.clone(), refusal);
     }
 
-    /// Refuses what comes behind a refused batch. With an earlier one the client has begun again.
+    /// Refuses a batch that follows a refused one. An earlier sequence number means that the client is retrying.
     ///
-    /// Returns the numbers of a batch that passes. Those of a refused one are dropped: noted again, its refusal would never
-    /// expire.
+    /// Returns the numbers of a batch that passes. Those of a refused one are dropped: if recorded again, the refusal
+    /// would never expire.
     pub(super) fn check(
         &mut self,
         batch: Numbered,
@@ -117,8 +118,8 @@ impl Refused {
     }
 }
 
-/// The error of a refused batch, as it is true of those after it. They are certainly not written, and this broker was about to
-/// take them: it has no other leader to name.
+/// The error for the batches after a refused one. They were certainly not written, and this broker has no other leader
+/// to name.
 fn for_later_batches(error: &ProduceError) -> ProduceError {
     match error {
         ProduceError::OutcomeUnknown
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_behind_a_refused_batch_is_refused_until_an_earlier_one_or_a_new_epoch_comes() {
+    fn later_batches_are_refused_until_an_earlier_one_or_a_new_epoch_comes() {
         let error = ProduceError::from(PartitionError::ShuttingDown);
         let now = Instant::now();
         for (refused, behind) in [(3, 4), (3, 6), (i32::MAX, 0), (i32::MAX - 1, 2)] {
@@ -201,7 +202,7 @@ mod tests {
         let now = Instant::now();
         let mut last = Refused::default();
         last.note(&numbered(0, 10), &error, now);
-        // The client went on elsewhere meanwhile, and 10 is written there.
+        // The client continued elsewhere meanwhile, and 10 is written there.
         assert!(last.check(numbered(0, 50), now).is_err());
         assert!(last.check(numbered(0, 51), now).is_err());
         assert!(last.check(numbered(0, 50), now).is_ok());
@@ -209,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn behind_an_unknown_outcome_or_another_leader_a_batch_is_not_written_and_no_leader_is_named() {
+    fn after_an_unknown_outcome_or_another_leader_a_batch_is_not_written_and_no_leader_is_named() {
         let unknown = ProduceError::OutcomeUnknown;
         let now = Instant::now();
         for error in [unknown, not_leader(Some(BrokerId::new(2)))] {

@@ -24,7 +24,7 @@ pub struct ProduceSession<L = u64> {
     last_topic: LastTopic,
     home: Home,
     slots: Arc<Slots<L>>,
-    /// The same, as the groups see it.
+    /// `slots`, as the sink for replication outcomes.
     sink: Arc<dyn AnswerSink>,
 }
 
@@ -78,7 +78,7 @@ impl<L: Send + 'static> ProduceSession<L> {
         self.submit_to(to, batch, acks, tag).await;
     }
 
-    /// As [`ProduceSession::submit`], upon what the destination says.
+    /// Like [`ProduceSession::submit`], with the destination's preconditions.
     pub async fn submit_to(&mut self, to: Destination<'_>, batch: Batch, acks: Acks, tag: L) {
         let numbered = Numbered::of(&to, batch.header());
         let mut unfinished = Unfinished {
@@ -103,8 +103,8 @@ impl<L: Send + 'static> ProduceSession<L> {
         unfinished.is_over = true;
     }
 
-    /// A slot behind those of the batches submitted so far, for a batch that the caller answers itself. Waits as
-    /// [`ProduceSession::submit`] does for results to be taken.
+    /// Reserves the next slot for a batch that the caller answers itself. Waits for a free slot like
+    /// [`ProduceSession::submit`].
     pub async fn own_slot(&mut self, tag: L) -> OwnSlot<L> {
         OwnSlot {
             position: self.slots.begin(tag, Acks::Quorum, None).await,
@@ -133,7 +133,7 @@ impl<L: Send + 'static> ProduceSession<L> {
     }
 }
 
-/// A batch between submission and proposal: its slot is done even where the submission is given up half-way.
+/// Completes a batch's slot if the submission is cancelled.
 struct Unfinished<'a, L> {
     slots: &'a Slots<L>,
     position: Position,
@@ -158,7 +158,7 @@ impl<L> Unfinished<'_, L> {
             true => PartitionError::ShuttingDown.into(),
             false => not_proposed(&partition, error),
         };
-        // The partition's share first: who waits for it holds nothing of what others could use.
+        // Take the partition's share first, so that waiting for it holds no broker-wide memory.
         let admission = partition.group.admit(bytes).await.map_err(refused)?;
         let memory = broker.produce_budget.take(bytes).await;
         if broker.is_stopping() {
@@ -217,8 +217,8 @@ impl<L> Drop for OwnSlot<L> {
 }
 
 impl<L> Results<L> {
-    /// Waits for a result and adds it to `results` together with all that are ready behind it. False once the
-    /// session has ended and every result was taken.
+    /// Waits for the next result and appends it and all consecutive ready ones. False once the session has ended and
+    /// every result was taken.
     pub async fn next_ready(&mut self, results: &mut Vec<ProduceResult<L>>) -> bool {
         self.next_up_to(usize::MAX, results).await
     }
@@ -228,7 +228,7 @@ impl<L> Results<L> {
         self.slots.take(results, most).await
     }
 
-    /// Adds the next `count` results, or all there are, as they are now: who waits for a batch no longer is not held up by it.
+    /// Takes up to `count` results without waiting; unfinished batches have no outcome.
     pub fn give_up(&mut self, count: usize, results: &mut Vec<ProduceResult<L>>) {
         self.slots.give_up(results, count);
     }

@@ -26,7 +26,7 @@ impl Position {
         self.0
     }
 
-    /// Its index behind the first slot; that of no slot, where it stands before.
+    /// The index relative to `first`; out of range for an earlier position.
     fn index(self, first: u64) -> usize {
         usize::try_from(self.0.wrapping_sub(first)).unwrap_or(usize::MAX)
     }
@@ -40,7 +40,7 @@ pub(super) struct Proposed {
     pub(super) bytes: u64,
     /// What the topic promised when it was proposed.
     pub(super) durability: Durability,
-    /// When the broker says that it was written, where that is its timestamp.
+    /// The log-append time, if the topic uses it.
     pub(super) append_time: Option<Timestamp>,
     /// When it was proposed.
     pub(super) at: Instant,
@@ -62,7 +62,7 @@ enum State {
 struct Slot<L> {
     label: L,
     acks: Acks,
-    /// The batch's sequence numbers, if it has any and its own refusal is to be noted.
+    /// The batch's sequence numbers, if it has any and its own refusal must be recorded.
     numbered: Option<Numbered>,
     /// When it was submitted.
     since: Instant,
@@ -130,10 +130,10 @@ impl<L> Slots<L> {
         position
     }
 
-    /// Notes that a batch is about to be proposed.
+    /// Marks a batch as proposed.
     ///
     /// # Errors
-    /// That of a batch before it, which its producer has yet to send again.
+    /// The error of an earlier batch that the producer has not resent yet.
     pub(super) fn propose(&self, at: Position, proposed: Proposed) -> Result<(), ProduceError> {
         let queue = &mut *self.queue.lock();
         let Some(slot) = queue.slots.get_mut(at.index(queue.first)) else {
@@ -147,12 +147,12 @@ impl<L> Slots<L> {
         Ok(())
     }
 
-    /// Notes a batch's result. The first one counts.
+    /// Records a batch's result. The first one wins.
     pub(super) fn finish(&self, at: Position, result: Outcome) {
         self.settle(at, |_| Some(result));
     }
 
-    /// Notes that the caller has answered a batch, under another label if there is one. The first answer counts.
+    /// Records that the caller answered a batch, optionally with a new label. The first answer wins.
     pub(super) fn answered(&self, at: Position, label: Option<L>) {
         let queue = &mut *self.queue.lock();
         if let Some(slot) = queue.slots.get_mut(at.index(queue.first))
@@ -184,7 +184,7 @@ impl<L> Slots<L> {
         if let (Err(error), Some(numbered)) = (&result, &slot.numbered) {
             queue.refused.note(numbered, &error.error, Instant::now());
         }
-        // The memory goes with the old state.
+        // Dropping the old state releases the memory permit.
         slot.state = State::Done(Some(result));
         self.done(queue, at);
     }
@@ -244,7 +244,7 @@ impl<L> Slots<L> {
         }
     }
 
-    /// Drops the results at the front that nobody waits for.
+    /// Drops leading results that no caller will take.
     fn drop_unwanted(&self, queue: &mut Queue<L>) {
         while queue.is_ready()
             && let Some(slot) = queue.slots.front()

@@ -154,7 +154,7 @@ async fn whoever_gives_up_gets_what_is_known_behind_a_batch_that_is_stuck() {
     let done = results.iter().filter(|result| result.outcome.is_some());
     let tags: Vec<_> = done.map(|result| result.tag).collect();
     assert_eq!(tags, [1, 3]);
-    // What stands behind those is not held up.
+    // Later results are not delayed.
     assert!(order.take(&mut results, usize::MAX).await);
     assert_eq!(results.last().unwrap().tag, 4);
 }

@@ -1,15 +1,13 @@
-//! What retention does to one partition. Pure.
+//! Decides retention for one partition. Pure.
 //!
-//! A segment is as old as its youngest record; a timestamp from the future counts as the time of its append, so it
-//! cannot pin the segment for ever. Segments go from the front, whole, and only committed ones. The last segment,
-//! which is still appended to, is sealed when it is old enough to be rolled, or when it is all that keeps old
-//! records from going.
+//! A segment's age is that of its newest record. A future timestamp counts as the append time, so it cannot pin the
+//! segment. Only whole, committed segments are deleted, oldest first. The active segment is sealed when it is due to
+//! roll, or when only that keeps its records from being deleted.
 
 use metadata::TopicConfig;
 use model::{Offset, Timestamp};
 use replication::SegmentInfo;
 
-/// What else the decision depends on.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Facts {
     pub(super) log_start: Offset,
@@ -17,10 +15,9 @@ pub(super) struct Facts {
     pub(super) now: Timestamp,
 }
 
-/// What is to be done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Decision {
-    /// Where the log is to begin; the present log start where nothing goes.
+    /// The new log start; unchanged if nothing is deleted.
     pub(super) log_start: Offset,
     /// Whether the last segment is to be sealed first; then decide again.
     pub(super) roll: bool,
@@ -75,14 +72,14 @@ fn is_expired(segment: &SegmentInfo, config: &TopicConfig, now: Timestamp) -> bo
     };
     match youngest(segment) {
         Some(youngest) => youngest.plus(retention) < now,
-        // Nothing but internal entries, of an unknown time: no record goes with it.
+        // Without a timestamp, delete it only if it has just internal entries.
         None => segment.end_offset == segment.base_offset,
     }
 }
 
-/// When a segment's youngest record came, as far as it can be believed.
+/// The newest record's timestamp, capped at the last append time.
 fn youngest(segment: &SegmentInfo) -> Option<Timestamp> {
-    // -1 is Kafka's word for none, and what some clients leave in every header.
+    // -1 means none in Kafka, and some clients leave it in every header.
     let claimed = segment
         .max_timestamp
         .filter(|claimed| claimed.as_millis() >= 0);

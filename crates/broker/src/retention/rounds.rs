@@ -1,4 +1,4 @@
-//! Rounds over all partitions in which none waits for another: on a full disk one may take for ever.
+//! Periodic work on all partitions, concurrently: on a full disk one may block for ever.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,8 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
-/// Once an interval, acts on all that there is then, each by its key; what is not done with yet is left alone. Never
-/// ends.
+/// Every interval, starts `act` for each key that is not still running. Never returns.
 pub(super) async fn run<K, T, F>(
     interval: Duration,
     all: impl Fn() -> Vec<(K, T)>,
@@ -48,7 +47,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn one_that_is_never_done_holds_nobody_back_and_is_begun_once() {
+    async fn a_stuck_key_blocks_no_others_and_starts_once() {
         let begun = watch::Sender::new(BTreeMap::<u32, u32>::new());
         let act = |key: u32| {
             begun.send_modify(|begun| *begun.entry(key).or_default() += 1);

@@ -1,4 +1,4 @@
-//! How a broker comes to belong to its cluster: the cluster forms, then each start is registered.
+//! Joins the cluster: forms it if needed, then registers this start.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,15 +12,13 @@ use model::{ClusterId, ReplicaId};
 use crate::partitions::stored_groups;
 use crate::{Broker, BrokerIdentity, ChangeError, Formation, RegistrationError, StartError};
 
-/// How soon it is tried again.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
-/// How long an answer from the leader is waited for to show here, before it is asked again.
+/// How long to wait for the registration to be applied locally before proposing it again.
 const APPLIED_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// The command that registers a broker's start, for the metadata group: a broker that is new to a cluster proposes it
-/// before it has a replica id. The answer has it: see [`registered_replica`]. One that bears a replica id already says
-/// which.
+/// The metadata command that registers a broker's start. A new broker proposes it to get a replica id (see
+/// [`registered_replica`]); one that has an id passes it as `bears`.
 ///
 /// # Errors
 /// An address is too long to be stored.
@@ -32,9 +30,6 @@ pub fn registration(
 }
 
 /// The replica id that the cluster has issued.
-///
-/// # Errors
-/// [`RegistrationError`].
 pub fn registered_replica(answer: &[u8]) -> Result<ReplicaId, RegistrationError> {
     let unreadable = |reason: String| RegistrationError::Unreadable { reason };
     match decode_answer(answer).map_err(|error| unreadable(error.to_string()))?? {
@@ -58,11 +53,11 @@ fn register(identity: &BrokerIdentity, bears: Option<ReplicaId>) -> Command {
     })
 }
 
-/// Why it is not done yet.
+/// Why a join attempt failed.
 enum NotYet {
-    /// It may be later.
+    /// Retry later.
     Wait(String),
-    /// It never will.
+    /// Permanent.
     Final(StartError),
 }
 
@@ -72,7 +67,7 @@ impl From<StartError> for NotYet {
     }
 }
 
-/// Joins in the background, and says so where that will never be.
+/// Joins in the background and reports a permanent rejection.
 pub(super) async fn run(broker: Arc<Broker>) {
     let joined = tokio::select! {
         joined = broker.join() => joined,
@@ -86,7 +81,7 @@ pub(super) async fn run(broker: Arc<Broker>) {
 }
 
 impl Broker {
-    /// Sees that the cluster has formed and this start is registered, however long that takes.
+    /// Retries until the cluster has formed and this start is registered.
     pub(super) async fn join(&self) -> Result<(), StartError> {
         loop {
             match self.try_to_join().await {
@@ -103,7 +98,7 @@ impl Broker {
         }
     }
 
-    /// The same for a broker alone: what does not work at once will not work.
+    /// Joins a standalone broker, without retries.
     pub(super) async fn join_alone(&self) -> Result<(), StartError> {
         if let Some(cluster) = self.state(|state| state.cluster()) {
             tracing::info!(%cluster, "the cluster is known");
@@ -141,7 +136,7 @@ impl Broker {
         Ok(())
     }
 
-    /// Sees that the cluster has the id that was promised. The first one to lead gives it.
+    /// Checks that the cluster has the promised id. The first metadata leader sets it.
     async fn see_formed(&self) -> Result<(), NotYet> {
         let (cluster, founders) = match self.settings.formation {
             Formation::Alone => return Ok(()),
@@ -163,7 +158,7 @@ impl Broker {
             None => {}
         }
         let status = self.metadata.status();
-        // Who led at the end of the last run is taken for the leader until there is another one.
+        // The previous run's leader is still named until another is elected.
         let is_there = |leader: &ReplicaId| {
             *leader == self.replica() || self.neighbours.replicas().contains(leader)
         };
@@ -237,14 +232,14 @@ impl Broker {
     }
 }
 
-/// Whether a change that was not made may be made later.
+/// Classifies a failed change as retryable or permanent.
 fn not_yet(error: ChangeError, refused: impl FnOnce(ChangeError) -> StartError) -> NotYet {
     match error {
         ChangeError::Refused(Refusal::NotFormed) => {
             NotYet::Wait("the cluster has not formed yet".to_owned())
         }
         ChangeError::Refused(_) | ChangeError::TooLarge { .. } => NotYet::Final(refused(error)),
-        // That of another broker, which may be under repair: whether the one here has is looked at each time.
+        // Another broker's replica stopped and may be under repair; each attempt checks the local one.
         ChangeError::Stopped { reason } => NotYet::Wait(reason),
         other => NotYet::Wait(other.to_string()),
     }

@@ -1,4 +1,4 @@
-//! Opens this broker's replica of the metadata: without it nobody knows which partitions are to be here.
+//! Opens the local metadata replica, which says which partitions belong here.
 
 use std::sync::Arc;
 
@@ -30,8 +30,8 @@ pub(super) async fn open(
     opened.map_err(|reason| StartError::Metadata { reason })
 }
 
-/// Without the metadata nobody knows whose the partitions here are: as leftovers they would be deleted; and a group
-/// that began anew would vote with a memory that is lost.
+/// Refuses partitions without metadata: they would be deleted as leftovers, and a newly bootstrapped metadata group
+/// would vote without its lost state.
 async fn check_not_lost(replication: &Arc<Replication>) -> Result<(), StartError> {
     let partitions = stored_groups(replication).await?.len();
     let shared = replication.clone();

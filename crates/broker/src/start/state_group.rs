@@ -1,5 +1,5 @@
-//! Opens this broker's replica of a state group: the cluster's metadata, or a coordinator's groups. A damaged one is repaired
-//! from the other brokers first, however long that takes. Who they are is known from the network.
+//! Opens the local replica of a state group (the metadata or a coordinator). A damaged one is first repaired from the
+//! reachable peers, without a timeout.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use replication::{GroupStart, OpenGroupError, Replication, StateGroup, StateMach
 use crate::Formation;
 use crate::neighbours::Neighbours;
 
-/// How often it is looked whether a repair has ended.
+/// How often to check whether a repair has ended.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A state group by its reserved number, and its name on the disk.

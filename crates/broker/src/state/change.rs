@@ -1,4 +1,4 @@
-//! Changes the cluster's state: a command is proposed, its answer comes back.
+//! Proposes metadata commands.
 
 use std::time::Duration;
 
@@ -11,16 +11,15 @@ use tokio::time::{Instant, timeout};
 
 use crate::{Broker, ChangeError};
 
-/// How long a change waits for somebody to lead the metadata.
+/// How long a change waits for a metadata leader.
 const LEADER_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// How soon it looks again.
 const LEADER_RETRY: Duration = Duration::from_millis(50);
 
-/// How long a change made elsewhere is waited for to show here.
+/// How long to wait for a committed change to be applied locally.
 const APPLIED_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Where the leader takes longer, a client is better served with what is known here.
+/// After this long, clients are served from the local metadata.
 const REFRESH_WAIT_MAX: Duration = Duration::from_millis(500);
 
 impl Broker {
@@ -51,7 +50,7 @@ impl Broker {
         if self.is_stopping() {
             return Err(ChangeError::ShuttingDown);
         }
-        // Nobody could apply it: the metadata would stand still.
+        // No replica could apply a malformed command, which would stop the metadata group.
         Command::decode(&command).map_err(|error| ChangeError::TooLarge {
             reason: error.to_string(),
         })?;
@@ -76,15 +75,15 @@ impl Broker {
         Ok(answer?)
     }
 
-    /// Sees that every broker reads a version: a replica stops at a command that it cannot read.
+    /// Checks that every broker reads this format version: a replica stops at a command that it cannot read.
     pub(crate) fn check_all_read(&self, needed: u8) -> Result<(), ChangeError> {
-        // From then on older brokers are refused.
+        // Once the metadata has this version, older brokers are refused.
         if needed <= self.metadata_version() {
             return Ok(());
         }
         let here = self.settings.identity.broker;
         let others: Vec<BrokerId> = self.state(|state| {
-            // Those of the first that have yet to register count, too. A broker that began alone may have any number.
+            // Initial brokers that have not registered count too. A broker that started standalone may have any id.
             let first = (0..state.initial_brokers()).filter(|_| state.initial_brokers() > 1);
             let first = first.map(BrokerId::new);
             let all = first.chain(state.brokers().map(|known| known.id));
@@ -113,8 +112,8 @@ impl Broker {
         self.state(ClusterState::least_version)
     }
 
-    /// Waits briefly until the changes that any broker has acknowledged show here: before a client is told how things are, or a
-    /// change is planned.
+    /// Waits briefly until all acknowledged changes are applied here. Call it before describing the cluster or planning
+    /// a change.
     pub async fn refresh_metadata(&self) {
         self.metadata.catch_up(REFRESH_WAIT_MAX).await;
     }
@@ -143,12 +142,12 @@ impl Broker {
         }
     }
 
-    /// Looks at the cluster's state as it is applied here.
+    /// Reads the locally applied metadata.
     pub(crate) fn state<R>(&self, look: impl FnOnce(&ClusterState) -> R) -> R {
         self.metadata.read(|machine| look(machine.state()))
     }
 
-    /// The broker that bears a replica id.
+    /// The broker with this replica id.
     pub(crate) fn broker_of(&self, replica: ReplicaId) -> Option<BrokerId> {
         self.state(|state| state.broker_of_replica(replica).map(|broker| broker.id))
     }

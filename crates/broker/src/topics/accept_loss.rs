@@ -1,4 +1,4 @@
-//! Accepts the loss of what replicas may have forgotten, where too few that remember are left to lead.
+//! Accepts the loss of records that replicas in doubt may lack, when too few intact replicas remain to elect a leader.
 
 use metadata::Command;
 use model::{BrokerId, PartitionIndex, TopicName};
@@ -12,18 +12,17 @@ pub struct AcceptedLoss {
     pub partition: PartitionIndex,
     /// The brokers whose replicas may start with what is left.
     pub brokers: Vec<BrokerId>,
-    /// Who leads the partition, as far as is known: then the replicas are given back what they lack by it, and nothing is
-    /// lost.
+    /// The known leader. If there is one, it restores the replicas and nothing is lost.
     pub leader: Option<BrokerId>,
 }
 
 impl Broker {
-    /// Lets the replicas in doubt of a partition (`None`: of all partitions of the topic) start with what is left where no
-    /// leader gives them back what they may have forgotten. Only the doubts that there are now: never those of a later
-    /// power cut. With `validate_only` says what would be accepted.
+    /// Lets the replicas in doubt of a partition (`None`: all partitions) start with their remaining records unless a
+    /// leader restores them. Covers current doubts only, never those of a later power cut. `validate_only` just lists
+    /// them.
     ///
     /// # Errors
-    /// [`ChangeError::Refused`] where nothing is in doubt.
+    /// [`ChangeError::Refused`] if no replica is in doubt.
     pub async fn accept_loss(
         &self,
         name: &TopicName,

@@ -11,7 +11,7 @@ use crate::{Broker, ChangeError};
 const REPLICA_DISK_BYTES: u64 = 32 << 10;
 
 impl Broker {
-    /// Checks `new` partitions against what each broker has said of itself; `coming` are on their way already.
+    /// Checks `new` partitions against each broker's reported limits, counting the pending placements in `coming`.
     pub(crate) fn check_capacity(
         &self,
         new: &[Placement],

@@ -13,14 +13,12 @@ use super::placing::Coming;
 use super::{CreateTopic, CreatedTopic, TopicDescription};
 use crate::{Broker, ChangeError};
 
-/// How long a topic waits for the cluster's first brokers to register, where it needs them: who comes too early is told
-/// to try again.
+/// How long creation waits for the initial brokers to register before it returns a retryable error.
 pub(crate) const BROKERS_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// How long the leaders of a new topic are waited for: who comes too early is told to try again.
+/// How long creation waits for the new partitions' leaders. Earlier requests get a retryable error.
 const LEADERS_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// How soon they are looked for again.
 const LEADERS_RETRY: Duration = Duration::from_millis(5);
 
 impl Broker {
@@ -83,7 +81,7 @@ impl Broker {
         }
     }
 
-    /// Waits (bounded) until somebody leads every partition of a topic, as far as this broker knows.
+    /// Waits up to `LEADERS_WAIT_MAX` until every partition has a known leader.
     pub(super) async fn see_led(&self, topic: &TopicName) {
         let deadline = Instant::now() + LEADERS_WAIT_MAX;
         let partitions = self.partition_count(topic).unwrap_or(0);
@@ -94,7 +92,7 @@ impl Broker {
         }
     }
 
-    /// What creating the topic would come to.
+    /// Validates the creation and describes its result.
     async fn would_create(
         &self,
         new: &NewTopic,

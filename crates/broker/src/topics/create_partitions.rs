@@ -27,10 +27,7 @@ impl Broker {
         self.topic(name)
     }
 
-    /// Sees whether that would be done.
-    ///
-    /// # Errors
-    /// [`ChangeError::Refused`].
+    /// Validates [`Broker::create_partitions`] without changing anything.
     pub fn check_partitions(
         &self,
         name: &TopicName,

@@ -6,7 +6,7 @@ use model::{TopicId, TopicName};
 use crate::{Broker, ChangeError};
 
 impl Broker {
-    /// Deletes a topic with all its records; returns the id of the incarnation that is gone. Its files are deleted
+    /// Deletes a topic with all its records; returns the id of the deleted topic. Its files are deleted
     /// when this returns, unless that takes long.
     ///
     /// # Errors

@@ -12,9 +12,6 @@ use crate::{At, Broker, DeleteRecordsError, PartitionError};
 impl Broker {
     /// Deletes the records below `before`, or all committed ones; returns the log start in force then. Segments
     /// that hold none but deleted records give their space back.
-    ///
-    /// # Errors
-    /// [`DeleteRecordsError`].
     pub async fn delete_records(
         &self,
         topic: &TopicName,
@@ -43,7 +40,7 @@ impl Broker {
         if to <= status.log_start {
             return Ok(status.log_start);
         }
-        // The segment at the end goes as a whole, where nothing in it stays.
+        // Seal the active segment if all its records are deleted, so that its file can be removed.
         let is_roll_worthwhile = {
             let last = located.partition.group.log().segments().pop();
             last.is_some_and(|last| !last.sealed && last.end_offset == to && last.base_offset < to)
@@ -54,7 +51,7 @@ impl Broker {
         self.move_log_start(&located.partition, to).await
     }
 
-    /// Seals the segment at the end. Where that fails the log has stopped, which its group will tell.
+    /// Seals the active segment. A failure stops the log, which its group reports.
     pub(crate) async fn roll(&self, partition: &Arc<LocalPartition>) {
         let log = partition.group.log().clone();
         match blocking(move || log.roll()).await {

@@ -1,4 +1,4 @@
-//! Shows topics and their partitions.
+//! Describes topics and their partitions.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::partitions::{Local, LocalPartition, OpenTopic};
 use crate::{At, Broker, ChangeError, ConfigDescription, PartitionError};
 
 impl Broker {
-    /// The replication factor and the configs of a topic whose creator says nothing.
+    /// The default replication factor and configs.
     pub fn topic_defaults(&self) -> (u16, Vec<ConfigDescription>) {
         let factor = self.state(|state| state.resolve_replication_factor(None));
         let factor = factor.unwrap_or(metadata::ReplicationFactor::ONE);
@@ -99,7 +99,7 @@ impl Broker {
         }
     }
 
-    /// A partition of which nothing but its place is known.
+    /// Describes a partition from its placement alone.
     pub(super) fn describe_planned(
         &self,
         index: u32,
@@ -174,7 +174,7 @@ impl Broker {
             hears_leader: hears_leader(partition, planned.term),
             log_start: status.log_start,
             high_watermark: status.high_watermark,
-            // Newer than that of the last leader, where nobody leads now.
+            // Newer than the last leader's term during an election.
             term: status.term.max(planned.term),
             bytes: partition.bytes(),
             problem: status

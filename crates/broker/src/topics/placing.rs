@@ -1,5 +1,5 @@
-//! Placements on their way: proposed, and not yet in the state as it is known here. Whoever places the next partitions
-//! counts them: topics that are created at the same time would else all go to the same brokers.
+//! Placements that are proposed but not applied here yet. Planning counts them, so that concurrently created topics do
+//! not all land on the same brokers.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use crate::{Broker, ChangeError};
 
-/// What is on its way, by a number for each command.
+/// Pending placements, by a number per command.
 #[derive(Debug, Default)]
 pub(crate) struct Placing(Mutex<BTreeMap<u64, Vec<Placement>>>);
 
@@ -26,7 +26,7 @@ impl Drop for Coming<'_> {
 }
 
 impl Broker {
-    /// Plans a command that places partitions: on brokers that are not heard of only where there are not enough others.
+    /// Plans a command that places partitions, using unreachable brokers only if there are too few others.
     pub(super) fn place(
         &self,
         plan: impl FnOnce(&ClusterState, &Circumstances) -> Result<TopicPlan, Refusal>,

@@ -47,7 +47,7 @@ async fn a_batch_that_a_filling_disk_catches_on_its_way_is_acknowledged_once_the
     disk.set_capacity(1 << 16);
     let value = "x".repeat(500_000);
     let produced = tokio::join!(node.produce("t", batch(&[&value])), async {
-        // Whatever becomes of the batch meanwhile, reads go on.
+        // Reads continue whatever happens to the batch.
         assert_eq!(node.values("t").await[..10], numbered("v", 10));
         disk.set_capacity(1 << 30);
     });
@@ -115,7 +115,7 @@ async fn after_a_failed_sync_nothing_is_acknowledged_and_what_was_durable_can_be
             ..
         })
     ));
-    // The others go on.
+    // The others keep serving.
     let produced = node.produce("other", batch(&["v"])).await.unwrap();
     assert_eq!(produced.base_offset, Offset::ZERO);
     node.stop().await;
@@ -142,7 +142,7 @@ async fn the_scrub_finds_what_decays_after_it_was_read_and_none_of_it_is_served(
         matches!(&answer.partitions[0], Err(At { error: FetchError::Damaged { file: found, .. }, .. }) if *found == Path::new(&file))
     };
     eventually("the scrub meets the damage", is_refused).await;
-    // What lies before and behind it is served.
+    // Records before and after the damage are served.
     assert!(node.fetch("t", 0).await.partitions[0].is_ok());
     assert!(node.fetch("t", 20).await.partitions[0].is_ok());
     node.stop().await;

@@ -167,7 +167,7 @@ async fn answers_under_way_are_bounded() {
         .unwrap();
     node.produce_values("t", [String::from_utf8(vec![b'x'; 500]).unwrap()])
         .await;
-    // Small answers have a share of their own beside the common one.
+    // Small responses have a reserved share besides the common one.
     let held = [node.fetch("t", 0).await, node.fetch("t", 0).await];
     let second = node.fetch("t", 0);
     let mut second = Box::pin(second);

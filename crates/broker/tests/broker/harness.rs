@@ -115,7 +115,7 @@ pub(crate) async fn start_among(
 }
 
 impl Node {
-    /// Stops in good order.
+    /// Shuts down cleanly.
     pub(crate) async fn stop(self) {
         let deadline = Instant::now() + SHUTDOWN_WAIT_MAX;
         let stopped = tokio::time::timeout(PATIENCE, self.broker.shutdown(deadline));
@@ -216,7 +216,7 @@ impl Node {
             .await
     }
 
-    /// Waits for records much longer than any test has patience for.
+    /// Waits for records much longer than any test's timeout.
     pub(crate) async fn fetch_waiting(&self, topic: &str, offset: u64) -> FetchAnswer {
         let fetch = self.broker.fetch(request(topic, offset, 10 * PATIENCE));
         let answered = tokio::time::timeout(PATIENCE, fetch).await;

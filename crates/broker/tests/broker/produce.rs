@@ -212,7 +212,7 @@ async fn what_an_idempotent_producer_sent_behind_a_refused_batch_is_refused_unti
     let id = node.broker.init_producer().await.unwrap();
     let (mut session, mut results) = node.broker.produce_session();
     let mut outcomes = Vec::new();
-    // The second was on its way already; only then has the client read the first answer.
+    // The second batch was already in flight when the client read the first response.
     for (sequence, topic_exists) in [(0, false), (1, true), (0, true), (1, true), (2, true)] {
         if topic_exists && outcomes.len() == 1 {
             node.create("t", 1, &[]).await;
@@ -333,7 +333,7 @@ async fn a_session_given_up_half_way_gives_its_bytes_back() {
             Acks::Quorum,
             0,
         );
-        // Looked at once, then dropped, wherever it stands.
+        // Polled once, then dropped.
         let _ = futures_util::poll!(Box::pin(submit));
     }
     node.produce_values("t", numbered("after", 3)).await;

@@ -16,7 +16,7 @@ fn on_disk(node: &Node) -> u64 {
     node.broker.topic(&name("t")).unwrap().partitions[0].bytes
 }
 
-/// Produces batches of ~1 KiB that bear the clock's time.
+/// Produces batches of ~1 KiB with the clock's timestamp.
 async fn fill(node: &Node, count: usize) {
     let now: Timestamp = model::Clock::now(&node.clock);
     let value = "x".repeat(1000);
@@ -74,7 +74,7 @@ async fn a_quiet_topic_is_emptied_and_goes_on_at_its_offset() {
 #[test]
 fn what_a_setting_keeps_that_was_changed_while_a_segment_was_sealed_is_not_deleted() {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
-    // While its only thread for what blocks is held, no segment is sealed.
+    // No segment is sealed while the only blocking thread is busy.
     let runtime = runtime.enable_all().max_blocking_threads(1).build();
     runtime.unwrap().block_on(async {
         let node = start(SimulatedDisk::new(1).mount()).await;

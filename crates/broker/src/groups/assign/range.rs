@@ -1,5 +1,5 @@
-//! Cuts each topic into ranges, one for each subscriber: the first ones have one partition more where it does not come out
-//! even. Source: Kafka's `RangeAssignor`.
+//! Splits each topic into one range per subscriber; the first ranges take the remainder. Source: Kafka's
+//! `RangeAssignor`.
 
 use super::{Assignment, Wishes, partitions};
 

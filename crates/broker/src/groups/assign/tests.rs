@@ -45,7 +45,7 @@ fn loads(assignment: &Assignment) -> Vec<usize> {
     assignment.values().map(BTreeSet::len).collect()
 }
 
-/// Partitions that are with another member than before, though that one is there still.
+/// Partitions that moved away from a member that is still in the group.
 fn moved(before: &Assignment, now: &Assignment) -> usize {
     let lost = |(member, had): (&MemberId, &BTreeSet<PartitionId>)| {
         now.get(member).map_or(0, |has| had.difference(has).count())

@@ -1,7 +1,7 @@
-//! Gives each member as many partitions as any other, or one more, and moves no more than that takes.
+//! A sticky assignor that balances partition counts to within one.
 //!
-//! Everybody keeps what it was to have; what nobody has goes to the subscriber with the fewest. Then partitions move from
-//! who has the most to who has the fewest and may have them, as long as that evens anything out.
+//! Members keep their previous target, and unassigned partitions go to the least loaded subscriber. Partitions then
+//! move from the most loaded member to the least loaded subscriber while that improves the balance.
 
 use std::collections::BTreeSet;
 
@@ -9,12 +9,12 @@ use model::{PartitionIndex, TopicId};
 
 use super::{Assignment, PartitionId, Wish, Wishes, partitions};
 
-/// What the members have so far.
+/// The assignment under construction.
 struct Shares<'a> {
     members: &'a [Wish<'a>],
-    /// By the members' places.
+    /// By member index.
     assigned: Vec<BTreeSet<PartitionId>>,
-    /// How much each has, with its place: the fewest first.
+    /// (partition count, member index), ascending.
     loads: BTreeSet<(usize, usize)>,
 }
 
@@ -47,7 +47,7 @@ pub(super) fn assign(wishes: &Wishes<'_>) -> Assignment {
 }
 
 impl Shares<'_> {
-    /// The subscriber of a topic that has the fewest partitions, and how many.
+    /// The partition count and index of a topic's least loaded subscriber.
     fn fewest(&self, topic: TopicId) -> Option<(usize, usize)> {
         let subscribes = |at: usize| {
             self.members
@@ -72,7 +72,7 @@ impl Shares<'_> {
         }
     }
 
-    /// Moves one partition, if that evens anything out: from the one with the most who can spare any.
+    /// Moves one partition off the most loaded member for which that improves the balance; false if there is none.
     fn even_out(&mut self) -> bool {
         let least_of_all = self.loads.first().map_or(0, |(load, _)| *load);
         let found = self.loads.iter().rev().find_map(|(load, from)| {
@@ -84,7 +84,7 @@ impl Shares<'_> {
                 if fewest + 1 < *load {
                     least = least.into_iter().chain([(fewest, to, of)]).min();
                 }
-                // Nobody has fewer: there is no need to look at the other topics.
+                // No member has fewer, so skip the other topics.
                 if least.is_some_and(|(fewest, ..)| fewest == least_of_all) {
                     break;
                 }
@@ -102,7 +102,7 @@ impl Shares<'_> {
     }
 }
 
-/// Of each topic the last partition: which does not matter.
+/// One partition per topic; any would do, so it takes the last.
 fn one_of_each_topic(assigned: &BTreeSet<PartitionId>) -> impl Iterator<Item = PartitionId> {
     std::iter::successors(assigned.last(), |last| {
         let first_of_topic = PartitionId {

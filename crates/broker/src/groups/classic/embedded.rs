@@ -1,4 +1,4 @@
-//! What consumers tell each other inside a classic group: Kafka's `ConsumerProtocolSubscription` and `ConsumerProtocolAssignment`.
+//! The consumer protocol embedded in a classic group: Kafka's `ConsumerProtocolSubscription` and `ConsumerProtocolAssignment`.
 //!
 //! ```text
 //! subscription  i16 version, list of topic, user data, from version 1 on: partitions that it owns
@@ -8,7 +8,7 @@
 //! partitions    list of (topic, list of i32)    user data   i32 length or -1, bytes
 //! ```
 //!
-//! Numbers are big-endian. Later versions add fields at the end, which are passed over.
+//! Numbers are big-endian. Later versions add fields at the end, which are ignored.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,19 +17,19 @@ use model::{PartitionIndex, TopicName};
 
 use super::super::round::Place;
 
-/// The protocol type of groups whose members speak this.
+/// The protocol type of groups that use this format.
 pub(crate) const CONSUMER_TYPE: &str = "consumer";
 
-/// What a consumer says when it joins.
+/// The metadata of a consumer's join request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ClassicSubscription {
     pub(crate) topics: BTreeSet<TopicName>,
-    /// What it goes on reading while it joins. Consumers with an eager assignor have given up everything.
+    /// The partitions that it keeps reading while it joins; empty with an eager assignor.
     pub(crate) owned: BTreeSet<Place>,
 }
 
 impl ClassicSubscription {
-    /// `None` where the bytes are none.
+    /// `None` if the bytes are malformed.
     pub(crate) fn decode(mut bytes: &[u8]) -> Option<Self> {
         let bytes = &mut bytes;
         let version = bytes.try_get_i16().ok()?;
@@ -49,7 +49,7 @@ impl ClassicSubscription {
     }
 }
 
-/// The partitions of an assignment; `None` where the bytes are none. No bytes assign nothing.
+/// The partitions of an assignment; `None` if malformed. Empty input is an empty assignment.
 pub(crate) fn decode_assignment(mut bytes: &[u8]) -> Option<BTreeSet<Place>> {
     if bytes.is_empty() {
         return Some(BTreeSet::new());
@@ -92,7 +92,7 @@ fn partitions(bytes: &mut &[u8]) -> Option<BTreeSet<Place>> {
     Some(list(bytes, of_topic)?.into_iter().flatten().collect())
 }
 
-/// Grows with what is read, never by the count.
+/// Allocates per decoded item, never from the untrusted count.
 fn list<T>(bytes: &mut &[u8], item: impl Fn(&mut &[u8]) -> Option<T>) -> Option<Vec<T>> {
     let count = bytes.try_get_i32().ok()?;
     (0..count).map(|_| item(bytes)).collect()

@@ -15,52 +15,46 @@ use super::embedded::{CONSUMER_TYPE, ClassicSubscription};
 use super::{ClassicGroup, ClassicMember, JoinProtocol, Phase, Progress, bytes_told};
 use crate::GroupError;
 
-/// Named as the leader where the coordinator assigns. The id of a member ends in a UUID.
+/// The leader id reported when the coordinator assigns. It cannot clash: member ids end in a UUID.
 const NO_LEADER: &str = "coordinator";
 
-/// Joins a classic group, or joins it again. The answer waits until all have.
+/// Joins or rejoins a classic group. The response waits until the join phase completes.
+#[allow(missing_docs)]
 #[derive(Clone, Debug)]
 pub struct JoinClassicGroup {
-    /// The group; a new one where there is none.
+    /// Created if missing.
     pub group: GroupName,
-    /// The member, where it has an id.
+    /// `None` on the first join.
     pub member: Option<MemberId>,
-    /// The id that it gets where it has none.
+    /// The id to issue if `member` is `None`.
     pub new_member: MemberId,
-    /// Whether a new member is told its id first, and joins with that (KIP-394).
+    /// Whether a new member must first receive its id and rejoin with it (KIP-394).
     pub must_know_id: bool,
-    /// A name that outlives its runs.
+    /// The static instance id (KIP-345).
     pub instance: Option<String>,
-    /// What the client calls itself.
     pub client_id: String,
-    /// Where it is.
     pub client_host: String,
-    /// How long it may be silent, in milliseconds.
     pub session_timeout_ms: u32,
-    /// How long others may take to join, in milliseconds.
     pub rebalance_timeout_ms: u32,
-    /// What the protocols are about.
+    /// For example `consumer` or `connect`.
     pub protocol_type: String,
-    /// Those that it likes best first; at least one.
+    /// In order of preference; at least one.
     pub protocols: Vec<JoinProtocol>,
-    /// How far it has come.
     pub progress: Progress,
 }
 
 /// The generation that a member has joined.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Joined {
-    /// The member's id.
     pub member: MemberId,
-    /// The generation.
     pub generation: u32,
-    /// What the protocols are about.
     pub protocol_type: String,
-    /// The protocol that all speak.
+    /// The selected protocol.
     pub protocol: String,
-    /// Who shares the partitions out.
+    /// The member that computes the assignment.
     pub leader: MemberId,
-    /// For the leader: all members with their instances and what they tell. Empty for others.
+    /// For the leader: each member's id, instance id and metadata. Empty for other members.
     pub members: Vec<(MemberId, Option<String>, Bytes)>,
 }
 
@@ -86,7 +80,7 @@ impl Request for JoinClassicGroup {
             return Some(Err(unknown_member(&self.group, &id)));
         };
         if let Some(group) = known.filter(|group| !group.consumer.members.is_empty()) {
-            // What it gets is known once all who join in this round are in.
+            // The target assignment is computed after all joins of this round.
             if is_first_decision && group.consumer.is_to_aim {
                 return None;
             }
@@ -95,7 +89,7 @@ impl Request for JoinClassicGroup {
             let group = desk.round.group(&self.group)?;
             return Some(self.joined_mixed(group, id));
         }
-        // Another rebalance has begun before this one was answered: it waits for that, too.
+        // Another rebalance began before the response was sent: join that one too.
         if known.is_some_and(|group| group.classic.phase == Phase::Preparing) && !member.has_joined
         {
             self.note_joined(desk, &id);
@@ -115,7 +109,7 @@ impl Request for JoinClassicGroup {
     }
 }
 
-/// An instance that is another member by now is fenced.
+/// Fences a member whose instance id now belongs to another member.
 pub(crate) fn check_instance(
     name: &GroupName,
     group: &Group,
@@ -136,7 +130,7 @@ pub(crate) fn check_instance(
 }
 
 impl JoinClassicGroup {
-    /// Takes the member in; a rebalance begins where that is news to the others. Returns its id.
+    /// Adds the member and returns its id. Starts a rebalance if the change affects other members.
     fn enter(&self, desk: &mut Desk<'_, '_>) -> Result<MemberId, GroupError> {
         let round = &mut *desk.round;
         let group = round.group(&self.group);
@@ -185,7 +179,7 @@ impl JoinClassicGroup {
         group.classic.issued.remove(&id);
         group.classic.protocol_type.clone_from(&self.protocol_type);
         group.classic.members.insert(id.clone(), Arc::new(member));
-        // It may have replaced the last run of its instance, and that may have been the last one of the other protocol.
+        // It may have replaced its instance's previous member, which may have been the last of the consumer protocol.
         round.hand_back(&self.group);
         Ok(id)
     }
@@ -249,7 +243,7 @@ impl JoinClassicGroup {
         Ok(())
     }
 
-    /// The member that it is, with what it was assigned before.
+    /// Builds the member, keeping its previous assignment.
     fn as_member(&self, before: Option<&ClassicMember>) -> ClassicMember {
         ClassicMember {
             instance: self.instance.clone(),
@@ -294,7 +288,7 @@ impl JoinClassicGroup {
         }
         let known = old.or_else(|| classic.members.get(id).cloned());
         let is_leader = classic.leader.as_ref() == Some(id);
-        // The next run of a static member takes over what the last one had; so does a member whose answer was lost.
+        // A restarted static member keeps its assignment, as does a member whose response was lost.
         let is_news = match &known {
             Some(known) => {
                 known.protocols != self.protocols

@@ -1,4 +1,4 @@
-//! Members of a classic group learn what their leader has given them, and say that they are there.
+//! SyncGroup and Heartbeat of the classic protocol.
 
 use std::collections::BTreeMap;
 
@@ -15,37 +15,32 @@ use super::join::check_instance;
 use super::{Phase, Progress};
 use crate::GroupError;
 
-/// Asks for what the leader has given a member; the leader brings it for all. The answer waits for the leader.
+/// Requests a member's assignment. The response waits for the leader, whose request supplies all assignments.
+#[allow(missing_docs)]
 #[derive(Clone, Debug)]
 pub struct SyncClassicGroup {
-    /// The group.
     pub group: GroupName,
-    /// The member.
     pub member: MemberId,
-    /// The name that outlives its runs, where it has one.
+    /// The static instance id.
     pub instance: Option<String>,
-    /// The generation that it has joined.
     pub generation: u32,
-    /// What the leader gives each member; empty for others.
+    /// Empty unless the leader sends the request.
     pub assignments: BTreeMap<MemberId, Bytes>,
-    /// How far it has come.
     pub progress: Progress,
 }
 
-/// Says that a member of a classic group is there.
+/// Renews a classic member's session.
+#[allow(missing_docs)]
 #[derive(Clone, Debug)]
 pub struct ClassicHeartbeat {
-    /// The group.
     pub group: GroupName,
-    /// The member.
     pub member: MemberId,
-    /// The name that outlives its runs, where it has one.
+    /// The static instance id.
     pub instance: Option<String>,
-    /// The generation that it has joined.
     pub generation: u32,
 }
 
-/// Sees that a member is one, of this generation.
+/// Checks the member id, instance id and generation.
 fn check_member(
     desk: &Desk<'_, '_>,
     (name, id, instance): (&GroupName, &MemberId, Option<&str>),

@@ -1,4 +1,4 @@
-//! Which topics members want: by name, or by a pattern that new topics may match.
+//! Subscriptions by topic name or by pattern.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use super::Member;
 /// The most memory that a compiled pattern may take, in bytes.
 const PATTERN_MEMORY_MAX: usize = 1 << 20;
 
-/// Which topics a member wants. Those that do not exist are waited for.
+/// The topics that a member subscribes to. They need not exist yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subscription {
     /// By name.
@@ -23,27 +23,23 @@ pub struct Subscription {
     pub pattern: Option<String>,
 }
 
-/// A pattern that is none.
+/// An invalid subscription pattern.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("the pattern `{pattern}` is no regular expression: {reason}")]
 pub struct PatternError {
-    /// The pattern.
     pub pattern: String,
-    /// What is wrong with it.
     pub reason: String,
 }
 
 impl Subscription {
-    /// What it takes to write it, about.
+    /// The approximate encoded size.
     pub(crate) fn bytes(&self) -> usize {
         let names = self.topics.iter().map(|name| name.as_str().len() + 1);
         names.sum::<usize>() + self.pattern.as_ref().map_or(0, String::len)
     }
 
-    /// Sees that the pattern can be compiled.
-    ///
-    /// # Errors
-    /// [`PatternError`].
+    /// Checks that the pattern compiles.
     pub fn check(&self) -> Result<(), PatternError> {
         self.pattern
             .as_deref()
@@ -51,14 +47,14 @@ impl Subscription {
     }
 }
 
-/// Takes time in proportion to the text that is searched, whatever the pattern.
+/// Matching takes linear time for any pattern.
 fn compile(pattern: &str) -> Result<Regex, PatternError> {
     let compiled = RegexBuilder::new(&format!("^(?:{pattern})$"))
         .size_limit(PATTERN_MEMORY_MAX)
         .build();
     compiled.map_err(|error| PatternError {
         pattern: pattern.to_owned(),
-        // The last line says what; those before show where in the pattern with its frame, which nobody wrote.
+        // The last line has the reason; earlier lines quote the anchored pattern, which the user did not write.
         reason: error
             .to_string()
             .lines()
@@ -69,7 +65,7 @@ fn compile(pattern: &str) -> Result<Regex, PatternError> {
     })
 }
 
-/// The topics that there are of those that members want.
+/// The existing topics that each member subscribes to.
 pub(super) struct Subscribed<'a> {
     pub(super) by_member: BTreeMap<&'a MemberId, BTreeSet<TopicId>>,
 }

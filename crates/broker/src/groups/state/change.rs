@@ -1,5 +1,5 @@
-//! What an entry changes. Changes name what is there afterwards, never what was decided: how that is done may differ from one
-//! version of the broker to the next, and replicas stay equal.
+//! Log entries of a coordinator. They carry resulting state, not requests, so replicas stay equal even if broker
+//! versions decide differently.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use super::super::consumer::Member;
 use super::super::group::Group;
 use super::super::offsets::Committed;
 
-/// What was decided in one round.
+/// The changes of one round.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Entry {
-    /// The version that it was decided upon.
+    /// The state version that the round read.
     pub(crate) version: u64,
-    /// The entry of the cluster's metadata up to which that was known.
+    /// The applied metadata log index at that time.
     pub(crate) metadata: u64,
     /// In this order.
     pub(crate) changes: Vec<Change>,
@@ -28,23 +28,23 @@ pub(crate) struct Entry {
 /// A change of one group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Change {
-    /// Something of the group itself is this now.
+    /// Updates the group's epoch, members or assignments.
     Group { name: GroupName, group: GroupChange },
     /// These offsets are committed.
     Commit {
         name: GroupName,
         offsets: Vec<(PartitionId, Committed)>,
     },
-    /// Nothing is committed for these partitions any more.
+    /// Deletes committed offsets.
     Forget {
         name: GroupName,
         partitions: BTreeSet<PartitionId>,
     },
-    /// The group is gone, and what it had committed.
+    /// Deletes the group and its offsets.
     Remove { name: GroupName },
 }
 
-/// What has changed of a group: one of a hundred members, most often.
+/// The difference between two states of a group, usually one member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupChange {
     epoch: u32,
@@ -68,7 +68,7 @@ struct ClassicChange {
     members: MembersChange<ClassicMember>,
 }
 
-/// Those that are new or others than before; `None`: it is no member any more.
+/// New or changed members; `None` removes one.
 type MembersChange<M> = BTreeMap<MemberId, Option<Arc<M>>>;
 
 impl GroupChange {
@@ -100,7 +100,7 @@ fn apply_members<M>(change: MembersChange<M>, members: &mut BTreeMap<MemberId, A
     }
 }
 
-/// What makes `after` of `before`; `None` where they are equal.
+/// The change from `before` to `after`; `None` if they are equal.
 pub(crate) fn changes(name: &GroupName, before: &Group, after: &Group) -> Option<Change> {
     if before == after {
         return None;

@@ -113,7 +113,7 @@ fn who_comes_later_makes_all_join_again_in_a_new_generation() {
     ));
     let mut again = known(&a, &["range", "sticky"]);
     assert!(stage.ask(&mut again).is_none());
-    // One of them does not come: it is not waited for longer than it may take.
+    // One member does not rejoin and is removed after the rebalance timeout.
     stage.pass(Duration::from_secs(5));
     let joined = stage.ask(&mut again).unwrap().unwrap();
     assert_eq!(joined.generation, a.generation + 1);
@@ -205,7 +205,7 @@ fn who_waits_for_others_to_join_is_not_taken_for_dead() {
         ..patient("a")
     };
     assert!(stage.ask(&mut waits).is_none());
-    // The other one is busy for longer than a session lasts, and says that it is there.
+    // The other member is busy for longer than a session timeout, but sends heartbeats.
     for _ in 0..5 {
         stage.pass(Duration::from_secs(3));
         let told = stage.answer(beating(&b));
@@ -327,7 +327,7 @@ fn an_instance_comes_back_without_a_rebalance_and_fences_its_last_run() {
         stage.answer(beating(&first)),
         Err(GroupError::UnknownMember { .. })
     ));
-    // Where it says which instance it is, it hears that another process has its name, and stops.
+    // With its instance id the old process is fenced, and stops.
     let says = ClassicHeartbeat {
         instance: Some("pod-0".to_owned()),
         ..beating(&first)

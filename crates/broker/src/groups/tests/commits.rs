@@ -74,7 +74,7 @@ fn a_member_commits_for_what_it_owns_until_it_has_given_it_up() {
         matches!(others, Err(CommitError::NotOwned { .. })),
         "{others:?}"
     );
-    // A lower one is legal: it reads some of them again.
+    // A lower offset is valid: the consumer reads some records again.
     commit(&mut stage, by("b", &second), place("t", 1), 2)
         .unwrap()
         .unwrap();

@@ -54,7 +54,7 @@ fn a_heartbeat_that_comes_late_gives_up_nothing_that_was_given_since() {
     let mut stage = Stage::of(&[("t", 2)]);
     let joined = stage.join("a", settings(&["t"])).unwrap();
     stage.join("b", settings(&["t"])).unwrap();
-    // `a` holds both. A heartbeat from before it knew that arrives now.
+    // `a` holds both. A heartbeat sent before that assignment arrives now.
     let late = Told {
         epoch: 0,
         partitions: BTreeSet::new(),
@@ -374,7 +374,7 @@ fn members_do_not_want_more_topics_by_name_than_a_group_may_hold() {
 fn each_partition_may_take_its_time_to_be_given_up_whatever_was_before() {
     let mut stage = Stage::of(&[("t", 6)]);
     let joined = stage.join("a", settings(&["t"])).unwrap();
-    // It says that it is there, and what it holds, for so many seconds.
+    // Sends heartbeats with the held partitions for some seconds.
     let hold = |stage: &mut Stage, count: u32, seconds: u64| {
         let held = Told {
             epoch: joined.epoch,
@@ -395,7 +395,7 @@ fn each_partition_may_take_its_time_to_be_given_up_whatever_was_before() {
     hold(&mut stage, 6, 35);
     stage.join("c", settings(&["t"])).unwrap();
     hold(&mut stage, 6, 10);
-    // Three are given up. The one that it was told of later is not, for half a minute.
+    // Three partitions are released. The one revoked later is held for half a minute.
     hold(&mut stage, 3, 30);
     assert!(
         stage

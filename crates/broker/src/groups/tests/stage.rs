@@ -1,5 +1,5 @@
-//! A coordinator in a glass box: what is asked is decided in rounds, and each entry goes to the state and to a copy that only
-//! reads what is written.
+//! A test coordinator. It decides requests in rounds and applies each entry to the state and to a copy that sees only
+//! the encoded bytes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,7 +29,7 @@ pub(super) struct Stage {
     /// Has read every entry, as a follower does.
     follower: GroupsMachine,
     sessions: Sessions,
-    /// Rounds are full: who shall have what is worked out later.
+    /// Simulates full rounds, which defer the target assignment.
     pub(super) is_full: bool,
     created: u8,
     pub(super) now: Instant,
@@ -65,7 +65,7 @@ pub(super) fn settings(topics: &[&str]) -> MemberSettings {
 }
 
 impl Stage {
-    /// With these topics, of so many partitions.
+    /// With these topics and partition counts.
     pub(super) fn of(topics: &[(&str, u32)]) -> Self {
         let mut stage = Self {
             cluster: ClusterState::new(),
@@ -131,14 +131,14 @@ impl Stage {
         self.change(Command::DeleteTopic(id));
     }
 
-    /// Time goes by.
+    /// Advances the clock.
     pub(super) fn pass(&mut self, time: Duration) {
         self.now += time;
         self.time = self.time.plus(time);
         self.round(|_| ());
     }
 
-    /// Another broker coordinates from now on: it knows what is replicated, and nothing else.
+    /// Fails over to a new coordinator, which has only the replicated state.
     pub(super) fn fail_over(&mut self) {
         self.sessions = Sessions::default();
         self.sessions.adopt(self.machine.groups(), self.now);
@@ -185,7 +185,7 @@ impl Stage {
         answer
     }
 
-    /// Asks once; `None` where the answer waits.
+    /// Decides a request once; `None` if it is parked.
     pub(super) fn ask<R: Request>(
         &mut self,
         request: &mut R,
@@ -199,12 +199,12 @@ impl Stage {
         })
     }
 
-    /// The connection over which this was asked breaks.
+    /// Breaks the request's connection.
     pub(super) fn break_off<R: Request>(&mut self, request: &R) {
         request.is_lost(&mut self.sessions, self.now);
     }
 
-    /// Asks for what is answered at once.
+    /// Decides a request that must not be parked.
     pub(super) fn answer<R: Request>(&mut self, mut request: R) -> Result<R::Answer, GroupError> {
         self.ask(&mut request).expect("is answered at once")
     }
@@ -217,7 +217,7 @@ impl Stage {
         self.answer(JoinGroup::new(group(), member(name), settings, None))
     }
 
-    /// Heartbeats that want their answer now.
+    /// Heartbeats without a long poll.
     pub(super) fn beat(&mut self, name: &str, told: &Assigned) -> Result<Assigned, GroupError> {
         let held = told.partitions.clone();
         self.answer(GroupHeartbeat::new(

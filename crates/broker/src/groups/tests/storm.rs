@@ -1,5 +1,5 @@
-//! Members that come, go, die and dawdle at random, with lost answers and late requests, while coordinators change and topics
-//! grow: no partition is ever processed by two, and in the end everything is.
+//! Random joins, leaves, crashes, stalls, lost responses and late requests, with coordinator failovers and growing
+//! topics. No partition is ever processed by two members, and in the end all are processed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -29,7 +29,7 @@ struct Storm {
     chance: StdRng,
     consumers: BTreeMap<String, Consumer>,
     born: usize,
-    /// Requests that are still on their way somewhere.
+    /// Requests still in flight.
     late: Vec<GroupHeartbeat>,
 }
 
@@ -44,7 +44,7 @@ impl Storm {
                 self.consumers.insert(name.clone(), Consumer::default());
                 self.hear(&name, told);
             }
-            // It dies without a word: nobody processes anything there any more.
+            // It crashes without leaving, and stops processing.
             (6..8, Some(name)) => drop(self.consumers.remove(&name)),
             (8..10, Some(name)) => {
                 self.consumers.remove(&name);
@@ -70,7 +70,7 @@ impl Storm {
         self.check();
     }
 
-    /// It stops processing some of what it is to give up.
+    /// Releases some revoked partitions.
     fn finish_some(&mut self, name: &str) {
         let Some(consumer) = self.consumers.get_mut(name) else {
             return;
@@ -92,7 +92,7 @@ impl Storm {
         let sent = self.stage.now;
         let answer = self.stage.ask(&mut request).expect("its time has come");
         match answer {
-            // The answer is lost, or what it says takes effect.
+            // The response is either lost or applied.
             Ok(_) if self.chance.random_bool(0.1) => {}
             Ok(told) => {
                 self.hear(name, told);
@@ -111,7 +111,7 @@ impl Storm {
         consumer.heard_at = Some(now);
     }
 
-    /// Who has not heard of its coordinator for a session's time processes nothing any more.
+    /// A consumer stops processing after a session timeout without a response.
     fn give_up_what_is_not_certain(&mut self) {
         let now = self.stage.now;
         self.consumers

@@ -1,8 +1,8 @@
-//! Deletes the files of groups that this replica has nothing to do with any more.
+//! Deletes the files of groups that no longer have a replica here.
 //!
-//! A partition may come back while its files are being deleted, and its leader may know of that first: what is deleted
-//! then had been counted upon. So the group is stopped first; then the cluster is asked through its log; and only what
-//! is gone by then is deleted. Whatever comes back behind the answer finds a group that acknowledges nothing.
+//! A partition may move back during the deletion, and its leader may learn that first and count on the deleted data. So
+//! the group is stopped first, then the removal is confirmed through the metadata log, and only confirmed groups are
+//! deleted. A partition that returns after the confirmation finds a stopped group that acknowledges nothing.
 
 use futures_util::{StreamExt, stream};
 use metadata::command::ConfirmRemoved;
@@ -12,7 +12,7 @@ use model::{PartitionIndex, TopicId};
 use super::Reconciler;
 use crate::Broker;
 
-/// How many are asked for at a time.
+/// The most partitions per confirmation.
 const ASKED_AT_A_TIME: usize = 1_000;
 
 impl Reconciler {
@@ -42,7 +42,7 @@ impl Reconciler {
     }
 }
 
-/// Those that are gone for certain; `None` where nobody can tell now. What has come back shows in the state soon.
+/// The partitions whose removal is confirmed; `None` if the command failed. Returned ones soon appear in the metadata.
 async fn confirm(
     broker: &Broker,
     doomed: &[(TopicId, PartitionIndex)],
@@ -62,7 +62,7 @@ async fn confirm(
         }
         Ok(_) => None,
         Err(error) => {
-            tracing::warn!(partitions = doomed.len(), %error, "files of partitions that are gone are not deleted yet");
+            tracing::warn!(partitions = doomed.len(), %error, "removal of partitions not confirmed, their files stay until the retry");
             None
         }
     }

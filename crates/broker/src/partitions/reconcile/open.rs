@@ -14,7 +14,7 @@ use crate::partitions::local::log_settings;
 use crate::partitions::{Local, LocalPartition, OpenTopic, Slot};
 use crate::{Broker, Explain, PartitionError};
 
-/// How long a partition that was opened is waited for.
+/// How long to wait for a sole replica to serve.
 const SERVING_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// A partition to be opened.
@@ -40,13 +40,13 @@ impl ToOpen {
         }
     }
 
-    /// Among how many others it lives.
+    /// Replicas per broker when the partition was created; sets the heartbeat interval.
     fn neighbours(&self) -> u64 {
         let placed = self.topic.topic.partition(self.partition);
         placed.map_or(0, |placed| placed.neighbours)
     }
 
-    /// Whether it needs nobody else to serve.
+    /// Whether this is the only replica.
     fn is_alone(&self, here: ReplicaId) -> bool {
         let placed = self.topic.topic.partition(self.partition);
         placed.is_some_and(|placed| placed.replicas == [here] && !placed.is_moving())
@@ -65,7 +65,7 @@ pub(super) fn to_open<'a>(topics: impl Iterator<Item = &'a Arc<OpenTopic>>) -> V
         .collect()
 }
 
-/// Opens a partition, and waits until it serves where it can do so alone. False where it is worth another try.
+/// Opens a partition and, if it is the only replica, waits until it serves. False if it should be retried.
 pub(super) async fn open(broker: &Broker, wanted: ToOpen) -> bool {
     let topic = &wanted.topic.topic;
     let config = topic.config();
@@ -91,12 +91,13 @@ pub(super) async fn open(broker: &Broker, wanted: ToOpen) -> bool {
                 (here, broker.partitions.names.clone()),
                 config.durability,
             ));
-            // What comes to a broker that was ready is new, or moves: that makes it no less ready until a leader says so.
+            // A replica that arrives at a ready broker is new or moving: it counts as in sync until a leader reports
+            // otherwise.
             if broker.was_ready.load(Ordering::Relaxed) {
                 local.keeps_up(Some(true));
             }
             if wanted.is_alone(here) {
-                // In vain where the disk is full; then it shows in the readiness, and the others are not kept waiting.
+                // Times out on a full disk; readiness then reports it, and other partitions are not delayed.
                 let _ = tokio::time::timeout(SERVING_WAIT_MAX, local.group.serving()).await;
             }
             wanted.slot.set(Local::Open(local));
@@ -106,8 +107,7 @@ pub(super) async fn open(broker: &Broker, wanted: ToOpen) -> bool {
     }
 }
 
-/// Notes why a partition is not open, and has it repaired where it is damaged and others hold it too. False where it is
-/// worth another try.
+/// Records why opening failed, and starts a repair if other replicas can fix the damage. False if it should be retried.
 async fn failed(broker: &Broker, wanted: &ToOpen, error: OpenGroupError) -> bool {
     let (topic, partition) = (wanted.topic.topic.name(), wanted.partition);
     if let OpenGroupError::InDoubt { since, state } = error {

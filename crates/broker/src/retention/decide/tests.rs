@@ -116,7 +116,7 @@ fn a_quiet_topic_gives_up_its_last_segment_as_well() {
             roll: true
         }
     );
-    // Once it is sealed it goes.
+    // Once sealed, it is deleted.
     let log = [segment(0, 1, 0), segment(1, 1, 5)];
     assert_eq!(decide(&log, &one_hour(), at(9 * HOUR, 20)), starts_at(20));
 }
@@ -190,8 +190,8 @@ fn a_compacted_topic_is_never_trimmed() {
     }
 }
 
-/// Whatever the log and the configs: only whole, sealed, committed segments go, the log start never goes back, no
-/// record younger than `retention.ms` goes while `retention.bytes` says nothing, and a second look finds nothing more.
+/// For any log and configs: only whole, sealed, committed segments are deleted, the log start never decreases, no
+/// record younger than `retention.ms` is deleted without `retention.bytes`, and a second pass deletes nothing.
 #[test]
 fn what_is_decided_is_safe_and_final() {
     let mut random = seeded();

@@ -1,4 +1,4 @@
-//! What brokers tell of a partition's leader that they do not hear: clients that are told of it stay with it.
+//! What brokers report about a leader that they cannot reach. Clients would keep using a leader that is named.
 
 use model::BrokerId;
 
@@ -13,7 +13,7 @@ fn named(stage: &Stage) -> Vec<Option<BrokerId>> {
         .collect()
 }
 
-/// Whether descriptions show a leader that is heard, by broker.
+/// Whether each broker reports recent contact with the leader.
 fn are_led(stage: &Stage) -> Vec<bool> {
     let described = |via| stage.broker(via).topic(&name("t")).unwrap();
     let is_led = |via| {

@@ -1,4 +1,4 @@
-//! Topics that come and go leave every broker with its share.
+//! Creating and deleting topics keeps the brokers balanced.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ fn loads(stage: &Stage, topics: &[String]) -> BTreeMap<u32, (u32, u32)> {
     loads
 }
 
-/// How much two brokers differ at most.
+/// The largest difference between two brokers.
 fn difference(counts: impl Iterator<Item = u32> + Clone) -> u32 {
     counts.clone().max().unwrap_or(0) - counts.min().unwrap_or(0)
 }

@@ -66,7 +66,7 @@ async fn a_fetch_that_waits_is_answered_when_its_leader_leads_no_more_or_is_cut_
     let leader = stage.leader("t").await;
     let waiting = stage.node(leader).fetch_waiting("t", 1);
     let moving = async {
-        // It waits by now, or will be told at once.
+        // The request is waiting by now, or gets its response at once.
         tokio::task::yield_now().await;
         stage.hand_over("t", leader, None).await;
     };
@@ -103,7 +103,7 @@ async fn a_leader_that_is_cut_off_tells_no_offset() {
     stage.produce("t", batch(&["v"])).await;
     let leader = stage.leader("t").await;
     stage.cut_off(leader);
-    // It leads still, for all it knows.
+    // It still believes that it leads.
     let early = OffsetAt::Timestamp(Timestamp::from_millis(0));
     let all = [OffsetAt::Earliest, OffsetAt::Latest, early];
     let query = |at| OffsetQuery {
@@ -139,7 +139,7 @@ async fn a_leader_that_is_cut_off_does_not_say_that_an_offset_lies_above_the_end
         "{error}"
     );
     stage.cut_off(leader);
-    // It leads still, for all it knows; others may have read that far from the next one.
+    // It still believes that it leads; clients may have read that far from its successor.
     let error = fetch().await.unwrap_err();
     assert!(
         matches!(

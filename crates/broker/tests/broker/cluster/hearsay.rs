@@ -1,4 +1,4 @@
-//! What the brokers of one test tell each other.
+//! Gossip between the brokers of one test.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use broker::{BrokerAddress, BrokerLoad, LeaderView, Neighbours};
 use model::{BrokerId, GroupId, ReplicaId};
 use parking_lot::Mutex;
 
-/// Everybody hears everything at once.
+/// Delivers all gossip to all brokers immediately.
 #[derive(Default)]
 pub(super) struct Hearsay {
     leaders: Mutex<HashMap<GroupId, (BrokerId, LeaderView)>>,

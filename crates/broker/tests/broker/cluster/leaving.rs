@@ -1,4 +1,4 @@
-//! Brokers that drain, go for good, or come back on another disk.
+//! Brokers that drain, are decommissioned, or return on another disk.
 
 use broker::{BrokerState, ChangeError, Refusal, StartError};
 use model::BrokerId;
@@ -107,7 +107,7 @@ async fn a_decommissioned_broker_is_not_named_to_kafka_clients_nor_counted_as_aw
         nodes.map(|node| node.id.get()).collect::<Vec<_>>()
     };
     assert_eq!(named(&stage), [0, 1]);
-    // Half of those that stay are there: broker 0 is not cut off.
+    // Half of the remaining brokers are reachable, so broker 0 is not isolated.
     stage.stop(2).await;
     stage.kill(1).await;
     assert_eq!(named(&stage), [0]);
@@ -116,7 +116,7 @@ async fn a_decommissioned_broker_is_not_named_to_kafka_clients_nor_counted_as_aw
 #[tokio::test]
 async fn a_broker_that_bears_nothing_is_not_gone_before_the_metadata_can_do_without_it() {
     let mut stage = Stage::of(2).await;
-    // It hands the metadata on.
+    // It transfers the metadata leadership.
     stage.stop(0).await;
     stage.start(0).await;
     stage.all_ready().await;
@@ -138,7 +138,7 @@ async fn a_broker_that_leaves_is_not_succeeded_as_a_voter_by_one_that_is_away() 
     stage.create(1, "t", 1, 2).await;
 }
 
-/// Why a broker that starts is not taken.
+/// Why the cluster rejects a starting broker.
 async fn refusal(stage: &mut Stage, broker: u32) -> String {
     match stage.try_start(broker).await {
         Err(error) => error.to_string(),
@@ -163,7 +163,7 @@ async fn a_broker_on_a_new_disk_comes_back_under_a_new_replica_id_and_catches_up
         stage.all_ready().await;
         assert_eq!(stage.values("t").await, values);
     }
-    // The new ones count: with one of the old gone there is a quorum still.
+    // The new voters count: a quorum remains without one of the old ones.
     stage.kill(1).await;
     stage.produce("t", batch(&["more"])).await;
     assert_eq!(stage.values("t").await.len(), 51);

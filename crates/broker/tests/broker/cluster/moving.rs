@@ -53,7 +53,7 @@ async fn a_partition_moves_with_its_records_and_leaves_no_files_behind() {
 async fn a_partition_that_is_moved_before_any_of_its_replicas_has_opened_it_comes_up_where_it_was_moved_to()
  {
     let mut stage = Stage::of(4).await;
-    // The broker hears of nothing, and is taken for being there.
+    // The broker receives nothing but still counts as reachable.
     stage.cut_off(3);
     let mut topic = String::new();
     for number in 0..8 {
@@ -141,7 +141,7 @@ async fn a_move_goes_on_after_its_leader_and_the_newcomer_were_killed() {
     let leader = stage.leader("t").await;
     let before = stage.replicas(0, "t", 0);
     let new = (0..4).find(|broker| !before.contains(broker)).unwrap();
-    // The newcomer is away: the move waits.
+    // The target broker is down, so the move waits.
     stage.kill(new).await;
     let wanted = [new, before[1], before[2]];
     let decided = stage
@@ -153,7 +153,7 @@ async fn a_move_goes_on_after_its_leader_and_the_newcomer_were_killed() {
     assert_eq!(shown.adding, [BrokerId::new(new)]);
     assert_eq!(shown.removing, [BrokerId::new(before[0])]);
     assert_eq!(shown.epoch, 1);
-    // What has yet to come is no reason to worry; that it does not come is said.
+    // A pending replica is not under-replication, but the move reports its unreachable broker.
     let moves = || stage.broker(leader).moves(None);
     eventually("it is said why it does not go on", async || {
         let problem = moves()[0].problem.clone().unwrap_or_default();

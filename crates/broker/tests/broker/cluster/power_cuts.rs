@@ -46,7 +46,7 @@ async fn after_a_power_cut_of_one_its_replica_comes_back_by_itself() {
         (0..3).all(|via| doubts(&stage, via).is_empty())
     })
     .await;
-    // It votes again: without another one the two of them go on.
+    // It votes again: the partition survives the loss of another broker.
     stage.kill(2).await;
     stage.produce_values("lax", numbered("w", 3)).await;
 }
@@ -70,7 +70,7 @@ async fn after_a_power_cut_of_all_an_operator_accepts_the_loss_of_page_cache_top
         (0..3).all(|via| doubts(&stage, via).len() == 3)
     })
     .await;
-    // What was synced goes on, whatever the other topic waits for.
+    // The synced topic stays available while the other one waits.
     assert_eq!(stage.values("strict").await, values);
     let readiness = stage.broker(2).readiness();
     let reason = readiness.not_ready[0].reason.to_string();
@@ -84,7 +84,7 @@ async fn after_a_power_cut_of_all_an_operator_accepts_the_loss_of_page_cache_top
         refused.await,
         Err(ChangeError::Refused(Refusal::NothingInDoubt { .. }))
     ));
-    // Asked only, nothing is accepted.
+    // A dry run accepts nothing.
     let partition = Some(PartitionIndex::new(0));
     for validate_only in [true, false] {
         let broker = stage.broker(1);
@@ -108,7 +108,7 @@ async fn after_a_power_cut_of_all_an_operator_accepts_the_loss_of_page_cache_top
     .await;
     let lost = doubts(&stage, 0);
     assert!(lost.iter().any(|(_, state)| *state == DoubtState::Lost));
-    // The next power cut is asked about anew.
+    // The next power cut needs a new acceptance.
     stage.cut_power(1).await;
     stage.start(1).await;
     stage.all_ready().await;

@@ -1,4 +1,4 @@
-//! When a broker says that it is ready: not too early, and not less often than it is.
+//! A broker reports ready neither too early nor too rarely.
 
 use broker::{NotReadyReason, PartitionWish};
 use model::{BrokerId, GroupId, ReplicaId, Term};
@@ -15,14 +15,14 @@ fn missing(stage: &Stage, broker: u32) -> Vec<NotReadyReason> {
     reasons.map(|missing| missing.reason).collect()
 }
 
-/// The newest term of which a broker knows who keeps up.
+/// The newest term whose in-sync set a broker knows.
 fn told(stage: &Stage, broker: u32) -> Option<Term> {
     let described = stage.broker(broker).topic(&name("t")).unwrap();
     let shown = &described.partitions[0];
     (!shown.in_sync.is_empty()).then_some(shown.term)
 }
 
-/// Another one that is in sync leads. The term before.
+/// Moves the leadership to another in-sync replica; returns the previous term.
 async fn change_leader(stage: &Stage) -> Option<Term> {
     let mut before = None;
     eventually("leadership is handed over", async || {
@@ -111,7 +111,7 @@ async fn who_is_left_without_a_quorum_is_not_ready() {
     for gone in [0, 1] {
         stage.kill(gone).await;
     }
-    // Its followers, or it itself, go on taking for the leader who was that.
+    // Its followers, or the broker itself, still name the old leader.
     eventually("no partition is ready", async || {
         let missing = missing(&stage, 2);
         let is_alone = |why: &_| matches!(why, NotReadyReason::NoLeader | NotReadyReason::NoQuorum);
@@ -128,7 +128,7 @@ async fn partitions_that_can_spare_no_replica_do_not_take_the_other_brokers_from
     stage.create(0, "t", 3, 3).await;
     stage.create(0, "pairs", 3, 2).await;
     stage.kill(2).await;
-    // Each of the two shares a partition with the one that is gone: it leads that one, or follows a dead leader.
+    // Each of the two shares a partition with the stopped broker: it leads that one, or follows a dead leader.
     for left in [0, 1] {
         let is_halved = |of| {
             let replicas = stage.replicas(left, "pairs", of);

@@ -52,7 +52,7 @@ async fn a_scrub_finds_flipped_bits_and_the_replica_gets_the_same_bytes_again() 
         .await;
         stage.all_ready().await;
         assert_eq!(stage.values("t").await, expected);
-        // It was closed, and is open again: as another one, in the same table.
+        // It was closed and reopened as a new instance in the same table.
         eventually("the reader is answered as a new one is", async || {
             let again = stage.broker(damaged).fetch(wanted.clone()).await;
             reader.fetch(&wanted).await.partitions == again.partitions

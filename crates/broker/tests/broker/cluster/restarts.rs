@@ -76,7 +76,7 @@ async fn a_partition_whose_only_disk_was_replaced_says_so_and_what_can_be_done()
     let shown = stage.broker(holder).topic(&name("t")).unwrap();
     let problem = shown.partitions[0].problem.as_ref().unwrap().to_string();
     assert!(problem.contains("delete the topic"), "{problem}");
-    // No rollout need wait for what never comes back.
+    // A rollout must not wait for a lost partition.
     stage.all_ready().await;
     stage.broker(other).delete_topic(&name("t")).await.unwrap();
 }
@@ -119,7 +119,7 @@ async fn the_only_replica_of_a_partition_takes_nothing_before_its_broker_knows_w
     stage.create(0, "t", 1, 1).await;
     let holder = stage.leader("t").await;
     let [one, other] = [(holder + 1) % 3, (holder + 2) % 3];
-    // It notes that the topic is committed with its next vote: for who leads the metadata once one of the others is gone.
+    // Its next vote, in the metadata election after another broker stops, records that the topic is committed.
     for broker in [holder, one, other] {
         stage.stop(broker).await;
         stage.start(broker).await;
@@ -131,7 +131,7 @@ async fn the_only_replica_of_a_partition_takes_nothing_before_its_broker_knows_w
     stage.kill(one).await;
     stage.kill(other).await;
     stage.start(holder).await;
-    // It leads what was deleted: what it took would be gone as soon as it heard of that.
+    // It leads a deleted topic: any batch that it accepted would be lost once it learned of the deletion.
     eventually("it knows that it has not joined", async || {
         let produced = stage.node(holder).produce("t", batch(&["lost"])).await;
         assert!(produced.is_err(), "{produced:?}");
@@ -194,7 +194,7 @@ async fn nothing_is_deleted_by_configs_that_were_changed_while_a_broker_was_away
         updated.await.unwrap();
     };
     set(&stage, "1").await;
-    // They note what is committed with their next votes.
+    // Their next votes record what is committed.
     for broker in 0..5 {
         stage.stop(broker).await;
         stage.start(broker).await;

@@ -43,7 +43,7 @@ pub(super) struct Stage {
 }
 
 impl Stage {
-    /// A cluster that so many brokers have formed.
+    /// A formed cluster of this many brokers.
     pub(super) async fn of(brokers: u32) -> Self {
         Self::on_racks(brokers, &[]).await
     }
@@ -70,7 +70,7 @@ impl Stage {
         let all: Vec<u32> = stage.members.keys().copied().collect();
         stage.start_all(&all).await;
         stage.all_ready().await;
-        // Each has heard of its own registration, and perhaps of no later one.
+        // Each has applied its own registration, but perhaps no later one.
         for via in &all {
             let known = || stage.broker(*via).describe_cluster().brokers.len();
             eventually("everybody knows all", async || known() == all.len()).await;
@@ -109,7 +109,7 @@ impl Stage {
         }
     }
 
-    /// Starts several at the same time: none waits for another in vain.
+    /// Starts several brokers concurrently, since they wait for each other.
     pub(super) async fn start_all(&mut self, brokers: &[u32]) {
         let starts: Vec<_> = brokers
             .iter()
@@ -167,7 +167,7 @@ impl Stage {
         self.members.insert(broker, member);
         let command = registration(&self.identity(broker), None).unwrap();
         let via = *self.running().first().expect("somebody runs");
-        // As the way between brokers does: through the metadata, wherever it is led.
+        // As the peer protocol does: through the metadata leader.
         let mut answer = Bytes::new();
         eventually("the metadata is led", async || {
             let proposed = self.broker(via).propose_for_another(command.clone()).await;
@@ -198,19 +198,19 @@ impl Stage {
         self.members[&broker].replica.get()
     }
 
-    /// Stops a broker in good order.
+    /// Shuts a broker down cleanly.
     pub(super) async fn stop(&mut self, broker: u32) {
         let node = self.members.get_mut(&broker).unwrap().node.take();
         node.expect("runs").stop().await;
         self.hearsay.set_gone(BrokerId::new(broker), true);
     }
 
-    /// The process is gone from one moment to the next, and with it what was not synced.
+    /// Kills the process and drops unsynced data.
     pub(super) async fn cut_power(&mut self, broker: u32) {
         self.vanish(broker, SimulatedDisk::crash).await;
     }
 
-    /// The process is gone from one moment to the next.
+    /// Kills the process.
     pub(super) async fn kill(&mut self, broker: u32) {
         self.vanish(broker, SimulatedDisk::kill).await;
     }
@@ -224,7 +224,7 @@ impl Stage {
         self.network.heal();
     }
 
-    /// Cuts a broker off from all others, which are there all the same.
+    /// Isolates a broker from the others, which keep running.
     pub(super) fn cut_off(&self, broker: u32) {
         let here = self.replica(broker);
         let others = self.members.values().map(|one| one.replica.get());
@@ -242,7 +242,7 @@ impl Stage {
         self.network.send(u64::MAX, self.replica(to), request).await
     }
 
-    /// What a broker proposes arrives nowhere, or does again. It hears everything, and is not registered when it starts.
+    /// Drops or restores a broker's proposals. It still receives everything, but cannot register when it starts.
     pub(super) fn lose_proposals(&self, of: u32, are_lost: bool) {
         let of = self.members[&of].replica;
         self.network.alter(move |from, _, request| {
@@ -347,7 +347,8 @@ impl Stage {
         found.get().unwrap()
     }
 
-    /// Has the leader of partition 0 hand it over, again until another one leads: one attempt lasts an election timeout.
+    /// Transfers the leadership of partition 0, retrying until another broker leads. An attempt lasts an election
+    /// timeout.
     pub(super) async fn hand_over(&self, topic: &str, from: u32, to: Option<u32>) {
         let (to, of) = (to.map(BrokerId::new), name(topic));
         eventually("another one leads", async || {
@@ -358,8 +359,8 @@ impl Stage {
         .await;
     }
 
-    /// Produces wherever partition 0 is led, again until it is acknowledged. Without sequence numbers: a batch whose
-    /// outcome is unknown may be there twice.
+    /// Produces to the leader of partition 0, retrying until acknowledged. Without sequence numbers, a batch with an
+    /// unknown outcome may be duplicated.
     pub(super) async fn produce(&self, topic: &str, batch: Batch) {
         let tries = async {
             loop {
@@ -376,8 +377,7 @@ impl Stage {
             .expect("is acknowledged");
     }
 
-    /// Produces values one by one, wherever partition 0 is led. Leadership may move meanwhile; what came of a batch is
-    /// looked up where that is unknown.
+    /// Produces values one by one to the current leader of partition 0. Resolves unknown outcomes by reading the log.
     pub(super) async fn produce_values(&self, topic: &str, values: Vec<String>) {
         let tries = async {
             for value in values {
