@@ -1,7 +1,7 @@
-//! Explains messages that tonic refuses before any of our code sees them, because they are too large.
+//! Rewrites the status of oversized messages, which tonic rejects before a service sees them.
 //!
-//! tonic answers OUT_OF_RANGE; other gRPC servers answer RESOURCE_EXHAUSTED. Unary calls are answered by tonic itself,
-//! so their responses are looked at; streams hand the status to the service, which asks [`explained`].
+//! tonic returns OUT_OF_RANGE where other gRPC servers return RESOURCE_EXHAUSTED. This layer inspects the responses of
+//! unary calls; streaming handlers receive the status and call [`explained`].
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -16,7 +16,6 @@ use tower::Service;
 
 use crate::held_body::hold;
 
-/// A service whose refusals of messages are explained.
 #[derive(Clone, Debug)]
 pub(crate) struct ExplainBrokenMessages<S>(pub(crate) S);
 
@@ -52,14 +51,14 @@ where
     }
 }
 
-/// The status of a response that failed at once, where it may be tonic's own: ours carry details.
+/// The status of a trailers-only error response without details. It may come from tonic: ours have details.
 fn refusal(headers: &HeaderMap) -> Option<Status> {
     headers.get("grpc-status")?;
     Status::from_header_map(headers)
         .filter(|status| status.code() != Code::Ok && status.details().is_empty())
 }
 
-/// The status, with a reason and the usual code where tonic refused a message.
+/// Maps tonic's "message too large" status to `MESSAGE_TOO_LARGE`. Other statuses pass unchanged.
 pub(crate) fn explained(status: Status) -> Status {
     let text = status.message();
     if status.code() != Code::OutOfRange || !text.contains("message length too large") {

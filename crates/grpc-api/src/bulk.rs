@@ -1,8 +1,7 @@
-//! The bulk calls, without tonic's copies: ProduceStream takes batches as slices of HTTP/2's frames, Subscribe and
-//! Fetch send them as slices of the segments' maps.
+//! Zero-copy paths for the bulk RPCs: ProduceStream slices batches out of HTTP/2 frames; Subscribe and Fetch send
+//! slices of mapped segments.
 //!
-//! tonic gathers incoming frames in one buffer and outgoing messages in another. Beside that, everything is as gRPC
-//! has it; the calls themselves are the services' own.
+//! This bypasses tonic's encode and decode buffers. The wire format and the handlers are the same.
 
 mod pieces;
 
@@ -28,7 +27,7 @@ use crate::consumer::ConsumerService;
 use crate::held_body::hold;
 use crate::producer::ProducerService;
 
-/// A service, the calls of it that are bulk, and everything else as tonic does it.
+/// Routes a service's bulk RPCs to `calls` and the rest to tonic.
 #[derive(Clone)]
 pub(crate) struct Bulk<C, S> {
     calls: C,
@@ -41,18 +40,15 @@ impl<C, S> Bulk<C, S> {
     }
 }
 
-/// Answers the bulk calls of one service.
 pub(crate) trait BulkCalls: Clone + Send + 'static {
-    /// The response; that of `others`, where the call is not one of them.
+    /// Handles a bulk RPC, or delegates to `others`.
     fn call(&self, request: Request<Body>, others: impl Others) -> ResponseFuture;
 }
 
-/// Answers a call that is no bulk call.
 pub(crate) trait Others: FnOnce(Request<Body>) -> ResponseFuture {}
 
 impl<F: FnOnce(Request<Body>) -> ResponseFuture> Others for F {}
 
-/// A response on its way.
 pub(crate) type ResponseFuture =
     Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
 
@@ -97,7 +93,7 @@ impl BulkCalls for BulkProduce {
             return others(request);
         }
         let (head, body) = request.into_parts();
-        // The server lets a large message in once there is memory for all of it.
+        // The server admits a large message only after reserving memory for all of it.
         let parser = MessageParser::new(self.message_bytes_max).reserving_whole_messages();
         let decoder = BoundedDecoder::default();
         let requests = IncomingMessages::new(body, parser);

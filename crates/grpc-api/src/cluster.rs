@@ -1,4 +1,4 @@
-//! The service Cluster.
+//! The `Cluster` service: cluster description, leadership transfers and replica moves.
 
 mod movements;
 
@@ -18,7 +18,6 @@ use crate::settings::Settings;
 use crate::topic::describe;
 use movements::Movements;
 
-/// Shows the cluster, and moves leaderships and replicas about in it.
 pub(crate) struct ClusterService {
     movements: Movements,
     forward: Forward,

@@ -1,6 +1,6 @@
-//! Compresses and decompresses beside the runtime: a large batch would hold up every connection of its core.
+//! Runs compression and decompression on blocking threads, so a large batch does not stall its core's connections.
 //!
-//! Only so many jobs run at a time, which also bounds the memory that decompressed batches take.
+//! The limit on concurrent jobs also bounds the memory of decompressed batches.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use model::batch::Codec;
 use rpc::{Reason, v1};
 use tokio::sync::Semaphore;
 
-/// Plain bytes are only moved about: that much at once is no burden.
+/// Inline limit for uncompressed data, which is only copied.
 const INLINE_PLAIN_BYTES: usize = 256 << 10;
 /// Compressing is a hundred times slower.
 const INLINE_CODEC_BYTES: usize = 8 << 10;
@@ -22,7 +22,7 @@ impl CodecJobs {
         Self(Arc::new(Semaphore::new(jobs_max)))
     }
 
-    /// Does work that compresses this many bytes, at once where it is little.
+    /// Runs `work`, which compresses `bytes` bytes. Small jobs run inline.
     pub(crate) async fn compress<T: Send + 'static>(
         &self,
         codec: Codec,
@@ -40,7 +40,7 @@ impl CodecJobs {
         }
     }
 
-    /// Does work that reads this many stored bytes. What is compressed may be much larger than it looks.
+    /// Runs `work`, which decodes `bytes` stored bytes. Compressed input never runs inline: it may expand greatly.
     pub(crate) async fn decompress<T: Send + 'static>(
         &self,
         any_compressed: bool,

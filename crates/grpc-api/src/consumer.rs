@@ -1,4 +1,4 @@
-//! The service Consumer.
+//! The `Consumer` service.
 
 mod gather;
 mod offsets;
@@ -69,7 +69,7 @@ impl ConsumerService {
         }
     }
 
-    /// Reads what this broker leads.
+    /// Fetches from the local broker, without forwarding.
     async fn read_here(
         &self,
         request: v1::FetchRequest,
@@ -100,7 +100,7 @@ impl ConsumerService {
 }
 
 impl ConsumerService {
-    /// One subscription, and its messages.
+    /// Starts a subscription and returns its response stream.
     pub(crate) fn stream(
         &self,
         requests: Streaming<v1::SubscribeRequest>,
@@ -156,7 +156,7 @@ impl Consumer for ConsumerService {
     }
 }
 
-/// What a client asked for, to be repeated in the result.
+/// The requested partition and offset, echoed in the result.
 #[derive(Clone, Debug)]
 pub(crate) struct Asked {
     topic: model::TopicName,

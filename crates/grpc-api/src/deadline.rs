@@ -1,4 +1,4 @@
-//! The client's deadline: the `grpc-timeout` header. An answer is sent a little earlier, so that it arrives.
+//! The client's deadline, from the `grpc-timeout` header, shortened so that the response arrives in time.
 
 use std::time::Duration;
 
@@ -6,15 +6,14 @@ use rpc::{Reason, v1};
 use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 
-/// How much of the time is kept back for the way to the client.
+/// Maximum time reserved for delivering the response.
 const KEPT_BACK_MAX: Duration = Duration::from_millis(100);
 
-/// When a call must be answered.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deadline(Option<Instant>);
 
 impl Deadline {
-    /// The deadline of a call that has just come in.
+    /// The deadline of a call received just now.
     pub(crate) fn of(metadata: &MetadataMap) -> Self {
         let header = metadata.get("grpc-timeout");
         let timeout = header.and_then(|value| parse(value.as_bytes()));
@@ -24,12 +23,11 @@ impl Deadline {
         }))
     }
 
-    /// Somebody waits for so long.
     pub(crate) fn within(time: Duration) -> Self {
         Self(Instant::now().checked_add(time))
     }
 
-    /// Does `work`; `None` where the deadline comes first, and `work` is dropped then.
+    /// Runs `work`. Drops it and returns `None` at the deadline.
     pub(crate) async fn bound<T>(self, work: impl Future<Output = T>) -> Option<T> {
         match self.0 {
             None => Some(work.await),
@@ -37,25 +35,25 @@ impl Deadline {
         }
     }
 
-    /// As [`Deadline::bound`], with an error that says so.
+    /// Like [`Deadline::bound`], but fails with `DEADLINE_EXCEEDED`.
     pub(crate) async fn or_fail<T>(
         self,
         work: impl Future<Output = Result<T, v1::Error>>,
     ) -> Result<T, v1::Error> {
         self.bound(work).await.unwrap_or_else(|| {
-            let message = "the deadline passed before there was an answer; what was asked for may have been done or \
-                           not: look, or try again with a longer deadline";
+            let message = "the deadline passed before there was an answer; the request may have been applied: \
+                           check, or retry with a longer deadline";
             Err(v1::Error::new(Reason::DeadlineExceeded, message))
         })
     }
 
-    /// How much time is left; `None`: any.
+    /// The remaining time; `None` without a deadline.
     pub(crate) fn left(self) -> Option<Duration> {
         self.0
             .map(|at| at.saturating_duration_since(Instant::now()))
     }
 
-    /// How long something may wait that wants to wait for `wanted`.
+    /// Caps `wanted` at the remaining time.
     pub(crate) fn cut(self, wanted: Duration) -> Duration {
         self.0.map_or(wanted, |at| {
             wanted.min(at.saturating_duration_since(Instant::now()))

@@ -1,7 +1,7 @@
-//! Which reason each error of the broker has, with its facts. The only place that knows.
+//! Maps broker errors to gRPC reasons and error metadata. No other module does.
 //!
-//! The broker's texts name topic, partition, numbers and remedy already; here they get the name and the facts that
-//! programs go by.
+//! The broker's messages already name topic, partition, numbers and remedy; this module adds the machine-readable
+//! parts.
 
 mod refusal;
 
@@ -15,7 +15,6 @@ use rpc::{Reason, v1};
 
 use crate::forward::Target;
 
-/// Why a partition does not serve.
 pub(crate) fn partition(failed: &At<PartitionError>) -> v1::Error {
     not_serving(failed, &failed.error)
 }
@@ -48,7 +47,6 @@ fn not_serving(failed: &At<impl Explain>, error: &PartitionError) -> v1::Error {
     }
 }
 
-/// Why there is no topic to produce to.
 pub(crate) fn missing_topic(error: &MissingTopicError) -> v1::Error {
     match error {
         MissingTopicError::Unknown { topic } => {
@@ -61,12 +59,10 @@ pub(crate) fn missing_topic(error: &MissingTopicError) -> v1::Error {
     }
 }
 
-/// Why this broker does not say what the cluster looks like.
 pub(crate) fn not_joined(error: &NotJoined) -> v1::Error {
     v1::Error::new(Reason::NotReady, error.to_string())
 }
 
-/// Why a batch was not acknowledged.
 pub(crate) fn produce(failed: &At<ProduceError>) -> v1::Error {
     let said = |reason| located(reason, failed);
     match &failed.error {
@@ -106,7 +102,6 @@ pub(crate) fn produce(failed: &At<ProduceError>) -> v1::Error {
     }
 }
 
-/// Why nothing was read.
 pub(crate) fn fetch(failed: &At<FetchError>) -> v1::Error {
     not_read(failed, &failed.error)
 }
@@ -131,7 +126,6 @@ fn not_read(failed: &At<impl Explain>, error: &FetchError) -> v1::Error {
     }
 }
 
-/// Why an offset was not found.
 pub(crate) fn list_offsets(failed: &At<ListOffsetsError>) -> v1::Error {
     match &failed.error {
         ListOffsetsError::Read(error) => not_read(failed, error),
@@ -141,7 +135,6 @@ pub(crate) fn list_offsets(failed: &At<ListOffsetsError>) -> v1::Error {
     }
 }
 
-/// Why records were not deleted.
 pub(crate) fn delete_records(failed: &At<DeleteRecordsError>) -> v1::Error {
     let said = |reason| located(reason, failed);
     match &failed.error {
@@ -159,7 +152,6 @@ pub(crate) fn delete_records(failed: &At<DeleteRecordsError>) -> v1::Error {
     }
 }
 
-/// Why a consumer group does not do what is asked of it.
 pub(crate) fn group(error: &GroupError) -> v1::Error {
     let said =
         |reason, group: &GroupName| v1::Error::new(reason, error.to_string()).with("group", group);
@@ -202,7 +194,7 @@ pub(crate) fn group(error: &GroupError) -> v1::Error {
                 .with("max", max_ms)
         }
         GroupError::Pattern(_) => v1::Error::new(Reason::InvalidPattern, error.to_string()),
-        // Only members that speak the classic protocol are told these.
+        // Only members on the classic protocol get these.
         GroupError::RebalanceInProgress { group }
         | GroupError::MemberIdRequired { group, .. }
         | GroupError::InconsistentProtocol { group }
@@ -210,7 +202,6 @@ pub(crate) fn group(error: &GroupError) -> v1::Error {
     }
 }
 
-/// Why an offset was not committed.
 pub(crate) fn commit(error: &CommitError) -> v1::Error {
     match error {
         CommitError::UnknownPartition { topic, partition } => {
@@ -242,13 +233,12 @@ pub(crate) fn commit(error: &CommitError) -> v1::Error {
     }
 }
 
-/// That some groups are coordinated by nobody for a moment.
+/// The error for groups that currently have no coordinator.
 pub(crate) fn no_coordinator() -> v1::Error {
     let message = "some groups have no coordinator now, and are not listed; try again";
     v1::Error::new(Reason::NotCoordinator, message)
 }
 
-/// That a group's coordinator gave no answer.
 pub(crate) fn coordinator_unreachable(target: &Target, cause: &str) -> v1::Error {
     let Target { broker, address } = target;
     let message = format!(
@@ -257,7 +247,7 @@ pub(crate) fn coordinator_unreachable(target: &Target, cause: &str) -> v1::Error
     v1::Error::new(Reason::OutcomeUnknown, message)
 }
 
-/// Why the cluster's state was not changed.
+/// Maps a failed change of the cluster metadata.
 pub(crate) fn change(error: &ChangeError) -> v1::Error {
     let said = |reason| v1::Error::new(reason, error.to_string());
     match error {
@@ -286,7 +276,6 @@ pub(crate) fn change(error: &ChangeError) -> v1::Error {
     }
 }
 
-/// Why a leadership was not handed over.
 pub(crate) fn transfer(failed: &At<TransferLeadershipError>) -> v1::Error {
     let said = |reason| located(reason, failed);
     match &failed.error {
@@ -301,7 +290,6 @@ pub(crate) fn transfer(failed: &At<TransferLeadershipError>) -> v1::Error {
     }
 }
 
-/// Why no producer id was issued.
 pub(crate) fn init_producer(error: &InitProducerError) -> v1::Error {
     reworded(change(&error.0), error)
 }

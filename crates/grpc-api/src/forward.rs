@@ -1,5 +1,4 @@
-//! Passes requests on to the broker that leads a partition: once, so that two brokers that take each other for the
-//! leader do not pass a request to and fro.
+//! Forwards requests to partition leaders. One hop only, so two brokers with stale leader information cannot loop.
 
 mod channels;
 mod groups;
@@ -30,12 +29,12 @@ use channels::Channels;
 pub(crate) use groups::{Group, groups};
 pub(crate) use lane::Lane;
 
-/// Forbids the broker that gets it to pass the request on; its value is the broker that sent it.
+/// Marks a forwarded request, which must not be forwarded again. The value is the sender's broker id.
 const FORWARDED_HEADER: &str = "strandline-forwarded";
-/// How much longer than asked for an answer is waited for: the way there and back.
+/// Added to a forwarded request's timeout to cover the round trip.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// A broker to pass requests on to.
+/// A broker to forward to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Target {
     pub(crate) broker: BrokerId,
@@ -43,7 +42,6 @@ pub(crate) struct Target {
 }
 
 impl Target {
-    /// As a result tells it.
     pub(crate) fn told(&self) -> Option<v1::Leader> {
         Some(v1::Leader {
             broker: broker_id(self.broker),
@@ -51,7 +49,7 @@ impl Target {
         })
     }
 
-    /// That it could not be asked. Nothing was done.
+    /// The error for a request that was not applied because this broker is unreachable.
     pub(crate) fn unreachable(&self, cause: impl std::fmt::Display) -> v1::Error {
         let Self { broker, address } = self;
         let message = format!(
@@ -77,7 +75,7 @@ impl Target {
             .chain(iter::repeat(missing).map(Err))
     }
 
-    /// Why a call to it failed, for a request that may be done twice.
+    /// Maps the status of a failed call. Only for requests that are safe to repeat.
     pub(crate) fn failure(&self, status: &Status) -> v1::Error {
         let error = v1::Error::from_status(status);
         if error.reason.is_empty() {
@@ -88,13 +86,13 @@ impl Target {
     }
 }
 
-/// Passes requests on. Clones share the connections.
+/// Forwards requests. Clones share the connections.
 #[derive(Clone)]
 pub(crate) struct Forward {
     broker: Arc<Broker>,
     channels: Arc<Channels>,
-    /// For batches: a leader reads on only as there is room in their partitions, and what waits for that fills the whole
-    /// connection. Nobody who reads is to wait for it.
+    /// Separate connections for batches: backpressure from a full partition fills the whole connection and must not
+    /// block reads.
     batch_channels: Arc<Channels>,
     message_bytes_max: usize,
 }
@@ -109,19 +107,19 @@ impl Forward {
         }
     }
 
-    /// For a request with these headers; `None` where it was passed on already.
+    /// Returns `None` if the headers mark the request as already forwarded.
     pub(crate) fn permitted(&self, headers: &MetadataMap) -> Option<Self> {
         let was_forwarded = headers.contains_key(FORWARDED_HEADER);
         (!was_forwarded).then(|| self.clone())
     }
 
-    /// The leader of a partition, where that is another broker.
+    /// The partition's leader, if it is known and remote.
     pub(crate) fn elsewhere(&self, topic: &TopicName, partition: PartitionIndex) -> Option<Target> {
         let leader = self.broker.leader_of(topic, partition)?;
         self.broker(leader)
     }
 
-    /// A broker, where that is another one.
+    /// `None` for the local broker or an unknown address.
     pub(crate) fn broker(&self, broker: BrokerId) -> Option<Target> {
         if broker == self.broker.settings().identity.broker {
             return None;
@@ -130,7 +128,7 @@ impl Forward {
         Some(Target { broker, address })
     }
 
-    /// A request that will not be passed on any further, with so much time.
+    /// Builds a request that is marked as forwarded.
     pub(crate) fn request<T>(&self, message: T, timeout: Option<Duration>) -> Request<T> {
         let mut request = Request::new(message);
         let here = self.broker.settings().identity.broker.get();
@@ -170,7 +168,7 @@ impl Forward {
     }
 }
 
-/// Says where the leader is reached, in errors that speak of one.
+/// Adds leader hints to errors.
 #[derive(Clone)]
 pub(crate) struct Hints(Arc<Broker>);
 
@@ -179,8 +177,8 @@ impl Hints {
         Self(broker)
     }
 
-    /// The error, with `leader` and `leader_address` where they are known. This broker is no hint: it has just said that
-    /// it does not lead.
+    /// Adds `leader` and `leader_address` to a `NOT_LEADER` error if they are known. Never names the local broker,
+    /// which just refused.
     pub(crate) fn complete(&self, error: v1::Error) -> v1::Error {
         let error = self.unless_others_serve(error);
         if error.known_reason() != Some(Reason::NotLeader)
@@ -200,7 +198,7 @@ impl Hints {
         }
     }
 
-    /// A replica that has stopped is one that does not lead, where the others can elect a leader: clients go on there.
+    /// Reports a stopped replica as `NOT_LEADER` if the others can elect a leader, so that clients fail over.
     fn unless_others_serve(&self, error: v1::Error) -> v1::Error {
         let has_stopped = error.known_reason() == Some(Reason::PartitionStopped);
         let place = has_stopped.then(|| place(&error.metadata)).flatten();
@@ -218,7 +216,7 @@ impl Hints {
         self.0.leader_of(&topic, partition)
     }
 
-    /// That nobody will ever lead, where that is so.
+    /// The error for a permanently leaderless partition, if this is one.
     fn lost(&self, facts: &HashMap<String, String>) -> Option<v1::Error> {
         let (topic, partition) = place(facts)?;
         let lost = self.0.why_leaderless(&topic, partition)?;

@@ -1,4 +1,4 @@
-//! For the fuzz targets only: what becomes of a client's bytes before the broker sees any of it.
+//! Entry point for fuzzing request decoding and validation.
 
 use prost::{Message, Name};
 use rpc::codec::BoundedDecoder;
@@ -7,10 +7,10 @@ use rpc::v1;
 use crate::consumer::request;
 use crate::topic::{page, requests};
 
-/// Reads the bytes as each request and checks it as its service does. Says how many could be read.
+/// Decodes the bytes as each request type and validates them. Returns how many types decoded.
 ///
 /// # Panics
-/// If a request that was read does not write and read the same, or if one that passes is not within its limits.
+/// If a decoded request does not round-trip, or a validated one exceeds its limits.
 pub fn every_request(bytes: &[u8], message_bytes_max: usize) -> usize {
     let mut found = 0;
     macro_rules! read {

@@ -1,4 +1,4 @@
-//! The service Group. Requests go to the broker that coordinates the group, once.
+//! The `Group` service. Forwards requests to the group's coordinator, one hop at most.
 
 mod answers;
 mod lag;
@@ -22,11 +22,10 @@ use pass::Call;
 
 pub use lag::{GroupLag, GroupLags};
 
-/// Coordinates consumer groups.
 pub(crate) struct GroupService {
     broker: Arc<Broker>,
     clock: Arc<dyn Clock>,
-    /// Finds the ends of partitions, wherever they are led.
+    /// Looks up end offsets at the partition leaders.
     consumer: Arc<ConsumerService>,
     forward: Forward,
     meters: Meters,
@@ -75,7 +74,7 @@ impl GroupService {
         mut call: Call<v1::JoinGroupRequest>,
     ) -> Result<v1::JoinGroupResponse, v1::Error> {
         if call.message.member.is_empty() {
-            // Before it is passed on: it is the same member where that is done twice.
+            // Assign the id before forwarding, so that a repeated forward joins the same member.
             call.message.member = requests::new_member();
         }
         let wanted = requests::join(&call)?;
@@ -199,7 +198,7 @@ impl GroupService {
     }
 }
 
-/// The partitions that a group's members have, or for which it has committed anything.
+/// The group's partitions that are assigned or have a committed offset.
 fn partitions_of(group: &GroupDescription) -> std::collections::BTreeSet<Place> {
     let assigned = group.members.values().flat_map(|member| &member.assigned);
     assigned.chain(group.committed.keys()).cloned().collect()
@@ -215,7 +214,7 @@ macro_rules! calls {
             ) -> Result<Response<v1::$response>, Status> {
                 let call = Call::of(request, &self.forward);
                 let deadline = call.deadline;
-                // Boxed, here and below: what these are made of is too deep for the compiler otherwise.
+                // Boxed here and in callees: the future types are otherwise too deep for the compiler.
                 let work = deadline.or_fail(self.$work(call).boxed());
                 self.meters.$meter.$call(&self.broker, work).await
             })*

@@ -15,7 +15,7 @@ use rpc::v1::group_server::GroupServer;
 use rpc::v1::producer_server::ProducerServer;
 use rpc::v1::topic_server::TopicServer;
 
-/// The names whose health is told; the empty one stands for the whole server.
+/// The health service names. The empty one means the whole server.
 pub const SERVICES: [&str; 6] = [
     "",
     ProducerServer::<ProducerService>::NAME,
@@ -25,13 +25,13 @@ pub const SERVICES: [&str; 6] = [
     ClusterServer::<ClusterService>::NAME,
 ];
 
-/// Serves as long as the process answers at all: for a liveness probe.
+/// Health name for liveness probes: SERVING while the process responds.
 pub const LIVENESS: &str = "liveness";
 
-/// Serves once everything is recovered, and from then on: for a startup probe.
+/// Health name for startup probes: SERVING from the end of recovery on.
 pub const STARTUP: &str = "startup";
 
-/// Tells that the broker has started and lives, whatever it can serve.
+/// Sets [`LIVENESS`] and [`STARTUP`] to SERVING.
 pub async fn set_started(reporter: &HealthReporter) {
     for name in [LIVENESS, STARTUP] {
         let status = ServingStatus::Serving;
@@ -39,7 +39,7 @@ pub async fn set_started(reporter: &HealthReporter) {
     }
 }
 
-/// Tells that every service serves, or that none does.
+/// Sets the status of all [`SERVICES`].
 pub async fn set_serving(reporter: &HealthReporter, serving: bool) {
     let status = if serving {
         ServingStatus::Serving

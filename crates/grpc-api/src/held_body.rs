@@ -1,4 +1,4 @@
-//! Keeps a part of the broker's fetch budget until a response has been handed to the connection.
+//! Holds a fetch memory permit until the response is written to the connection.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use tonic::body::Body;
 use tonic::codegen::http::Response;
 use tonic::codegen::{Body as HttpBody, Bytes};
 
-/// What a response keeps: put among its extensions.
+/// The response extension that carries the permit.
 #[derive(Clone, Default)]
 pub(crate) struct Held {
     _permit: Arc<FetchPermit>,

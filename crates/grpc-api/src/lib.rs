@@ -1,4 +1,4 @@
-//! The public gRPC API, onto the broker.
+//! The broker's public gRPC API.
 //!
 //! ```text
 //! routes ── the services, health, reflection; bulk ── their bulk calls, without copies
@@ -7,10 +7,10 @@
 //!   ├─ group      consumer groups, at their coordinators
 //!   ├─ topic      topics, partitions, deleting records
 //!   └─ cluster    the cluster, its brokers, where partitions are
-//! forward ── passes requests on to leaders, once
-//! failure ── the one place that knows which reason each error of the broker has
+//! forward ── forwards requests to leaders, one hop at most
+//! failure ── maps broker errors to gRPC reasons
 //! ```
-//! It knows protobuf and the broker's requests and answers; it opens no socket, and nothing of Kafka's protocol.
+//! The crate translates between protobuf and broker types. It binds no socket and does not know Kafka's protocol.
 
 mod broken_message;
 mod bulk;

@@ -1,4 +1,4 @@
-//! How long calls take, how many fail, how many streams are open: figures for each RPC, looked up once.
+//! Per-RPC metrics: latency, failures and open streams. Handles are registered once.
 
 use broker::Broker;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
@@ -9,7 +9,6 @@ use rpc::v1;
 
 use crate::failure;
 
-/// The figures of one RPC.
 #[derive(Clone)]
 pub(crate) struct Meter {
     seconds: Histogram,
@@ -17,7 +16,7 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    /// The figures of this RPC, at the recorder that is installed now.
+    /// Registers the metrics with the current recorder.
     pub(crate) fn of(rpc: &'static str) -> Self {
         Self {
             seconds: histogram!("strandline_grpc_request_seconds", "rpc" => rpc),
@@ -25,7 +24,7 @@ impl Meter {
         }
     }
 
-    /// As [`Meter::call`], where this broker knows the cluster as it is. Where not, another one is to be asked.
+    /// Like [`Meter::call`], but fails with `NOT_READY` unless this broker has joined the cluster.
     pub(crate) async fn call_joined<T>(
         &self,
         broker: &Broker,
@@ -39,7 +38,7 @@ impl Meter {
         .await
     }
 
-    /// As [`Meter::call_joined`], once the changes that other brokers have acknowledged show here.
+    /// Like [`Meter::call_joined`], but first waits for metadata changes that other brokers acknowledged.
     pub(crate) async fn call_refreshed<T>(
         &self,
         broker: &Broker,
@@ -52,7 +51,7 @@ impl Meter {
         self.call_joined(broker, refreshed).await
     }
 
-    /// Does the work of one call, and turns its error into a status.
+    /// Runs and measures one call, and converts its error to a status.
     pub(crate) async fn call<T>(
         &self,
         work: impl Future<Output = Result<T, v1::Error>>,
@@ -70,24 +69,22 @@ impl Meter {
     }
 }
 
-/// The figures of one streaming RPC.
 #[derive(Clone)]
 pub(crate) struct StreamMeter(Gauge);
 
 impl StreamMeter {
-    /// The figures of this RPC, at the recorder that is installed now.
+    /// Registers the gauge with the current recorder.
     pub(crate) fn of(rpc: &'static str) -> Self {
         Self(gauge!("strandline_grpc_open_streams", "rpc" => rpc))
     }
 
-    /// Counts a stream, until what is returned is dropped.
+    /// Counts a stream until the guard is dropped.
     pub(crate) fn open(&self) -> OpenStream {
         self.0.increment(1);
         OpenStream(self.0.clone())
     }
 }
 
-/// A stream that is open.
 pub(crate) struct OpenStream(Gauge);
 
 impl Drop for OpenStream {

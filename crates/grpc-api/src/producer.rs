@@ -1,4 +1,4 @@
-//! The service Producer.
+//! The `Producer` service.
 
 mod answer;
 mod passer;
@@ -32,7 +32,6 @@ use placement::Placement;
 use prepare::Preparer;
 use session::open;
 
-/// Puts records into topics.
 pub(crate) struct ProducerService {
     broker: Arc<Broker>,
     preparer: Preparer,
@@ -76,7 +75,7 @@ impl ProducerService {
         }
     }
 
-    /// For a request with these headers; `None` where it was passed on already.
+    /// Returns `None` if the request was already forwarded.
     fn passer(&self, headers: &MetadataMap) -> Option<Passer> {
         let forward = self.forward.permitted(headers)?;
         let hints = Hints::new(Arc::clone(&self.broker));
@@ -87,7 +86,7 @@ impl ProducerService {
         let issued = self.broker.init_producer().await;
         let id = issued.map_err(|error| failure::init_producer(&error))?;
         Ok(v1::InitProducerResponse {
-            // Ids end where Kafka's signed field does.
+            // Ids never exceed Kafka's signed field.
             producer_id: i64::try_from(id.get()).unwrap_or(i64::MAX),
             epoch: 0,
         })
@@ -108,7 +107,7 @@ impl ProducerService {
         let asked = batches.map(|(position, batch)| asked(position, batch));
         let mut not_submitted: VecDeque<_> = asked.collect();
         let submit = async {
-            // Taken in, so that the session ends with the last batch.
+            // Moved in, so that the session ends after the last batch.
             let mut submitter = submitter;
             for (position, batch) in request.batches.into_iter().enumerate() {
                 submitter.submit(position, batch, acks).await;

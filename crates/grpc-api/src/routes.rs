@@ -1,4 +1,4 @@
-//! Puts the services together.
+//! Assembles the services.
 
 use std::sync::Arc;
 
@@ -30,18 +30,15 @@ use crate::topic::TopicService;
 pub struct Api {
     /// The services, health and reflection, for a [tuned](crate::tuned) server.
     pub routes: Routes,
-    /// Where the health of the services is told; nothing serves yet, see [`set_serving`].
+    /// Reports service health. Services start as NOT_SERVING; see [`set_serving`].
     pub health: HealthReporter,
-    /// Ends streams and long polls, which would outlive any patience of a shutdown.
+    /// Ends streams and long polls, which would outlast any shutdown timeout.
     pub stop: Stop,
-    /// Tells how far consumer groups are behind.
+    /// Reports consumer group lag.
     pub lags: GroupLags,
 }
 
-/// The API onto a broker.
-///
-/// # Errors
-/// [`ReflectionError`], where the descriptors built into the program are broken.
+/// Builds the API for a broker. Fails only if the built-in descriptors are invalid.
 pub async fn routes(
     broker: Arc<Broker>,
     clock: Arc<dyn Clock>,

@@ -1,4 +1,4 @@
-//! The service Topic.
+//! The `Topic` service.
 
 pub(crate) mod describe;
 mod forwarded;
@@ -17,7 +17,6 @@ use crate::failure;
 use crate::forward::{Forward, Hints};
 use crate::meters::Meter;
 
-/// Creates, shows, changes and deletes topics.
 pub(crate) struct TopicService {
     broker: Arc<Broker>,
     forward: Forward,

@@ -1,4 +1,4 @@
-//! HTTP/2 as the API wants it: wide enough for bulk on one connection, bounded for many.
+//! HTTP/2 settings: windows large enough for bulk transfer, yet bounded per connection.
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ const STREAM_WINDOW_BYTES: u32 = 8 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 /// A batch of up to 1 MiB comes in one frame.
 const FRAME_BYTES_MAX: u32 = 1 << 20;
-/// A status with its facts fits easily; nothing asks for large headers.
+/// Ample for a status with error details.
 const HEADER_BYTES_MAX: u32 = 16 << 10;
-/// Finds peers that vanished without a word.
+/// Detects peers that disappear without closing the connection.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(20);
 

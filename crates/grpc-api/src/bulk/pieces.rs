@@ -1,4 +1,4 @@
-//! Responses in pieces, with the stored batches between them as they are.
+//! Encodes responses as chunks, without copying the stored batches.
 
 use std::mem;
 
@@ -18,13 +18,11 @@ pub(super) fn of(message: &impl Message) -> Pieces {
     writer.finish()
 }
 
-/// What a fetch is answered.
 pub(super) fn of_fetch(mut message: v1::FetchResponse) -> Pieces {
     let results = mem::take(&mut message.results);
     of_results(results, &message)
 }
 
-/// What a subscriber gets.
 pub(super) fn of_subscription(mut message: v1::SubscribeResponse) -> Pieces {
     let results = mem::take(&mut message.results);
     of_results(results, &message)

@@ -1,4 +1,4 @@
-//! Moves leaderships and replicas about.
+//! Leadership transfers and replica moves.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,7 +13,6 @@ use crate::failure;
 use crate::forward::{Forward, Hints, Target, groups};
 use crate::topic::describe::{broker_id, count};
 
-/// What of the service Cluster changes where things are.
 pub(super) struct Movements {
     broker: Arc<Broker>,
     hints: Hints,
@@ -153,7 +152,7 @@ impl Movements {
     }
 }
 
-/// How far the leader of some moves says that they are. Where it does not answer, that is not known.
+/// Fetches the progress of moves from their leader. Empty if the call fails.
 async fn told_by(
     target: &Target,
     forward: &Forward,
@@ -192,7 +191,7 @@ fn broker(field: &str, id: i32) -> Result<BrokerId, InvalidField> {
         .map_err(|_| InvalidField::new(field, id, "a broker's id, 0 or more"))
 }
 
-/// That so few replicas are no safer than one, where there were others.
+/// Warns if the move changes the replica count to one that is no safer than a single replica.
 fn warning_of(decided: &broker::Move) -> String {
     let warning = TopicWarning::of_replicas(decided.to.len());
     let is_news = decided.from.len() != decided.to.len();

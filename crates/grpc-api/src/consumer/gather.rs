@@ -1,7 +1,7 @@
-//! A fetch whose partitions may be led by several brokers: each is asked, and the answers are put together.
+//! Splits a fetch by leader and merges the responses.
 //!
-//! Where one broker leads them all, it gets the request as it is. Several are first asked for what there is; only
-//! where that is nothing, all of them wait, and the first that has something ends it.
+//! A single leader gets the whole request. Several leaders are first polled without waiting. If none has records, all
+//! are long-polled and the first response ends the wait.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::stop::shutting_down;
 
 type Partitions = Group<(v1::FetchPartition, Asked)>;
 
-/// What one broker has answered.
+/// One leader's results.
 struct Part {
     results: Vec<v1::FetchResult>,
     held: Held,
@@ -48,7 +48,7 @@ impl ConsumerService {
         deadline: Deadline,
         forward: &Forward,
     ) -> Result<(v1::FetchResponse, Held), v1::Error> {
-        // Everything is checked here, whoever answers.
+        // Validate the whole request before forwarding any of it.
         let wanted = request::fetch(request.clone(), self.settings.message_bytes_max)?;
         let partitions = std::mem::take(&mut request.partitions);
         let asked = partitions.into_iter().zip(wanted.asked).collect();
@@ -161,7 +161,7 @@ pub(super) fn results_of(
     asked.iter().map(result).collect()
 }
 
-/// The results in the order of the request. What is beyond its bytes is left for the next one; the first comes whole.
+/// Merges results in request order. Drops records beyond `bytes_max`, except those of the first non-empty result.
 fn merge(groups: &[Partitions], parts: Vec<Part>, bytes_max: u64) -> (v1::FetchResponse, Held) {
     let mut placed = Vec::new();
     let mut held = Held::default();

@@ -1,4 +1,4 @@
-//! Finds offsets: each partition's leader knows them, wherever it is.
+//! ListOffsets: routes each query to its partition's leader.
 
 use broker::OffsetQuery;
 use futures_util::future::join_all;

@@ -1,7 +1,7 @@
-//! Turns stored batches into plain records, as many as fit.
+//! Decodes stored batches into plain records, up to a byte budget.
 //!
-//! Decompression is bounded for each batch (`DECOMPRESSED_BYTES_MAX`), and what is kept for the response is bounded
-//! by its budget: a record more than that is cut off, and the next request begins there.
+//! `DECOMPRESSED_BYTES_MAX` bounds the decompression of each batch. The next request resumes at the first record that
+//! exceeds the budget.
 
 use std::mem;
 
@@ -12,7 +12,7 @@ use model::limits::DECOMPRESSED_BYTES_MAX;
 use prost::Message as _;
 use rpc::v1;
 
-/// What a record takes beside its bytes, as a message field and in memory.
+/// Encoding and memory overhead per record.
 const RECORD_EXTRA_BYTES: usize = 32;
 
 /// How many bytes of records may still go into a response.
@@ -32,7 +32,7 @@ impl Budget {
         }
     }
 
-    /// Whether a record fits; the first of a response does, unless it is larger than any message.
+    /// Charges a record if it fits. The first record of a response only has to fit `record_max`.
     fn take(&mut self, bytes: usize) -> bool {
         let fits = bytes <= self.left || (!self.any && bytes <= self.record_max);
         if fits {
@@ -43,7 +43,6 @@ impl Budget {
     }
 }
 
-/// Why a partition's records cannot be told.
 pub(super) enum PlainError {
     /// A batch cannot be read.
     Records {
@@ -62,11 +61,10 @@ pub(super) enum PlainError {
 #[derive(Default)]
 pub(super) struct Plain {
     pub(super) records: Vec<v1::Record>,
-    /// Where to read on.
     pub(super) next_offset: Offset,
-    /// The stored bytes of the batches whose end was reached.
+    /// Stored bytes of the fully consumed batches.
     pub(super) used_bytes: u64,
-    /// Whether every batch was taken to its end.
+    /// Whether every batch was fully consumed.
     pub(super) whole: bool,
     /// Why there is no record.
     pub(super) error: Option<PlainError>,
@@ -79,7 +77,7 @@ pub(super) fn decode(runs: Vec<Bytes>, from: Offset, budget: &mut Budget) -> Pla
         ..Plain::default()
     };
     for mut run in runs {
-        // Read by the broker as whole batches; anything else ends the answer before it.
+        // The broker returns whole batches; decoding stops at anything else.
         while let Ok(batch) = Batch::split_off(&mut run) {
             if !plain.add(&batch, budget) {
                 return plain;
@@ -91,12 +89,12 @@ pub(super) fn decode(runs: Vec<Bytes>, from: Offset, budget: &mut Budget) -> Pla
 }
 
 impl Plain {
-    /// Adds a batch's records; false where one did not fit, or could not be read.
+    /// Adds a batch's records. Returns false if one does not fit or cannot be decoded.
     fn add(&mut self, batch: &Batch, budget: &mut Budget) -> bool {
         let had = self.records.len();
         let whole = self.add_records(batch, budget);
         if !whole && batch.header().codec() != Ok(Codec::None) {
-            // What was not taken would be kept in memory along with what was.
+            // Slices would keep the whole decompressed batch in memory.
             self.records.iter_mut().skip(had).for_each(unshare);
         }
         whole
@@ -136,7 +134,7 @@ impl Plain {
         true
     }
 
-    /// Stops before what cannot be read. It is an error once it comes first.
+    /// Stops at an undecodable batch. Reports the error only if no record precedes it.
     fn fail(&mut self, error: RecordError, batch_end: Offset) -> bool {
         if self.records.is_empty() {
             self.error = Some(PlainError::Records { error, batch_end });

@@ -1,8 +1,8 @@
-//! A subscription to partitions that other brokers lead: one stream to each leader, their messages put together.
+//! Relays a subscription to partition leaders: one upstream per leader, merged into one stream.
 //!
-//! With one leader the client's credit is handed through to it. With several each gets a part of it for good, which is
-//! filled up as its messages are sent; and while the client's credit is used up, none is read, so that HTTP/2's windows
-//! hold them back. The client gets at most such a part more than it granted.
+//! A single leader receives the client's credit directly. Several leaders each get a fixed share, replenished as their
+//! messages are sent. While the client has no credit, no upstream is read and HTTP/2 flow control applies backpressure.
+//! The client receives at most one share more than it granted.
 
 use std::collections::HashSet;
 use std::pin::Pin;
@@ -23,7 +23,7 @@ use crate::broken_message::explained;
 use crate::forward::{Forward, Group, Target, groups};
 use crate::stop::{StopSignal, shutting_down};
 
-/// The most credit that one of several leaders has.
+/// Maximum credit share per leader, in bytes.
 const LANE_CREDIT_MAX: i64 = 1 << 20;
 
 type Messages = Pin<Box<dyn Stream<Item = Message> + Send>>;
@@ -31,9 +31,9 @@ type Messages = Pin<Box<dyn Stream<Item = Message> + Send>>;
 /// The streams of one subscription.
 pub(super) struct Relay {
     lanes: Vec<Lane>,
-    /// Whose turn it is to be looked at first.
+    /// Index of the upstream to poll first (round robin).
     turn: usize,
-    /// The client's, as far as this broker counts it.
+    /// The client's remaining credit in bytes.
     credit: i64,
     grants: bool,
     hands_credit_through: bool,
@@ -44,16 +44,16 @@ pub(super) struct Relay {
 /// A stream from one leader; this broker may be one.
 struct Lane {
     target: Option<Target>,
-    /// What of it is read still.
+    /// The partitions still being read.
     partitions: Vec<v1::FetchPartition>,
-    /// Partitions that the leader is told to leave out with the next grant.
+    /// Unsubscribed partitions, sent to the leader with the next grant.
     left: Vec<v1::LeftPartition>,
     requests: mpsc::UnboundedSender<v1::SubscribeRequest>,
     messages: Messages,
 }
 
 impl Subscription {
-    /// The streams, where other brokers lead any of the partitions.
+    /// Opens the upstreams. `None` if forwarding is forbidden or no partition has a remote leader.
     pub(super) fn relay(&self, start: v1::SubscribeStart, reading: &Reading) -> Option<Relay> {
         let forward = self.forward.as_ref()?;
         let parts = start.partitions.iter().cloned().zip(&reading.partitions);
@@ -92,7 +92,7 @@ impl Subscription {
     fn lane(&self, target: Option<Target>, start: v1::SubscribeStart, forward: &Forward) -> Lane {
         let (requests, queue) = mpsc::unbounded_channel();
         let partitions = start.partitions.clone();
-        // The receiver is there still.
+        // Cannot fail: `queue` is in scope.
         let _ = requests.send(v1::SubscribeRequest {
             request: Some(Wish::Start(start)),
             leave: Vec::new(),
@@ -134,7 +134,7 @@ fn partitions_of<W>(group: &Group<(v1::FetchPartition, W)>) -> Vec<v1::FetchPart
 }
 
 impl Relay {
-    /// Hands messages on until nothing is left to read.
+    /// Relays messages until nothing is left to read.
     pub(super) async fn run(
         mut self,
         mut requests: Requests,
@@ -167,7 +167,6 @@ impl Relay {
         }
     }
 
-    /// Takes in what the client says.
     fn hear(&mut self, wish: Result<Option<v1::SubscribeRequest>, Status>) -> Result<(), End> {
         match wish.map_err(|status| End::Failed(explained(status)))? {
             None => {
@@ -196,14 +195,14 @@ impl Relay {
                 }
             }
             Some(_) => {
-                let expected = "more credit; what to read is said once, in the first message";
+                let expected = "more credit; only the first message selects partitions";
                 return Err(rpc::InvalidField::missing("credit_bytes", expected).into());
             }
         }
         Ok(())
     }
 
-    /// The next message of some lane; `None` at its end. May be dropped while it waits.
+    /// The next message of any upstream, with its index; `None` if that upstream ended. Cancel safe.
     async fn next(&mut self) -> (usize, Option<Message>) {
         let (lanes, turn) = (&mut self.lanes, &mut self.turn);
         poll_fn(|context| {
@@ -221,7 +220,7 @@ impl Relay {
         .await
     }
 
-    /// What the client is told of a lane's message. A lane that breaks is told as its partitions' errors.
+    /// Converts an upstream message for the client. A failed remote upstream becomes per-partition errors.
     fn take(
         &mut self,
         at: usize,
@@ -263,7 +262,7 @@ impl Relay {
 }
 
 impl Lane {
-    /// Notes how far the partitions have come, and names their leader.
+    /// Advances the partitions' offsets, drops failed partitions and sets the leader in each result.
     fn hear(&mut self, message: &mut v1::SubscribeResponse) {
         for result in &mut message.results {
             result.leader = self.target.as_ref().and_then(Target::told);
@@ -278,7 +277,7 @@ impl Lane {
         }
     }
 
-    /// Reads these partitions no further. Whether any other is read still.
+    /// Unsubscribes from these partitions. Returns whether any remain.
     fn leave(&mut self, leave: &HashSet<(&str, i32)>) -> bool {
         let is_left =
             |read: &mut v1::FetchPartition| leave.contains(&(&read.topic, read.partition));
@@ -291,7 +290,7 @@ impl Lane {
     }
 
     fn grant(&mut self, bytes: i64) {
-        // Where the stream has just ended, that is the next thing that it tells.
+        // If the stream has ended, the next poll reports it.
         let _ = self.requests.send(v1::SubscribeRequest {
             request: Some(Wish::CreditBytes(bytes)),
             leave: std::mem::take(&mut self.left),

@@ -1,4 +1,4 @@
-//! Checks requests to read.
+//! Validates Fetch and ListOffsets requests.
 
 use broker::{FetchPartition, FetchRequest, OffsetAt, OffsetQuery};
 use model::TopicName;
@@ -7,12 +7,11 @@ use rpc::{InvalidField, v1};
 
 use super::Asked;
 
-/// What a fetch answers where the client does not say: gRPC clients take messages of 4 MiB if nobody tells them else.
+/// Default response size. gRPC clients accept 4 MiB per message by default.
 pub(super) const BYTES_MAX_DEFAULT: u64 = 3 << 20;
-/// What a result takes beside its records, a long topic name included.
+/// Overhead per result, including a long topic name.
 const RESULT_BYTES: u64 = 512;
 
-/// A fetch that makes sense.
 pub(crate) struct Wanted {
     pub(crate) fetch: FetchRequest,
     pub(super) asked: Vec<Asked>,
@@ -21,7 +20,6 @@ pub(crate) struct Wanted {
     pub(crate) bytes_max: u64,
 }
 
-/// Checks a fetch.
 pub(crate) fn fetch(
     request: v1::FetchRequest,
     message_bytes_max: usize,
@@ -45,7 +43,6 @@ pub(crate) fn fetch(
     })
 }
 
-/// Checks which partitions are to be read.
 pub(super) fn partitions(
     wanted: &[v1::FetchPartition],
 ) -> Result<(Vec<FetchPartition>, Vec<Asked>), v1::Error> {
@@ -85,7 +82,7 @@ pub(super) fn bytes_max(
     let beside = (partitions as u64).saturating_mul(RESULT_BYTES);
     if beside > limit / 2 {
         let expected = format!(
-            "at most {}: the answer must fit a message",
+            "at most {}: the response must fit a message",
             limit / 2 / RESULT_BYTES
         );
         return Err(InvalidField::new(
@@ -98,7 +95,6 @@ pub(super) fn bytes_max(
     Ok(asked.min(limit - beside))
 }
 
-/// Checks queries for offsets.
 pub(crate) fn list_offsets(
     request: &v1::ListOffsetsRequest,
 ) -> Result<Vec<OffsetQuery>, v1::Error> {

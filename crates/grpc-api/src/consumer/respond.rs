@@ -1,4 +1,4 @@
-//! Turns what the broker has read into results, in the form that was asked for.
+//! Converts fetched batches to results in the requested record format.
 
 use broker::{At, FetchAnswer, FetchError, FetchPermit, FetchedPartition};
 use model::batch::{Batch, Codec};
@@ -10,18 +10,17 @@ use crate::codec_jobs::CodecJobs;
 use crate::failure;
 use crate::settings::{RESPONSE_EXTRA_BYTES, Settings};
 
-/// Turns what the broker has read into results.
 #[derive(Clone)]
 pub(super) struct Responder {
     jobs: CodecJobs,
     message_bytes_max: usize,
 }
 
-/// Results, and the broker's permit for their bytes. Encoded ones need none: they are slices of maps, not memory, and
-/// readers that do not read must not keep others from it.
+/// Results and their fetch memory permit. Encoded results hold an empty permit: they are slices of mapped files, and
+/// stalled readers must not starve others of memory.
 pub(super) struct Results {
     pub(super) results: Vec<v1::FetchResult>,
-    /// The stored bytes of the batches whose end was reached.
+    /// Stored bytes of the fully consumed batches.
     pub(super) used_bytes: u64,
     pub(super) permit: FetchPermit,
 }
@@ -34,7 +33,7 @@ impl Responder {
         }
     }
 
-    /// The results of partitions that were asked for, in the same order.
+    /// Returns one result per entry of `asked`, in order.
     pub(super) async fn respond(
         &self,
         answer: FetchAnswer,
@@ -179,7 +178,7 @@ fn plain_error(asked: &Asked, error: PlainError) -> v1::Error {
     .in_partition(&asked.topic, asked.partition)
 }
 
-/// A result without records: where the partition ends, and where it was to be read.
+/// A result with the partition's offsets and no records.
 fn ends(asked: &Asked, fetched: &FetchedPartition) -> v1::FetchResult {
     v1::FetchResult {
         topic: asked.topic.to_string(),

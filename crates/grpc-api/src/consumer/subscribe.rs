@@ -1,7 +1,7 @@
-//! One subscription: reads on and on, as far as the client's credit goes.
+//! One subscription: fetches continuously while the client has credit.
 //!
-//! At most two messages are made ahead of the one that is being sent; the broker's permit for a message's bytes is kept
-//! until the next one is asked for.
+//! At most two messages are prepared ahead of the one being sent. A message holds its fetch permit until the next one
+//! is polled.
 
 use std::collections::HashSet;
 use std::mem;
@@ -26,17 +26,15 @@ use crate::forward::{Forward, Hints};
 use crate::meters::OpenStream;
 use crate::stop::{StopSignal, shutting_down};
 
-/// How much is read for one message, in stored bytes: large enough that messages cost nothing, small enough that
-/// the first records do not wait for the last ones.
+/// Stored bytes per message: enough to amortize message overhead without delaying the first records.
 const READ_BYTES: u64 = 1 << 20;
 
-/// The most partitions that are left between two reads.
+/// Maximum partitions unsubscribed between two reads.
 const LEFT_MAX: usize = 10_000;
 
-/// What a subscription needs.
 #[derive(Clone)]
 pub(super) struct Subscription {
-    /// Where other leaders may be asked.
+    /// `None` forbids forwarding.
     pub(super) forward: Option<Forward>,
     pub(super) hints: Hints,
     pub(super) broker: Arc<Broker>,
@@ -48,14 +46,12 @@ pub(super) struct Subscription {
 
 pub(super) type Message = Result<(v1::SubscribeResponse, Option<FetchPermit>), Status>;
 
-/// What the client says.
 pub(super) type Requests = Pin<Box<dyn Stream<Item = Result<v1::SubscribeRequest, Status>> + Send>>;
 
 /// Why a subscription is over.
 pub(super) enum End {
-    /// Nothing is left to read, or nobody listens.
+    /// Nothing is left to read, or the client disconnected.
     Done,
-    /// The client is told this.
     Failed(Status),
 }
 
@@ -71,19 +67,18 @@ impl From<InvalidField> for End {
     }
 }
 
-/// What is read, from where, with how much credit.
 pub(super) struct Reading {
     pub(super) partitions: Vec<FetchPartition>,
     format: v1::RecordFormat,
     pub(super) credit: i64,
     /// Whether the client may still grant more.
     grants: bool,
-    /// Partitions that the client has left, and that are still among `partitions`.
+    /// Unsubscribed partitions not yet removed from `partitions`.
     left: HashSet<(String, i32)>,
 }
 
 impl Subscription {
-    /// Starts the subscription; what is returned are its messages.
+    /// Spawns the subscription and returns its response stream.
     pub(super) fn start(
         self,
         requests: Requests,
@@ -92,7 +87,7 @@ impl Subscription {
         let (sender, receiver) = mpsc::channel(1);
         tokio::spawn(self.run(requests, sender));
         stream::unfold((receiver, None, open), |(mut receiver, sent, open)| async {
-            // What was returned before has been written to the connection's buffers by now.
+            // The previous message is in the connection's buffers now, so release its permit.
             drop(sent);
             let message: Message = receiver.recv().await?;
             let (message, permit) = match message {
@@ -109,7 +104,7 @@ impl Subscription {
             Err(end) => end,
         };
         if let End::Failed(status) = end {
-            // Where nobody listens, nobody minds.
+            // Fails only if the client disconnected.
             let _ = sender.send(Err(status)).await;
         }
     }
@@ -151,11 +146,11 @@ impl Subscription {
             () = self.stop.stopped() => return Err(shutting_down().into()),
         };
         let Some(Wish::Start(start)) = first.and_then(|first| first.request) else {
-            let expected = "the first message of the stream, which says what to read";
+            let expected = "the first message of the stream, which selects the partitions";
             return Err(InvalidField::missing("start", expected).into());
         };
         let (partitions, _) = partitions(&start.partitions)?;
-        // Checks that an answer of so many partitions fits.
+        // Check that a response with this many partitions fits a message.
         bytes_max(0, partitions.len(), self.message_bytes_max)?;
         v1::IsolationLevel::read("isolation", start.isolation)
             .map_err(|error| error.within("start"))?;
@@ -216,7 +211,7 @@ impl Subscription {
         Ok(Some((message, permit)))
     }
 
-    /// Waits for credit; a heartbeat where there is none for too long.
+    /// Waits for credit, or returns a heartbeat after `heartbeat_interval`.
     async fn wait_for_credit(
         &mut self,
         reading: &mut Reading,
@@ -261,7 +256,7 @@ impl Reading {
         self.partitions.iter().map(asked).collect()
     }
 
-    /// Takes in what the client says while records are read.
+    /// Applies a credit grant or the end of the request stream.
     fn hear(&mut self, wish: Result<Option<v1::SubscribeRequest>, Status>) -> Result<(), End> {
         match wish.map_err(|status| End::Failed(explained(status)))? {
             None => self.grants = false,
@@ -270,7 +265,7 @@ impl Reading {
                 leave,
             }) => {
                 self.credit = self.credit.saturating_add(grant(bytes)?);
-                // Bounded, whatever a client names while a read waits.
+                // Bound the memory a client can claim while a read waits.
                 let named = leave
                     .into_iter()
                     .filter(|one| one.topic.len() <= TOPIC_NAME_BYTES_MAX);
@@ -279,15 +274,15 @@ impl Reading {
                     .extend(named.map(|one| (one.topic, one.partition)));
             }
             Some(_) => {
-                let expected = "more credit; what to read is said once, in the first message";
+                let expected = "more credit; only the first message selects partitions";
                 return Err(InvalidField::missing("credit_bytes", expected).into());
             }
         }
         Ok(())
     }
 
-    /// Goes on behind what was read. Partitions that gave something go to the back, so that none is starved; those
-    /// with an error are read no further.
+    /// Advances the offsets. Partitions that returned records move to the back, so none starves; failed ones are
+    /// dropped.
     fn advance(&mut self, read: Results) -> (v1::SubscribeResponse, Option<FetchPermit>) {
         let used_bytes = i64::try_from(read.used_bytes).unwrap_or(i64::MAX);
         self.credit = self.credit.saturating_sub(used_bytes);

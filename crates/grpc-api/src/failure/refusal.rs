@@ -1,9 +1,9 @@
-//! Which reason each refusal of the cluster's state has.
+//! Maps refused changes of the cluster metadata to gRPC reasons. The parent module maps all other errors, including
+//! refused batches.
 
 use broker::{ConfigError, Refusal};
 use rpc::{Reason, v1};
 
-/// Why a change was refused.
 pub(super) fn of(refusal: &Refusal) -> v1::Error {
     let said = |reason| v1::Error::new(reason, refusal.to_string());
     match refusal {
@@ -50,7 +50,7 @@ pub(super) fn of(refusal: &Refusal) -> v1::Error {
         Refusal::NothingInDoubt { topic, .. } => said(Reason::NothingInDoubt).with("topic", topic),
         Refusal::NotFormed | Refusal::StillForming { .. } => said(Reason::NotReady),
         Refusal::TooManyBrokers { limit, .. } => said(Reason::Overloaded).with("limit", limit),
-        // Brokers are told these, never clients.
+        // Only brokers get these, never clients.
         Refusal::OtherCluster { .. }
         | Refusal::BadInitialBrokers { .. }
         | Refusal::LimitOutOfBounds { .. }

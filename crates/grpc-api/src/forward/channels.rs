@@ -1,5 +1,4 @@
-//! A connection to each broker, opened when it is first needed and again whenever it has broken. The name is
-//! resolved anew each time, so a broker that returns under another address is found.
+//! One lazy connection per broker. Each reconnect resolves the host name again, so a broker's IP address may change.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
@@ -14,17 +13,16 @@ use super::Target;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
-/// What one stream may bring before it is read: this bounds what readers who do not read keep here.
+/// Bounds the bytes buffered here for each stalled reader.
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 /// Streams that are not read must not hold up the others.
 const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
-/// The connections; as many as there are brokers.
 #[derive(Debug, Default)]
 pub(super) struct Channels(Mutex<HashMap<BrokerId, (String, Channel)>>);
 
 impl Channels {
-    /// The connection to a broker; a new one where its address has changed.
+    /// Returns the broker's connection, replacing it if the address changed.
     pub(super) fn to(&self, target: &Target) -> Result<Channel, v1::Error> {
         let mut channels = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((address, channel)) = channels.get(&target.broker)

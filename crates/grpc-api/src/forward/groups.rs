@@ -1,13 +1,12 @@
-//! The parts of a request by who answers them.
+//! Groups the parts of a request by target broker.
 
 use super::Target;
 
-/// What one broker is asked.
 #[derive(Debug)]
 pub(crate) struct Group<T> {
-    /// Who; `None`: this broker.
+    /// `None` for the local broker.
     pub(crate) target: Option<Target>,
-    /// The parts, each with its place in the request.
+    /// The parts, each with its index in the request.
     pub(crate) parts: Vec<(usize, T)>,
 }
 
@@ -28,12 +27,11 @@ pub(crate) fn groups<T>(parts: Vec<T>, target: impl Fn(&T) -> Option<Target>) ->
 }
 
 impl<T: Clone> Group<T> {
-    /// The parts by themselves.
+    /// Clones the parts without their indexes.
     pub(crate) fn wanted(&self) -> Vec<T> {
         self.parts.iter().map(|(_, part)| part.clone()).collect()
     }
 
-    /// The places of the parts.
     pub(crate) fn places(&self) -> impl Iterator<Item = usize> {
         self.parts.iter().map(|(place, _)| *place)
     }

@@ -1,5 +1,5 @@
-//! One session's stream of batches to one leader. A batch is sent at most once: where the stream breaks behind it, its
-//! outcome is unknown; what had not been sent was certainly not written.
+//! One session's produce stream to one leader. A batch is sent at most once. If the stream breaks, sent batches have an
+//! unknown outcome; unsent ones were certainly not written.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,35 +11,34 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 
 use super::{Forward, Target};
 
-/// Takes what the leader says of a batch; dropped uncalled where nobody knows.
+/// Receives the leader's result for a batch. Dropped without a call if the outcome is unknown.
 pub(crate) type Answered = Box<dyn FnOnce(v1::ProduceResult) + Send>;
 
-/// One session's stream to one leader. Bounded by the session: what waits for an answer has its share of the window.
+/// The queue is unbounded, but each pending batch holds a share of the session's window.
 pub(crate) struct Lane {
     queue: mpsc::UnboundedSender<Unsent>,
 }
 
-/// A batch that has not left. Where it never does, it is answered so.
+/// A queued batch. Dropping it unsent reports the leader as unreachable.
 struct Unsent {
     request: Option<v1::ProduceStreamRequest>,
     answer: Option<Answered>,
-    /// Its share of the session's window, where nobody waits for an answer and keeps that.
+    /// The window share of a batch that has no callback to hold it.
     _share: Option<OwnedSemaphorePermit>,
     target: Target,
 }
 
-/// A batch that has left: its number on the stream, and who waits for its result.
+/// A sent batch's number on the stream, and its callback.
 type Sent = (i64, Answered);
 
 impl Lane {
-    /// Opens the stream.
     pub(crate) fn open(forward: &Forward, target: &Target) -> Result<Self, v1::Error> {
         let mut api = forward.producer(target)?;
         let (queue, unsent) = mpsc::unbounded_channel();
         let sent = Arc::new(Mutex::new(VecDeque::new()));
         let request = forward.request(outbound(unsent, Arc::clone(&sent)), None);
         tokio::spawn(async move {
-            // However it ends: what was sent and not answered has an unknown outcome.
+            // However the stream ends, sent batches without a result have an unknown outcome.
             let Ok(responses) = api.produce_stream(request).await else {
                 return;
             };
@@ -59,7 +58,6 @@ impl Lane {
         self.queue.is_closed()
     }
 
-    /// Sends a batch behind the others.
     pub(crate) fn send(
         &self,
         target: &Target,
@@ -69,7 +67,7 @@ impl Lane {
         self.queue(target, request, Some(answer), None);
     }
 
-    /// Sends a batch for which no acknowledgement is wanted; its share of the window is given back when it leaves.
+    /// Queues a batch that needs no acknowledgement. Sending it releases its window share.
     pub(crate) fn send_only(
         &self,
         target: &Target,
@@ -86,7 +84,7 @@ impl Lane {
         answer: Option<Answered>,
         share: Option<OwnedSemaphorePermit>,
     ) {
-        // Where the stream is broken, it is dropped unsent, which answers it.
+        // On a broken stream the batch is dropped, which reports the error.
         let _ = self.queue.send(Unsent {
             request: Some(request),
             answer,
@@ -96,7 +94,7 @@ impl Lane {
     }
 }
 
-/// What leaves, numbered as the leader counts it.
+/// The request stream. Numbers batches as the leader does.
 fn outbound(
     unsent: mpsc::UnboundedReceiver<Unsent>,
     sent: Arc<Mutex<VecDeque<Sent>>>,
@@ -112,7 +110,7 @@ fn outbound(
     })
 }
 
-/// Gives a result to who waits for it. Batches without acknowledgement before it have none.
+/// Passes a result to its batch's callback. Drops the callbacks of earlier batches.
 fn settle(sent: &Mutex<VecDeque<Sent>>, result: v1::ProduceResult) {
     let mut sent = sent.lock().unwrap_or_else(PoisonError::into_inner);
     while let Some((number, _)) = sent.front()

@@ -1,4 +1,4 @@
-//! Puts what the broker says of groups into messages.
+//! Builds the responses of the `Group` service.
 
 use std::collections::BTreeSet;
 
@@ -101,7 +101,7 @@ fn by_topic(places: &BTreeSet<Place>) -> Vec<v1::TopicPartitions> {
     rpc::by_topic(places.iter().map(|(topic, partition)| (topic, *partition)))
 }
 
-/// An epoch fits: none counts so far.
+/// Epochs never reach `i32::MAX` in practice.
 fn number(number: u32) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
 }

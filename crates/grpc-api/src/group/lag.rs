@@ -1,4 +1,4 @@
-//! How far groups are behind: in records, and in seconds.
+//! Consumer group lag, in records and seconds.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,34 +13,30 @@ use rpc::{v1, wire_offset, wire_partition};
 use super::{GroupService, partitions_of};
 use crate::deadline::Deadline;
 
-/// How many groups are looked at at a time.
+/// Groups queried concurrently.
 const GROUPS_AT_ONCE: usize = 16;
 
-/// Tells how far the groups that this broker coordinates are behind.
+/// Reports the lag of the groups that this broker coordinates.
 #[derive(Clone)]
 pub struct GroupLags(pub(crate) Arc<GroupService>);
 
-/// How far a group is behind in a partition.
+/// A group's lag in one partition.
+#[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct GroupLag {
-    /// The group.
     pub group: GroupName,
-    /// The topic.
     pub topic: String,
-    /// The partition.
     pub partition: i32,
-    /// In records.
     pub records: i64,
-    /// In seconds.
     pub seconds: f64,
 }
 
 impl GroupLags {
-    /// Every partition for which a group of this broker's has committed anything. Those whose leaders do not answer within
-    /// `patience` are left out.
+    /// Returns the lag of every partition with a committed offset. Omits those whose leader does not respond within
+    /// `patience`.
     pub async fn collect(&self, patience: Duration) -> Vec<GroupLag> {
         let deadline = Deadline::within(patience);
-        // Where it cannot be confirmed who coordinates, somebody else tells.
+        // If this broker cannot confirm that it is the coordinator, another one reports the lag.
         let groups = deadline.bound(self.0.broker.list_groups()).await;
         let groups = groups.and_then(Result::ok).unwrap_or_default();
         let lags = stream::iter(groups).map(|listing| self.lags_of(listing.group, deadline));
@@ -69,7 +65,7 @@ impl GroupLags {
 }
 
 impl GroupService {
-    /// How far a group is in each of its partitions, as their leaders tell.
+    /// Computes the group's lag per partition from the leaders' offsets.
     pub(super) async fn lags(
         &self,
         group: &GroupDescription,
@@ -94,7 +90,7 @@ impl GroupService {
         let lag = |(place, answers): (&Place, &[v1::OffsetResult])| {
             let (latest, next) = (answers.first(), answers.get(1));
             let end = latest.and_then(|found| found.offset);
-            // Behind the end there is no record.
+            // No record at or after the committed offset means no lag.
             let first = next.and_then(|found| found.offset).or(end);
             let since = next.and_then(|found| found.timestamp_ms);
             let error = answers.iter().find_map(|found| found.error.clone());
@@ -120,7 +116,7 @@ impl GroupService {
         places.iter().zip(answers.chunks(2)).map(lag).collect()
     }
 
-    /// Asks the leaders of partitions; one answer for each query, in the same order.
+    /// Queries the partition leaders. Returns one result per query, in order.
     pub(super) async fn find(
         &self,
         queries: Vec<v1::OffsetQuery>,
@@ -133,7 +129,7 @@ impl GroupService {
             queries: queries.clone(),
             isolation: v1::IsolationLevel::ReadUncommitted.into(),
         };
-        // Boxed for the compiler's sake.
+        // Boxed: the future type is otherwise too deep for the compiler.
         let found = self
             .consumer
             .find(request, Some(self.forward.clone()), deadline);

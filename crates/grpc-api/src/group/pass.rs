@@ -1,4 +1,4 @@
-//! Answers a call where this broker coordinates, or passes it on to the one that does.
+//! Handles a group request locally or forwards it to the coordinator.
 
 use broker::GroupError;
 use futures_util::FutureExt;
@@ -14,16 +14,15 @@ use crate::deadline::Deadline;
 use crate::failure;
 use crate::forward::{Forward, Target};
 
-/// Where the client of a request that was passed on is.
+/// Carries the client's host in a forwarded request.
 const CLIENT_HEADER: &str = "strandline-client";
 
-/// A request, and what came with it.
 pub(super) struct Call<T> {
     pub(super) message: T,
     pub(super) deadline: Deadline,
-    /// Where the client is, as far as it is known.
+    /// Empty if unknown.
     pub(super) client_host: String,
-    /// `None`: it was passed on already.
+    /// `None` if the request was already forwarded.
     forward: Option<Forward>,
 }
 
@@ -56,7 +55,7 @@ impl<T> Call<T> {
 }
 
 impl GroupService {
-    /// Answers `here`, if this broker coordinates the group or may not pass the call on; else the coordinator answers, `there`.
+    /// Runs `here` if this broker is the coordinator or cannot forward. Otherwise calls the coordinator with `there`.
     pub(super) async fn at_coordinator<T, R, F>(
         &self,
         group: &GroupName,
@@ -90,7 +89,7 @@ impl GroupService {
         if let Ok(host) = call.client_host.parse() {
             request.metadata_mut().insert(CLIENT_HEADER, host);
         }
-        // Boxed: what a client's call is made of is too deep for the compiler otherwise.
+        // Boxed: the future type is otherwise too deep for the compiler.
         let answer = there(forward.group(&target)?, request).boxed().await;
         let answer = answer.map(Response::into_inner);
         answer.map_err(|status| coordinator_failure(&target, &status))
@@ -114,7 +113,7 @@ impl GroupService {
         }
     }
 
-    /// This broker, as an answer tells who coordinates.
+    /// This broker, for a response's `coordinator` field.
     pub(super) fn coordinator_here(&self) -> Option<v1::Leader> {
         let broker = self.broker.settings().identity.broker;
         let address = self.broker.grpc_address_of(broker)?;
@@ -165,13 +164,13 @@ impl GroupService {
             }
         }
         groups.sort_by(|left, right| left.group.cmp(&right.group));
-        // Where one has just taken over from another, both may have told of the same.
+        // During a failover, both coordinators may list the same group.
         groups.dedup_by(|left, right| left.group == right.group);
         Ok(v1::ListGroupsResponse { groups, errors })
     }
 }
 
-/// Why the coordinator gave no answer. What was asked of it may have been done.
+/// Maps a failed call to the coordinator. The request may have been applied.
 fn coordinator_failure(target: &Target, status: &Status) -> v1::Error {
     let error = v1::Error::from_status(status);
     if error.reason.is_empty() {

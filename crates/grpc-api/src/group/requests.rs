@@ -1,4 +1,4 @@
-//! Checks requests about groups.
+//! Validates group requests.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,16 +13,15 @@ use tokio::time::Instant;
 
 use super::pass::Call;
 
-/// How long a member may take to give partitions up that does not say.
+/// Default time for a member to release revoked partitions.
 const REBALANCE_TIMEOUT_MS: u32 = 60_000;
 
-/// The longest texts that a member may tell of itself, in bytes.
+/// Limit on a member's instance id, client id and pattern.
 const TEXT_BYTES_MAX: usize = 512;
 
 /// The most topics that a member may name.
 const TOPICS_MAX: usize = 10_000;
 
-/// An id that nobody else has.
 pub(super) fn new_member() -> String {
     uuid::Uuid::new_v4().to_string()
 }
@@ -113,7 +112,7 @@ pub(super) fn commit(request: &v1::CommitOffsetsRequest) -> Result<CommitOffsets
     })
 }
 
-/// Partitions, one by one.
+/// Flattens per-topic lists into (topic, partition) pairs.
 pub(super) fn places(field: &str, topics: &[v1::TopicPartitions]) -> Result<Vec<Place>, v1::Error> {
     let mut places = Vec::new();
     for (place, of) in topics.iter().enumerate() {
@@ -129,7 +128,7 @@ pub(super) fn places(field: &str, topics: &[v1::TopicPartitions]) -> Result<Vec<
 }
 
 fn generation(generation: i32) -> Result<u32, InvalidField> {
-    let expected = "the newest generation that the member was told";
+    let expected = "the newest generation that the member received";
     u32::try_from(generation).map_err(|_| InvalidField::new("generation", generation, expected))
 }
 

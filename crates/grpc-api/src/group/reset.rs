@@ -1,4 +1,4 @@
-//! Has a group go on from other offsets: found where the partitions are led, committed where the group is coordinated.
+//! ResetOffsets: resolves offsets at the partition leaders and commits them at the coordinator.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +48,6 @@ impl GroupService {
         Ok(v1::ResetOffsetsResponse { results })
     }
 
-    /// What the group has committed.
     async fn committed(
         &self,
         group: &GroupName,
@@ -66,7 +65,8 @@ impl GroupService {
         Ok(offsets.collect())
     }
 
-    /// The partitions that are asked for; a topic without any means all of its own.
+    /// The partitions to reset. A topic without partitions means all of them; no topics means all with a committed
+    /// offset.
     fn places(
         &self,
         asked: &[v1::TopicPartitions],
@@ -123,7 +123,7 @@ impl GroupService {
     }
 }
 
-/// Where the group is to go on in a partition, given its first offset, its end, and what was asked for.
+/// Computes a partition's new offset. `found` holds the earliest, the latest and the requested offset.
 fn result(
     place: &Place,
     before: Option<i64>,

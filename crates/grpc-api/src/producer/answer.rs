@@ -1,4 +1,4 @@
-//! What a batch is answered: its position, topic and partition as they were asked for, and the outcome.
+//! Builds produce results: the batch's requested position, topic and partition, plus the outcome.
 
 use broker::{At, ProduceError, ProduceResult, Produced};
 use rpc::{Reason, v1, wire_offset};
@@ -7,11 +7,11 @@ use tonic::Status;
 use crate::failure;
 use crate::forward::{Hints, Target};
 
-/// What stands in a session's slots.
+/// The tag of a session's result slot.
 pub(super) enum Answer {
     /// The broker's outcome completes it.
     Asked(v1::ProduceResult),
-    /// By another broker, or refused before the broker saw it.
+    /// A final result, from the leader or from local validation.
     Given(v1::ProduceResult),
     /// The stream ends here, for this reason.
     Broken(Status),
@@ -33,12 +33,12 @@ impl Answer {
     }
 }
 
-/// The answer to the batch at this position of the request or the stream, counted from 0, without an outcome.
+/// A result without an outcome for the batch at this zero-based position in the request or stream.
 pub(super) fn asked(position: usize, batch: &v1::ProduceBatch) -> v1::ProduceResult {
     let topic = batch.topic.chars();
     v1::ProduceResult {
         batch: i64::try_from(position).unwrap_or(i64::MAX),
-        // What is no topic's name is not repeated at any length.
+        // Truncate: an invalid name may be arbitrarily long.
         topic: topic.take(model::name::TOPIC_NAME_BYTES_MAX).collect(),
         partition: batch.partition.unwrap_or_default(),
         ..v1::ProduceResult::default()
@@ -59,7 +59,6 @@ fn refused(asked: v1::ProduceResult, error: &At<ProduceError>, hints: &Hints) ->
     failed(asked, hints.complete(failure::produce(error)))
 }
 
-/// The answer where there is an error.
 pub(super) fn failed(asked: v1::ProduceResult, error: v1::Error) -> v1::ProduceResult {
     v1::ProduceResult {
         error: Some(error),
@@ -67,7 +66,7 @@ pub(super) fn failed(asked: v1::ProduceResult, error: v1::Error) -> v1::ProduceR
     }
 }
 
-/// The answer as the leader gives it.
+/// The result of a forwarded batch.
 pub(super) fn passed_on(
     asked: v1::ProduceResult,
     said: v1::ProduceResult,
@@ -84,7 +83,6 @@ pub(super) fn passed_on(
     }
 }
 
-/// The answer where nobody knows.
 pub(super) fn outcome_unknown(asked: v1::ProduceResult) -> v1::ProduceResult {
     let message = format!(
         "whether the batch for topic `{}` was written was not known when the call had to be answered; a producer with \

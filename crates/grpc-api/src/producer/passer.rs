@@ -1,4 +1,4 @@
-//! What a session passes on to leaders: one stream to each, opened by the first batch.
+//! A session's produce streams to remote leaders, each opened by its first batch.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,18 +14,17 @@ use super::answer::{Answer, failed, passed_on};
 use super::session::answer;
 use crate::forward::{Forward, Hints, Lane, Target};
 
-/// One session's streams to leaders.
 pub(super) struct Passer {
     forward: Forward,
     hints: Hints,
     lanes: HashMap<BrokerId, (Target, Lane)>,
-    /// Bytes that may still be passed on before leaders answer.
+    /// Remaining window for forwarded batches, in bytes.
     free: Arc<Semaphore>,
     bytes_max: usize,
 }
 
 impl Passer {
-    /// At most so many bytes of batches are on their way at a time, or one batch.
+    /// Allows `bytes_max` bytes in flight, or one larger batch.
     pub(super) fn new(forward: Forward, hints: Hints, bytes_max: usize) -> Self {
         Self {
             forward,
@@ -36,7 +35,7 @@ impl Passer {
         }
     }
 
-    /// Passes a batch on to its leader, whose answer goes into a slot of the session.
+    /// Forwards a batch. The leader's result fills a slot of the session.
     pub(super) async fn pass_on(
         &mut self,
         session: &mut ProduceSession<Answer>,
@@ -65,12 +64,12 @@ impl Passer {
         lane.send(&leader, request, Box::new(answered));
     }
 
-    /// The leader of a partition, where that is another broker.
+    /// The partition's leader, if it is known and remote.
     pub(super) fn elsewhere(&self, topic: &TopicName, partition: PartitionIndex) -> Option<Target> {
         self.forward.elsewhere(topic, partition)
     }
 
-    /// The stream to a leader; a new one where the last has broken, or the leader has moved.
+    /// Returns the stream to a leader, reopening it if it broke or the address changed.
     fn lane(&mut self, target: &Target) -> Result<&Lane, v1::Error> {
         let open = self.lanes.get(&target.broker);
         let is_good = open.is_some_and(|(to, lane)| to == target && !lane.is_broken());
@@ -84,7 +83,7 @@ impl Passer {
     }
 }
 
-/// The batch as it is passed on: its bytes as they are.
+/// Builds the forwarded request without re-encoding the batch.
 pub(super) fn outgoing(
     topic: &TopicName,
     partition: PartitionIndex,

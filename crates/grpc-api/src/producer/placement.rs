@@ -1,4 +1,4 @@
-//! Chooses partitions for records that name none: by key as Kafka does; without a key, all of a batch on one.
+//! Partitions records by key as Kafka does. All keyless records of a batch go to one partition.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -12,7 +12,6 @@ use rpc::{InvalidField, v1};
 
 use crate::failure;
 
-/// Chooses partitions for records that name none.
 pub(super) struct Placement {
     broker: Arc<Broker>,
     turn: AtomicU32,

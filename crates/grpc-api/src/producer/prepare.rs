@@ -1,7 +1,6 @@
-//! Turns what a client sends into batches for partitions.
+//! Converts a client's payload into per-partition batches.
 //!
-//! An encoded batch is parsed, not decoded: its bytes go on as they came, whatever number of records they hold. Only
-//! plain records are looked at one by one, since somebody has to encode them.
+//! Encoded batches are parsed but not decoded, and pass through unchanged. Only plain records cost work per record.
 
 use std::sync::Arc;
 
@@ -14,24 +13,23 @@ use rpc::{InvalidField, v1};
 use super::placement::Placement;
 use crate::codec_jobs::CodecJobs;
 
-/// Turns what a client sends into batches for partitions; one for each session.
+/// One per session.
 #[derive(Clone)]
 pub(super) struct Preparer {
     pub(super) placement: Arc<Placement>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) jobs: CodecJobs,
-    /// Most batches of a session go where the last one went: its name need not be checked again.
+    /// Caches the last validated topic name, which most batches repeat.
     pub(super) last_topic: Option<TopicName>,
 }
 
-/// What of a batch goes to which partition.
 pub(super) type Parts = Vec<(PartitionIndex, Batch)>;
 
 /// A batch that is ready for the broker.
 pub(super) struct Prepared {
     pub(super) topic: TopicName,
     pub(super) parts: Parts,
-    /// Refused, where the first record would get another offset.
+    /// The batch is refused unless it gets this base offset.
     pub(super) expected: Option<Offset>,
 }
 

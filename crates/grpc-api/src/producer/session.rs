@@ -1,8 +1,7 @@
-//! Batches in, results out, in the same order: what a unary call and a stream have in common.
+//! The produce pipeline shared by unary and streaming calls. Results keep the order of the batches.
 //!
-//! Each batch has one of the broker's result slots, also where it is refused here or passed on to another broker. Where the
-//! client does not take results, the slots run out, the submitter waits, the request stream is read no further, and HTTP/2's
-//! window holds the client back.
+//! Every batch takes one of the broker's result slots, even if it is rejected or forwarded. If the client stops reading
+//! results, the slots run out, the submitter stops reading requests, and HTTP/2 flow control applies backpressure.
 
 use std::iter::repeat_n;
 use std::sync::Arc;
@@ -40,7 +39,6 @@ pub(super) fn open(
     (submitter, answers)
 }
 
-/// Submits batches.
 pub(super) struct Submitter {
     session: ProduceSession<Answer>,
     preparer: Preparer,
@@ -81,39 +79,38 @@ impl Submitter {
         }
     }
 
-    /// The leader of a partition, where that is another broker and the batch may be passed on.
+    /// The remote leader to forward to, if there is one and forwarding is allowed.
     async fn elsewhere(&mut self, topic: &TopicName, partition: PartitionIndex) -> Option<Target> {
         let passer = self.passer.as_ref()?;
         if self.session.leads(topic, partition) {
             return None;
         }
-        // A topic that is created only by this batch may be led elsewhere. Why it cannot be, the broker will say.
+        // Auto-create the topic first: its leader may be remote. The submit reports any failure.
         let _ = self.preparer.placement.partitions_of(topic).await;
         passer.elsewhere(topic, partition)
     }
 
-    /// Answers a batch that the broker is not to see.
+    /// Fails a batch without submitting it.
     pub(super) async fn refuse(&mut self, asked: v1::ProduceResult, error: v1::Error) {
         answer(&mut self.session, Answer::Given(failed(asked, error))).await;
     }
 
-    /// Waits until nobody takes results any more.
+    /// Resolves when the result receiver is dropped.
     pub(super) fn gone(&self) -> impl Future<Output = ()> + use<> {
         self.session.abandoned()
     }
 
-    /// Ends the session with a status, behind the results of what was submitted.
+    /// Ends the session with a status, after the results of submitted batches.
     pub(super) async fn end(mut self, status: Status) {
         answer(&mut self.session, Answer::Broken(status)).await;
     }
 }
 
-/// Takes a slot for an answer that is known already.
+/// Queues a result that is already known.
 pub(super) async fn answer(session: &mut ProduceSession<Answer>, answer: Answer) {
     drop(session.own_slot(answer).await);
 }
 
-/// Gives the results.
 pub(super) struct Answers {
     results: Results<Answer>,
     /// The stream ends with this.
@@ -122,8 +119,8 @@ pub(super) struct Answers {
 }
 
 impl Answers {
-    /// Waits for a result and returns it together with those that are ready behind it. `None` once every batch is
-    /// answered and no more can come. Nothing is lost where this is dropped while it waits.
+    /// Waits for a result and returns it with all that are ready after it. `None` once the session has ended and is
+    /// drained. Cancel safe.
     pub(super) async fn next(&mut self) -> Option<Result<Vec<v1::ProduceResult>, Status>> {
         if let Some(status) = self.broken.take() {
             return Some(Err(status));
@@ -143,7 +140,7 @@ impl Answers {
         Some(Ok(answered))
     }
 
-    /// What is known now of the batches that are not answered.
+    /// Stops waiting and returns the pending batches' results; unfinished ones have an unknown outcome.
     pub(super) fn abandon(mut self) -> Vec<v1::ProduceResult> {
         let mut left = Vec::new();
         self.results.give_up(usize::MAX, &mut left);

@@ -1,4 +1,4 @@
-//! One stream of batches: a task reads and submits, the response gives results as they come.
+//! ProduceStream: a task submits batches while the response stream yields results.
 
 use futures_util::{Stream, StreamExt, stream};
 use rpc::v1;
@@ -11,7 +11,7 @@ use crate::broken_message::explained;
 use crate::meters::OpenStream;
 use crate::stop::{LAST_WAIT, StopSignal, shutting_down};
 
-/// Submits what comes in, until the client ends the stream, nobody takes results, or the API stops.
+/// Submits batches until the client ends the stream, the result receiver is dropped, or the API stops.
 pub(super) async fn read(
     mut requests: impl Stream<Item = Result<v1::ProduceStreamRequest, Status>> + Unpin,
     mut submitter: Submitter,

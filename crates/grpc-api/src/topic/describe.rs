@@ -1,4 +1,4 @@
-//! Topics, partitions and brokers as messages.
+//! Converts topic, partition and broker descriptions to protobuf.
 
 use broker::{
     AcceptedLoss, At, BrokerState, ConfigDescription, ConfigSource, DeleteRecordsError, DoubtState,
@@ -52,7 +52,6 @@ fn doubt(doubt: &ReplicaDoubt) -> v1::ReplicaDoubt {
     }
 }
 
-/// A partition of which a loss is accepted.
 pub(super) fn accepted_loss(loss: AcceptedLoss) -> v1::AcceptedLoss {
     v1::AcceptedLoss {
         partition: rpc::wire_partition(loss.partition),
@@ -72,7 +71,6 @@ fn config(config: ConfigDescription) -> v1::TopicConfig {
     }
 }
 
-/// A broker of the cluster.
 pub(crate) fn broker(broker: &broker::BrokerDescription) -> v1::BrokerInfo {
     v1::BrokerInfo {
         id: broker_id(broker.id),
@@ -88,7 +86,7 @@ pub(crate) fn broker(broker: &broker::BrokerDescription) -> v1::BrokerInfo {
     }
 }
 
-/// Where several hold, the last one in the API's list.
+/// If several states apply, returns the last one in the API's enum.
 fn broker_state(broker: &broker::BrokerDescription) -> v1::BrokerState {
     match broker.state {
         BrokerState::Decommissioned => v1::BrokerState::Decommissioned,
@@ -99,17 +97,17 @@ fn broker_state(broker: &broker::BrokerDescription) -> v1::BrokerState {
     }
 }
 
-/// A number of things. None of them is beyond the field.
+/// Real counts never exceed `i64::MAX`.
 pub(crate) fn count(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
-/// A broker's id. Operators number brokers from 0; none is beyond the field.
+/// Broker ids never exceed `i32::MAX`.
 pub(crate) fn broker_id(id: BrokerId) -> i32 {
     i32::try_from(id.get()).unwrap_or(i32::MAX)
 }
 
-/// Where a partition begins now, or why it does not.
+/// A partition's new log start, or the error.
 pub(super) fn log_start(
     topic: &str,
     partition: PartitionIndex,

@@ -1,4 +1,4 @@
-//! Deleting records, and retention: each partition's leader does it, wherever it is.
+//! DeleteRecords and ApplyRetention, routed to each partition's leader.
 
 use futures_util::future::join_all;
 use rpc::v1;

@@ -1,17 +1,15 @@
-//! Pages of topics. A token is the last name of the page before: it stays good whatever is created or deleted.
+//! Topic pagination. A token holds the previous page's last name, so it survives creations and deletions.
 
 use model::TopicName;
 use rpc::{InvalidField, v1};
 
 const PAGE_SIZE_MAX: usize = 1_000;
-/// Tells our tokens from anything else that finds its way into the field.
+/// Distinguishes our tokens from arbitrary strings.
 const TOKEN_PREFIX: &str = "after:";
 
-/// Which page is wanted.
 pub(crate) struct Page {
     /// The name that the page follows.
     pub(crate) after: Option<TopicName>,
-    /// How many topics, at most.
     pub(crate) size: usize,
 }
 

@@ -1,29 +1,26 @@
-//! Checks requests about topics.
+//! Validates topic requests.
 
 use broker::CreateTopic;
 use model::name::NameError;
 use model::{Offset, PartitionIndex, TopicName};
 use rpc::{InvalidField, v1};
 
-/// Where records are to be deleted.
 pub(crate) struct Deletion {
     pub(super) topic: TopicName,
     pub(super) partition: PartitionIndex,
-    /// `None`: all that are committed.
+    /// `None` deletes all committed records.
     pub(super) before: Option<Offset>,
 }
 
-/// A topic's name.
 pub(super) fn name(name: &str) -> Result<TopicName, NameError> {
     TopicName::new(name)
 }
 
-/// A number that counts something.
 pub(super) fn count(field: &str, value: i32) -> Result<u32, InvalidField> {
     u32::try_from(value).map_err(|_| InvalidField::new(field, value, "1 or more"))
 }
 
-/// A topic to be created. What is too large is refused by the cluster, which knows the limits.
+/// Upper limits are checked later, against the cluster metadata.
 pub(crate) fn create(request: v1::CreateTopicRequest) -> Result<CreateTopic, v1::Error> {
     let name = name(&request.name)?;
     let partitions = request.partitions.map(|number| count("partitions", number));
@@ -42,7 +39,6 @@ pub(crate) fn create(request: v1::CreateTopicRequest) -> Result<CreateTopic, v1:
     })
 }
 
-/// Records to be deleted, at least of one partition.
 pub(crate) fn delete_records(
     request: &v1::DeleteRecordsRequest,
 ) -> Result<Vec<Deletion>, v1::Error> {

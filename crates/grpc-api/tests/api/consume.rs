@@ -37,7 +37,7 @@ async fn a_poll_in_vain_ends_before_the_deadline_of_the_call() {
         request.set_timeout(Duration::from_secs(1));
         stage.consumer().fetch(request).await
     };
-    // A tenth of a second is left for the way: not always enough on a busy machine.
+    // The 100 ms margin for the response is not always enough on a busy machine.
     let mut answer = poll().await;
     for _ in 0..20 {
         if answer.is_err() {

@@ -1,4 +1,4 @@
-//! Three brokers in one process, each with its API: any of them answers, and says who leads.
+//! Three brokers in one process: each serves any request and reports the leader.
 
 mod full;
 #[allow(dead_code, reason = "it serves the broker's own tests, too")]
@@ -40,16 +40,16 @@ use crate::stage::{batch, encoded, from, plain, values};
 
 const BROKERS: u32 = 3;
 const PATIENCE: Duration = Duration::from_secs(30);
-/// What a partition takes before others have it.
+/// Unreplicated bytes that a partition accepts.
 const UNCOMMITTED_BYTES_MAX: u64 = 1 << 20;
-/// What a connection may send ahead of being read: what a broker with many of them leaves to each.
+/// The connection window, as small as on a broker with many connections.
 const WINDOW_BYTES: u32 = 64 << 10;
 
 struct Member {
     broker: Arc<Broker>,
     address: String,
     channel: Channel,
-    /// The way of the others to its API.
+    /// Proxies the other brokers' connections to this API.
     relay: Arc<Relay>,
     _cores: Arc<Cores>,
 }
@@ -74,7 +74,7 @@ impl Several {
         several
     }
 
-    /// A topic whose every partition is led, as every broker knows.
+    /// Creates a topic and waits until every broker knows all its leaders.
     async fn create(&self, topic: &str, partitions: i32) {
         let request = v1::CreateTopicRequest {
             name: topic.to_owned(),
@@ -89,7 +89,7 @@ impl Several {
         }
     }
 
-    /// Which broker leads, as all of them say.
+    /// The leader that all brokers agree on.
     async fn leader(&self, topic: &str, partition: i32) -> usize {
         let topic = TopicName::new(topic).unwrap();
         let partition = PartitionIndex::new(u32::try_from(partition).unwrap());
@@ -348,7 +348,7 @@ async fn a_fetch_that_waits_at_several_leaders_ends_with_the_first_record() {
     };
     let mut api = several.consumer(0);
     let waiting = tokio::spawn(async move { api.fetch(request).await });
-    // Whether it waits already or not, the answer is the same.
+    // The result is the same whether or not the request is already waiting.
     let produced = v1::ProduceRequest {
         batches: vec![plain("t", 2, &["v"])],
         acks: 0,

@@ -125,7 +125,7 @@ impl Stage {
         response.into_inner().results
     }
 
-    /// What one partition has from an offset on.
+    /// Fetches one partition from an offset.
     pub(crate) async fn fetch(
         &self,
         topic: &str,
@@ -142,7 +142,6 @@ impl Stage {
     }
 }
 
-/// From where to read.
 pub(crate) fn from(topic: &str, partition: i32, offset: i64) -> v1::FetchPartition {
     v1::FetchPartition {
         topic: topic.to_owned(),
@@ -184,7 +183,7 @@ pub(crate) fn encoded(topic: &str, bytes: impl Into<Bytes>) -> v1::ProduceBatch 
     }
 }
 
-/// A sound batch.
+/// A valid batch.
 pub(crate) fn batch(values: &[&str], codec: Codec) -> Batch {
     let records: Vec<_> = values.iter().copied().map(value).collect();
     rpc::encode(&records, codec, None, SystemClock.now()).unwrap()
@@ -209,7 +208,7 @@ pub(crate) fn reason_in(error: Option<v1::Error>) -> String {
     error.unwrap_or_default().reason
 }
 
-/// Some time that a batch may have.
+/// An arbitrary valid timestamp.
 pub(crate) fn some_time() -> Timestamp {
     Timestamp::from_millis(1_000_000)
 }

@@ -1,4 +1,4 @@
-//! A partition that takes nothing more for now, and those who read another one of the same leader.
+//! A partition under backpressure must not block readers of another partition on the same leader.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::stage::{from, plain, values};
 
 const VALUE_BYTES: u64 = 200_000;
 
-/// Followers get none any more.
+/// Stops replication to followers.
 fn refuse_large_batches(network: &network::Network) {
     network.alter(|_, _, request| {
         let bytes: usize = request.entries.iter().map(Bytes::len).sum();
@@ -24,7 +24,7 @@ fn refuse_large_batches(network: &network::Network) {
     });
 }
 
-/// More than there is room for.
+/// More than the partition's capacity.
 fn large_batches(partition: i32) -> impl Stream<Item = v1::ProduceStreamRequest> + Send {
     let value = "v".repeat(VALUE_BYTES as usize);
     let requests = (0..20).map(move |_| v1::ProduceStreamRequest {
@@ -34,7 +34,7 @@ fn large_batches(partition: i32) -> impl Stream<Item = v1::ProduceStreamRequest>
     tokio_stream::iter(requests).chain(tokio_stream::pending())
 }
 
-/// What is read of them: what there is room for, the batch that waits, and some of the next one.
+/// What the leader reads: the partition's capacity, the waiting batch, and part of the next.
 fn taken() -> u64 {
     let batches = UNCOMMITTED_BYTES_MAX / VALUE_BYTES + 1;
     batches * VALUE_BYTES + u64::from(WINDOW_BYTES / 4)

@@ -1,4 +1,4 @@
-//! A broker that has not joined yet: it knows nothing, or what was so in its last life, and sends everybody on.
+//! A broker that has not joined yet has no metadata, or stale metadata, and redirects all clients.
 
 use std::sync::Arc;
 
@@ -52,7 +52,7 @@ async fn a_broker_that_has_not_joined_says_not_ready_instead_of_what_it_knew() {
     }
 }
 
-/// Every call that only looks.
+/// Every read-only call.
 async fn reads(member: &Member) -> Vec<(&'static str, Result<(), Status>)> {
     let mut topics = TopicClient::new(member.channel.clone());
     let mut cluster = ClusterClient::new(member.channel.clone());

@@ -1,6 +1,5 @@
-//! Batches that are passed on, with what belongs to them, and leaders from which no answer comes, or none that says
-//! anything: without sequence numbers a batch is sent once, and nobody is told that it was not written where it may have
-//! been.
+//! Forwarded batches, and leaders that give no usable response. A batch without sequence numbers is sent once, and is
+//! never reported as unwritten if it may have been written.
 
 use std::sync::Arc;
 
@@ -31,7 +30,7 @@ fn cut_off(network: &network::Network, leader: usize) {
     }
 }
 
-/// Another leads, and the old one knows it; then this value alone is there.
+/// Waits until the old leader knows its successor, then checks that only this value is stored.
 async fn only_this_is_there(several: &Several, network: &network::Network, old: usize) {
     let others = (0..3).filter(|other| *other != old);
     let others: Vec<_> = others.map(|other| &several.0[other].broker).collect();

@@ -1,4 +1,4 @@
-//! The way to one broker's API, which can break.
+//! A breakable TCP proxy for one broker's API.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -8,7 +8,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-/// Passes connections on.
 pub(super) struct Relay {
     pub(super) address: SocketAddr,
     to: SocketAddr,
@@ -18,7 +17,7 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    /// One before a listener.
+    /// Starts a proxy in front of a listener.
     pub(super) async fn before(to: SocketAddr) -> Arc<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let relay = Arc::new(Self {
@@ -47,7 +46,7 @@ impl Relay {
         self.bytes.load(Ordering::Acquire)
     }
 
-    /// Every connection breaks, and no other is made.
+    /// Closes all connections and accepts no more.
     pub(super) async fn break_off(&self) {
         self.broken.send_replace(true);
         while TcpStream::connect(self.address).await.is_ok() {
