@@ -1,4 +1,4 @@
-//! What a handler knows beside the request.
+//! The context of one request, passed to its handler.
 
 use std::sync::Arc;
 
@@ -9,29 +9,24 @@ use model::{TopicId, TopicName};
 use crate::numbers;
 use crate::settings::Settings;
 
-/// What a handler knows beside the request.
 #[derive(Clone)]
 pub(crate) struct Call {
-    /// Who answers.
     pub(crate) broker: Arc<Broker>,
-    /// The listener's settings.
     pub(crate) settings: Arc<Settings>,
-    /// The request's version.
+    /// The request's API version.
     pub(crate) version: i16,
-    /// Whether there is memory for the request to wait for records or for other members.
+    /// Whether the request got memory to wait for records or for other group members.
     pub(crate) may_wait: bool,
     /// The length of a produce request above the limit, whose records were dropped.
     pub(crate) oversized: Option<usize>,
-    /// What the client calls itself.
     pub(crate) client_id: String,
-    /// Where it is.
     pub(crate) client_host: String,
-    /// The listener that it came through; `None`: the first one, which has no name.
+    /// The name of the listener that accepted the connection; `None` for the default listener.
     pub(crate) listener: Option<Arc<str>>,
 }
 
 impl Call {
-    /// The topic that a request names: by its id from version `ids_since` on, by its name before.
+    /// Resolves a request's topic: by id from version `ids_since` on, by name before.
     pub(crate) fn topic(
         &self,
         name: &str,

@@ -22,17 +22,17 @@ use crate::listener::{Client, Listener};
 use crate::reply::Reply;
 use crate::send::{Files, Kept, send};
 
-/// How many requests of one connection may wait for their responses to be sent: only requests with records go on before.
+/// Maximum pending responses per connection. Only produce requests are pipelined.
 const UNANSWERED_MAX: u32 = 256;
 
-/// With so many bytes of responses to batches none waits for the next.
+/// Coalesced produce responses are flushed at this size.
 const READY_BYTES_MAX: usize = 16 << 10;
 
-/// How much memory the lists of a request without records may take for each of its bytes, and in any case.
+/// Decode memory allowed per byte of a request without records, and the base allowance.
 const MEMORY_PER_BYTE: usize = 8;
 const MEMORY_MIN: usize = 64 << 10;
 
-/// A connection, whatever core serves it.
+/// Connection state that can move between cores.
 pub(crate) struct Connection {
     listener: Arc<Listener>,
     client: Client,
@@ -42,32 +42,29 @@ pub(crate) struct Connection {
     results: Results<Place>,
 }
 
-/// A connection that goes on on the core where most of its batches go.
+/// A connection moving to the core that receives most of its batches.
 pub(crate) struct Moving {
     pub(crate) connection: Connection,
     pub(crate) stream: std::net::TcpStream,
     pub(crate) to: Handle,
 }
 
-/// A connection that is served.
 struct Served<'a> {
     listener: &'a Arc<Listener>,
     client: &'a Client,
     stream: &'a TcpStream,
 }
 
-/// A request that has come.
 struct Asked {
     header: RequestHeader,
     api: Api,
     body: Reader,
-    /// What is made of it takes this much.
+    /// Memory reserved for the decoded request.
     _room: ByteShare,
     may_wait: bool,
     oversized: Option<usize>,
 }
 
-/// A request whose response is on its way.
 struct Unanswered {
     api: Api,
     version: i16,
@@ -82,7 +79,7 @@ struct Unanswered {
 struct Ready {
     pieces: Vec<Bytes>,
     bytes: usize,
-    /// What they answer, and since when it was here.
+    /// The API and arrival time of each request, for the latency metric.
     requests: Vec<(Api, Instant)>,
 }
 
@@ -99,7 +96,7 @@ impl Connection {
         }
     }
 
-    /// Serves it until the client ends it, does what it must not, `stopped` says true, or it moves to another core.
+    /// Serves the connection until it closes, fails, `stopped` becomes true, or it moves to another core.
     pub(crate) async fn serve(
         mut self,
         stream: TcpStream,
@@ -110,7 +107,7 @@ impl Connection {
             client: &self.client,
             stream: &stream,
         };
-        // Bounded by the places.
+        // Bounded by the `UNANSWERED_MAX` permits.
         let (queue, unanswered) = mpsc::unbounded_channel();
         let (home, ()) = tokio::try_join!(
             served.read(
@@ -132,8 +129,8 @@ impl Connection {
 }
 
 impl Served<'_> {
-    /// Takes requests in until there are no more, or until most batches go to a core that serves fewer connections: to that
-    /// one, then.
+    /// Reads and dispatches requests. Returns a core to move to if most batches go there and it serves fewer
+    /// connections.
     async fn read(
         &self,
         frames: &mut Frames,
@@ -144,7 +141,7 @@ impl Served<'_> {
     ) -> Result<Option<Handle>, Closed> {
         let here = self.listener.load.serve_here();
         let places = Arc::new(Semaphore::new(UNANSWERED_MAX as usize));
-        // An error means that the sender is gone: stop as well.
+        // An error means the sender was dropped: stop as well.
         let mut stopped = pin!(stopped.wait_for(|stop| *stop).map(drop));
         loop {
             let moves = session
@@ -154,7 +151,7 @@ impl Served<'_> {
             let frame = tokio::select! {
                 frame = frames.next(self.stream, settings) => frame,
                 () = &mut stopped => return Ok(None),
-                // Everything is answered. What has come of the next request goes along.
+                // All responses are sent. A partly read request moves with the connection.
                 _ = places.acquire_many(UNANSWERED_MAX), if moves => return Ok(session.home().cloned()),
             };
             let frame = match frame {
@@ -164,7 +161,7 @@ impl Served<'_> {
                     frame = frames.without_records(self.stream, settings, bytes) => frame.ok_or(closed)?,
                     () = &mut stopped => return Ok(None),
                 },
-                // It is not idle while it takes a response.
+                // A connection with pending responses is not idle.
                 Err(Closed::Idle(_)) if places.available_permits() < UNANSWERED_MAX as usize => {
                     continue;
                 }
@@ -175,7 +172,7 @@ impl Served<'_> {
             let asked = self.take_in(frame).await?;
             let (api, version) = (asked.api, asked.header.version);
             let correlation_id = asked.header.correlation_id;
-            // Only batches go on before what is in front of them is answered: whoever asks for offsets behind a batch sees it.
+            // Other requests wait for all earlier responses, so an offset lookup sees the batches sent before it.
             let wanted = match api {
                 Api::Produce => 1,
                 _ => UNANSWERED_MAX,
@@ -197,7 +194,7 @@ impl Served<'_> {
         }
     }
 
-    /// Reads the header, and waits until there is memory for what is made of the rest.
+    /// Parses the header and reserves memory for decoding the body.
     async fn take_in(&self, frame: Frame) -> Result<Asked, Closed> {
         let bytes = frame.bytes.len();
         let mut body = Reader::new(frame.bytes.clone());
@@ -211,7 +208,7 @@ impl Served<'_> {
             version: header.version,
         })?;
         let memory = match api {
-            // It is large because of its batches, not of its lists; and batches count elsewhere once they are handed on.
+            // Batches, not lists, make it large, and they count against another budget once submitted.
             Api::Produce if frame.oversized.is_none() => bytes,
             _ => bytes * MEMORY_PER_BYTE,
         };
@@ -256,7 +253,7 @@ impl Served<'_> {
             listener: self.client.listener.clone(),
         };
         let answered = answer(api, asked.body, &call, session, reader);
-        // Who waits for others, or for records, may be gone before there is an answer. Anything else is done all the same.
+        // Cancel a waiting request if the client disconnects. All others run to completion.
         if !waits(api) || has_more {
             return answered.await;
         }
@@ -266,7 +263,7 @@ impl Served<'_> {
         }
     }
 
-    /// Waits until the client ends the connection; for ever, where it says something instead.
+    /// Resolves when the client disconnects. Never resolves if it sends more data first.
     async fn ends(&self) -> Closed {
         match self.stream.peek(&mut [0]).await {
             Ok(0) => Closed::Gone,
@@ -275,7 +272,7 @@ impl Served<'_> {
         }
     }
 
-    /// Sends responses in the order of the requests, and those that are ready together in one go.
+    /// Sends responses in request order, coalescing those that are ready.
     async fn write(
         &self,
         results: &mut Results<Place>,
@@ -330,7 +327,7 @@ impl Served<'_> {
         }
     }
 
-    /// `kept`: what a response with batches keeps; others keep their bytes.
+    /// `kept` is the memory held by a fetch response. Other responses hold their own size.
     async fn send(
         &self,
         ready: &mut Ready,
@@ -356,7 +353,7 @@ impl Served<'_> {
     }
 }
 
-/// Whether the answer may wait for records, or for other members of a group.
+/// Whether the request may wait for records or for other group members.
 const fn waits(api: Api) -> bool {
     matches!(api, Api::Fetch | Api::JoinGroup | Api::SyncGroup)
 }

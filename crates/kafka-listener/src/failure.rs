@@ -1,7 +1,7 @@
-//! Which of Kafka's codes each error of the broker has. The only place that knows.
+//! Maps broker errors to Kafka error codes.
 //!
-//! Clients act on codes: which ones they try again, after looking who leads or not, and which may have been done all the same.
-//! The broker's texts go along where a response has room for them.
+//! The code decides whether a client retries, refreshes its metadata first, or assumes that the request may have been
+//! applied. The broker's message is included if the response has a field for it.
 
 mod refusal;
 
@@ -13,7 +13,7 @@ use broker::{
 use kafka_wire::ErrorCode;
 use model::batch::{BatchError, HeaderError, InvalidBatch};
 
-/// Why a partition does not serve. But where there is none, clients look who leads, and try again.
+/// Unless the partition does not exist, these codes make clients refresh their metadata and retry.
 pub(crate) const fn partition(error: &PartitionError) -> ErrorCode {
     match error {
         PartitionError::UnknownTopic | PartitionError::UnknownPartition { .. } => {
@@ -33,10 +33,9 @@ pub(crate) const fn partition(error: &PartitionError) -> ErrorCode {
     }
 }
 
-/// Why a batch was not acknowledged.
 pub(crate) const fn produce(failed: &At<ProduceError>) -> ErrorCode {
     match &failed.error {
-        // Without a quorum, too: a code that says so would have clients try again here for ever, while another leads.
+        // Includes `NoQuorum`: a code for that would make clients retry here forever while another broker leads.
         ProduceError::Partition(reason) => partition(reason),
         ProduceError::Invalid { reason, .. } => batch(reason),
         ProduceError::NotCreated { .. } => ErrorCode::UnknownTopicOrPartition,
@@ -47,14 +46,13 @@ pub(crate) const fn produce(failed: &At<ProduceError>) -> ErrorCode {
             ErrorCode::DuplicateSequenceNumber
         }
         ProduceError::Refused(ProduceRefusal::Fenced { .. }) => ErrorCode::InvalidProducerEpoch,
-        // Kafka's clients cannot ask for an offset.
+        // Kafka clients cannot set an expected offset.
         ProduceError::Refused(ProduceRefusal::LogMovedOn { .. }) => ErrorCode::InvalidRequest,
         ProduceError::NoSpace { .. } => ErrorCode::KafkaStorageError,
         ProduceError::OutcomeUnknown => ErrorCode::NotEnoughReplicasAfterAppend,
     }
 }
 
-/// Which rule a batch breaks.
 pub(crate) const fn batch(reason: &InvalidBatch) -> ErrorCode {
     match reason {
         InvalidBatch::Corrupt(BatchError::Header(HeaderError::UnsupportedMagic { .. }))
@@ -72,7 +70,6 @@ pub(crate) const fn batch(reason: &InvalidBatch) -> ErrorCode {
     }
 }
 
-/// Why nothing was read.
 pub(crate) const fn fetch(error: &FetchError) -> ErrorCode {
     match error {
         FetchError::Partition(reason) => partition(reason),
@@ -84,7 +81,6 @@ pub(crate) const fn fetch(error: &FetchError) -> ErrorCode {
     }
 }
 
-/// Why an offset was not found.
 pub(crate) const fn list_offsets(failed: &At<ListOffsetsError>) -> ErrorCode {
     match &failed.error {
         ListOffsetsError::Read(reason) => fetch(reason),
@@ -92,7 +88,6 @@ pub(crate) const fn list_offsets(failed: &At<ListOffsetsError>) -> ErrorCode {
     }
 }
 
-/// Why records were not deleted.
 pub(crate) const fn delete_records(failed: &At<DeleteRecordsError>) -> ErrorCode {
     match &failed.error {
         DeleteRecordsError::Partition(reason) => partition(reason),
@@ -102,7 +97,6 @@ pub(crate) const fn delete_records(failed: &At<DeleteRecordsError>) -> ErrorCode
     }
 }
 
-/// Why a leadership was not handed over.
 pub(crate) const fn transfer(failed: &At<TransferLeadershipError>) -> ErrorCode {
     match &failed.error {
         TransferLeadershipError::Partition(reason) => partition(reason),
@@ -113,7 +107,7 @@ pub(crate) const fn transfer(failed: &At<TransferLeadershipError>) -> ErrorCode 
     }
 }
 
-/// Why the cluster's state was not changed. What may have been done times out, as in Kafka.
+/// Maps a failed change of the cluster metadata. An unknown outcome is a timeout, as in Kafka.
 pub(crate) const fn change(error: &ChangeError) -> ErrorCode {
     match error {
         ChangeError::Refused(refusal) => refusal::of(refusal),
@@ -132,7 +126,6 @@ pub(crate) const fn change(error: &ChangeError) -> ErrorCode {
     }
 }
 
-/// Why a group does not do what is asked of it.
 pub(crate) const fn group(error: &GroupError) -> ErrorCode {
     match error {
         GroupError::NotCoordinator { .. } => ErrorCode::NotCoordinator,
@@ -159,7 +152,6 @@ pub(crate) const fn group(error: &GroupError) -> ErrorCode {
     }
 }
 
-/// Why an offset was not committed.
 pub(crate) const fn commit(error: &CommitError) -> ErrorCode {
     match error {
         CommitError::UnknownPartition { .. } => ErrorCode::UnknownTopicOrPartition,
@@ -170,7 +162,6 @@ pub(crate) const fn commit(error: &CommitError) -> ErrorCode {
     }
 }
 
-/// Why a committed offset was not deleted.
 pub(crate) const fn delete_offset(error: &DeleteOffsetError) -> ErrorCode {
     match error {
         DeleteOffsetError::UnknownPartition { .. } => ErrorCode::UnknownTopicOrPartition,

@@ -1,4 +1,4 @@
-//! Reads requests off a connection, each in as much memory as has come of it.
+//! Reads length-prefixed requests, reserving memory in proportion to the bytes received.
 
 use std::io::{self, ErrorKind};
 use std::mem::MaybeUninit;
@@ -16,27 +16,27 @@ use crate::settings::{Settings, bytes_due_in};
 
 mod oversized;
 
-/// The length, which does not count itself.
+/// The length prefix, which does not count itself.
 const LENGTH_BYTES: usize = 4;
 
-/// Length and kind: what is known before there is memory for the rest.
+/// Length and API key, read before any memory is reserved.
 const HEAD_BYTES: usize = LENGTH_BYTES + 2;
 
-/// Kind, version and correlation id: no request has less.
+/// API key, version and correlation id.
 const REQUEST_BYTES_MIN: usize = 8;
 
-/// The largest request without records: what all members of a group tell each other fits.
+/// Limit for requests without records. The metadata of all members of a group fits.
 const PLAIN_BYTES_MAX: usize = 8 << 20;
 
-/// How much is read of a connection that has been silent.
+/// Size of the first read on an idle connection.
 const READ_AHEAD_BYTES: usize = 4 << 10;
 
-/// How much memory a request gets upon its length, once more of it than the first bytes is there. A larger one gets the rest in
-/// steps: up to so many times what has come.
+/// The first reservation, made once more than the initial bytes arrive. Larger requests grow in steps, up to `GROWTH`
+/// times the bytes received.
 const FIRST_STEP_BYTES: usize = 256 << 10;
 const GROWTH: usize = 4;
 
-/// A request's bytes, and the memory that they count for.
+/// A request's bytes and their memory reservation.
 pub(crate) struct Frame {
     pub(crate) bytes: Bytes,
     /// The length of a produce request above the limit. Its records are left out of `bytes`.
@@ -44,17 +44,16 @@ pub(crate) struct Frame {
     pub(crate) _room: Option<Arrival>,
 }
 
-/// What has come of a connection.
+/// A connection's receive buffer.
 #[derive(Default)]
 pub(crate) struct Frames {
     buffer: BytesMut,
-    /// The memory of the request that has begun. It stays with the bytes when [`Frames::next`] is cancelled.
+    /// The reservation of the partly read request. It survives cancellation of [`Frames::next`].
     arriving: Option<Arrival>,
 }
 
 impl Frames {
-    /// Waits for the next request; `None` once the client has ended the connection. Cancel safe: the next call goes on with what
-    /// has come.
+    /// Waits for the next request; `None` once the client has closed the connection. Cancel safe.
     pub(crate) async fn next(
         &mut self,
         stream: &TcpStream,
@@ -69,7 +68,7 @@ impl Frames {
         while step < whole {
             step = whole.min(FIRST_STEP_BYTES.max(GROWTH * self.buffer.len()));
             if self.buffer.len() < step {
-                // Who announces a request and sends nothing of it holds no memory.
+                // A client that sends only a length reserves no memory.
                 self.receive(stream, 0, settings).await?;
             }
             let arriving = self
@@ -81,7 +80,7 @@ impl Frames {
         }
         let bytes = self.buffer.split_to(whole).freeze();
         if whole > FIRST_STEP_BYTES {
-            // What follows is not to keep the large place.
+            // Copy the remainder, so that it does not keep the large allocation alive.
             self.buffer = BytesMut::from(&*self.buffer);
         }
         Ok(Some(Frame {
@@ -91,14 +90,14 @@ impl Frames {
         }))
     }
 
-    /// Whether a part of a request is here.
+    /// Whether part of a request is buffered.
     pub(crate) fn has_begun(&self) -> bool {
         !self.buffer.is_empty()
     }
 
-    /// Waits for the first bytes of a request; whether there are any.
+    /// Waits for the first bytes of a request. Returns false at the end of the stream.
     async fn begin(&mut self, stream: &TcpStream, idle_max: Duration) -> Result<bool, Closed> {
-        // Nobody holds memory who says nothing.
+        // An idle connection holds no buffer.
         self.buffer = BytesMut::new();
         let first = async {
             loop {
@@ -112,15 +111,15 @@ impl Frames {
         timeout(idle_max, first).await.unwrap_or(idle)
     }
 
-    /// Makes room for the first so many bytes of a request.
+    /// Grows the buffer to hold the first `bytes` bytes of a request.
     fn reserve(&mut self, bytes: usize) {
-        // The next one's head fits, too: of many in a row each is read to its own place.
+        // Include the next request's head, so that pipelined requests each get their own allocation.
         let wanted = bytes + HEAD_BYTES;
         if self.buffer.capacity() >= bytes {
             return;
         }
         if bytes > FIRST_STEP_BYTES {
-            // It has its own place: large ones are moved there by the kernel, not copied.
+            // The allocation is not shared, so the kernel remaps it instead of copying.
             return self.buffer.reserve(wanted - self.buffer.len());
         }
         let mut larger = BytesMut::with_capacity(wanted);
@@ -128,21 +127,21 @@ impl Frames {
         self.buffer = larger;
     }
 
-    /// Reads until there are so many bytes, for which there is memory.
+    /// Reads until `bytes` bytes are buffered. The caller has reserved the memory.
     async fn fill(
         &mut self,
         stream: &TcpStream,
         bytes: usize,
         settings: &Settings,
     ) -> Result<(), Closed> {
-        // Most of the time all is here: no timer is set for that.
+        // Usually the data is already there, so no timer is needed.
         match self.has_read(stream, bytes)? {
             true => Ok(()),
             false => self.receive(stream, bytes, settings).await,
         }
     }
 
-    /// Waits for more, until there are so many bytes.
+    /// Waits for the socket to be readable and reads until `bytes` bytes are buffered.
     async fn receive(
         &mut self,
         stream: &TcpStream,
@@ -172,13 +171,13 @@ impl Frames {
             }
             let is_slow = self.buffer.len() - had < bytes_due_in(silence_max);
             if is_slow && settings.room.arriving.is_short() {
-                let what = "sent too little of a request, for whose memory others wait,";
+                let what = "sent a request too slowly, while others wait for memory,";
                 return Err(Closed::Stalled(what, silence_max));
             }
         }
     }
 
-    /// Reads what there is, up to so many bytes in all and the next head; whether they are here.
+    /// Reads without blocking, up to `bytes` plus the next head. Returns whether `bytes` bytes are buffered.
     fn has_read(&mut self, stream: &TcpStream, bytes: usize) -> Result<bool, Closed> {
         while self.buffer.len() < bytes {
             let most = bytes + HEAD_BYTES - self.buffer.len();
@@ -192,7 +191,8 @@ impl Frames {
         Ok(true)
     }
 
-    /// Reads the first bytes that there are: how many, 0 where the client has ended the connection; `None`: nothing now.
+    /// Reads the first available bytes and returns their count: 0 at the end of the stream, `None` if the read would
+    /// block.
     fn read_first(&mut self, stream: &TcpStream) -> io::Result<Option<usize>> {
         let mut first = [MaybeUninit::uninit(); READ_AHEAD_BYTES];
         let mut read = None;
@@ -200,8 +200,8 @@ impl Frames {
             let (received, _) = rustix::io::read(stream, &mut first)?;
             self.buffer.extend_from_slice(received);
             read = Some(received.len());
-            // Fewer than there was room for: the socket is empty. The runtime is told so, and need not find out by a call that
-            // reads nothing; a small request comes alone most of the time.
+            // A short read means the socket is empty. Reporting `WouldBlock` to the runtime saves an empty read after
+            // most small requests.
             match (1..READ_AHEAD_BYTES).contains(&received.len()) {
                 true => Err(ErrorKind::WouldBlock.into()),
                 false => Ok(()),
@@ -213,7 +213,7 @@ impl Frames {
         }
     }
 
-    /// The length of the request that has begun.
+    /// Validates and returns the current request's length.
     fn length(&self, settings: &Settings) -> Result<usize, Closed> {
         let Some((length, rest)) = self.buffer.split_first_chunk() else {
             return Err(Closed::Gone);
@@ -236,7 +236,7 @@ impl Frames {
     }
 }
 
-/// What a client speaks that is wrong here, by its first bytes.
+/// Recognizes HTTP, gRPC and TLS by their first bytes.
 fn other_protocol(first: [u8; LENGTH_BYTES]) -> Option<Closed> {
     match &first {
         b"GET " | b"POST" | b"HEAD" | b"PUT " => Some(Closed::OtherProtocol("HTTP")),

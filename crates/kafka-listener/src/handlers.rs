@@ -1,4 +1,4 @@
-//! What each request means to the broker, a file for each.
+//! Request handlers, one module per Kafka API.
 
 mod alter_configs;
 mod alter_partition_reassignments;
@@ -45,13 +45,12 @@ use crate::call::Call;
 use crate::closed::Closed;
 use crate::reply::Reply;
 
-/// Answers one kind of request.
 pub(crate) trait Handle: Request {
-    /// Does what is asked for. What goes wrong stands in the response.
+    /// Handles the request. Errors are codes in the response.
     fn handle(self, call: &Call) -> impl Future<Output = Self::Response> + Send;
 }
 
-/// Reads a request. Bytes behind it are passed over, as Kafka does: librdkafka sends some.
+/// Decodes a request. Ignores trailing bytes, as Kafka does: librdkafka sends some.
 fn read<R: Request>(mut body: Reader, version: i16) -> Result<R, Closed> {
     let read = R::read(&mut body, R::API.form(version));
     read.map_err(|reason| Closed::Malformed {
@@ -76,7 +75,7 @@ where
     Ok(Reply::Ready(written))
 }
 
-/// Whether a request shows the cluster's metadata, or plans a change by it: right after a change every broker is to say the same.
+/// Whether the request reads cluster metadata or bases a change on it. All brokers must agree right after a change.
 const fn needs_fresh_metadata(api: Api) -> bool {
     matches!(
         api,
@@ -100,7 +99,7 @@ const fn needs_fresh_metadata(api: Api) -> bool {
 
 macro_rules! handled {
     ($($Name:ident: $module:ident::$Request:ident;)*) => {
-        /// Answers a request in a version that is known.
+        /// Dispatches a request of a supported version.
         pub(crate) async fn answer(
             api: Api,
             body: Reader,
@@ -111,7 +110,7 @@ macro_rules! handled {
             match api {
                 Api::Produce => produce::submit(body, call, session).await,
                 Api::Fetch => fetch::answer(read(body, call.version)?, call, reader).await,
-                // Boxed: of what these are made no connection need hold the largest all the time.
+                // Boxed, so that a connection's future is not as large as the largest handler's.
                 $(Api::$Name => Box::pin(handle::<messages::$module::$Request>(body, call)).await,)*
             }
         }

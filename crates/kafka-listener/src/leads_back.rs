@@ -1,4 +1,5 @@
-//! Sees whether an address leads to this very listener: clients are told to go there, whatever address they were given first.
+//! Checks that an advertised address reaches this listener. Clients use that address regardless of their bootstrap
+//! address.
 
 use std::time::Duration;
 
@@ -11,28 +12,27 @@ use tokio::time::timeout;
 use crate::listener::Listener;
 use crate::pass_on::ask_over;
 
-/// How long a connection and its answer may take.
+/// Timeout for connecting and receiving the response.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 
-/// Why an address does not lead here.
+/// Why an address does not reach this listener.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum LeadsElsewhere {
-    /// Nothing is reached there, or it does not resolve.
+    /// The address is unreachable or does not resolve.
     #[error("it is not reached from this broker: {0}")]
     NotReached(String),
-    /// Somebody answers, who is not this broker.
+    /// A different server responds.
     #[error("another broker answers there, or a port that is not its Kafka port")]
     OtherBroker,
 }
 
-/// The client id by which the listener knows itself.
+/// The client id of the running probe. Cleared when the probe arrives.
 #[derive(Debug, Default)]
 pub(crate) struct OwnCall(watch::Sender<String>);
 
 impl OwnCall {
-    /// Takes note of a client's id.
     pub(crate) fn hear(&self, client_id: &str) {
-        // Hardly ever: nobody else knows it.
+        // Only the probe knows this random id.
         self.0.send_if_modified(|expected| {
             let is_own = !expected.is_empty() && expected == client_id;
             if is_own {
@@ -44,10 +44,7 @@ impl OwnCall {
 }
 
 impl Listener {
-    /// Connects to an address as a client does, and sees whether that arrives here. One at a time.
-    ///
-    /// # Errors
-    /// [`LeadsElsewhere`].
+    /// Connects to `address` as a client and checks that the request arrives at this listener. Run one probe at a time.
     pub async fn leads_back(&self, address: &str) -> Result<(), LeadsElsewhere> {
         let name = format!("strandline-{}", uuid::Uuid::new_v4());
         self.own_call.0.send_replace(name.clone());

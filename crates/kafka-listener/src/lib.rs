@@ -1,14 +1,14 @@
-//! Kafka's protocol onto the broker: any Kafka client works with nothing but a new address.
+//! The broker's Kafka protocol listener. Kafka clients need only a new address.
 //!
 //! ```text
 //! Listener::serve ── one connection
-//!   ├─ frames     requests, as far as there is memory for them
-//!   ├─ handlers   one file for each kind of request: what it means to the broker
+//!   ├─ frames     reads requests within a memory budget
+//!   ├─ handlers   one module per Kafka API
 //!   └─ send       responses, in the order of the requests; records go from the page cache to the socket
-//! failure ── the one place that knows which code each error of the broker has
+//! failure ── maps broker errors to Kafka error codes
 //! ```
-//! Requests of a connection are answered one after the other, as Kafka does; only batches of records are handed on before those
-//! in front of them are answered.
+//! As in Kafka, a connection's requests are handled one at a time. Only produce requests are pipelined: their batches are
+//! submitted before earlier responses are sent.
 
 mod call;
 mod closed;

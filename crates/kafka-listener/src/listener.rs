@@ -1,4 +1,4 @@
-//! What all connections share.
+//! State shared by all connections.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::load::Load;
 use crate::meters::Meters;
 use crate::settings::Settings;
 
-/// Serves Kafka's clients; whoever has it accepts their connections.
+/// Serves Kafka connections. The caller accepts them.
 pub struct Listener {
     pub(crate) broker: Arc<Broker>,
     pub(crate) settings: Arc<Settings>,
@@ -31,7 +31,7 @@ pub(crate) struct Client {
 }
 
 impl Listener {
-    /// A listener onto this broker.
+    /// Creates a listener for a broker.
     pub fn new(broker: Arc<Broker>, settings: Settings) -> Arc<Self> {
         Arc::new(Self {
             broker,
@@ -42,11 +42,11 @@ impl Listener {
         })
     }
 
-    /// Serves one connection to its end: the client's, or once `stopped` says true, when what has come is answered. A broker
-    /// that does not know its cluster yet takes none, so that clients try the next one.
+    /// Serves a connection until the client closes it, or until `stopped` becomes true and the received requests have
+    /// their responses. An unregistered broker closes it at once, so that the client tries another.
     ///
-    /// `listener` names the port that accepted it, unless that is the first one: the client is told the other brokers' ports of
-    /// that name. `on_request` is called with each whole request.
+    /// `listener` names the accepting listener (`None` for the default) and selects the broker addresses in responses.
+    /// `on_request` is called for each complete request.
     pub async fn serve(
         self: Arc<Self>,
         stream: TcpStream,
@@ -67,7 +67,7 @@ impl Listener {
             on_request: Box::new(on_request),
         };
         match serve(Connection::new(self.clone(), client), stream, stopped).await {
-            Ok(()) => tracing::debug!(%peer, "a Kafka client has gone"),
+            Ok(()) => tracing::debug!(%peer, "a Kafka client disconnected"),
             Err(reason) if reason.is_usual() => {
                 tracing::debug!(%peer, %reason, "a Kafka client's connection is closed");
             }
@@ -79,13 +79,13 @@ impl Listener {
     }
 }
 
-/// Serves a connection to its end, on the core where most of its batches go once that is clear, if that serves fewer.
+/// Serves a connection, moving it to the core that receives most of its batches if that core has fewer connections.
 async fn serve(
     connection: Connection,
     stream: TcpStream,
     stopped: watch::Receiver<bool>,
 ) -> Result<(), Closed> {
-    // Boxed: once it has moved it takes no memory here.
+    // Boxed, so that the future's memory is freed after a move.
     let mut served = Box::pin(connection.serve(stream, stopped.clone())).await?;
     while let Some(Moving {
         connection,
@@ -98,7 +98,7 @@ async fn serve(
             let stream = TcpStream::from_std(stream)?;
             connection.serve(stream, stopped).await
         };
-        // The task ends with the set, where this future is dropped.
+        // Dropping this future drops the set, which aborts the task.
         let mut serving = JoinSet::new();
         serving.spawn_on(serve, &to);
         // An error means that the core has stopped.

@@ -1,4 +1,4 @@
-//! How many connections each core serves. One that moved to a core with more of them would save a hop and wait for its turn.
+//! Connection counts per core. Moving to a busier core would save a hop but add queueing.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use tokio::runtime::{Handle, Id};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Load(Arc<Mutex<HashMap<Id, usize>>>);
 
-/// A connection that is being served on a core, until this is dropped.
+/// Counts a connection on its core until dropped.
 pub(crate) struct Served {
     load: Load,
     core: Id,

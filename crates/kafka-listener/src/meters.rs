@@ -1,4 +1,4 @@
-//! How long requests take, by kind: figures looked up when they are first needed.
+//! Listener metrics. The latency histogram of each API is registered on first use.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -6,13 +6,12 @@ use std::time::Duration;
 use kafka_wire::Api;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 
-/// Kafka's requests are numbered up to here.
+/// Upper bound of Kafka's API keys.
 const API_KEYS: usize = 128;
 
-/// The figures of the listener.
 pub(crate) struct Meters {
     seconds: [OnceLock<Histogram>; API_KEYS],
-    /// Connections that were closed because of what the client did.
+    /// Connections closed because of a client error.
     pub(crate) dropped: Counter,
     connections: Gauge,
 }
@@ -24,14 +23,14 @@ impl Default for Meters {
             dropped: counter!("strandline_kafka_connections_dropped_total"),
             connections: gauge!("strandline_kafka_open_connections"),
         };
-        // What every client asks first: whoever looks for the metric finds it before there is one.
+        // Register one series now, so that the metric exists before the first client connects.
         meters.seconds(Api::ApiVersions);
         meters
     }
 }
 
 impl Meters {
-    /// Notes how long a request has taken, from its last byte to its response's.
+    /// Records the time from a request's last byte to its response's last byte.
     pub(crate) fn answered(&self, api: Api, took: Duration) {
         if let Some(seconds) = self.seconds(api) {
             seconds.record(took);
@@ -44,14 +43,13 @@ impl Meters {
         Some(seconds.get_or_init(looked_up))
     }
 
-    /// Counts a connection, until what is returned is dropped.
+    /// Counts a connection until the guard is dropped.
     pub(crate) fn open(&self) -> OpenConnection {
         self.connections.increment(1);
         OpenConnection(self.connections.clone())
     }
 }
 
-/// A connection that is open.
 pub(crate) struct OpenConnection(Gauge);
 
 impl Drop for OpenConnection {

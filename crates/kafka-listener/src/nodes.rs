@@ -1,4 +1,4 @@
-//! Where clients find brokers.
+//! Broker addresses for responses.
 
 use broker::{Broker, KafkaNode};
 use kafka_wire::messages::current_leader::{LeaderIdAndEpoch, NodeEndpoint};
@@ -7,7 +7,6 @@ use model::{BrokerId, Term};
 use crate::call::Call;
 use crate::numbers;
 
-/// A broker's number, host and port, as responses tell them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Node {
     pub(crate) id: i32,
@@ -31,7 +30,7 @@ impl Node {
     }
 }
 
-/// The brokers that are there.
+/// The reachable brokers.
 pub(crate) fn all(call: &Call) -> Vec<Node> {
     let known = call
         .broker
@@ -40,7 +39,7 @@ pub(crate) fn all(call: &Call) -> Vec<Node> {
     known.filter_map(Node::of).collect()
 }
 
-/// Where these brokers are: the leaders that a response names.
+/// The endpoints of the leaders that a response names.
 pub(crate) fn endpoints(
     broker: &Broker,
     listener: Option<&str>,

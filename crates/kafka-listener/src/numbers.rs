@@ -1,11 +1,11 @@
-//! Kafka's numbers, which are signed and say "none" with -1, and the broker's words.
+//! Converts between Kafka's signed integers, where -1 means none, and the broker's types.
 
 use std::collections::BTreeSet;
 
 use kafka_wire::ErrorCode;
 use model::{BrokerId, Offset, PartitionIndex, Term, TopicName};
 
-/// A partition; none has a negative number.
+/// `None` if negative.
 pub(crate) fn partition(index: i32) -> Option<PartitionIndex> {
     u32::try_from(index).ok().map(PartitionIndex::new)
 }
@@ -20,7 +20,7 @@ pub(crate) fn offset(offset: i64) -> Option<Offset> {
     u64::try_from(offset).ok().map(Offset::new)
 }
 
-/// Offsets end where Kafka's do.
+/// Offsets never exceed `i64::MAX`.
 pub(crate) fn wire_offset(offset: Offset) -> i64 {
     i64::try_from(offset.get()).unwrap_or(i64::MAX)
 }
@@ -30,7 +30,7 @@ pub(crate) fn wire_epoch(epoch: Option<Term>) -> i32 {
     epoch.map_or(-1, Term::as_leader_epoch)
 }
 
-/// A broker's number, or -1.
+/// A broker id, or -1.
 pub(crate) fn wire_broker(broker: Option<BrokerId>) -> i32 {
     broker.map_or(-1, |broker| broker.get().cast_signed())
 }
@@ -40,17 +40,16 @@ pub(crate) fn broker(number: i32) -> Option<BrokerId> {
     u32::try_from(number).ok().map(BrokerId::new)
 }
 
-/// A topic's name as it comes from a client.
 pub(crate) fn topic(name: &str) -> Result<TopicName, ErrorCode> {
     TopicName::new(name).map_err(|_| ErrorCode::InvalidTopicException)
 }
 
-/// What lies between a number and zero, as a length of time in milliseconds or a count.
+/// Clamps a negative duration or count to 0.
 pub(crate) fn positive(number: i32) -> u32 {
     u32::try_from(number).unwrap_or(0)
 }
 
-/// The brokers of one partition; `None` where a number is negative or stands twice.
+/// A partition's replicas; `None` if an id is negative or repeated.
 pub(crate) fn replicas(ids: &[i32]) -> Option<Vec<BrokerId>> {
     let are_distinct = BTreeSet::from_iter(ids).len() == ids.len();
     are_distinct.then(|| ids.iter().copied().map(broker).collect())?

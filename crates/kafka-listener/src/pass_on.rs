@@ -1,4 +1,4 @@
-//! Passes a request on to the broker that alone can do what is asked for, in the protocol that both speak.
+//! Forwards a request to another broker over the Kafka protocol.
 
 use std::time::Duration;
 
@@ -9,19 +9,14 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// The client id of a request that was passed on: it is not passed on again.
+/// The client id that marks a forwarded request, which is not forwarded again.
 pub(crate) const PASSED_ON: &str = "strandline-broker";
 
-/// How long the other broker may take.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
-/// The largest response that is taken, in bytes.
 const RESPONSE_BYTES_MAX: u32 = 8 << 20;
 
-/// Asks another broker, once.
-///
-/// # Errors
-/// Why there is no answer, for people.
+/// Sends a request to another broker, without retries. The error is a human-readable message.
 pub(crate) async fn pass_on<R: Request>(
     broker: &Broker,
     to: BrokerId,
@@ -37,7 +32,7 @@ pub(crate) async fn pass_on<R: Request>(
     answer.map_err(|reason| format!("broker {to}: {reason}"))
 }
 
-/// Asks at the first address that takes a connection: some listeners are reached only from outside.
+/// Uses the first address that accepts a connection: some listeners are reachable only from outside.
 async fn ask<R: Request>(
     addresses: Vec<String>,
     request: &R,
@@ -53,7 +48,7 @@ async fn ask<R: Request>(
     Err(reason)
 }
 
-/// Asks as a client of this name, and reads the answer.
+/// Sends one request as `client_id` and reads the response.
 pub(crate) async fn ask_over<R: Request>(
     mut stream: TcpStream,
     request: &R,
@@ -66,7 +61,7 @@ pub(crate) async fn ask_over<R: Request>(
     let length = stream.read_u32().await.map_err(broken)?;
     if length > RESPONSE_BYTES_MAX {
         return Err(format!(
-            "an answer of {length} bytes, at most {RESPONSE_BYTES_MAX} are taken"
+            "a response of {length} bytes exceeds the limit of {RESPONSE_BYTES_MAX}"
         ));
     }
     let mut bytes = Vec::new();

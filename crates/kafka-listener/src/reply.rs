@@ -1,4 +1,4 @@
-//! What a request is answered with.
+//! The result of a handler.
 
 use std::time::Duration;
 
@@ -7,22 +7,20 @@ use kafka_wire::Writer;
 use crate::handlers::produce::Produced;
 use crate::send::{Files, Kept};
 
-/// What a request is answered with.
 pub(crate) enum Reply {
-    /// A response.
+    /// An encoded response.
     Ready(Writer),
-    /// A response with batches.
     Fetched(Fetched),
-    /// A response, once the batches are written; none where the client waits for none.
+    /// A response that waits for produce results. Not sent for `acks=0`.
     Produced(Box<Produced>),
 }
 
 /// A response with batches.
 pub(crate) struct Fetched {
     pub(crate) body: Writer,
-    /// Where batches stand in files.
+    /// The file locations of the batches.
     pub(crate) files: Files,
     pub(crate) kept: Kept,
-    /// How long it is held back: it has nothing, and its request could not wait.
+    /// Delays an empty response whose request had no memory to wait.
     pub(crate) delay: Duration,
 }

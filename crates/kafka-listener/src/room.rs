@@ -1,21 +1,21 @@
-//! The memory that requests and responses may take, all connections together.
+//! Memory budgets for requests and responses, shared by all connections.
 //!
 //! ```text
-//! arriving   1/2   bytes of requests that are on their way; a request holds them while it waits for the next share
-//! answering  1/4   what is made of requests that are answered at once
-//! waiting    1/8   the same for those that wait for records or for other members; never waited for
-//! unsent     1/8   large responses that the socket has not taken yet; never waited for
+//! arriving   1/2   bytes of incoming requests; held while a request waits for its next budget
+//! answering  1/4   decoded requests that are handled at once
+//! waiting    1/8   decoded requests that wait for records or group members; never blocks
+//! unsent     1/8   large responses not yet written to the socket; never blocks
 //! ```
 
 use broker::{ArrivalMemory, ByteBudget, ByteShare};
 
-/// Less than this is not counted: it is bounded by the number of connections.
+/// Smaller amounts are not counted: the connection limit bounds them.
 const UNCOUNTED_BYTES: usize = 16 << 10;
 
 /// The last quarter of the waiting share is for requests that take less than this.
 const SMALL_WAITING_BYTES: usize = 512 << 10;
 
-/// The memory that requests and responses may take.
+/// The memory budgets of requests and responses.
 #[derive(Clone, Debug)]
 pub struct Room {
     pub(crate) arriving: ArrivalMemory,
@@ -25,7 +25,7 @@ pub struct Room {
 }
 
 impl Room {
-    /// So many bytes in all, for requests of `request_bytes_max` at most.
+    /// Splits `bytes` into the budgets, for requests of up to `request_bytes_max` bytes.
     pub fn new(request_bytes_max: usize, bytes: usize) -> Self {
         Self {
             arriving: ArrivalMemory::new(request_bytes_max, bytes / 2),
@@ -35,7 +35,7 @@ impl Room {
         }
     }
 
-    /// Waits until there is memory for what is made of a request.
+    /// Waits for memory to decode a request.
     pub(crate) async fn answer(&self, bytes: usize) -> ByteShare {
         match bytes < UNCOUNTED_BYTES {
             true => None,
@@ -43,7 +43,7 @@ impl Room {
         }
     }
 
-    /// Memory for a request that may wait for long; `None` where there is none.
+    /// Reserves memory for a request that may wait; `None` if exhausted.
     pub(crate) fn try_wait(&self, bytes: usize) -> Option<ByteShare> {
         let (held, most) = (self.waiting.held(), self.waiting.bytes_max());
         let for_large = most - most / 4;
@@ -56,7 +56,7 @@ impl Room {
         }
     }
 
-    /// Memory for a response that is kept; `None` where there is none.
+    /// Reserves memory for an unsent response; `None` if exhausted.
     pub(crate) fn try_keep(&self, bytes: usize) -> Option<ByteShare> {
         match bytes < UNCOUNTED_BYTES {
             true => Some(None),
@@ -64,7 +64,7 @@ impl Room {
         }
     }
 
-    /// Whether half of the memory for responses is in use: clients that do not take theirs have to go.
+    /// Whether over half of the response budget is in use. Slow readers are then disconnected.
     pub(crate) fn is_short_for_responses(&self) -> bool {
         self.unsent.held() > self.unsent.bytes_max() / 2
     }

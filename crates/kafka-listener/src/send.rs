@@ -1,5 +1,4 @@
-//! Sends what is written in pieces, without putting them together; those that stand in a file go from there to the socket, and
-//! nobody copies them.
+//! Sends a response's chunks with vectored writes, and file-backed chunks with `sendfile`.
 
 mod from_file;
 
@@ -20,19 +19,19 @@ use crate::settings::bytes_due_in;
 pub(crate) use from_file::CAN_SEND;
 use from_file::send_from_file;
 
-/// How many pieces go to the kernel at a time.
+/// Maximum chunks per vectored write.
 const PIECES_MAX: usize = 64;
 
-/// From how many bytes on it is cheaper to let the kernel send a piece from its file than to copy it. Runs that the broker has not
-/// read in are no smaller.
+/// The size from which `sendfile` is cheaper than copying. Runs that the broker has not paged in are at least this
+/// large.
 const FILE_BYTES_MIN: usize = 16 << 10;
 
-/// Where pieces stand in files, by where they are in memory.
+/// Maps a chunk's memory address to its file location.
 #[derive(Default)]
 pub(crate) struct Files(HashMap<usize, FilePart>);
 
 impl Files {
-    /// Takes note of what was read of a partition.
+    /// Registers a partition's runs that qualify for `sendfile`.
     pub(crate) fn add(&mut self, read: &FetchedPartition) {
         for (run, file) in read.batches.iter().zip(&read.files) {
             if let Some(file) = file
@@ -49,16 +48,16 @@ impl Files {
     }
 }
 
-/// The memory that a response keeps until it is sent.
+/// The memory that a response holds until it is sent.
 #[derive(Default)]
 pub(crate) struct Kept {
-    /// Beside that of batches, in bytes.
+    /// Bytes other than batches.
     pub(crate) bytes: usize,
-    /// That of batches.
+    /// The permit for the batches.
     pub(crate) permit: FetchPermit,
 }
 
-/// Sends all pieces, as fast as the client takes them. As in Kafka, any progress counts, unless others need the memory.
+/// Sends all chunks at the client's pace. As in Kafka, any progress resets the timeout, unless others need the memory.
 pub(crate) async fn send(
     stream: &TcpStream,
     pieces: Vec<Bytes>,
@@ -68,7 +67,7 @@ pub(crate) async fn send(
 ) -> Result<(), Closed> {
     let sent = AtomicUsize::new(0);
     let mut sending = pin!(send_all(stream, pieces, files, &sent));
-    // Most of the time the socket takes all of it at once: no timer is set for that.
+    // Usually the socket accepts everything at once, so no timer is needed.
     if let Some(done) = sending.as_mut().now_or_never() {
         return done;
     }
@@ -88,18 +87,18 @@ pub(crate) async fn send(
         let is_in_the_way = (share.is_some() && room.is_short_for_responses())
             || (kept.permit.holds_memory() && listener.broker.is_short_of_fetch_memory());
         if is_in_the_way && moved < bytes_due_in(interval) {
-            let what = "taken too little of a response, whose memory others need,";
+            let what = "read a response too slowly, while others need its memory,";
             return Err(Closed::Stalled(what, interval));
         }
         if moved > 0 {
             moved_at = Instant::now();
         } else if moved_at.elapsed() >= idle_max {
-            return Err(Closed::Stalled("not taken a response", idle_max));
+            return Err(Closed::Stalled("not read a response", idle_max));
         }
     }
 }
 
-/// Adds what is sent to `progress`.
+/// Adds the bytes sent to `progress`.
 async fn send_all(
     stream: &TcpStream,
     pieces: Vec<Bytes>,
@@ -128,7 +127,7 @@ async fn send_all(
     Ok(())
 }
 
-/// What was sent; `None` where the socket was full, and no longer is.
+/// Returns the write's result. On `WouldBlock`, waits until the socket is writable and returns `None`.
 async fn or_wait<T>(stream: &TcpStream, sent: io::Result<T>) -> Result<Option<T>, Closed> {
     match sent {
         Ok(sent) => Ok(Some(sent)),
@@ -140,7 +139,7 @@ async fn or_wait<T>(stream: &TcpStream, sent: io::Result<T>) -> Result<Option<T>
     }
 }
 
-/// Drops so many bytes from the front, and pieces that are empty.
+/// Drops `sent` bytes and any empty chunks from the front.
 fn pass(pieces: &mut VecDeque<Bytes>, mut sent: usize) {
     while let Some(piece) = pieces.front_mut() {
         if piece.len() > sent {

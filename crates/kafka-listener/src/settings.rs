@@ -1,37 +1,37 @@
-//! What can be set of the listener. Each setting stands with its default.
+//! Settings of the Kafka listener and their defaults.
 
 use std::time::Duration;
 
 use crate::room::Room;
 
-/// The slowest client that is waited for, in bytes per second.
+/// The slowest tolerated transfer rate.
 const BYTES_PER_SECOND_MIN: usize = 64 << 10;
 
-/// Where memory is short, a client may stop half-way through a request for this part of [`Settings::stall_max`].
+/// Under memory pressure, a client may stall for [`Settings::stall_max`] divided by this.
 const SILENCE_PART: u32 = 6;
 
-/// What the slowest client moves in this time.
+/// The bytes transferred in `time` at the slowest tolerated rate.
 pub(crate) fn bytes_due_in(time: Duration) -> usize {
     (BYTES_PER_SECOND_MIN as f64 * time.as_secs_f64()) as usize
 }
 
-/// Limits and habits of the listener.
+/// Settings of the Kafka listener.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The largest request that a client may send, in bytes.
     pub request_bytes_max: usize,
-    /// The memory that requests may take, all connections together.
+    /// The memory budgets shared by all connections.
     pub room: Room,
-    /// `connections.max.idle.ms`: how long a connection may say nothing, or take nothing of a response. Default 10 min.
+    /// `connections.max.idle.ms`: how long a client may be idle or leave a response unread. Default 10 min.
     pub idle_max: Duration,
-    /// How long a small request may take to arrive; a large one longer, as long as a client of 64 KiB/s needs. Default 30 s.
+    /// Timeout for receiving a request, plus one second per 64 KiB. Default 30 s.
     pub stall_max: Duration,
-    /// Where the logs are, as tools are told.
+    /// The log directory reported to admin tools.
     pub data_directory: String,
 }
 
 impl Settings {
-    /// The defaults, for requests of this size and so much memory for all of them, in bytes.
+    /// The defaults, with a request size limit and a total memory budget in bytes.
     pub fn new(request_bytes_max: usize, memory_max: usize) -> Self {
         Self {
             request_bytes_max,
@@ -42,12 +42,12 @@ impl Settings {
         }
     }
 
-    /// How long so many bytes may be on their way.
+    /// The timeout for receiving `bytes` bytes.
     pub(crate) fn time_for(&self, bytes: usize) -> Duration {
         self.stall_max + Duration::from_secs((bytes / BYTES_PER_SECOND_MIN) as u64)
     }
 
-    /// How long a client may stop half-way through a request while others wait for the memory.
+    /// How long a client may stall while others wait for memory.
     pub(crate) fn silence_max(&self) -> Duration {
         self.stall_max / SILENCE_PART
     }

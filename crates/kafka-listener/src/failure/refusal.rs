@@ -1,9 +1,9 @@
-//! Which code each refusal of the cluster's state has.
+//! Maps refused changes of the cluster metadata to Kafka error codes. The parent module maps all other errors,
+//! including refused batches.
 
 use broker::Refusal;
 use kafka_wire::ErrorCode;
 
-/// Why a change was refused.
 pub(super) const fn of(refusal: &Refusal) -> ErrorCode {
     match refusal {
         Refusal::Config(_) | Refusal::ConfigSetAndRemoved { .. } => ErrorCode::InvalidConfig,
@@ -29,12 +29,12 @@ pub(super) const fn of(refusal: &Refusal) -> ErrorCode {
         Refusal::TooManyTopics { .. } | Refusal::TooManyPartitions { .. } => {
             ErrorCode::PolicyViolation
         }
-        // In a moment it may be otherwise.
+        // Transient: a retry may succeed.
         Refusal::NotFormed
         | Refusal::StillForming { .. }
         | Refusal::MoveSuperseded { .. }
         | Refusal::TopicIdTaken { .. } => ErrorCode::RequestTimedOut,
-        // Kafka's clients ask for nothing that is refused so.
+        // No Kafka request causes these.
         Refusal::OtherCluster { .. }
         | Refusal::BadInitialBrokers { .. }
         | Refusal::LimitOutOfBounds { .. }

@@ -1,5 +1,5 @@
-//! Reads a produce request that is above the limit and drops its records as they come, so that each of its partitions can be
-//! refused. Upon a closed connection clients would send the same request again for ever.
+//! Reads an oversized produce request and discards its records, so that each partition can get an error. If the
+//! connection closed instead, clients would resend the request forever.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_wire::Api;
@@ -10,28 +10,27 @@ use super::{Frame, Frames, LENGTH_BYTES};
 use crate::handlers::produce::IDS_SINCE;
 use crate::settings::{Settings, bytes_due_in};
 
-/// How much of the records is in memory at a time.
+/// Record bytes buffered at a time.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// The most that the request may have beside its records: names and numbers of thousands of partitions.
+/// Limit on the request without its records: enough for thousands of partitions.
 const KEPT_BYTES_MAX: usize = 192 << 10;
 
-/// A request while it is read.
 struct Skim<'a> {
     frames: &'a mut Frames,
     stream: &'a TcpStream,
     settings: &'a Settings,
-    /// How much of it is still to come.
+    /// Bytes still to read.
     left: usize,
-    /// When its progress was last looked at, and how much was left then.
+    /// The time of the last progress check, and `left` at that time.
     looked: (Instant, usize),
     kept: BytesMut,
     is_flexible: bool,
 }
 
 impl Frames {
-    /// Goes on where [`Frames::next`] has found a request of `bytes` too large. Returns it without its records; `None` where it is
-    /// no produce request. Not cancel safe.
+    /// Continues after [`Frames::next`] rejected a request of `bytes` bytes. Returns it without its records; `None` if
+    /// it is not a produce request or cannot be read. Not cancel safe.
     pub(crate) async fn without_records(
         &mut self,
         stream: &TcpStream,
@@ -53,7 +52,7 @@ impl Frames {
             kept: BytesMut::new(),
             is_flexible: false,
         };
-        // Who only announces a request holds no memory.
+        // A client that sends only a length reserves no memory.
         let version = skim.version().await?;
         room.grow(memory).await;
         skim.looked = (Instant::now(), skim.left);
@@ -71,7 +70,7 @@ impl Frames {
 impl Skim<'_> {
     /// Keeps the beginning of the header, and returns the request's version.
     async fn version(&mut self) -> Option<i16> {
-        // Kind, version, correlation id.
+        // API key, version, correlation id.
         let version = self.keep(2 + 2 + 4).await?.slice(2..).get_i16();
         Api::Produce
             .versions()

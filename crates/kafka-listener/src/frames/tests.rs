@@ -9,7 +9,7 @@ async fn connection() -> (TcpStream, TcpStream) {
     (client.unwrap(), listener.accept().await.unwrap().0)
 }
 
-/// A request of a kind and a length, as far as both are known.
+/// A request's length prefix and API key.
 fn head(api: Api, length: usize) -> Vec<u8> {
     let length = u32::try_from(length).unwrap();
     [&length.to_be_bytes()[..], &(api as i16).to_be_bytes()].concat()
@@ -33,10 +33,7 @@ async fn a_request_above_the_limit_is_refused_with_its_length_the_limit_and_what
     let plain = refusal(Api::Metadata, (8 << 20) + 1, &settings).await;
     assert!(plain.contains("the limit of 8388608 bytes"), "{plain}");
     let short = refusal(Api::Metadata, 7, &settings).await;
-    assert_eq!(
-        short,
-        "a request says that it has 7 bytes; none has fewer than 8"
-    );
+    assert_eq!(short, "invalid request length of 7 bytes; the minimum is 8");
 }
 
 #[tokio::test]
@@ -75,7 +72,7 @@ async fn requests_in_a_row_come_whole_whatever_their_size_and_pieces() {
 }
 
 #[tokio::test]
-async fn who_stops_half_way_is_dropped_where_others_wait_for_the_memory() {
+async fn a_stalled_client_is_dropped_if_others_wait_for_memory() {
     let settings = Settings {
         stall_max: Duration::from_secs(1),
         ..Settings::new(1 << 20, 4 << 20)
@@ -92,7 +89,7 @@ async fn who_stops_half_way_is_dropped_where_others_wait_for_the_memory() {
     let stalled = frames.next(&stream, &settings).await.err().unwrap();
     assert_eq!(
         stalled.to_string(),
-        "the client has sent too little of a request, for whose memory others wait, for 166.666666ms"
+        "the client has sent a request too slowly, while others wait for memory, for 166.666666ms"
     );
 }
 

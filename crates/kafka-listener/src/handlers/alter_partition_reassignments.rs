@@ -1,4 +1,4 @@
-//! Brings partitions to other brokers, or back where a move is called off.
+//! Starts or cancels partition reassignments.
 
 use std::collections::HashMap;
 
@@ -13,7 +13,6 @@ use super::Handle;
 use crate::call::Call;
 use crate::{failure, numbers};
 
-/// A wish that cannot be, and why.
 type Refused = (ErrorCode, Option<String>);
 
 impl Handle for AlterPartitionReassignmentsRequest {
@@ -32,7 +31,7 @@ impl Handle for AlterPartitionReassignmentsRequest {
                 }
             }
         }
-        // Together: a topic's number of replicas changes only where that of all its partitions does.
+        // One call, because a topic's replication factor changes only if all its partitions change.
         let decided = call.broker.reassign(wishes, false).await.into_iter();
         let decided = decided.map(|decided| {
             let refused = |error| (failure::change(&error), Some(error.to_string()));

@@ -1,4 +1,4 @@
-//! Moves replicas between a broker's directories. It has one, so there is nothing to do; plans of reassignments name it all the same.
+//! A no-op, since a broker has one log directory. Reassignment plans still name it.
 
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::alter_replica_log_dirs::{

@@ -1,4 +1,4 @@
-//! Tells clients which requests are understood, before anything else.
+//! Reports the supported APIs and versions.
 
 use kafka_wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
 use kafka_wire::{Api, ErrorCode, Wire, Writer};
@@ -30,8 +30,7 @@ fn advertised(api: Api) -> ApiVersion {
     }
 }
 
-/// Answers a request in a version that is not known. Only clients that ask for versions can read the answer: they try again in
-/// one of those that it names.
+/// Rejects an unsupported version. Only ApiVersions gets a response, which lists the versions to retry with.
 pub(crate) fn refuse(api: Api, version: i16) -> Result<Reply, Closed> {
     if api != Api::ApiVersions {
         let api_key = api as i16;

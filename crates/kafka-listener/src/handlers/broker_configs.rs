@@ -1,4 +1,4 @@
-//! A broker's configs under Kafka's names: what is in force, and the throttles, which alone can be changed while it runs.
+//! Broker configs under Kafka's names. Only the throttles can change at run time.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use crate::failure;
 const SOURCE_DYNAMIC: i8 = 2;
 const SOURCE_DYNAMIC_DEFAULT: i8 = 3;
 
-/// The configs of the broker that a resource names; with an empty name, those that are set for all.
+/// The configs of the named broker. An empty name selects the cluster-wide ones.
 pub(super) fn describe(resource: &str, call: &Call) -> Result<Vec<Shown>, Refused> {
     let broker = broker_of(resource)?;
     let here = call.broker.settings().identity.broker;

@@ -1,4 +1,4 @@
-//! What the requests about configs have in common: which resources there are, and how Kafka writes what is said of a config.
+//! Resource types, constants and helpers shared by the config requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,10 +25,9 @@ pub(super) const LONG: i8 = 5;
 const DOUBLE: i8 = 6;
 pub(super) const LIST: i8 = 7;
 
-/// A request that is refused, and why.
 pub(super) type Refused = (ErrorCode, String);
 
-/// What a response says of a change: a code, and the reason where it was refused.
+/// Converts a result to a response's error code and message.
 pub(super) fn told(changed: Result<(), Refused>) -> (ErrorCode, Option<String>) {
     match changed {
         Ok(()) => (ErrorCode::None, None),
@@ -85,7 +84,7 @@ pub(super) fn type_of(config: &ConfigDescription) -> i8 {
     }
 }
 
-/// What Kafka calls the broker's setting from which a topic's config has its default. Source: Kafka's `ServerTopicConfigSynonyms`.
+/// The Kafka broker setting that supplies a topic config's default. Source: Kafka's `ServerTopicConfigSynonyms`.
 pub(super) fn setting_of(config: &str) -> String {
     match config {
         "segment.ms" => "log.roll.ms".to_owned(),

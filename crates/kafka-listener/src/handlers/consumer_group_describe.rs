@@ -1,4 +1,4 @@
-//! Shows groups whose partitions the coordinator assigns (KIP-848).
+//! Describes groups that use the consumer protocol (KIP-848).
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use super::operations::{ON_GROUP, if_asked};
 use crate::call::Call;
 use crate::numbers;
 
-/// Which protocol a member speaks.
+/// Values of `member_type`.
 const CLASSIC: i8 = 0;
 const CONSUMER: i8 = 1;
 

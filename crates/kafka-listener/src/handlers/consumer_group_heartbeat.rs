@@ -1,4 +1,4 @@
-//! Members of groups whose partitions the coordinator assigns join, say that they are there, and leave (KIP-848).
+//! Join, heartbeat and leave in the consumer protocol (KIP-848).
 
 use std::collections::BTreeSet;
 
@@ -17,16 +17,15 @@ use super::Handle;
 use crate::call::Call;
 use crate::{failure, numbers};
 
-/// What stands in the place of a member's epoch.
+/// Special member epochs.
 const JOINS: i32 = 0;
 const LEAVES: i32 = -1;
-/// An instance that comes back: it is waited for.
+/// A static member leaves temporarily and keeps its partitions.
 const LEAVES_FOR_A_WHILE: i32 = -2;
 
-/// How long a member may take to give partitions up that does not say.
+/// Default time for a member to release revoked partitions.
 const REBALANCE_TIMEOUT_MS: u32 = 5 * 60_000;
 
-/// A request that is refused, and why.
 type Refused = (ErrorCode, String);
 
 impl Handle for ConsumerGroupHeartbeatRequest {
@@ -52,7 +51,7 @@ impl Handle for ConsumerGroupHeartbeatRequest {
     }
 }
 
-/// Who it is, its epoch, and all that it may process.
+/// Returns the member's id, epoch and assignment.
 async fn answer(
     request: ConsumerGroupHeartbeatRequest,
     call: &Call,
@@ -61,7 +60,7 @@ async fn answer(
         .map_err(|error| (ErrorCode::InvalidGroupId, error.to_string()))?;
     let new = uuid::Uuid::new_v4().to_string();
     let member = match request.member_id.as_str() {
-        // The first version lets the coordinator draw the id.
+        // In version 0 the coordinator generates the id.
         "" if request.member_epoch == JOINS => &new,
         id => id,
     };
@@ -94,7 +93,7 @@ async fn answer(
     Ok((member, told.epoch.cast_signed(), Some(told.partitions)))
 }
 
-/// Joins, or tells new wishes: what the request does not say stays as it was.
+/// Joins, or updates the member's settings. Omitted fields keep their values from `before`.
 async fn join(
     group: &GroupName,
     member: &MemberId,
@@ -154,11 +153,11 @@ async fn stay(
         .topic_partitions
         .as_deref()
         .map(|held| places(held, call));
-    // Kafka's members come back soon: nothing waits.
+    // Kafka clients send heartbeats periodically, so do not long-poll.
     let now = Instant::now();
     let heartbeat = GroupHeartbeat::new(group.clone(), member.clone(), epoch, held, now);
     match call.broker.heartbeat_group(heartbeat).await {
-        // Perhaps another process has its instance by now.
+        // Another process may have taken over the instance id.
         Err(GroupError::UnknownMember { .. }) if request.instance_id.is_some() => {
             described(group, member, request, call).await?;
             let (group, member) = (group.clone(), member.clone());
@@ -168,8 +167,8 @@ async fn stay(
     }
 }
 
-/// What a member wants so far. An instance that is another process by now is told so, and stops: both would else take its place
-/// from each other for ever.
+/// Returns a member's current settings. Fences it if another process has its instance id; otherwise the two would
+/// replace each other forever.
 async fn described(
     group: &GroupName,
     member: &MemberId,
@@ -202,7 +201,7 @@ async fn described(
 
 fn refused(error: GroupError) -> Refused {
     let code = match &error {
-        // The member gives all up, and joins again.
+        // The member releases all partitions and rejoins.
         GroupError::StaleGeneration { .. } => ErrorCode::FencedMemberEpoch,
         GroupError::OtherProtocol { .. } => ErrorCode::GroupIdNotFound,
         error => failure::group(error),
@@ -212,7 +211,7 @@ fn refused(error: GroupError) -> Refused {
 
 fn places(held: &[TopicPartitions], call: &Call) -> BTreeSet<Place> {
     let of_topic = |of: &TopicPartitions| {
-        // What is deleted nobody holds.
+        // Skip deleted topics.
         let name = call.broker.topic_of_id(TopicId::from_bytes(of.topic_id));
         let partitions = of.partitions.iter();
         let places =

@@ -15,10 +15,9 @@ use super::configs::{SOURCE_DEFAULT, SOURCE_TOPIC};
 use crate::call::Call;
 use crate::{failure, numbers};
 
-/// Says that the broker's default is wanted.
+/// Selects the broker's default.
 const DEFAULT: i32 = -1;
 
-/// Why a topic is not created.
 type Refused = (ErrorCode, Option<String>);
 
 impl Handle for CreateTopicsRequest {
@@ -71,7 +70,7 @@ async fn create(
     let is_counted = placement.is_none();
     let partitions = match wanted.num_partitions {
         DEFAULT => None,
-        // 0 is refused with its reason.
+        // Negative counts become 0, which the broker refuses with a reason.
         wanted => Some(numbers::positive(wanted)),
     };
     let replicas = match i32::from(wanted.replication_factor) {
@@ -109,7 +108,7 @@ fn placement(assignments: &[CreatableReplicaAssignment]) -> Result<Vec<Vec<Broke
         .into_values()
         .map(|ids| numbers::replicas(ids))
         .collect();
-    placed.ok_or_else(|| refused("a broker's number is negative, or stands twice for a partition"))
+    placed.ok_or_else(|| refused("a broker id is negative, or appears twice in a partition"))
 }
 
 fn show(created: CreatedTopic) -> CreatableTopicResult {
@@ -132,7 +131,7 @@ fn show(created: CreatedTopic) -> CreatableTopicResult {
         num_partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
         replication_factor: topic.replication_factor.cast_signed(),
         configs: Some(configs.collect()),
-        // Clients show what is said here only where something is wrong.
+        // No warning here: clients show the message only on errors.
         ..CreatableTopicResult::default()
     }
 }

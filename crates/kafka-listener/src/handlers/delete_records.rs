@@ -12,7 +12,7 @@ use super::Handle;
 use crate::call::Call;
 use crate::{failure, numbers};
 
-/// Says that all committed records are meant.
+/// Selects all committed records.
 const ALL: i64 = -1;
 
 impl Handle for DeleteRecordsRequest {

@@ -10,7 +10,7 @@ use super::Handle;
 use crate::call::Call;
 use crate::{failure, numbers};
 
-/// Since which version topics may be named by their ids.
+/// First version with topic ids.
 const IDS_SINCE: i16 = 6;
 
 impl Handle for DeleteTopicsRequest {

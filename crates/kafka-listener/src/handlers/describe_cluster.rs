@@ -1,4 +1,4 @@
-//! Tells which brokers there are.
+//! Lists the cluster's brokers.
 
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::describe_cluster::{
@@ -10,7 +10,7 @@ use super::operations::{ON_CLUSTER, if_asked};
 use crate::call::Call;
 use crate::{nodes, numbers};
 
-/// The endpoints that clients use; those of controllers alone are another number.
+/// The endpoint type of brokers, as opposed to controllers.
 const BROKERS: i8 = 1;
 
 impl Handle for DescribeClusterRequest {
@@ -24,7 +24,7 @@ impl Handle for DescribeClusterRequest {
         if self.endpoint_type != BROKERS {
             response.error_code = ErrorCode::UnsupportedEndpointType.into();
             response.error_message =
-                Some("there are no controllers apart: ask any broker".to_owned());
+                Some("there are no separate controllers: use any broker".to_owned());
             return response;
         }
         let here = call.broker.settings().identity.broker;

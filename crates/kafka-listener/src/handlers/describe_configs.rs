@@ -1,4 +1,4 @@
-//! Shows configs: of topics each with its source, its default and what it does here; of brokers what clients look at.
+//! Describes topic configs, with source, default and documentation, and the broker configs that clients read.
 
 use std::collections::HashSet;
 
@@ -19,7 +19,7 @@ type Shown = DescribeConfigsResourceResult;
 
 impl Handle for DescribeConfigsRequest {
     async fn handle(self, call: &Call) -> DescribeConfigsResponse {
-        // Whoever names a resource again and again is shown it once.
+        // Deduplicate the resources.
         let mut seen = HashSet::new();
         let resources = self.resources.into_iter();
         let resources =

@@ -1,4 +1,4 @@
-//! Shows groups whose members share the partitions out among themselves, or did so last.
+//! Describes groups that use, or last used, the classic protocol.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use super::operations::{ON_GROUP, if_asked};
 use crate::call::Call;
 use crate::failure;
 
-/// Since which version a group that does not exist is an error; before it was a dead one.
+/// First version in which a missing group is an error instead of `Dead`.
 const MISSING_IS_ERROR_SINCE: i16 = 6;
 
 impl Handle for DescribeGroupsRequest {
@@ -54,7 +54,7 @@ async fn describe(group_id: String, call: &Call) -> DescribedGroup {
     }
 }
 
-/// A group of this kind.
+/// Finds a group. One that uses another protocol counts as not found.
 pub(super) async fn find(
     group_id: &str,
     protocol: GroupProtocol,
@@ -73,7 +73,7 @@ pub(super) async fn find(
     Ok(found)
 }
 
-/// A state in Kafka's words.
+/// Kafka's name for a group state.
 pub(super) const fn state(state: GroupState) -> &'static str {
     match state {
         GroupState::Empty => "Empty",

@@ -1,4 +1,4 @@
-//! Shows what this broker's logs take on its disk.
+//! Reports the disk usage of this broker's logs.
 
 use std::collections::HashMap;
 

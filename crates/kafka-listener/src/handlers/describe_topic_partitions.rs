@@ -1,4 +1,4 @@
-//! Shows topics partition by partition, a page at a time (KIP-966).
+//! Describes topic partitions, with pagination (KIP-966).
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use super::operations::ON_TOPIC;
 use crate::call::Call;
 use crate::numbers;
 
-/// Most partitions of a page, whatever is asked for.
+/// Caps the requested page size.
 const PARTITIONS_MAX: usize = 2_000;
 
 type Topic = DescribeTopicPartitionsResponseTopic;
@@ -29,7 +29,7 @@ impl Handle for DescribeTopicPartitionsRequest {
             }
             false => names.iter().map(|name| find(name, call)).collect(),
         };
-        // Behind the topics, as for Metadata.
+        // Read the brokers after the topics, as Metadata does.
         let there = Reachable::of(call);
         let found = found.into_iter();
         let mut topics: Vec<_> = found
@@ -47,7 +47,7 @@ impl Handle for DescribeTopicPartitionsRequest {
     }
 }
 
-/// So many partitions from the cursor on, and where to go on.
+/// Returns up to `limit` partitions from `begin` on, and the next cursor.
 fn page(topics: Vec<Topic>, begin: &Cursor, limit: usize) -> (Vec<Topic>, Option<Cursor>) {
     let mut left = limit;
     let mut page = Vec::new();
@@ -79,7 +79,7 @@ fn page(topics: Vec<Topic>, begin: &Cursor, limit: usize) -> (Vec<Topic>, Option
     (page, None)
 }
 
-/// A topic, or what is said where there is none.
+/// A topic, or its error entry.
 fn find(name: &str, call: &Call) -> Result<broker::TopicDescription, Topic> {
     let found = numbers::topic(name).and_then(|name| {
         let mut found = call.broker.describe_topics(Some(&[name]));
@@ -102,7 +102,7 @@ fn show(topic: broker::TopicDescription, there: &Reachable) -> Topic {
             leader_epoch,
             replica_nodes: numbers_of(&partition.replicas),
             isr_nodes: numbers_of(&partition.in_sync),
-            // Raft elects whoever has all that was acknowledged: there is no such list.
+            // Raft elects only replicas with all acknowledged records, so these lists are empty.
             eligible_leader_replicas: Some(Vec::new()),
             last_known_elr: Some(Vec::new()),
             offline_replicas: there.offline(partition),

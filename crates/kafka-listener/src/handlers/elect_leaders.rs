@@ -1,5 +1,5 @@
-//! Gives partitions back to the brokers that are preferred to lead them. Only a leader can hand over: what others lead is passed on
-//! to them, once.
+//! Preferred leader election. Only a leader can transfer leadership, so other partitions are forwarded to their
+//! leaders, one hop at most.
 
 use std::collections::BTreeMap;
 
@@ -17,11 +17,10 @@ use crate::call::Call;
 use crate::pass_on::{PASSED_ON, pass_on};
 use crate::{failure, numbers};
 
-/// The election of the preferred replica. The other kind takes one that may lack records: there is no such thing here.
+/// Election types. Unclean election, which may lose records, is not supported.
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
 
-/// How a partition's election went.
 type Elected = (ErrorCode, Option<String>);
 
 type Place = (TopicName, PartitionIndex);
@@ -53,7 +52,7 @@ impl Handle for ElectLeadersRequest {
                         elsewhere.entry(leader).or_default().push(place);
                     }
                 }
-                // Who asks for all hears of those that change.
+                // A request for all partitions omits those that need no election.
                 Err((ErrorCode::ElectionNotNeeded, _)) if asks_for_all => {}
                 Err(refused) => drop(results.insert((topic, index), refused)),
             }
@@ -74,7 +73,7 @@ impl Handle for ElectLeadersRequest {
     }
 }
 
-/// The partitions that are asked for, as they are.
+/// Looks up the requested partitions.
 fn partitions(
     wanted: Vec<TopicPartitions>,
     asks_for_all: bool,
@@ -107,7 +106,7 @@ fn partitions(
     found
 }
 
-/// Who leads and who is preferred to; or why nothing is to be done.
+/// Returns the current and the preferred leader, or the reason to skip the election.
 fn to_elect(
     partition: Option<PartitionDescription>,
     kind: i8,
@@ -148,7 +147,6 @@ async fn hand_over(
     )
 }
 
-/// Asks the leader of some partitions.
 async fn ask(leader: BrokerId, places: Vec<Place>, call: &Call) -> Vec<((String, i32), Elected)> {
     let key = |(topic, partition): &Place| (topic.to_string(), numbers::wire_partition(*partition));
     let mut topics: BTreeMap<String, Vec<i32>> = BTreeMap::new();
@@ -191,7 +189,7 @@ async fn ask(leader: BrokerId, places: Vec<Place>, call: &Call) -> Vec<((String,
     }
 }
 
-/// The codes that a broker gives here.
+/// Decodes the error code of a forwarded election.
 fn known(code: i16) -> ErrorCode {
     let codes = [
         ErrorCode::None,

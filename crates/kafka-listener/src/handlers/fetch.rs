@@ -16,22 +16,20 @@ use crate::reply::{Fetched, Reply};
 use crate::send::{CAN_SEND, Files, Kept};
 use crate::{failure, nodes, numbers};
 
-/// Since which version topics are named by their ids.
+/// First version with topic ids.
 const IDS_SINCE: i16 = 13;
 
-/// Since which version responses say who leads where this broker does not.
+/// First version with leader hints.
 const HINTS_SINCE: i16 = 12;
 
-/// Since which version they say where that broker is.
+/// First version with leader endpoints.
 const ENDPOINTS_SINCE: i16 = 16;
 
-/// How long an empty response is held back at most, so that a client that could not wait does not ask again at once.
+/// Maximum delay of an empty response to a request that had no memory to wait. Prevents busy polling.
 const DELAY_MAX: Duration = Duration::from_millis(500);
 
-/// What is wanted of a partition, or why nothing is read of it.
 type Wanted = Result<FetchPartition, ErrorCode>;
 
-/// Reads what is there, or waits for it.
 pub(super) async fn answer(
     request: FetchRequest,
     call: &Call,
@@ -69,7 +67,7 @@ async fn respond(
     call: &Call,
     reader: &mut PartitionReader,
 ) -> (FetchResponse, Files, FetchPermit) {
-    // Clients whose wish for a session is declined ask for everything each time (KIP-227).
+    // Fetch sessions are declined, so clients send full requests (KIP-227).
     if request.session_id != 0 {
         let unknown = FetchResponse {
             error_code: ErrorCode::FetchSessionIdNotFound.into(),
@@ -130,7 +128,7 @@ fn broker_request(
     call: &Call,
 ) -> broker::FetchRequest {
     let are_refused = wanted.iter().flatten().any(Result::is_err);
-    // Who wants no bytes in particular takes what there is, and who is told of a mistake hears that at once.
+    // Respond at once if `min_bytes` is 0, a partition is invalid, or there is no memory to wait.
     let waits = request.min_bytes > 0 && !are_refused && call.may_wait;
     let wait_max = if waits {
         numbers::positive(request.max_wait_ms)
@@ -145,7 +143,6 @@ fn broker_request(
     }
 }
 
-/// The topic's name, whichever way it is named.
 fn name(topic: &FetchTopic, call: &Call) -> Result<TopicName, ErrorCode> {
     match call.version >= IDS_SINCE {
         true => {
@@ -177,7 +174,7 @@ fn wanted(topic: &FetchTopic, call: &Call, reader: &PartitionReader) -> Vec<Want
     topic.partitions.iter().map(one).collect()
 }
 
-/// Sees that the client knows of no other leader than this broker does, where it says what it knows (KIP-320).
+/// Checks the client's leader epoch, if it sent one, against this broker's (KIP-320).
 pub(super) fn check_epoch(
     known: i32,
     leadership: impl FnOnce() -> Option<(BrokerId, Term)>,
@@ -205,10 +202,10 @@ fn data(partition_index: i32, read: FetchedPartition) -> PartitionData {
     }
 }
 
-/// Why nothing was read, to a client that names topics by their ids, or does not.
+/// Maps a fetch error, with `UnknownTopicId` for clients that use topic ids.
 fn code(error: &FetchError, id: [u8; 16], version: i16) -> ErrorCode {
     match failure::fetch(error) {
-        // It was deleted a moment ago, and another one may have its name.
+        // The topic was just deleted, and a new one may have its name.
         ErrorCode::UnknownTopicOrPartition if version >= IDS_SINCE && id != [0; 16] => {
             ErrorCode::UnknownTopicId
         }

@@ -1,4 +1,4 @@
-//! Tells which broker coordinates a group.
+//! Finds a group's coordinator.
 
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::find_coordinator::{
@@ -13,7 +13,7 @@ use crate::nodes::{self, Node};
 const OF_GROUPS: i8 = 0;
 const OF_TRANSACTIONS: i8 = 1;
 
-/// Since which version several are asked for at a time, and clients show the reason that they are told.
+/// First version with several keys per request. Its clients display the error message.
 const SEVERAL_SINCE: i16 = 4;
 
 impl Handle for FindCoordinatorRequest {
@@ -72,12 +72,12 @@ fn of_group(name: &str, call: &Call) -> Result<Node, (ErrorCode, String)> {
     let mut nodes = nodes::all(call).into_iter();
     let found = nodes.find(|node| Some(node.id) == coordinator.map(|id| id.get().cast_signed()));
     found.ok_or_else(|| {
-        let reason = format!("nobody coordinates group `{group}` at this moment; try again");
+        let reason = format!("group `{group}` has no coordinator at the moment; try again");
         (ErrorCode::CoordinatorNotAvailable, reason)
     })
 }
 
-/// Clients give up at once, and say why as far as they can: old ones know no other code that they do not try again upon.
+/// An error that makes clients fail at once. Old clients retry on every other code.
 fn no_transactions(version: i16) -> (ErrorCode, String) {
     let code = match version >= SEVERAL_SINCE {
         true => ErrorCode::UnsupportedVersion,

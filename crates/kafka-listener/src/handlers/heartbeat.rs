@@ -1,4 +1,4 @@
-//! A member of a group says that it is there.
+//! Heartbeats of the classic group protocol.
 
 use broker::ClassicHeartbeat;
 use kafka_wire::ErrorCode;
@@ -35,14 +35,13 @@ impl Handle for HeartbeatRequest {
     }
 }
 
-/// Which member of which group speaks, and of which generation.
 pub(super) struct Of {
     pub(super) group: GroupName,
     pub(super) member: MemberId,
     pub(super) generation: u32,
 }
 
-/// Reads who speaks.
+/// Validates a request's group, member id and generation.
 pub(super) fn member_of(group: &str, member: &str, generation: i32) -> Result<Of, ErrorCode> {
     Ok(Of {
         group: GroupName::new(group).map_err(|_| ErrorCode::InvalidGroupId)?,

@@ -13,7 +13,7 @@ use super::configs::{BROKER, Refused, check_kind, told, topic, update};
 use super::{Handle, broker_configs};
 use crate::call::Call;
 
-/// What is to be done with a config.
+/// Values of `config_operation`.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 const APPEND: i8 = 2;
@@ -55,7 +55,7 @@ async fn alter(
         match config.config_operation {
             SET => drop(set.insert(config.name.clone(), value()?)),
             APPEND | SUBTRACT if resource.resource_type == BROKER => {
-                return Err(invalid("is no list"));
+                return Err(invalid("is not a list"));
             }
             DELETE => drop(remove.insert(config.name.clone())),
             APPEND | SUBTRACT => {
@@ -82,7 +82,7 @@ async fn alter(
     update(&resource.resource_name, set, remove, validate_only, call).await
 }
 
-/// A list with words added, or without some.
+/// Applies APPEND or SUBTRACT to a list config.
 fn changed_list(
     resource: &AlterConfigsResource,
     config: &AlterableConfig,
@@ -93,7 +93,7 @@ fn changed_list(
     let known = configs.iter().find(|known| known.name == config.name);
     let is_list = |kind| matches!(kind, ConfigKind::List(_) | ConfigKind::ReplicaList);
     let known = known.filter(|known| is_list(known.kind)).ok_or_else(|| {
-        let reason = format!("`{}` is no list: set it as a whole", config.name);
+        let reason = format!("`{}` is not a list: set it as a whole", config.name);
         (ErrorCode::InvalidConfig, reason)
     })?;
     let split = |text: &str| -> Vec<String> {

@@ -13,17 +13,17 @@ impl Handle for InitProducerIdRequest {
             ..InitProducerIdResponse::default()
         };
         if self.transactional_id.is_some() {
-            // Who asks for a transaction's coordinator is told so before.
+            // FindCoordinator normally rejects transactional producers first.
             return refused(ErrorCode::TransactionalIdAuthorizationFailed);
         }
-        // Who has an id and asks for a new epoch gets a new id: as good, and nothing need be remembered.
+        // A request for a new epoch gets a new id instead, which is equivalent and needs no state.
         match call.broker.init_producer().await {
             Ok(id) => InitProducerIdResponse {
-                // Ids end where Kafka's signed field does.
+                // Ids never exceed Kafka's signed field.
                 producer_id: i64::try_from(id.get()).unwrap_or(i64::MAX),
                 ..InitProducerIdResponse::default()
             },
-            // Clients ask again, here: upon other codes some look for a transaction's coordinator.
+            // This code makes clients retry here; on others, some look for a transaction coordinator.
             Err(_) => refused(ErrorCode::CoordinatorLoadInProgress),
         }
     }

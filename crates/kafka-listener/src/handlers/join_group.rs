@@ -1,4 +1,4 @@
-//! A member joins a group whose members share the partitions out among themselves. The answer waits until all have joined.
+//! JoinGroup of the classic protocol. The response waits until all members have joined.
 
 use broker::{GroupError, JoinClassicGroup, JoinProtocol, Progress};
 use kafka_wire::ErrorCode;
@@ -11,13 +11,13 @@ use super::Handle;
 use crate::call::Call;
 use crate::{failure, numbers};
 
-/// Since which version a new member learns its id first, and joins with that (KIP-394).
+/// First version in which a new member gets its id and then joins with it (KIP-394).
 const MEMBERS_KNOW_THEIR_IDS_SINCE: i16 = 4;
 
-/// Since which version there may be no protocol.
+/// First version with a nullable protocol name.
 const NO_PROTOCOL_SINCE: i16 = 7;
 
-/// One member can make all others wait this long for it: 30 minutes, as the longest session.
+/// Caps how long one member can delay a rebalance. Equals the longest session timeout.
 const REBALANCE_TIMEOUT_MS_MAX: u32 = 30 * 60 * 1000;
 
 impl Handle for JoinGroupRequest {
@@ -83,7 +83,7 @@ fn request(asked: JoinGroupRequest, call: &Call) -> Result<JoinClassicGroup, Err
     })
 }
 
-/// An id that nobody else has, and by which people know whose it is: as Kafka makes them.
+/// Generates a member id as Kafka does: the instance or client id, then a UUID.
 fn new_member(instance: Option<&str>, client_id: &str) -> Result<MemberId, ErrorCode> {
     let whose = instance.unwrap_or(client_id);
     let id = format!("{whose}-{}", uuid::Uuid::new_v4());

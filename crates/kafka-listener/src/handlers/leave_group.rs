@@ -1,4 +1,4 @@
-//! Members leave a group, or are taken out of it by an operator, who knows their instances.
+//! Removes members from a group, by member id or instance id.
 
 use broker::LeaveGroup;
 use kafka_wire::ErrorCode;
@@ -11,7 +11,7 @@ use super::Handle;
 use crate::call::Call;
 use crate::failure;
 
-/// Since which version several may leave at a time.
+/// First version with several members per request.
 const SEVERAL_SINCE: i16 = 3;
 
 impl Handle for LeaveGroupRequest {
@@ -42,7 +42,7 @@ impl Handle for LeaveGroupRequest {
                 error_code: left.err().unwrap_or(ErrorCode::None).into(),
             });
         }
-        // Where nobody coordinates here, all are to be asked elsewhere.
+        // Coordinator errors apply to the whole request.
         let elsewhere = [
             ErrorCode::NotCoordinator,
             ErrorCode::CoordinatorNotAvailable,
@@ -67,7 +67,7 @@ async fn leave(group: &GroupName, one: &MemberIdentity, call: &Call) -> Result<(
     left.map_err(|error| failure::group(&error))
 }
 
-/// The member that an instance is now; who says which one it means must be right.
+/// Resolves an instance id to its member. A non-empty `meant` must match that member.
 async fn instance_of(
     group: &GroupName,
     instance: &str,

@@ -32,7 +32,7 @@ impl Handle for ListGroupsRequest {
     }
 }
 
-/// No filter lets all through. Tools write the words as they like.
+/// An empty filter matches everything. Tools differ in capitalization.
 fn is_wanted(filter: &[String], word: &str) -> bool {
     filter.is_empty()
         || filter

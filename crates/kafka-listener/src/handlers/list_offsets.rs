@@ -1,4 +1,4 @@
-//! Finds offsets: the first, the one behind the last, or the first at a time.
+//! Finds the log start, the end offset, or the first offset at or after a timestamp.
 
 use broker::{FoundOffset, OffsetAt, OffsetQuery};
 use futures_util::future::join_all;
@@ -14,7 +14,7 @@ use super::fetch::check_epoch;
 use crate::call::Call;
 use crate::{failure, numbers};
 
-/// What stands in the place of a timestamp.
+/// Special timestamps.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const LARGEST_TIMESTAMP: i64 = -3;
@@ -76,7 +76,7 @@ async fn find(
         LATEST => OffsetAt::Latest,
         EARLIEST | EARLIEST_LOCAL => OffsetAt::Earliest,
         LARGEST_TIMESTAMP => OffsetAt::LargestTimestamp,
-        // Nothing is stored elsewhere.
+        // There is no tiered storage.
         LATEST_TIERED => return Ok(None),
         timestamp => OffsetAt::Timestamp(Timestamp::from_millis(timestamp)),
     };

@@ -1,4 +1,4 @@
-//! Shows the partitions whose replicas are on their way from some brokers to others.
+//! Lists the reassignments in progress.
 
 use broker::TopicDescription;
 use kafka_wire::messages::list_partition_reassignments::{
@@ -28,7 +28,7 @@ impl Handle for ListPartitionReassignmentsRequest {
             let partitions: Vec<_> = moving
                 .map(|partition| OngoingPartitionReassignment {
                     partition_index: numbers::wire_partition(partition.partition),
-                    // As in Kafka: those that go among them.
+                    // As in Kafka, this includes the replicas being removed.
                     replicas: numbers_of(partition.replicas.iter().chain(&partition.removing)),
                     adding_replicas: numbers_of(&partition.adding),
                     removing_replicas: numbers_of(&partition.removing),

@@ -1,4 +1,4 @@
-//! Tells who leads which partition, and where the brokers are. A topic that is missing is created where that is allowed.
+//! Reports partition leaders and broker addresses. Creates missing topics if that is allowed.
 
 use std::collections::HashSet;
 
@@ -15,7 +15,7 @@ use super::operations::{ON_CLUSTER, ON_TOPIC, if_asked};
 use crate::call::Call;
 use crate::{nodes, numbers};
 
-/// The most topics that one request creates. The others are unknown as yet, and the client asks again.
+/// Maximum topics created per request. The rest are reported as unknown, and the client retries.
 const CREATIONS_MAX: usize = 16;
 
 impl Handle for MetadataRequest {
@@ -30,7 +30,7 @@ impl Handle for MetadataRequest {
             }
             Some(wanted) => {
                 let mut found = Vec::new();
-                // Whoever names a topic again and again is shown it once.
+                // Deduplicate the topics.
                 let mut seen = HashSet::new();
                 let may_create =
                     self.allow_auto_topic_creation && call.broker.settings().auto_create_topics;
@@ -43,7 +43,7 @@ impl Handle for MetadataRequest {
                 found
             }
         };
-        // Behind the topics: a leader that they name is among the brokers, unless it has gone since.
+        // Read the brokers after the topics, so that they include every leader that is still up.
         let there = Reachable::of(call);
         let shown = |topic| MetadataResponseTopic {
             topic_authorized_operations: if_asked(
@@ -77,7 +77,7 @@ impl Handle for MetadataRequest {
     }
 }
 
-/// A topic that is asked for, or what is said where there is none. A missing one is created while `creations` are left.
+/// A requested topic, or its error entry. Creates a missing one while `creations` is positive.
 async fn named(
     wanted: MetadataRequestTopic,
     creations: &mut usize,
@@ -100,7 +100,7 @@ async fn named(
     };
     found.map_err(|code| MetadataResponseTopic {
         error_code: code.into(),
-        // Old versions have no null, and ask by names alone.
+        // Old versions have no null name and no topic ids.
         name: (wanted.name.filter(|_| !is_by_id)).or_else(|| (call.version < 12).then(String::new)),
         topic_id: wanted.topic_id,
         ..MetadataResponseTopic::default()
@@ -114,7 +114,7 @@ async fn find(
 ) -> Result<TopicDescription, ErrorCode> {
     if *creations > 0 && call.broker.partition_count(name).is_none() {
         *creations -= 1;
-        // Why not is said by what is not there: the client asks again.
+        // On failure the topic is reported as unknown, and the client retries.
         let _ = call.broker.partitions_to_produce_to(name).await;
     }
     describe(name, call).ok_or(ErrorCode::UnknownTopicOrPartition)
@@ -125,7 +125,6 @@ fn describe(name: &TopicName, call: &Call) -> Option<TopicDescription> {
     call.broker.describe_topics(Some(names)).topics.pop()
 }
 
-/// The brokers that are there.
 pub(super) struct Reachable(HashSet<BrokerId>);
 
 impl Reachable {
@@ -137,7 +136,7 @@ impl Reachable {
         Self(nodes.map(|node| node.id).collect())
     }
 
-    /// The leader and its epoch; none where it is gone, or has not been heard for long, and nobody has taken over yet.
+    /// The error code, leader and epoch. Reports no leader if it is unreachable or has been silent for too long.
     pub(super) fn leader(&self, partition: &PartitionDescription) -> (ErrorCode, i32, i32) {
         let is_there = |leader: &BrokerId| partition.hears_leader && self.0.contains(leader);
         match partition.leader.filter(is_there) {
@@ -145,7 +144,7 @@ impl Reachable {
                 let epoch = numbers::wire_epoch(Some(partition.term));
                 (ErrorCode::None, numbers::wire_broker(Some(leader)), epoch)
             }
-            // With the newest epoch that is known: an older leader is not believed again.
+            // Send the newest known epoch, so that clients reject older leaders.
             None => {
                 let epoch = Some(partition.term).filter(|term| *term > Term::ZERO);
                 (
@@ -157,7 +156,7 @@ impl Reachable {
         }
     }
 
-    /// The replicas whose brokers are gone.
+    /// The replicas on unreachable brokers.
     pub(super) fn offline(&self, partition: &PartitionDescription) -> Vec<i32> {
         let gone = partition.replicas.iter().filter(|id| !self.0.contains(id));
         numbers_of(gone)
@@ -185,7 +184,6 @@ impl Reachable {
     }
 }
 
-/// Brokers as numbers.
 pub(super) fn numbers_of<'a>(brokers: impl IntoIterator<Item = &'a BrokerId>) -> Vec<i32> {
     let brokers = brokers.into_iter();
     brokers.map(|broker| broker.get().cast_signed()).collect()

@@ -1,4 +1,4 @@
-//! Notes how far a group has come.
+//! Commits a group's offsets.
 
 use broker::{CommitOffsets, Committer, GroupError, NewOffset, Place};
 use kafka_wire::ErrorCode;
@@ -12,10 +12,9 @@ use super::Handle;
 use crate::call::Call;
 use crate::{failure, numbers};
 
-/// Since which version topics are named by their ids.
+/// First version with topic ids.
 const IDS_SINCE: i16 = 10;
 
-/// What is to be committed of a partition, or why it cannot be.
 type Wanted = Result<(Place, NewOffset), ErrorCode>;
 
 impl Handle for OffsetCommitRequest {
@@ -82,7 +81,7 @@ async fn commit(
             epoch,
             must_own: false,
         }),
-        // A consumer that chooses its partitions itself, or a tool.
+        // A consumer with manual assignment, or an admin tool.
         _ => None,
     };
     let committed = call
@@ -90,7 +89,7 @@ async fn commit(
         .commit_offsets(CommitOffsets { group, by, offsets })
         .await;
     let committed = committed.map_err(|error| match error {
-        // Kafka has no better word for whoever commits past the members.
+        // Kafka's code for a non-member's commit to an active group.
         GroupError::HasMembers { .. } => ErrorCode::UnknownMemberId,
         error => failure::group(&error),
     })?;

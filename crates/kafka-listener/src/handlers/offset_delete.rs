@@ -1,4 +1,4 @@
-//! Forgets what a group has committed for some partitions.
+//! Deletes a group's committed offsets for some partitions.
 
 use std::collections::HashMap;
 

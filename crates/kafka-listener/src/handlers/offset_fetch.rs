@@ -1,4 +1,4 @@
-//! Tells how far groups have come.
+//! Returns committed offsets.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -15,19 +15,17 @@ use super::Handle;
 use crate::call::Call;
 use crate::{failure, numbers};
 
-/// Since which version several groups are asked for at a time.
+/// First version with several groups per request.
 const SEVERAL_SINCE: i16 = 8;
 
-/// Since which version topics are named by their ids.
+/// First version with topic ids.
 const IDS_SINCE: i16 = 10;
 
-/// Since which version a response has one code for the whole group.
+/// First version with a group-level error code.
 const CODE_OF_GROUP_SINCE: i16 = 2;
 
-/// Topics with the partitions asked for.
 type Asked = Vec<(String, Vec<i32>)>;
 
-/// By topic and partition.
 type Found = BTreeMap<String, BTreeMap<i32, OffsetFetchResponsePartitions>>;
 
 impl Handle for OffsetFetchRequest {
@@ -91,7 +89,7 @@ async fn of_group(group: OffsetFetchRequestGroup, call: &Call) -> OffsetFetchRes
     }
 }
 
-/// Answers as old versions do.
+/// Handles the single-group versions.
 async fn one(request: OffsetFetchRequest, call: &Call) -> OffsetFetchResponse {
     let asked = request.topics.map(|topics| {
         let pair = |topic: OffsetFetchRequestTopic| (topic.name, topic.partition_indexes);
@@ -123,10 +121,10 @@ async fn one(request: OffsetFetchRequest, call: &Call) -> OffsetFetchResponse {
     }
 }
 
-/// What a group has committed for the partitions asked for, or for all.
+/// The group's committed offsets for the requested partitions, or for all.
 async fn find(group: &str, asked: Option<Asked>, call: &Call) -> Result<Found, ErrorCode> {
     let group = GroupName::new(group).map_err(|_| ErrorCode::InvalidGroupId)?;
-    // Of what cannot exist nothing was committed.
+    // Invalid topics and partitions are reported as having no offset.
     let mut found = nothing(asked.clone().unwrap_or_default(), ErrorCode::None);
     let places = asked.map(|topics| {
         let place = |(name, partitions): &(String, Vec<i32>)| {

@@ -1,5 +1,4 @@
-//! Says where the records of a leader epoch end: a consumer asks after a change of leaders, and sees whether what it has read is
-//! still there.
+//! Returns the end offset of a leader epoch. Consumers use it to detect truncation after a leader change.
 
 use broker::TermEnd;
 use futures_util::future::join_all;
@@ -47,8 +46,7 @@ async fn one(
             answer.leader_epoch = numbers::wire_epoch(Some(found.term));
             answer.end_offset = numbers::wire_offset(found.end);
         }
-        // No leader before the one that answers was of that epoch: the records that the client has read were another topic's, of
-        // the same name, and it begins anew.
+        // No earlier leader had that epoch: the client read an older topic of the same name, and starts over.
         Ok(None) => {}
         Err(code) => answer.error_code = code.into(),
     }

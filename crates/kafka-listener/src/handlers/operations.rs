@@ -1,4 +1,4 @@
-//! What a client may do with a resource, as responses say it: a bit for each of Kafka's operations. Everybody may do everything.
+//! Bit sets of Kafka's authorized operations. Every client may do everything.
 
 const READ: i32 = 1 << 3;
 const WRITE: i32 = 1 << 4;
@@ -16,7 +16,7 @@ pub(super) const ON_GROUP: i32 = READ | DELETE | DESCRIBE | DESCRIBE_AND_ALTER_C
 pub(super) const ON_CLUSTER: i32 =
     CREATE | ALTER | DESCRIBE | CLUSTER_ACTION | DESCRIBE_AND_ALTER_CONFIGS | IDEMPOTENT_WRITE;
 
-/// The operations, or what stands for "not asked".
+/// Returns `operations`, or Kafka's value for "not requested".
 pub(super) const fn if_asked(is_asked: bool, operations: i32) -> i32 {
     if is_asked { operations } else { i32::MIN }
 }

@@ -1,4 +1,4 @@
-//! Writes batches of records. They are handed on as they came; the response is put together as their results come.
+//! Submits record batches unchanged and assembles the response from their results.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,36 +21,35 @@ use crate::closed::Closed;
 use crate::reply::Reply;
 use crate::{failure, nodes, numbers};
 
-/// Most batches of one request.
+/// Maximum batches per request.
 const BATCHES_MAX: usize = 5_000;
 
-/// Since which version topics are named by their ids.
+/// First version with topic ids.
 pub(crate) const IDS_SINCE: i16 = 13;
 
-/// Since which version responses say who leads where this broker does not.
+/// First version with leader hints.
 const HINTS_SINCE: i16 = 10;
 
-/// Since which version batches may be compressed with zstd.
+/// First version that allows zstd.
 const ZSTD_SINCE: i16 = 7;
 
-/// The topic and the partition in a response, by their positions: where the result of a batch goes.
+/// The topic and partition indexes of a batch's entry in the response.
 pub(crate) type Place = (usize, usize);
 
 /// A response that waits for results.
 pub(crate) struct Produced {
     response: ProduceResponse,
-    /// The topics of the response, where their names can be.
+    /// The name of each topic in the response; `None` if invalid or unresolved.
     names: Vec<Option<TopicName>>,
-    /// How many results are still to come: the next ones of the connection.
+    /// The number of results to take next from the connection's queue.
     waiting: usize,
     deadline: Instant,
-    /// Nobody reads the response.
+    /// `acks=0`: no response is sent.
     is_silent: bool,
     /// The listener that the request came through.
     listener: Option<Arc<str>>,
 }
 
-/// Submits the batches.
 pub(super) async fn submit(
     body: Reader,
     call: &Call,
@@ -78,7 +77,7 @@ pub(super) async fn submit(
                 Err(code) => Err(Refused::plain(*code)),
                 Ok(_) if !is_valid => Err(Refused::plain(ErrorCode::InvalidRequiredAcks)),
                 Ok(_) if call.oversized.is_some() => Err(Refused::oversized(call)),
-                // More answers than may wait; the client sends the rest again.
+                // Too many pending results. This code makes the client resend the rest.
                 Ok(_) if produced.waiting >= BATCHES_MAX => {
                     Err(Refused::plain(ErrorCode::NotEnoughReplicas))
                 }
@@ -86,7 +85,7 @@ pub(super) async fn submit(
             };
             match checked {
                 Ok((to, batch)) => {
-                    // So it stays where no result comes in time.
+                    // Overwritten if a result arrives in time.
                     answer.error_code = ErrorCode::RequestTimedOut.into();
                     let place = (produced.response.responses.len(), answers.len());
                     produced.waiting += 1;
@@ -106,7 +105,7 @@ pub(super) async fn submit(
     Ok(Reply::Produced(Box::new(produced)))
 }
 
-/// Why a batch was not handed on.
+/// Why a batch was not submitted.
 struct Refused {
     code: ErrorCode,
     reason: Option<String>,
@@ -143,7 +142,7 @@ impl From<InvalidBatch> for Refused {
     }
 }
 
-/// Where the batch of a partition goes; exactly one is expected.
+/// Parses a partition's single batch and its destination.
 fn destination(
     topic: &TopicName,
     id: Option<TopicId>,
@@ -155,7 +154,7 @@ fn destination(
     let partition = partition.ok_or(Refused::plain(ErrorCode::UnknownTopicOrPartition))?;
     let mut records = data.records.unwrap_or_default();
     if records.len() < request_bytes / 2 {
-        // It would keep the whole request in memory for as long as it is kept itself.
+        // A slice would keep the whole request in memory.
         records = Bytes::copy_from_slice(&records);
     }
     let batch = Batch::parse(records).map_err(InvalidBatch::from)?;
@@ -180,12 +179,12 @@ fn blank(index: i32) -> PartitionProduceResponse {
 }
 
 impl Produced {
-    /// Waits for the results, as long as the client does, and writes the response; none where nobody reads it. A partition that is
-    /// stuck holds up later responses no longer than that.
+    /// Waits for the results until the request's timeout, so a stuck partition delays later responses no longer than
+    /// that. Returns the encoded response, or `None` for `acks=0`.
     ///
     /// # Errors
-    /// [`Closed::NotTaken`]: who waits for no acknowledgement learns by the end of the connection that a batch was refused, and
-    /// looks again who leads.
+    /// [`Closed::NotTaken`] if a batch with `acks=0` was refused. Closing the connection makes the client refresh its
+    /// metadata.
     pub(crate) async fn finish(
         mut self,
         results: &mut Results<Place>,
@@ -252,7 +251,7 @@ impl Produced {
         Ok(())
     }
 
-    /// Says who leads where this broker does not (KIP-951).
+    /// Adds the current leader of partitions that this broker does not lead (KIP-951).
     fn add_hints(&mut self, broker: &Broker) {
         let mut leaders = Vec::new();
         for (topic, name) in self.response.responses.iter_mut().zip(&self.names) {

@@ -1,4 +1,4 @@
-//! A member learns what its group's leader has given it; the leader brings that.
+//! SyncGroup: the group leader submits the assignments, and each member receives its own.
 
 use broker::{Progress, SyncClassicGroup};
 use kafka_wire::ErrorCode;
@@ -23,7 +23,7 @@ impl Handle for SyncGroupRequest {
         };
         match given {
             Ok(assignment) => SyncGroupResponse {
-                // What all members have agreed upon: the generation says which.
+                // Echoed from the request: the generation determines them.
                 protocol_type,
                 protocol_name,
                 assignment,
@@ -47,7 +47,7 @@ fn request(asked: SyncGroupRequest, call: &Call) -> Result<SyncClassicGroup, Err
         generation,
     } = member_of(&asked.group_id, &asked.member_id, asked.generation_id)?;
     let given = asked.assignments.into_iter();
-    // Whom nobody knows gets nothing.
+    // Skip invalid member ids.
     let given = given.filter_map(|one| Some((MemberId::new(&one.member_id).ok()?, one.assignment)));
     Ok(SyncClassicGroup {
         group,

@@ -1,4 +1,4 @@
-//! Lets the kernel send a part of a file.
+//! Sends part of a file with `sendfile`.
 
 use std::io;
 use std::os::fd::BorrowedFd;
@@ -12,10 +12,10 @@ use tokio::net::TcpStream;
 use super::or_wait;
 use crate::closed::Closed;
 
-/// Whether this system can. Elsewhere the bytes are sent from the map.
+/// Whether this platform supports it. Others send from the memory map.
 pub(crate) const CAN_SEND: bool = cfg!(target_os = "linux");
 
-/// Sends so many bytes of a file, as fast as the client takes them.
+/// Sends `bytes` bytes of a file at the client's pace.
 pub(super) async fn send_from_file(
     stream: &TcpStream,
     file: &FilePart,
@@ -33,12 +33,12 @@ pub(super) async fn send_from_file(
         if let Err(error) = &sent
             && Errno::from_io_error(error) == Some(Errno::IO)
         {
-            // A bad sector: no socket fails like this.
+            // `EIO` comes from the disk, never from a socket.
             file.mark_unreadable(error);
         }
         progress.fetch_add(*sent.as_ref().unwrap_or(&0), Ordering::Relaxed);
         if or_wait(stream, sent).await? == Some(0) {
-            // What is served stays in its file: this cannot be.
+            // Cannot happen: served bytes are never truncated.
             return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
         }
     }

@@ -1,4 +1,4 @@
-//! What a client must not say gets Kafka's own code, or ends its connection; everybody else is served on.
+//! Invalid input gets a Kafka error code or closes the connection. Other clients are unaffected.
 
 use std::time::Duration;
 
@@ -73,7 +73,7 @@ async fn whoever_asks_for_versions_in_an_unknown_one_learns_those_that_are_known
         (told.api_keys[0].api_key, told.api_keys[0].max_version),
         (18, 4)
     );
-    // It goes on over the same connection.
+    // The connection stays usable.
     frame[7] = 0;
     client.stream.write_all(&frame).await.unwrap();
     assert!(client.next().await.is_some());
@@ -167,7 +167,7 @@ async fn clients_that_say_nothing_or_stop_half_way_are_dropped() {
     let mut silent = stage.client().await;
     assert_eq!(silent.next().await, None);
     let stage = Stage::open_with(|settings: &mut Settings| settings.stall_max = soon).await;
-    // Who is between two requests may think for longer than one may take to arrive.
+    // The idle time between requests may exceed the timeout for receiving one.
     let mut thinks = stage.client_of("t", 1).await;
     for _ in 0..3 {
         thinks.produce("t", batch(&["a"]).to_bytes()).await;

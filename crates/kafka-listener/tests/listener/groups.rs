@@ -1,4 +1,4 @@
-//! Groups of both protocols, as their members speak.
+//! The classic and consumer group protocols.
 
 use bytes::Bytes;
 use kafka_wire::ErrorCode;
@@ -153,7 +153,7 @@ async fn a_member_of_the_new_protocol_is_told_its_partitions_and_gives_them_up()
     let b = client.ask(&beat("b", 0, Some(&[])), 1).await;
     assert!(b.member_epoch > 0, "who has nothing yet is in: {b:?}");
     assert_eq!(b.assignment.unwrap().topic_partitions, []);
-    // Who says nothing of what it holds gives nothing up.
+    // A heartbeat that omits the owned partitions releases none.
     let told = client.ask(&beat("a", a.member_epoch, None), 1).await;
     let left = told.assignment.unwrap().topic_partitions;
     assert_eq!(left[0].partitions.len(), 2);

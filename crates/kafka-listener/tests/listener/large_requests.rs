@@ -1,4 +1,4 @@
-//! Requests of many batches are as large as Kafka allows; who announces one holds up nobody.
+//! Requests may be as large as Kafka allows, and a client that only announces one blocks no other.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ fn large_batch(bytes: usize) -> Bytes {
     batch(&[&"x".repeat(bytes)]).to_bytes()
 }
 
-/// Connections on which a produce request of so many bytes has begun, and does not go on.
+/// Connections that start a large produce request and then stall.
 async fn announcers(stage: &Stage, count: usize, length: u32, sent: usize) -> Vec<Client> {
     let mut announcers = Vec::new();
     for _ in 0..count {

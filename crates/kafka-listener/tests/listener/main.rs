@@ -1,4 +1,4 @@
-//! The listener over a real broker and real connections, seen by a client that says whatever it likes.
+//! The listener on a real broker, tested with a raw protocol client.
 
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 

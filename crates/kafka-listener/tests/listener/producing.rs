@@ -1,4 +1,4 @@
-//! Batches in, answers out: in order, and the same again for whoever sends again.
+//! Produce responses keep the request order, and a retry gets the same result.
 
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::metadata::MetadataRequest;
@@ -18,7 +18,7 @@ async fn requests_sent_one_behind_the_other_are_answered_in_order() {
     for _ in 0..300 {
         let batches = vec![batch(&["a"]).to_bytes(), batch(&["b", "c"]).to_bytes()];
         asked.push(client.send(&produce_request("t", -1, batches), 9).await);
-        // Nobody waits for an answer to these, and there is none.
+        // These use `acks=0` and get no response.
         let silent = produce_request("t", 0, vec![batch(&["d"]).to_bytes()]);
         client.send(&silent, 9).await;
     }
@@ -39,7 +39,7 @@ async fn requests_sent_one_behind_the_other_are_answered_in_order() {
 async fn a_connection_that_moves_to_the_core_of_its_partition_loses_nothing() {
     let stage = Stage::open().await;
     let mut client = stage.client_of("t", 1).await;
-    // It moves after 64 batches, when everything is answered.
+    // The connection moves after 64 batches, once all responses are sent.
     for offset in 0..200 {
         let answer = client.produce("t", batch(&["a"]).to_bytes()).await;
         assert_eq!((answer.error_code, answer.base_offset), (0, offset));
@@ -97,7 +97,7 @@ async fn who_waits_for_no_answer_learns_of_a_refusal_by_the_end_of_the_connectio
     let request = produce_request("t", 0, vec![large, batch(&["a"]).to_bytes()]);
     client.send(&request, 9).await;
     assert_eq!(client.next().await, None);
-    // What stood beside it was written.
+    // The other batch of the request was written.
     let mut other = stage.client().await;
     let next = vec![batch(&["a"]).to_bytes(), batch(&["b"]).to_bytes()];
     let answer = other.ask(&produce_request("t", -1, next), 9).await;

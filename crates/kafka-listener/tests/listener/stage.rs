@@ -23,10 +23,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// Where a batch's checksum stands.
+/// The position of a batch's checksum.
 const CRC_AT: usize = 17;
 
-/// No answer takes so long.
+/// Timeout for any response.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A broker whose Kafka port is served until this is dropped.
@@ -96,7 +96,7 @@ impl Stage {
         }
     }
 
-    /// Creates a topic of so many partitions, and a client for it.
+    /// Creates a topic and a client.
     pub(crate) async fn client_of(&self, topic: &str, partitions: i32) -> Client {
         let mut client = self.client().await;
         let wanted = CreatableTopic {
@@ -115,14 +115,13 @@ impl Stage {
     }
 }
 
-/// A connection that a test speaks over.
 pub(crate) struct Client {
     pub(crate) stream: TcpStream,
     asked: i32,
 }
 
 impl Client {
-    /// Sends a request, and returns what the response is to say again.
+    /// Sends a request and returns its correlation id.
     pub(crate) async fn send<R: Request>(&mut self, request: &R, version: i16) -> i32 {
         self.asked += 1;
         let frame = request_frame(request, version, self.asked, "tests").unwrap();
