@@ -49,7 +49,7 @@ async fn a_poll_in_vain_ends_before_the_deadline_of_the_call() {
 }
 
 #[tokio::test]
-async fn what_is_out_of_range_or_unknown_is_told_for_its_partition_only() {
+async fn an_out_of_range_or_unknown_partition_fails_alone() {
     let stage = Stage::open().await;
     stage.produce(vec![plain("t", 0, &["a", "b", "c"])]).await;
     let deletion = v1::DeleteRecordsRequest {
@@ -108,7 +108,7 @@ async fn what_is_out_of_range_or_unknown_is_told_for_its_partition_only() {
 }
 
 #[tokio::test]
-async fn a_small_answer_goes_on_where_it_was_cut() {
+async fn a_fetch_resumes_where_a_small_response_was_cut() {
     let stage = Stage::open().await;
     let many: Vec<_> = (0..100).map(|number| format!("value {number}")).collect();
     let many: Vec<_> = many.iter().map(String::as_str).collect();

@@ -139,7 +139,7 @@ async fn a_refused_batch_leaves_the_others_of_the_call_alone() {
 }
 
 #[tokio::test]
-async fn without_acks_nothing_is_waited_for_and_only_refusals_are_told() {
+async fn without_acks_only_refusals_are_reported_and_nothing_waits() {
     let stage = Stage::open().await;
     let request = v1::ProduceRequest {
         batches: vec![plain("t", 0, &["a"]), plain("", 0, &["x"])],

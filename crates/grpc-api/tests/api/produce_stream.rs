@@ -103,7 +103,7 @@ async fn batches_without_acks_have_no_result_and_the_stream_ends_with_the_client
 }
 
 #[tokio::test]
-async fn a_message_over_the_limit_ends_the_stream_behind_the_results_before_it() {
+async fn an_oversized_message_ends_the_stream_after_the_earlier_results() {
     let stage = Stage::open_with(|_| {}, |api| api.message_bytes_max = 1 << 20).await;
     let large = "x".repeat(2 << 20);
     let batches = vec![

@@ -197,7 +197,7 @@ fn forwarded<T>(message: T) -> Request<T> {
 }
 
 #[tokio::test]
-async fn any_broker_takes_batches_and_names_the_leader_of_those_it_passed_on() {
+async fn any_broker_accepts_batches_and_names_the_leader_of_forwarded_ones() {
     let several = Several::open().await;
     several.create("t", 3).await;
     for via in 0..3 {
@@ -261,7 +261,7 @@ async fn a_stream_through_another_broker_keeps_the_order_of_batches_and_results(
 }
 
 #[tokio::test]
-async fn what_was_passed_on_once_is_refused_with_the_leaders_address() {
+async fn a_forwarded_request_is_refused_with_the_leaders_address() {
     let several = Several::open().await;
     several.create("t", 1).await;
     let leader = several.leader("t", 0).await;

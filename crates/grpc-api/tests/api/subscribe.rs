@@ -138,7 +138,7 @@ async fn a_quiet_subscription_shows_that_it_lives() {
 }
 
 #[tokio::test]
-async fn a_partition_with_an_error_is_told_once_and_the_last_ends_the_stream() {
+async fn a_partition_error_is_reported_once_and_the_last_ends_the_stream() {
     let stage = Stage::open().await;
     stage.produce(vec![plain("t", 0, &["a"])]).await;
     let wanted = vec![from("t", 0, 0), from("t", 0, 99), from("unknown", 0, 0)];
@@ -194,7 +194,7 @@ async fn subscriptions_end_when_the_api_stops() {
 }
 
 #[tokio::test]
-async fn a_partition_that_is_left_is_read_no_further_and_the_others_go_on() {
+async fn an_unsubscribed_partition_stops_and_the_others_continue() {
     let stage = Stage::open().await;
     stage.create("t", 2, &[]).await;
     stage.produce(vec![plain("t", 0, &["first"])]).await;

@@ -13,7 +13,7 @@ use crate::stage::{from, plain, values};
 
 const VALUE_BYTES: u64 = 200_000;
 
-/// Stops replication to followers.
+/// Stops large batches from reaching followers.
 fn refuse_large_batches(network: &network::Network) {
     network.alter(|_, _, request| {
         let bytes: usize = request.entries.iter().map(Bytes::len).sum();
@@ -41,7 +41,7 @@ fn taken() -> u64 {
 }
 
 #[tokio::test]
-async fn nothing_is_kept_for_a_client_that_left_while_its_partition_had_no_room() {
+async fn nothing_is_kept_for_a_client_that_left_while_its_partition_was_full() {
     let network = Arc::<network::Network>::default();
     let several = Several::open_on(network.clone()).await;
     several.create("t", 1).await;
@@ -64,7 +64,7 @@ async fn nothing_is_kept_for_a_client_that_left_while_its_partition_had_no_room(
 }
 
 #[tokio::test]
-async fn what_waits_for_room_in_a_partition_holds_up_nobody_who_reads_another_one() {
+async fn a_full_partition_does_not_block_readers_of_another() {
     let network = Arc::<network::Network>::default();
     let several = Several::open_on(network.clone()).await;
     several.create("t", 4).await;

@@ -71,8 +71,7 @@ async fn a_batch_whose_leader_lost_its_quorum_has_an_unknown_outcome_and_is_not_
 }
 
 #[tokio::test]
-async fn a_batch_behind_which_the_connection_to_its_leader_broke_has_an_unknown_outcome_and_is_not_sent_again()
- {
+async fn a_batch_in_flight_on_a_broken_connection_has_an_unknown_outcome_and_is_not_resent() {
     const BYTES: usize = 1 << 18;
     let network = Arc::<network::Network>::default();
     let (several, leader, via) = stage(network.clone()).await;
@@ -114,7 +113,7 @@ async fn a_batch_for_a_leader_that_is_not_reached_is_refused_and_was_not_sent() 
 }
 
 #[tokio::test]
-async fn a_batch_for_one_offset_alone_is_written_there_or_not_at_all_whoever_is_asked() {
+async fn every_broker_honors_the_expected_base_offset() {
     let (several, _, via) = stage(Arc::default()).await;
     for (offset, value, refused) in [(0, "a", ""), (0, "b", "LOG_MOVED_ON"), (1, "c", "")] {
         let mut request = request(value);
