@@ -55,7 +55,7 @@ async fn frames_that_are_none_end_their_connection_and_no_other() {
 }
 
 #[tokio::test]
-async fn whoever_asks_for_versions_in_an_unknown_one_learns_those_that_are_known() {
+async fn an_unsupported_api_versions_request_gets_the_supported_versions() {
     let stage = Stage::open().await;
     let mut client = stage.client().await;
     let asked = client.send(&ApiVersionsRequest::default(), 4).await;

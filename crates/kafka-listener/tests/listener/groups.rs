@@ -132,7 +132,7 @@ async fn a_member_learns_its_id_joins_shares_out_commits_and_leaves() {
 }
 
 #[tokio::test]
-async fn a_member_of_the_new_protocol_is_told_its_partitions_and_gives_them_up() {
+async fn a_consumer_protocol_member_receives_and_releases_partitions() {
     let stage = Stage::open().await;
     let mut client = stage.client_of("t", 4).await;
     let beat = |member: &str, member_epoch, holds: Option<&[TopicPartitions]>| {
@@ -179,7 +179,7 @@ async fn a_member_of_the_new_protocol_is_told_its_partitions_and_gives_them_up()
 }
 
 #[tokio::test]
-async fn who_wants_a_transaction_is_told_at_once_that_there_is_none() {
+async fn a_transactional_producer_is_rejected_at_once() {
     let stage = Stage::open().await;
     let mut client = stage.client().await;
     let find = FindCoordinatorRequest {

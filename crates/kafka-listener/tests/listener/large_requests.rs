@@ -49,14 +49,14 @@ async fn a_request_of_forty_batches_of_a_mebibyte_is_answered() {
 }
 
 #[tokio::test]
-async fn who_announces_a_large_request_and_falls_silent_holds_up_no_other_producer() {
+async fn a_stalled_large_request_blocks_no_other_producer() {
     let stage = Stage::open_with(defaults).await;
     let mut client = stage.client_of("t", 1).await;
     for sent in [2, 100 << 10, 600 << 10] {
         let silent = announcers(&stage, 60, 100 << 20, sent).await;
         let written = client.produce("t", large_batch(300_000));
         let written = timeout(Duration::from_secs(10), written).await;
-        let written = written.expect("nobody waits for those who are silent");
+        let written = written.expect("stalled clients block no producer");
         assert_eq!(written.error_code, ErrorCode::None.into());
         drop(silent);
     }
@@ -76,7 +76,7 @@ async fn memory_that_the_silent_hold_is_taken_from_them_once_it_is_needed() {
 }
 
 #[tokio::test]
-async fn a_request_above_the_limit_is_refused_partition_by_partition_and_the_connection_goes_on() {
+async fn an_oversized_request_is_refused_per_partition_and_the_connection_stays_open() {
     let stage = Stage::open_with(|settings| *settings = Settings::new(1 << 20, 8 << 20)).await;
     let mut client = stage.client_of("t", 12).await;
     let oversized = produce_request("t", -1, vec![large_batch(900_000); 12]);

@@ -11,7 +11,7 @@ use model::{Clock, Offset, SystemClock, Timestamp, TopicName};
 use crate::stage::{Stage, batch, numbered, produce_request};
 
 #[tokio::test]
-async fn requests_sent_one_behind_the_other_are_answered_in_order() {
+async fn pipelined_requests_are_answered_in_order() {
     let stage = Stage::open().await;
     let mut client = stage.client_of("t", 2).await;
     let mut asked = Vec::new();
@@ -49,7 +49,7 @@ async fn a_connection_that_moves_to_the_core_of_its_partition_loses_nothing() {
 }
 
 #[tokio::test]
-async fn whoever_sends_again_is_told_the_first_offset_or_that_it_was_long_ago() {
+async fn a_retry_gets_the_original_offset_or_a_duplicate_error() {
     let stage = Stage::open().await;
     let mut client = stage.client_of("t", 1).await;
     let nth = |base_sequence| {
@@ -90,7 +90,7 @@ async fn a_missing_topic_is_created_by_its_first_batch() {
 }
 
 #[tokio::test]
-async fn who_waits_for_no_answer_learns_of_a_refusal_by_the_end_of_the_connection() {
+async fn a_refused_batch_without_acks_closes_the_connection() {
     let stage = Stage::open().await;
     let mut client = stage.client_of("t", 2).await;
     let large = batch(&[&"x".repeat(1 << 20)]).to_bytes();

@@ -28,7 +28,7 @@ async fn id_of(client: &mut Client, name: &str) -> [u8; 16] {
 }
 
 #[tokio::test]
-async fn who_reads_a_topic_that_was_created_anew_is_not_given_the_new_ones_records() {
+async fn a_reader_of_a_deleted_topic_gets_no_records_of_its_successor() {
     let stage = Stage::open().await;
     let mut client = stage.client_of("t", 1).await;
     let old = id_of(&mut client, "t").await;
