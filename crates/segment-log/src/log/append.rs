@@ -82,7 +82,6 @@ impl Log {
         } else {
             state.waiting.push_back(Waiting {
                 end_index: appended.end_index,
-                is_append: true,
                 call: on_durable,
             });
             self.inner.kick(&mut state);
@@ -216,7 +215,6 @@ impl LogInner {
                 let mut state = self.state.lock();
                 state.waiting.push_back(Waiting {
                     end_index,
-                    is_append: true,
                     call: on_durable,
                 });
                 return self.kick(&mut state);

@@ -112,10 +112,7 @@ impl LogInner {
         state.start = Some(start);
         state.closed = None;
         state.staged.clear();
-        state.waiting.retain_mut(|waiting| {
-            waiting.end_index = end.index;
-            !waiting.is_append
-        });
+        state.waiting.clear();
         state.tail.restart(end.index);
         state.terms = Arc::new(TermTable::default());
         state.terms_dirty = false;

@@ -30,11 +30,9 @@ pub(super) struct Staged {
     pub(super) _unwritten: Unwritten,
 }
 
-/// A callback waiting for `end_index` to become durable.
+/// A callback waiting for `end_index` to become durable. Truncating its entries drops it.
 pub(super) struct Waiting {
     pub(super) end_index: LogIndex,
-    /// Whether truncating the entries drops the callback.
-    pub(super) is_append: bool,
     pub(super) call: OnDurable,
 }
 

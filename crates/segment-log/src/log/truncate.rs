@@ -214,11 +214,8 @@ impl State {
     fn cut(&mut self, cut: Cut, writer: &mut Writer) -> Leftovers {
         self.cuts += 1;
         self.staged.clear();
-        self.waiting.retain_mut(|waiting| {
-            let keep = !waiting.is_append || waiting.end_index <= cut.end.index;
-            waiting.end_index = waiting.end_index.min(cut.end.index);
-            keep
-        });
+        self.waiting
+            .retain(|waiting| waiting.end_index <= cut.end.index);
         self.tail.truncate(cut.end.index);
         self.terms_dirty |= Arc::make_mut(&mut self.terms).truncate(cut.end.index);
         self.end = cut.end;
