@@ -198,5 +198,5 @@ fn a_client_that_uses_the_peer_port_gets_a_clear_error() {
     let output = command.output().expect("strand runs");
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success(), "{said}");
-    assert!(said.contains("not the one for its peers"), "{said}");
+    assert!(said.contains("not its peer address"), "{said}");
 }

@@ -112,7 +112,7 @@ fn two_of_three_wait_say_so_and_stop_cleanly_and_the_third_completes_them() {
     );
     assert!(began.elapsed() < Duration::from_secs(20));
     assert_eq!(cluster.terminate(0).code, Some(0));
-    assert!(!cluster.log(1).contains("a member of its cluster"));
+    assert!(!cluster.log(1).contains("joined the cluster"));
     cluster.launch(2);
     cluster.launch(0);
     cluster.await_all_ready();

@@ -129,7 +129,7 @@ fn brokers_that_know_one_name_form_one_cluster_once_it_stands_for_all_of_them() 
     for broker in 0..BROKERS {
         waits(&cluster, broker);
         let log = cluster.log(broker);
-        assert!(!log.contains("a member of its cluster"), "{log}");
+        assert!(!log.contains("joined the cluster"), "{log}");
     }
     names.all_stand_for_all();
     cluster.await_all_ready();

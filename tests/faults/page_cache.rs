@@ -43,7 +43,7 @@ fn no_record_on_page_cache_is_lost_when_the_power_of_one_broker_after_the_other_
     // Each came back by itself, and said so.
     let given_back = scene.members().into_iter().any(|id| {
         let log = scene.cluster.log(id);
-        log.contains("has back what it may have forgotten")
+        log.contains("replica readmitted")
     });
     assert!(given_back, "no replica was in doubt");
     conclude(&mut scene);

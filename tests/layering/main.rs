@@ -9,7 +9,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// The arrows of the picture in the README's code map: each crate and what it may name, besides `model`.
+/// The arrows of the picture in `crates/README.md`: each crate and what it may name, besides `model`.
 const ARROWS: [(&str, &[&str]); 14] = [
     ("model", &[]),
     ("segment-log", &[]),

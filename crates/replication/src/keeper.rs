@@ -255,7 +255,7 @@ impl Keeper {
     /// Transfers leadership after a disk failure.
     async fn hand_on(&self) {
         let handover = match self.instances.state() {
-            Current::Runs(raft) => Handover::of(&*raft, self.replica),
+            Current::Runs(raft) => Handover::of(&raft, self.replica),
             Current::Hibernates(dormant) => Handover::of_dormant(&dormant),
         };
         if let Some(handover) = handover {

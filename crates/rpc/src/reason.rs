@@ -231,7 +231,7 @@ reasons! {
     ReadFailed = "READ_FAILED": Internal, Failed, Safe;
     /// The disk is full, or nearly.
     NoSpace = "NO_SPACE": ResourceExhausted, OverLimit, Safe;
-    /// Too many uncommitted bytes or requests are in flight.
+    /// Too many requests are in flight.
     Overloaded = "OVERLOADED": ResourceExhausted, OverLimit, Safe;
     /// An unexpected internal error.
     Internal = "INTERNAL": Internal, Failed, OnlyIfIdempotent;

@@ -13,9 +13,9 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use ::broker::Broker;
+use ::peers::PeerStats;
 use grpc_api::GroupLag;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
-use peers::PeerStats;
 
 use histograms::{Histograms, Recording};
 use text::Series;

@@ -48,7 +48,7 @@ pub enum RunError {
     #[error("the API's descriptors are broken: {0}")]
     Descriptors(tonic_reflection::server::Error),
     /// A server task exited unexpectedly.
-    #[error("the gRPC server has ended: {reason}; this is a bug, the log above says more")]
+    #[error("a server task exited: {reason}; this is a bug, see the log above")]
     Ended { reason: String },
     /// The operating system refused a thread, a signal handler or an event queue.
     #[error("the process cannot be set up: {0}")]

@@ -197,7 +197,7 @@ impl Appends {
             return Err(failed.to_string());
         }
         if entries.is_empty() {
-            let local = Local(&*self.shared);
+            let local = Local(&self.shared);
             check::junction(append, &entries, &local).map_err(refused)?;
             return Ok(entries);
         }
@@ -211,7 +211,7 @@ impl Appends {
         }
         // The appends in flight determine this one's position.
         self.answer_all().await;
-        let local = Local(&*self.shared);
+        let local = Local(&self.shared);
         match check::junction(append, &entries, &local).map_err(refused)? {
             Junction::Gap => entries.clear(),
             Junction::Nothing => {}

@@ -181,7 +181,7 @@ async fn without_a_source_the_repair_waits_and_names_file_and_byte() {
             panic!("it opened");
         };
         state = now;
-        if state.contains("nobody has it") {
+        if state.contains("no replica has it") {
             break;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
