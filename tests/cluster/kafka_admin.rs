@@ -6,7 +6,7 @@ use std::time::Duration;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use kafka_wire::messages::incremental_alter_configs::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource, IncrementalAlterableConfig,
 };
 use strandline_tests::harness::kafka::{ask, metadata};
 use strandline_tests::harness::{Cluster, eventually, skip};
@@ -33,10 +33,10 @@ fn config(cluster: &Cluster, id: u32, name: &str) -> Option<String> {
 /// Sets or removes the throttle of all brokers through one of them. Returns the error, if any.
 fn throttle(cluster: &Cluster, through: u32, rate: Option<&str>) -> Option<String> {
     let request = IncrementalAlterConfigsRequest {
-        resources: vec![AlterConfigsResource {
+        resources: vec![IncrementalAlterConfigsResource {
             resource_type: BROKER,
             resource_name: String::new(),
-            configs: vec![AlterableConfig {
+            configs: vec![IncrementalAlterableConfig {
                 name: THROTTLE.to_owned(),
                 config_operation: rate.is_none().into(),
                 value: rate.map(str::to_owned),

@@ -140,5 +140,5 @@ impl Holders {
 
 fn may_pass(error: &OpenGroupError) -> bool {
     let text = error.to_string();
-    error.passes() || text.contains("os error") || text.contains("storage")
+    error.is_transient() || text.contains("os error") || text.contains("storage")
 }

@@ -16,8 +16,8 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use model::{GroupId, ReplicaId};
 use peers::{
-    Answered, CallError, Called, GroupInbox, PeerReply, PeerRequest, Peers, Registration, Replied,
-    ReplySlot, RequestKind,
+    Called, GroupInbox, PeerCallError, PeerReply, PeerRequest, Peers, Registration, Replied,
+    ReplyOutcome, ReplySlot, RequestKind,
 };
 use replication::process::SimulatedProcess;
 use strandline_tests::chance::Chance;
@@ -249,7 +249,7 @@ impl Network {
         *state.delivered.entry(request.kind).or_default() += 1;
         let Some(host) = state.hosts.get(&to) else {
             let reason = "nobody listens".into();
-            let _ = answer.send(Err(CallError::Unreachable { to, reason }));
+            let _ = answer.send(Err(PeerCallError::Unreachable { to, reason }));
             return;
         };
         let (network, alive) = (self.clone(), host.alive.clone());
@@ -259,19 +259,19 @@ impl Network {
             if !alive.load(Ordering::Acquire) {
                 return;
             }
-            if let Answered::Refused(reason) = &answered {
+            if let ReplyOutcome::Refused(reason) = &answered {
                 note!(network.0.trace, "net {to}>{from} refuses: {reason}");
             }
             let reply = match answered {
-                Answered::Reply(mut reply) => {
+                ReplyOutcome::Reply(mut reply) => {
                     network.corrupt(kind, &mut reply.entries);
                     Ok(reply)
                 }
-                Answered::Refused(reason) if &*reason == "no such group" => {
-                    Err(CallError::NoSuchGroup { to, group })
+                ReplyOutcome::Refused(reason) if &*reason == "no such group" => {
+                    Err(PeerCallError::NoSuchGroup { to, group })
                 }
-                Answered::Refused(reason) => Err(CallError::Refused { to, reason }),
-                Answered::Dropped => Err(CallError::Dropped { to }),
+                ReplyOutcome::Refused(reason) => Err(PeerCallError::Refused { to, reason }),
+                ReplyOutcome::Dropped => Err(PeerCallError::Dropped { to }),
             };
             network.reply(from, to, connection, reply, answer);
         });
@@ -289,7 +289,7 @@ impl Network {
         from: ReplicaId,
         to: ReplicaId,
         connection: u64,
-        reply: Result<PeerReply, CallError>,
+        reply: Result<PeerReply, PeerCallError>,
         answer: Answer,
     ) {
         let arrives = self.arrival(Way::Back);
@@ -322,7 +322,7 @@ impl Network {
     }
 }
 
-type Answer = oneshot::Sender<Result<PeerReply, CallError>>;
+type Answer = oneshot::Sender<Result<PeerReply, PeerCallError>>;
 
 /// A request on its lane.
 struct Sent {
@@ -339,7 +339,7 @@ impl Peers for Endpoint {
         let from = self.replica;
         let unreachable = |reason: &str| {
             let reason = reason.into();
-            std::future::ready(Err(CallError::Unreachable { to, reason })).boxed()
+            std::future::ready(Err(PeerCallError::Unreachable { to, reason })).boxed()
         };
         if !self.alive.load(Ordering::Acquire) {
             return unreachable("this process is dead");
@@ -385,12 +385,12 @@ impl Peers for Endpoint {
         if let Some(copy) = copy {
             send(copy, oneshot::channel().0, None);
         }
-        let timed_out = move |sent| CallError::Timeout {
+        let timed_out = move |sent| PeerCallError::Timeout {
             to,
             after: timeout,
             sent,
         };
-        let lost = move || CallError::Lost {
+        let lost = move || PeerCallError::Lost {
             to,
             reason: "connection reset".into(),
         };

@@ -12,7 +12,7 @@ use bytes::{Bytes, BytesMut};
 use kafka_wire::messages::produce::{
     PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
 };
-use kafka_wire::{Api, Reader, RequestHeader, Wire, Writer, response_frame};
+use kafka_wire::{Api, RequestHeader, Wire, WireReader, WireWriter, response_frame};
 use model::batch::Batch;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -67,7 +67,7 @@ fn next_frame(received: &mut BytesMut) -> Option<Bytes> {
 
 /// Checks a request's batch. Returns the encoded response and the batch.
 fn take(frame: Bytes) -> Result<(Vec<u8>, Bytes)> {
-    let mut reader = Reader::new(frame);
+    let mut reader = WireReader::new(frame);
     let header = RequestHeader::read(&mut reader)?;
     let form = Api::Produce.form(header.version);
     ensure!(header.api_key == Api::Produce as i16, "not a batch");
@@ -84,7 +84,7 @@ fn take(frame: Bytes) -> Result<(Vec<u8>, Bytes)> {
         }],
         ..ProduceResponse::default()
     };
-    let mut body = Writer::default();
+    let mut body = WireWriter::default();
     answer.write(&mut body, form)?;
     let pieces = response_frame(Api::Produce, header.version, header.correlation_id, body)?;
     Ok((pieces.concat(), batch))

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
-use kafka_wire::{Api, Reader, Request, Wire, request_frame};
+use kafka_wire::{Api, ApiRequest, Wire, WireReader, request_frame};
 use rustix::buffer::spare_capacity;
 
 /// The last Produce and Fetch version that identifies topics by name instead of by id.
@@ -27,7 +27,7 @@ const SMALL_RESPONSES_BYTES: usize = 4 << 10;
 const LENGTH_BYTES: usize = 4;
 
 /// Encodes and frames a request.
-pub(crate) fn kafka_frame<R: Request>(request: &R) -> Result<Vec<u8>> {
+pub(crate) fn kafka_frame<R: ApiRequest>(request: &R) -> Result<Vec<u8>> {
     Ok(request_frame(request, version(R::API), CORRELATION_ID, "benches")?.concat())
 }
 
@@ -71,14 +71,14 @@ impl KafkaConnection {
     }
 
     /// Sends a request and waits for its response.
-    pub(crate) fn call<R: Request>(&mut self, request: &R) -> Result<R::Response> {
+    pub(crate) fn call<R: ApiRequest>(&mut self, request: &R) -> Result<R::Response> {
         self.send(&kafka_frame(request)?)?;
         let response = self.responses::<R>()?.pop();
         response.context("no response")
     }
 
     /// Waits for a response and returns all that have been received. All must be responses to `R`.
-    pub(crate) fn responses<R: Request>(&mut self) -> Result<Vec<R::Response>> {
+    pub(crate) fn responses<R: ApiRequest>(&mut self) -> Result<Vec<R::Response>> {
         let mut responses = Vec::new();
         loop {
             while let Some(frame) = next_frame(&mut self.received) {
@@ -95,8 +95,8 @@ impl KafkaConnection {
     }
 }
 
-fn read<R: Request>(frame: Bytes) -> Result<R::Response> {
-    let mut reader = Reader::new(frame);
+fn read<R: ApiRequest>(frame: Bytes) -> Result<R::Response> {
+    let mut reader = WireReader::new(frame);
     let version = version(R::API);
     let id = R::API.read_response_header(version, &mut reader)?;
     ensure!(id == CORRELATION_ID, "a response to request {id}");

@@ -16,22 +16,22 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The memory that requests may take while they arrive.
 #[derive(Clone, Debug)]
-pub struct ArrivalMemory {
+pub struct RequestMemoryPool {
     free: Arc<Semaphore>,
     permits: usize,
-    /// Held by the one request that may exceed the budget; see [`Arrival::grow`].
+    /// Held by the one request that may exceed the budget; see [`RequestMemory::grow`].
     reserve: Arc<Semaphore>,
 }
 
 /// The memory of one request, until this is dropped.
 #[derive(Debug)]
-pub struct Arrival {
-    memory: ArrivalMemory,
+pub struct RequestMemory {
+    memory: RequestMemoryPool,
     held: Option<OwnedSemaphorePermit>,
     reserve: Option<OwnedSemaphorePermit>,
 }
 
-impl ArrivalMemory {
+impl RequestMemoryPool {
     /// A budget of `bytes` for requests of up to `request_bytes_max`.
     pub fn new(request_bytes_max: usize, bytes: usize) -> Self {
         // The reserve is for one request; small settings leave as much to the others.
@@ -45,8 +45,8 @@ impl ArrivalMemory {
     }
 
     /// Starts a request that holds no memory yet.
-    pub fn arrive(&self) -> Arrival {
-        Arrival {
+    pub fn arrive(&self) -> RequestMemory {
+        RequestMemory {
             memory: self.clone(),
             held: None,
             reserve: None,
@@ -59,7 +59,7 @@ impl ArrivalMemory {
     }
 }
 
-impl Arrival {
+impl RequestMemory {
     /// Grows to `bytes` in total if the memory is free.
     pub fn try_grow(&mut self, bytes: usize) -> bool {
         let missing = self.missing(bytes);
@@ -131,7 +131,7 @@ mod tests {
 
     #[tokio::test]
     async fn requests_that_hold_all_memory_between_them_arrive_one_after_the_other() {
-        let memory = ArrivalMemory::new(64 << 10, 128 << 10);
+        let memory = RequestMemoryPool::new(64 << 10, 128 << 10);
         let [mut first, mut second, mut third] =
             [memory.arrive(), memory.arrive(), memory.arrive()];
         first.grow(32 << 10).await;
@@ -151,7 +151,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn small_requests_arrive_while_a_large_one_waits_for_its_next_step() {
         // 156 KiB, and a reserve of 100 KiB.
-        let memory = ArrivalMemory::new(100 << 10, 256 << 10);
+        let memory = RequestMemoryPool::new(100 << 10, 256 << 10);
         let [mut first, mut second, mut third] =
             [memory.arrive(), memory.arrive(), memory.arrive()];
         first.grow(100 << 10).await;

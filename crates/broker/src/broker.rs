@@ -11,14 +11,14 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use crate::cluster_gossip::ClusterGossip;
 use crate::fetch::FetchBudget;
-use crate::groups::Coordinators;
-use crate::meters::Meters;
-use crate::neighbours::Neighbours;
-use crate::partitions::Partitions;
+use crate::groups::CoordinatorShards;
+use crate::meters::BrokerMeters;
+use crate::partitions::PartitionTable;
 use crate::producer_ids::ProducerIds;
 use crate::state::ClusterMachine;
-use crate::topics::Placing;
+use crate::topics::PendingPlacements;
 use crate::{BrokerSettings, NotJoined, StartError};
 
 /// A running broker. Shared as an `Arc`; [`Broker::start`] makes it.
@@ -27,8 +27,8 @@ pub struct Broker {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) replication: Arc<Replication>,
     pub(crate) metadata: StateGroup<ClusterMachine>,
-    pub(crate) neighbours: Arc<dyn Neighbours>,
-    pub(crate) partitions: Partitions,
+    pub(crate) neighbours: Arc<dyn ClusterGossip>,
+    pub(crate) partitions: PartitionTable,
     pub(crate) produce_budget: ByteBudget,
     pub(crate) fetch_budget: FetchBudget,
     /// Bounds how many batches are decompressed at a time to check their records.
@@ -36,9 +36,9 @@ pub struct Broker {
     pub(crate) producer_ids: ProducerIds,
     /// Serializes automatic topic creation, so that a topic is proposed once.
     pub(crate) auto_creation: tokio::sync::Mutex<()>,
-    pub(crate) placing: Placing,
-    pub(crate) coordinators: Coordinators,
-    pub(crate) meters: Arc<Meters>,
+    pub(crate) placing: PendingPlacements,
+    pub(crate) coordinators: CoordinatorShards,
+    pub(crate) meters: Arc<BrokerMeters>,
     pub(crate) background: Mutex<Vec<JoinHandle<()>>>,
     pub(crate) stop: watch::Sender<bool>,
     /// Whether this start's registration is applied here.
@@ -89,7 +89,7 @@ impl Broker {
     }
 
     /// Resolves only if the cluster rejects this broker permanently.
-    pub async fn cast_out(&self) -> Arc<StartError> {
+    pub async fn wait_until_rejected(&self) -> Arc<StartError> {
         let mut refused = self.cast_out.subscribe();
         let refused = refused.wait_for(Option::is_some).await;
         match refused.ok().and_then(|reason| reason.clone()) {
@@ -104,7 +104,7 @@ impl Broker {
     }
 
     /// Waits until shutdown begins.
-    pub(crate) async fn stops(&self) {
+    pub(crate) async fn wait_for_shutdown(&self) {
         // Cannot fail: `self` owns the sender.
         let _ = self.stop.subscribe().wait_for(|stopping| *stopping).await;
     }

@@ -9,8 +9,8 @@ mod needed;
 mod nodes;
 mod transfer;
 
-pub use change::{PartitionWish, Rebalanced};
-pub(crate) use describe::should_be_in_sync;
-pub use describe::{BrokerDescription, ClusterDescription};
-pub use moves::{LeaderMove, Move, MoveState};
+pub use change::{ReassignmentRequest, RebalanceSummary};
+pub(crate) use describe::expected_in_sync;
+pub use describe::{BrokerOverview, ClusterOverview};
+pub use moves::{LeadershipMove, ReplicaMove, ReplicaMoveState};
 pub use nodes::KafkaNode;

@@ -18,7 +18,7 @@ pub use missing_topic::MissingTopicError;
 pub use not_joined::NotJoined;
 pub use partition::PartitionError;
 pub(crate) use partition::SHUTTING_DOWN;
-pub use produce::ProduceError;
+pub use produce::ProduceBatchError;
 pub use read::{FetchError, ListOffsetsError};
 pub use records::DeleteRecordsError;
 pub use start::{RegistrationError, StartError};

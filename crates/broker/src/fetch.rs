@@ -22,9 +22,9 @@ use crate::{At, FetchError};
 
 /// What to read, and how long to wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FetchRequest {
+pub struct FetchParams {
     /// Served in this order until `bytes_max` is reached.
-    pub partitions: Vec<FetchPartition>,
+    pub partitions: Vec<PartitionFetch>,
     /// How long to wait for `bytes_min`; cut to the broker's own limit.
     pub wait_max: Duration,
     /// Answer as soon as there are this many bytes; 0 counts as 1.
@@ -37,7 +37,7 @@ pub struct FetchRequest {
 /// From where to read one partition.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FetchPartition {
+pub struct PartitionFetch {
     pub topic: TopicName,
     /// Only this incarnation of it, where one is named.
     pub id: Option<TopicId>,
@@ -50,7 +50,7 @@ pub struct FetchPartition {
 
 /// The result of a fetch. Keep it until the bytes are sent: it counts against the fetch memory budget.
 #[derive(Debug)]
-pub struct FetchAnswer {
+pub struct FetchOutput {
     /// One for each partition asked for, in the same order.
     pub partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
     /// Gives the bytes back to the broker's budget when it is dropped.

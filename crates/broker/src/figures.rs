@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::ops::AddAssign;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use metadata::BrokerState;
+use metadata::BrokerAdminState;
 use model::{BrokerId, Offset, PartitionIndex, TopicName};
 
 use crate::Broker;
-use crate::cluster::should_be_in_sync;
+use crate::cluster::expected_in_sync;
 use crate::partitions::{LocalPartition, OpenTopic};
 
 /// One partition's traffic counters. Relaxed, since they order no other memory access.
@@ -34,7 +34,7 @@ impl Traffic {
 
 /// Values that can be summed over partitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Sums {
+pub struct PartitionTotals {
     /// The bytes of acknowledged batches since this replica was opened.
     pub produced_bytes: u64,
     /// Their records.
@@ -67,7 +67,7 @@ pub struct Sums {
 pub struct PartitionFigures {
     pub topic: TopicName,
     pub partition: PartitionIndex,
-    pub sums: Sums,
+    pub sums: PartitionTotals,
     pub log_start: Offset,
     /// The end of the readable records (exclusive).
     pub high_watermark: Offset,
@@ -100,8 +100,8 @@ pub struct BrokerFigures {
 
 impl BrokerFigures {
     /// Everything added up.
-    pub fn sums(&self) -> Sums {
-        let mut sums = Sums::default();
+    pub fn sums(&self) -> PartitionTotals {
+        let mut sums = PartitionTotals::default();
         for partition in &self.partitions {
             sums += partition.sums;
         }
@@ -109,8 +109,8 @@ impl BrokerFigures {
     }
 
     /// Added up topic by topic.
-    pub fn by_topic(&self) -> BTreeMap<&TopicName, Sums> {
-        let mut topics = BTreeMap::<_, Sums>::new();
+    pub fn by_topic(&self) -> BTreeMap<&TopicName, PartitionTotals> {
+        let mut topics = BTreeMap::<_, PartitionTotals>::new();
         for partition in &self.partitions {
             *topics.entry(&partition.topic).or_default() += partition.sums;
         }
@@ -130,7 +130,7 @@ impl BrokerFigures {
     }
 }
 
-impl AddAssign for Sums {
+impl AddAssign for PartitionTotals {
     fn add_assign(&mut self, other: Self) {
         self.produced_bytes += other.produced_bytes;
         self.produced_records += other.produced_records;
@@ -155,7 +155,7 @@ impl Broker {
         let failed = slots.filter(|slot| slot.has_failed()).count();
         let open = self.partitions.open();
         BrokerFigures {
-            brokers: self.brokers_there_should_be(),
+            brokers: self.expected_brokers(),
             topics: topics.len() as u64,
             leaderless: self.leaderless(),
             failed: failed as u64,
@@ -180,11 +180,12 @@ impl Broker {
         leaderless.sum()
     }
 
-    fn brokers_there_should_be(&self) -> u64 {
+    fn expected_brokers(&self) -> u64 {
         if self.joined().is_err() {
             return 0;
         }
-        let stays = |known: &&metadata::Broker| known.state != BrokerState::Decommissioned;
+        let stays =
+            |known: &&metadata::BrokerRecord| known.state != BrokerAdminState::Decommissioned;
         self.state(|state| state.brokers().filter(stays).count() as u64)
     }
 
@@ -194,9 +195,8 @@ impl Broker {
         let traffic = &local.traffic;
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let wanted = topic.topic.partition(local.partition);
-        let is_short =
-            wanted.is_some_and(|wanted| status.in_sync.len() < should_be_in_sync(wanted));
-        let sums = Sums {
+        let is_short = wanted.is_some_and(|wanted| status.in_sync.len() < expected_in_sync(wanted));
+        let sums = PartitionTotals {
             produced_bytes: count(&traffic.produced_bytes),
             produced_records: count(&traffic.produced_records),
             fetched_bytes: count(&traffic.fetched_bytes),
@@ -210,10 +210,14 @@ impl Broker {
             leaders: u64::from(leads),
             hibernating: u64::from(local.group.hibernates()),
             under_replicated: u64::from(leads && is_short),
-            leaderless: u64::from(!status.leader.is_some_and(|leader| self.hears(leader))),
+            leaderless: u64::from(
+                !status
+                    .leader
+                    .is_some_and(|leader| self.is_replica_reachable(leader)),
+            ),
             stopped: u64::from(status.stopped.is_some()),
         };
-        local.note_elections(status.elections, &self.meters.leader_changes);
+        local.count_elections(status.elections, &self.meters.leader_changes);
         let name = |replica| self.partitions.names.broker(replica);
         let followers = local.group.followers();
         let lags = followers

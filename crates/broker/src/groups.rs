@@ -13,7 +13,7 @@
 //! ```
 //! All but the group API, `coordinator` and this file is pure: state, request and time in, changes and responses out.
 
-mod ask;
+mod api;
 mod assign;
 mod classic;
 mod commit;
@@ -48,22 +48,22 @@ use crate::Broker;
 use crate::start::{StateGroupId, open_state_group};
 use machine::GroupsMachine;
 use partition_id::PartitionId;
-use work::Work;
+use work::CoordinatorWork;
 
-pub use ask::{HEARTBEAT_INTERVAL, SESSION_TIMEOUT};
-pub use assign::Assignor;
-pub use classic::join::{JoinClassicGroup, Joined};
+pub use api::{HEARTBEAT_INTERVAL, SESSION_TIMEOUT};
+pub use assign::ServerAssignor;
+pub use classic::join::{JoinClassicGroup, JoinedGeneration};
 pub use classic::sync::{ClassicHeartbeat, SyncClassicGroup};
-pub use classic::{JoinProtocol, Progress};
+pub use classic::{JoinProtocol, RequestProgress};
 pub use commit::{CommitOffsets, Committer, NewOffset};
 pub use committed::{CommittedOffset, FetchOffsets};
-pub use consumer::{MemberSettings, PatternError, Subscription};
+pub use consumer::{MemberSettings, PatternError, TopicSubscription};
 pub use delete_offsets::DeleteOffsets;
-pub use describe::{GroupDescription, GroupListing, MemberDescription};
+pub use describe::{GroupDetails, GroupOverview, MemberDescription};
 pub use group::{GroupProtocol, GroupState};
-pub use membership::{Assigned, GroupHeartbeat, JoinGroup, LeaveGroup};
-pub use offsets::{COMMIT_METADATA_BYTES_MAX, Committed};
-pub use round::Place;
+pub use membership::{GroupHeartbeat, JoinGroup, LeaveGroup, MemberAssignment};
+pub use offsets::{COMMIT_METADATA_BYTES_MAX, OffsetAndMetadata};
+pub use round::NamedPartition;
 
 /// The coordinators' state groups. Group names hash into this list, so its length must never change.
 const COORDINATORS: [StateGroupId; 3] = [
@@ -85,23 +85,23 @@ const COORDINATORS: [StateGroupId; 3] = [
 const WAITING_MAX: usize = 4_096;
 
 /// This broker's replica of one coordinator.
-pub(crate) struct Coordinator {
+pub(crate) struct CoordinatorShard {
     id: StateGroupId,
     /// Once it is open.
     group: OnceLock<StateGroup<GroupsMachine>>,
     /// Why opening failed.
     problem: OnceLock<String>,
-    queue: mpsc::Sender<Box<dyn Work>>,
-    asked: Mutex<Option<mpsc::Receiver<Box<dyn Work>>>>,
+    queue: mpsc::Sender<Box<dyn CoordinatorWork>>,
+    asked: Mutex<Option<mpsc::Receiver<Box<dyn CoordinatorWork>>>>,
 }
 
-pub(crate) struct Coordinators([Coordinator; COORDINATORS.len()]);
+pub(crate) struct CoordinatorShards([CoordinatorShard; COORDINATORS.len()]);
 
-impl Default for Coordinators {
+impl Default for CoordinatorShards {
     fn default() -> Self {
         Self(COORDINATORS.map(|id| {
             let (queue, asked) = mpsc::channel(WAITING_MAX);
-            Coordinator {
+            CoordinatorShard {
                 id,
                 group: OnceLock::new(),
                 problem: OnceLock::new(),
@@ -112,15 +112,15 @@ impl Default for Coordinators {
     }
 }
 
-impl Coordinators {
+impl CoordinatorShards {
     pub(crate) const COUNT: usize = COORDINATORS.len();
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Coordinator> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &CoordinatorShard> {
         self.0.iter()
     }
 
     /// The coordinator that a group's name hashes to.
-    fn of(&self, group: &GroupName) -> &Coordinator {
+    fn of(&self, group: &GroupName) -> &CoordinatorShard {
         let count = NonZeroU32::new(COORDINATORS.len() as u32).unwrap_or(NonZeroU32::MIN);
         let number = partition_for_key(group.as_str().as_bytes(), count).get();
         let [first, ..] = &self.0;
@@ -128,7 +128,7 @@ impl Coordinators {
     }
 }
 
-impl Coordinator {
+impl CoordinatorShard {
     /// Its replicated state, once that is open.
     pub(crate) fn group(&self) -> Option<&StateGroup<GroupsMachine>> {
         self.group.get()
@@ -167,7 +167,7 @@ pub(crate) async fn run(broker: Arc<Broker>, number: usize) {
     );
     let opened = tokio::select! {
         opened = opening => opened,
-        () = broker.stops() => return,
+        () = broker.wait_for_shutdown() => return,
     };
     match opened {
         Ok(group) => {

@@ -4,8 +4,8 @@
 //! while. The metadata leader balances the preferred leaders over the brokers. A broker that drains, is decommissioned
 //! or shuts down transfers all it can, spread over the in-sync replicas.
 
+mod apply_balance_plan;
 mod decide;
-mod even;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,64 +15,64 @@ use std::time::Duration;
 use futures_util::future::{join, join_all};
 use futures_util::{StreamExt, stream};
 use model::{PartitionIndex, ReplicaId, TopicId};
-use replication::process::chance;
+use replication::process::random_u64;
 use replication::{StateGroup, StateMachine};
 use tokio::time::Instant;
 
 use crate::Broker;
 use crate::partitions::{LocalPartition, OpenTopic};
-use decide::{Facts, drift, hand_on};
+use decide::{LeadershipInputs, preferred_target, transfer_target};
 
 /// The mean interval between leadership checks.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The most transfers to preferred replicas per interval.
-const DRIFTS_MAX: usize = 32;
+const PREFERRED_TRANSFERS_MAX: usize = 32;
 
 /// The most concurrent transfers.
 const AT_A_TIME: usize = 16;
 
-type Group = (TopicId, PartitionIndex);
+type LedPartitionKey = (TopicId, PartitionIndex);
 
-struct HandOver {
-    group: Group,
+struct LeadershipTransfer {
+    group: LedPartitionKey,
     local: Arc<LocalPartition>,
     to: ReplicaId,
 }
 
 /// Since when each partition's preferred replica could lead.
-type Since = HashMap<Group, Instant>;
+type EligibleSince = HashMap<LedPartitionKey, Instant>;
 
 /// Runs until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    let mut since = Since::new();
+    let mut since = EligibleSince::new();
     let mut evened = Instant::now();
     loop {
         // Jitter keeps brokers that restarted together from transferring at the same moment.
         let millis = INTERVAL.as_millis() as u64;
-        let pause = Duration::from_millis(millis / 2 + chance() % millis.max(1));
+        let pause = Duration::from_millis(millis / 2 + random_u64() % millis.max(1));
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
-            () = broker.stops() => return,
+            () = broker.wait_for_shutdown() => return,
         }
         if broker.leaving.load(Ordering::Acquire) || !broker.is_registered() {
             continue;
         }
         let after = broker.settings().leader_balance_after;
         if evened.elapsed() >= after {
-            broker.even_preferences().await;
+            broker.apply_leader_balance_plan().await;
             broker.spread_coordinators().await;
             evened = Instant::now();
         }
         if broker.may_lead(broker.replica()) {
-            let due = broker.due_to_drift(&mut since, after);
-            for failed in broker.hand_over(due).await {
+            let due = broker.due_preferred_transfers(&mut since, after);
+            for failed in broker.run_transfers(due).await {
                 // Wait the full delay again before retrying.
                 since.insert(failed, Instant::now());
             }
         } else {
             since.clear();
-            broker.hand_all_on().await;
+            broker.transfer_all_leaderships().await;
         }
     }
 }
@@ -80,32 +80,33 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 impl Broker {
     /// Transfers every leadership that has an eligible in-sync replica, including those of state groups. Returns how
     /// many succeeded.
-    pub(crate) async fn hand_all_on(&self) -> usize {
+    pub(crate) async fn transfer_all_leaderships(&self) -> usize {
         let mut given: HashMap<ReplicaId, u64> = HashMap::new();
         let mut due = Vec::new();
         for (topic, local) in self.led() {
-            if let Some(to) = hand_on(&self.facts(&topic, &local), &given) {
+            if let Some(to) = transfer_target(&self.facts(&topic, &local), &given) {
                 *given.entry(to).or_default() += 1;
                 let group = (topic.topic.id(), local.partition);
-                due.push(HandOver { group, local, to });
+                due.push(LeadershipTransfer { group, local, to });
             }
         }
         let wanted = due.len();
-        let failed = self.hand_over(due).await.len();
-        wanted - failed + self.hand_state_on().await
+        let failed = self.run_transfers(due).await.len();
+        wanted - failed + self.transfer_state_groups().await
     }
 
     /// Transfers the metadata group and the coordinators concurrently, since a failed transfer takes an election
     /// timeout. Returns how many succeeded.
-    async fn hand_state_on(&self) -> usize {
+    async fn transfer_state_groups(&self) -> usize {
         let coordinators = self.coordinators.iter().filter_map(|one| one.group());
-        let coordinators = join_all(coordinators.map(|group| self.hand_group_on(group)));
-        let (metadata, coordinators) = join(self.hand_group_on(&self.metadata), coordinators).await;
+        let coordinators = join_all(coordinators.map(|group| self.transfer_state_group(group)));
+        let (metadata, coordinators) =
+            join(self.transfer_state_group(&self.metadata), coordinators).await;
         let handed = coordinators.into_iter().chain([metadata]);
         handed.filter(|is_handed| *is_handed).count()
     }
 
-    async fn hand_group_on<M: StateMachine>(&self, group: &StateGroup<M>) -> bool {
+    async fn transfer_state_group<M: StateMachine>(&self, group: &StateGroup<M>) -> bool {
         let status = group.status();
         if !status.serves {
             return false;
@@ -141,9 +142,13 @@ impl Broker {
     }
 
     /// The partitions whose preferred replica has been able to lead long enough.
-    fn due_to_drift(&self, since: &mut Since, after: Duration) -> Vec<HandOver> {
+    fn due_preferred_transfers(
+        &self,
+        since: &mut EligibleSince,
+        after: Duration,
+    ) -> Vec<LeadershipTransfer> {
         let now = Instant::now();
-        let mut kept = Since::new();
+        let mut kept = EligibleSince::new();
         let mut due = Vec::new();
         for (topic, local) in self.led() {
             let placed = topic.topic.partition(local.partition);
@@ -151,14 +156,14 @@ impl Broker {
             if placed.is_some_and(|placed| placed.replicas.first() == Some(&self.replica())) {
                 continue;
             }
-            let Some(to) = drift(&self.facts(&topic, &local)) else {
+            let Some(to) = preferred_target(&self.facts(&topic, &local)) else {
                 continue;
             };
             let group = (topic.topic.id(), local.partition);
             let first = since.get(&group).copied().unwrap_or(now);
             kept.insert(group, first);
-            if now.duration_since(first) >= after && due.len() < DRIFTS_MAX {
-                due.push(HandOver { group, local, to });
+            if now.duration_since(first) >= after && due.len() < PREFERRED_TRANSFERS_MAX {
+                due.push(LeadershipTransfer { group, local, to });
             }
         }
         *since = kept;
@@ -166,7 +171,7 @@ impl Broker {
     }
 
     /// Runs the transfers; returns those that failed.
-    async fn hand_over(&self, due: Vec<HandOver>) -> Vec<Group> {
+    async fn run_transfers(&self, due: Vec<LeadershipTransfer>) -> Vec<LedPartitionKey> {
         let handed = stream::iter(due).map(|due| async move {
             match due.local.group.transfer_leadership(due.to).await {
                 Ok(()) => None,
@@ -184,10 +189,10 @@ impl Broker {
     }
 
     /// Whether any partition led here has another eligible replica.
-    pub(crate) fn leads_what_others_could(&self) -> bool {
+    pub(crate) fn has_transferable_leadership(&self) -> bool {
         let given = HashMap::new();
         let mut led = self.led().into_iter();
-        led.any(|(topic, local)| hand_on(&self.facts(&topic, &local), &given).is_some())
+        led.any(|(topic, local)| transfer_target(&self.facts(&topic, &local), &given).is_some())
     }
 
     /// The open partitions that this broker leads.
@@ -200,11 +205,11 @@ impl Broker {
         open
     }
 
-    fn facts(&self, topic: &OpenTopic, local: &LocalPartition) -> Facts {
+    fn facts(&self, topic: &OpenTopic, local: &LocalPartition) -> LeadershipInputs {
         let placed = topic.topic.partition(local.partition);
         let status = local.group.status();
         let may_lead = |replica: &ReplicaId| self.may_lead(*replica);
-        Facts {
+        LeadershipInputs {
             here: self.replica(),
             is_moving: placed.is_none_or(|placed| placed.is_moving()),
             replicas: placed.map_or(Vec::new(), |placed| placed.replicas.clone()),

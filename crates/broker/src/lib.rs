@@ -14,18 +14,18 @@
 mod arrival;
 mod broker;
 mod cluster;
+mod cluster_gossip;
 mod error;
 mod fetch;
 mod figures;
+mod gossip;
 mod groups;
-mod hearsay;
 mod leader_epochs;
 mod leadership;
 mod list_offsets;
 mod listeners;
 mod meters;
 mod movement;
-mod neighbours;
 mod partitions;
 mod produce;
 mod producer_ids;
@@ -44,41 +44,45 @@ mod topics;
 // Types in the broker's results and errors, re-exported so that users need not depend on their crates.
 pub use metadata::plan::TopicWarning;
 pub use metadata::{
-    BrokerState, ConfigDescription, ConfigError, ConfigKind, ConfigSource, DoubtState, Refusal,
+    BrokerAdminState, ConfigError, ConfigKind, ConfigSource, DoubtStatus, MetadataRefusal,
+    TopicConfigDescription,
 };
 
 pub use replication::{ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd};
 
-pub use arrival::{Arrival, ArrivalMemory};
+pub use arrival::{RequestMemory, RequestMemoryPool};
 pub use broker::Broker;
 pub use cluster::{
-    BrokerDescription, ClusterDescription, KafkaNode, LeaderMove, Move, MoveState, PartitionWish,
-    Rebalanced,
+    BrokerOverview, ClusterOverview, KafkaNode, LeadershipMove, ReassignmentRequest,
+    RebalanceSummary, ReplicaMove, ReplicaMoveState,
 };
+pub use cluster_gossip::{BrokerAddress, BrokerLoad, ClusterGossip, LeaderView, NoGossip};
 pub use error::{
     At, ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, Explain, FetchError,
     GroupError, InitProducerError, ListOffsetsError, MissingTopicError, NotJoined, PartitionError,
-    ProduceError, RegistrationError, StartError, TransferLeadershipError,
+    ProduceBatchError, RegistrationError, StartError, TransferLeadershipError,
 };
 pub use fetch::{
-    FetchAnswer, FetchPartition, FetchPermit, FetchRequest, FetchedPartition, PartitionReader,
+    FetchOutput, FetchParams, FetchPermit, FetchedPartition, PartitionFetch, PartitionReader,
 };
-pub use figures::{BrokerFigures, PartitionFigures, Sums};
+pub use figures::{BrokerFigures, PartitionFigures, PartitionTotals};
 pub use groups::{
-    Assigned, Assignor, COMMIT_METADATA_BYTES_MAX, ClassicHeartbeat, CommitOffsets, Committed,
-    CommittedOffset, Committer, DeleteOffsets, FetchOffsets, GroupDescription, GroupHeartbeat,
-    GroupListing, GroupProtocol, GroupState, HEARTBEAT_INTERVAL, JoinClassicGroup, JoinGroup,
-    JoinProtocol, Joined, LeaveGroup, MemberDescription, MemberSettings, NewOffset, PatternError,
-    Place, Progress, SESSION_TIMEOUT, Subscription, SyncClassicGroup,
+    COMMIT_METADATA_BYTES_MAX, ClassicHeartbeat, CommitOffsets, CommittedOffset, Committer,
+    DeleteOffsets, FetchOffsets, GroupDetails, GroupHeartbeat, GroupOverview, GroupProtocol,
+    GroupState, HEARTBEAT_INTERVAL, JoinClassicGroup, JoinGroup, JoinProtocol, JoinedGeneration,
+    LeaveGroup, MemberAssignment, MemberDescription, MemberSettings, NamedPartition, NewOffset,
+    OffsetAndMetadata, PatternError, RequestProgress, SESSION_TIMEOUT, ServerAssignor,
+    SyncClassicGroup, TopicSubscription,
 };
 pub use list_offsets::{FoundOffset, OffsetAt, OffsetQuery};
-pub use neighbours::{BrokerAddress, BrokerLoad, LeaderView, Neighbours, NoNeighbours};
-pub use produce::{Destination, OwnSlot, ProduceResult, ProduceSession, Produced, Results};
+pub use produce::{
+    CommittedBatch, Destination, OwnSlot, ProduceResult, ProduceResults, ProduceSession,
+};
 pub use readiness::{NotReady, NotReadyReason, Readiness};
 pub use settings::{BrokerIdentity, BrokerSettings, Formation};
 pub use start::{registered_replica, registration};
 pub use throttles::Throttle;
 pub use topics::{
-    AcceptedLoss, CreateTopic, CreatedTopic, PartitionDescription, ReplicaDoubt, TopicDescription,
-    TopicListing, TopicsAndGaps,
+    CreateTopic, DoubtDetails, LossAcceptance, PartitionDetails, TopicCreation, TopicDetails,
+    TopicListing, TopicLookup,
 };

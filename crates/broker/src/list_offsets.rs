@@ -91,7 +91,7 @@ impl Broker {
             OffsetAt::Latest => Ok(found(latest)),
             OffsetAt::RecordFrom(wanted) => {
                 let found = record_from::first_from(partition, wanted).await;
-                found.map_err(|error| self.once_repaired(&topic, index, error).into())
+                found.map_err(|error| self.repair_on_damage(&topic, index, error).into())
             }
             OffsetAt::Timestamp(_) | OffsetAt::LargestTimestamp => {
                 let found = match at {
@@ -100,7 +100,7 @@ impl Broker {
                 };
                 found.map_err(|error| match error {
                     ListOffsetsError::Read(error) => {
-                        self.once_repaired(&topic, index, error).into()
+                        self.repair_on_damage(&topic, index, error).into()
                     }
                     other => other,
                 })

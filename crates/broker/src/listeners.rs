@@ -32,7 +32,7 @@ pub(crate) fn published(state: &ClusterState, broker: BrokerId) -> BTreeMap<&str
 pub(crate) async fn run(broker: Arc<Broker>) {
     tokio::select! {
         biased;
-        () = broker.stops() => {}
+        () = broker.wait_for_shutdown() => {}
         () = publish(&broker) => {}
     }
 }

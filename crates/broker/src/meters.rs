@@ -3,7 +3,7 @@
 use metrics::{Counter, Histogram, counter, histogram};
 
 /// Counts what goes in and out.
-pub(crate) struct Meters {
+pub(crate) struct BrokerMeters {
     pub(crate) produced_bytes: Counter,
     pub(crate) produced_records: Counter,
     pub(crate) produced_batches: Counter,
@@ -26,7 +26,7 @@ pub(crate) struct Meters {
     pub(crate) fetched_records: Counter,
 }
 
-impl Meters {
+impl BrokerMeters {
     /// The counters of the recorder that is installed now.
     pub(crate) fn new() -> Self {
         Self {

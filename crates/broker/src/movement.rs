@@ -1,7 +1,7 @@
 //! Changes Raft memberships to match the metadata: each leader for its own groups, one committed step at a time. It
 //! keeps no state, so a new leader resumes by comparing the two.
 
-mod departures;
+mod decommission;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use model::{PartitionIndex, ReplicaId};
 use replication::{Members, ReconfigureError, Reconfigured, StateGroup, StateMachine};
 
 use crate::partitions::LocalPartition;
-use crate::{Broker, hearsay};
+use crate::{Broker, gossip};
 
 /// The pause between passes while a move is in progress.
 const STEP_INTERVAL: Duration = Duration::from_millis(200);
@@ -31,7 +31,7 @@ const STEPS_MAX: usize = 8;
 const COMPLETED_AT_A_TIME: usize = 1_000;
 
 /// A partition led here whose members are not yet as wanted.
-struct Moving {
+struct MovingPartition {
     topic: Arc<Topic>,
     index: PartitionIndex,
     epoch: u64,
@@ -59,7 +59,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         tokio::select! {
             is_there = changed => if !is_there { return },
             () = tokio::time::sleep(pause) => {}
-            () = broker.stops() => return,
+            () = broker.wait_for_shutdown() => return,
         }
     }
 }
@@ -70,7 +70,7 @@ async fn pass(broker: &Broker) -> bool {
         return false;
     }
     let state = reconfigure_state_groups(broker).await;
-    let departures = departures::plan(broker).await;
+    let departures = decommission::plan(broker).await;
     let moves = step_all(broker).await;
     state || departures || moves
 }
@@ -141,7 +141,7 @@ async fn step_all(broker: &Broker) -> bool {
     if !completed.is_empty() {
         // Gossip first: once the move completes, a new replica counts as out of sync until its leader reports
         // otherwise.
-        hearsay::tell(broker);
+        gossip::publish_leaderships(broker);
     }
     for some in completed.chunks(COMPLETED_AT_A_TIME) {
         let command = Command::CompleteMoves(CompleteMoves {
@@ -158,7 +158,7 @@ async fn step_all(broker: &Broker) -> bool {
 }
 
 /// The partitions that move and are led here, and whether there are others.
-fn moving(broker: &Broker) -> (Vec<Moving>, bool) {
+fn moving(broker: &Broker) -> (Vec<MovingPartition>, bool) {
     let mut moving = Vec::new();
     let mut are_there_more = false;
     for topic in broker.state(|state| state.topics().cloned().collect::<Vec<_>>()) {
@@ -172,7 +172,7 @@ fn moving(broker: &Broker) -> (Vec<Moving>, bool) {
             };
             let is_same = found.topic.topic.id() == topic.id();
             if is_same && found.partition.group.status().serves {
-                moving.push(Moving {
+                moving.push(MovingPartition {
                     topic: topic.clone(),
                     index,
                     epoch: partition.epoch,
@@ -188,7 +188,7 @@ fn moving(broker: &Broker) -> (Vec<Moving>, bool) {
 }
 
 /// Advances one partition; returns the move once it is complete.
-async fn step(moving: Moving) -> Option<CompletedMove> {
+async fn step(moving: MovingPartition) -> Option<CompletedMove> {
     let wanted = Members::of_voters(moving.replicas.iter().copied());
     let group = &moving.local.group;
     for _ in 0..STEPS_MAX {

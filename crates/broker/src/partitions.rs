@@ -23,7 +23,7 @@ pub(crate) use local::LocalPartition;
 pub(crate) use lookup::Located;
 pub(crate) use names::ReplicaNames;
 pub(crate) use reconcile::{Reconciler, stored_groups};
-pub(crate) use slot::{Local, Slot};
+pub(crate) use slot::{LocalReplicaState, PartitionSlot};
 
 /// The topics by name.
 pub(crate) type TopicMap = HashMap<TopicName, Arc<OpenTopic>>;
@@ -34,12 +34,12 @@ pub(crate) struct OpenTopic {
     /// The topic as the cluster's state has it.
     pub(crate) topic: Arc<Topic>,
     /// One for each partition, in order.
-    pub(crate) slots: Vec<Arc<Slot>>,
+    pub(crate) slots: Vec<Arc<PartitionSlot>>,
 }
 
 /// The table of topics and open partitions.
 #[derive(Debug)]
-pub(crate) struct Partitions {
+pub(crate) struct PartitionTable {
     topics: RwLock<Arc<TopicMap>>,
     /// Whether the table has reflected this start's registration.
     is_complete: AtomicBool,
@@ -54,7 +54,7 @@ pub(crate) struct Partitions {
     damage_met: Notify,
 }
 
-impl Partitions {
+impl PartitionTable {
     pub(crate) fn new() -> Self {
         Self {
             topics: RwLock::default(),
@@ -90,7 +90,7 @@ impl Partitions {
             .flat_map(|topic| topic.slots.iter().map(move |slot| (topic, slot)))
             .filter_map(|(topic, slot)| Some((topic.clone(), slot.open()?)))
             .collect();
-        open.sort_by(|(_, left), (_, right)| left.place().cmp(&right.place()));
+        open.sort_by(|(_, left), (_, right)| left.sort_key().cmp(&right.sort_key()));
         open
     }
 

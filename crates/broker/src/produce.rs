@@ -2,7 +2,7 @@
 
 mod auto_create;
 mod check;
-mod home;
+mod core_affinity;
 mod last_topic;
 mod outcome;
 mod refused;
@@ -13,9 +13,9 @@ mod tests;
 
 use model::{Durability, Offset, PartitionIndex, Timestamp, TopicId, TopicName};
 
-pub use session::{OwnSlot, ProduceSession, Results};
+pub use session::{OwnSlot, ProduceResults, ProduceSession};
 
-use crate::{At, ProduceError};
+use crate::{At, ProduceBatchError};
 
 /// A batch's partition and preconditions.
 #[derive(Clone, Copy, Debug)]
@@ -36,12 +36,12 @@ pub struct ProduceResult<L = u64> {
     /// The caller's own label for the batch.
     pub tag: L,
     /// `None` if the caller answered the batch itself or stopped waiting for it.
-    pub outcome: Option<Result<Produced, At<ProduceError>>>,
+    pub outcome: Option<Result<CommittedBatch, At<ProduceBatchError>>>,
 }
 
 /// A batch that is committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Produced {
+pub struct CommittedBatch {
     /// The offset of its first record.
     pub base_offset: Offset,
     /// How many records it has.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use metadata::command::AllocateProducerIds;
-use metadata::{Answer, Command};
+use metadata::{Command, CommandReply};
 use model::ProducerId;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
@@ -14,7 +14,7 @@ use crate::{Broker, ChangeError, InitProducerError};
 const BLOCK: u64 = 1_000;
 
 /// How often the wait for a block checks that the metadata has a leader. A block that arrives later is never used.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The unissued ids of the current block.
 #[derive(Debug, Default)]
@@ -36,9 +36,9 @@ impl Broker {
         });
         // An isolated broker must fail fast, so that clients retry elsewhere.
         let cut_off = async {
-            sleep(LOOK_INTERVAL).await;
+            sleep(LEADER_CHECK_INTERVAL).await;
             while self.metadata.leader().is_some() && self.metadata.hears_leader() {
-                sleep(LOOK_INTERVAL).await;
+                sleep(LEADER_CHECK_INTERVAL).await;
             }
         };
         let answer = tokio::select! {
@@ -47,7 +47,7 @@ impl Broker {
             () = cut_off => return Err(ChangeError::NoQuorum.into()),
         };
         match answer {
-            Answer::ProducerIds { first, count } => {
+            CommandReply::ProducerIds { first, count } => {
                 *block = first.get() + 1..first.get() + count;
                 Ok(first)
             }

@@ -10,8 +10,8 @@ use model::{GroupId, Offset, PartitionIndex, ReplicaId, TopicId, TopicName};
 use replication::{StateGroup, StateMachine};
 
 use crate::error::SHUTTING_DOWN;
-use crate::groups::Coordinator;
-use crate::partitions::{Local, LocalPartition};
+use crate::groups::CoordinatorShard;
+use crate::partitions::{LocalPartition, LocalReplicaState};
 use crate::{At, Broker, NotJoined, PartitionError};
 
 /// How long after its start a broker stays unready for partitions that need an unreachable broker: they may have been
@@ -88,10 +88,10 @@ impl fmt::Display for NotReadyReason {
 
 /// What is known of an open partition.
 #[derive(Clone, Copy, Debug)]
-struct Facts {
+struct ReadinessInputs {
     /// Whether this broker cannot restore the partition: it is lost, or it cannot spare a replica and one stays
     /// unreachable.
-    is_out_of_hands: bool,
+    is_unrecoverable_here: bool,
     leader: Option<ReplicaId>,
     /// Whether this replica leads.
     leads: bool,
@@ -103,7 +103,7 @@ struct Facts {
     /// Whether this replica is added or removed by a move that began after the broker was ready. Its lag reduces no
     /// availability and must not block evictions or updates. (A lost disk's replacement exists before the broker is
     /// ready.)
-    passes_through: bool,
+    is_being_moved: bool,
     high_watermark: Offset,
     durable_at_start: Offset,
 }
@@ -140,7 +140,7 @@ impl Broker {
     }
 
     /// Whether the leader reports the local replica in sync; `None` until it reports, briefly after each leader change.
-    fn told_to_keep_up(&self, topic: TopicId, partition: &LocalPartition) -> Option<bool> {
+    fn reported_in_sync(&self, topic: TopicId, partition: &LocalPartition) -> Option<bool> {
         let group = GroupId::Log {
             topic,
             partition: partition.partition,
@@ -168,7 +168,7 @@ impl Broker {
             })
     }
 
-    fn coordinator_problem(&self, coordinator: &Coordinator) -> Option<String> {
+    fn coordinator_problem(&self, coordinator: &CoordinatorShard) -> Option<String> {
         match (coordinator.group(), coordinator.problem()) {
             (Some(group), _) => self.state_group_problem(group, "the state of consumer groups"),
             (None, Some(problem)) => Some(problem.to_owned()),
@@ -185,19 +185,19 @@ impl Broker {
         let voters = group.members().voters;
         // With two brokers the survivor serves what it can, as with partitions.
         let can_spare_one = voters.len() > 2;
-        let is_there = |leader: &ReplicaId| !can_spare_one || self.hears(*leader);
+        let is_there = |leader: &ReplicaId| !can_spare_one || self.is_replica_reachable(*leader);
         let leader = status.leader.filter(is_there);
         match status.stopped {
             Some(reason) => Some(reason.to_string()),
             None if !status.serves && leader.is_none() => Some(format!("{what} has no leader")),
-            None => (!self.counts_for_the_state(&voters))
+            None => (!self.votes_as_required(&voters))
                 .then(|| format!("this broker is to vote on {what}, and does not yet")),
         }
     }
 
     /// Whether this broker votes in the state group if it should, and voters on replaced disks are removed. Replacing
     /// another disk before that could lose the quorum.
-    fn counts_for_the_state(&self, voters: &BTreeSet<ReplicaId>) -> bool {
+    fn votes_as_required(&self, voters: &BTreeSet<ReplicaId>) -> bool {
         let here = self.replica();
         let wanted = self.state(|state| state.metadata_members(&BTreeSet::new()).voters);
         // An initial broker may not have registered yet.
@@ -210,19 +210,19 @@ impl Broker {
         &self,
         topic: &Topic,
         partition: PartitionIndex,
-        local: Local,
+        local: LocalReplicaState,
     ) -> Option<NotReadyReason> {
         let unusable = |error| NotReadyReason::Unusable(At::new(topic.name(), partition, error));
         match local {
-            Local::Opening => Some(unusable(PartitionError::Opening)),
-            Local::Failed { error, .. } => Some(unusable(error)),
-            Local::Open(partition) => self.judge_open(topic, &partition),
+            LocalReplicaState::Opening => Some(unusable(PartitionError::Opening)),
+            LocalReplicaState::Failed { error, .. } => Some(unusable(error)),
+            LocalReplicaState::Open(partition) => self.judge_open(topic, &partition),
         }
     }
 
     /// Whether an operator's move added this replica and it does not vote yet, so it cannot affect availability. (A
     /// lost disk's replacement does: its predecessor voted.)
-    fn is_guest(&self, partition: &Partition, voters: &[ReplicaId]) -> bool {
+    fn is_incoming_learner(&self, partition: &Partition, voters: &[ReplicaId]) -> bool {
         let here = self.replica();
         let is_known = |replica: &ReplicaId| self.broker_of(*replica).is_some();
         partition.adding().any(|replica| replica == here)
@@ -245,7 +245,7 @@ impl Broker {
             return Some(NotReadyReason::Unusable(partition.at(stopped)));
         }
         let placed = topic.partition(partition.partition);
-        if placed.is_some_and(|placed| self.is_guest(placed, &status.voters)) {
+        if placed.is_some_and(|placed| self.is_incoming_learner(placed, &status.voters)) {
             return None;
         }
         // With one or two replicas none can be spared. If the survivor became unready, one failure would take all
@@ -254,20 +254,26 @@ impl Broker {
         let does_quorum_keep_up = status.in_sync.len() > status.voters.len() / 2;
         // A leader's broker may be back while its replica does not lead, and no quorum is left to elect another.
         let is_heard = |leader| leader == self.replica() || partition.group.hears_leader();
-        let is_there =
-            |leader: &ReplicaId| !can_spare_one || (self.hears(*leader) && is_heard(*leader));
+        let is_there = |leader: &ReplicaId| {
+            !can_spare_one || (self.is_replica_reachable(*leader) && is_heard(*leader))
+        };
         let is_lost = placed.is_some_and(|p| self.lost(topic, partition.partition, p).is_some());
-        let is_one_away = || status.voters.iter().any(|voter| !self.hears(*voter));
+        let is_one_away = || {
+            status
+                .voters
+                .iter()
+                .any(|voter| !self.is_replica_reachable(*voter))
+        };
         let waits_in_vain = self.started.elapsed() > OTHERS_WAIT_MAX;
-        judge(Facts {
-            is_out_of_hands: is_lost || (!can_spare_one && waits_in_vain && is_one_away()),
+        judge(ReadinessInputs {
+            is_unrecoverable_here: is_lost || (!can_spare_one && waits_in_vain && is_one_away()),
             leader: status.leader.filter(is_there),
             leads: status.leader == Some(self.replica()),
             serves: status.serves,
             // Under load a quorum may respond but lag; on a busy machine it may be in sync but respond late.
             has_quorum: !can_spare_one || does_quorum_keep_up || partition.group.is_confirmed(),
-            keeps_up: partition.keeps_up(self.told_to_keep_up(topic.id(), partition)),
-            passes_through: self.was_ready.load(Ordering::Relaxed)
+            keeps_up: partition.keeps_up(self.reported_in_sync(topic.id(), partition)),
+            is_being_moved: self.was_ready.load(Ordering::Relaxed)
                 && self.is_moving(topic, partition.partition),
             high_watermark: status.high_watermark,
             // A new leader may have truncated uncommitted records: do not wait for those.
@@ -277,8 +283,8 @@ impl Broker {
 }
 
 /// Why a partition that is open and runs is not ready yet. Pure.
-fn judge(facts: Facts) -> Option<NotReadyReason> {
-    if facts.is_out_of_hands {
+fn judge(facts: ReadinessInputs) -> Option<NotReadyReason> {
+    if facts.is_unrecoverable_here {
         None
     } else if facts.leader.is_none() {
         Some(NotReadyReason::NoLeader)
@@ -286,7 +292,7 @@ fn judge(facts: Facts) -> Option<NotReadyReason> {
         Some(NotReadyReason::LeaderNotYetServing)
     } else if facts.leads && !facts.has_quorum {
         Some(NotReadyReason::NoQuorum)
-    } else if facts.passes_through {
+    } else if facts.is_being_moved {
         None
     } else if !facts.leads && !facts.keeps_up {
         Some(NotReadyReason::CatchingUp)
@@ -304,14 +310,14 @@ fn judge(facts: Facts) -> Option<NotReadyReason> {
 mod tests {
     use super::*;
 
-    const READY: Facts = Facts {
-        is_out_of_hands: false,
+    const READY: ReadinessInputs = ReadinessInputs {
+        is_unrecoverable_here: false,
         leader: Some(ReplicaId::new(0)),
         leads: true,
         serves: true,
         has_quorum: true,
         keeps_up: true,
-        passes_through: false,
+        is_being_moved: false,
         high_watermark: Offset::new(10),
         durable_at_start: Offset::new(10),
     };
@@ -319,7 +325,7 @@ mod tests {
     #[test]
     fn a_partition_is_ready_once_its_leader_shows_all_that_was_durable() {
         assert_eq!(judge(READY), None);
-        let behind = Facts {
+        let behind = ReadinessInputs {
             high_watermark: Offset::new(9),
             ..READY
         };
@@ -334,41 +340,41 @@ mod tests {
 
     #[test]
     fn a_partition_without_a_leader_that_serves_is_not_ready() {
-        let leaderless = Facts {
+        let leaderless = ReadinessInputs {
             leader: None,
             ..READY
         };
         assert_eq!(judge(leaderless), Some(NotReadyReason::NoLeader));
-        let lost = Facts {
-            is_out_of_hands: true,
+        let lost = ReadinessInputs {
+            is_unrecoverable_here: true,
             ..leaderless
         };
         assert_eq!(judge(lost), None);
-        let fresh = Facts {
+        let fresh = ReadinessInputs {
             serves: false,
             ..READY
         };
         assert_eq!(judge(fresh), Some(NotReadyReason::LeaderNotYetServing));
-        let alone = Facts {
+        let alone = ReadinessInputs {
             has_quorum: false,
             ..READY
         };
         assert_eq!(judge(alone), Some(NotReadyReason::NoQuorum));
         // A follower is ready although it serves no clients.
-        let follower = Facts {
+        let follower = ReadinessInputs {
             leads: false,
             serves: false,
             has_quorum: false,
             ..READY
         };
         assert_eq!(judge(follower), None);
-        let lagging = Facts {
+        let lagging = ReadinessInputs {
             keeps_up: false,
             ..follower
         };
         assert_eq!(judge(lagging), Some(NotReadyReason::CatchingUp));
-        let arriving = Facts {
-            passes_through: true,
+        let arriving = ReadinessInputs {
+            is_being_moved: true,
             ..lagging
         };
         assert_eq!(judge(arriving), None);

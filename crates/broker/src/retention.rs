@@ -9,7 +9,7 @@ use model::{Offset, PartitionIndex, TopicId, TopicName};
 
 use crate::partitions::{LocalPartition, OpenTopic};
 use crate::{At, Broker, ChangeError, DeleteRecordsError};
-use decide::{Facts, decide};
+use decide::{RetentionInputs, decide};
 
 /// Periodically applies retention to the partitions led here, until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
@@ -27,7 +27,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     };
     tokio::select! {
         () = rounds::run(interval, open, retain) => {}
-        () = broker.stops() => {}
+        () = broker.wait_for_shutdown() => {}
     }
 }
 
@@ -98,11 +98,15 @@ impl Broker {
     }
 
     /// Decides with the current configs, which may have changed during the pass. `None` if the topic was deleted.
-    fn decide_now(&self, partition: &LocalPartition, topic: TopicId) -> Option<decide::Decision> {
+    fn decide_now(
+        &self,
+        partition: &LocalPartition,
+        topic: TopicId,
+    ) -> Option<decide::RetentionDecision> {
         let topic = self.state(|state| state.topic(topic).cloned())?;
         let segments = partition.group.log().segments();
         let ends = *partition.group.watch().borrow();
-        let facts = Facts {
+        let facts = RetentionInputs {
             log_start: ends.log_start,
             high_watermark: ends.high_watermark,
             now: self.clock.now(),

@@ -84,7 +84,7 @@ fn time_for(bytes: u64, bytes_per_second: u64) -> Duration {
 async fn pause(broker: &Broker, time: Duration) -> bool {
     tokio::select! {
         () = tokio::time::sleep(time) => true,
-        () = broker.stops() => false,
+        () = broker.wait_for_shutdown() => false,
     }
 }
 

@@ -25,8 +25,8 @@ impl Broker {
         let handing_on = async {
             let mut handed = 0;
             loop {
-                handed += self.hand_all_on().await;
-                if !self.leads_what_others_could() {
+                handed += self.transfer_all_leaderships().await;
+                if !self.has_transferable_leadership() {
                     return handed;
                 }
                 tokio::time::sleep(LEAVE_RETRY).await;

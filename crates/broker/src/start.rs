@@ -22,15 +22,15 @@ use replication::{ByteBudget, Replication};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
+use crate::cluster_gossip::{ClusterGossip, NoGossip};
 use crate::fetch::FetchBudget;
-use crate::groups::{self, Coordinators};
-use crate::meters::Meters;
-use crate::neighbours::{Neighbours, NoNeighbours};
-use crate::partitions::{Partitions, Reconciler, free_memory, heal};
+use crate::groups::{self, CoordinatorShards};
+use crate::meters::BrokerMeters;
+use crate::partitions::{PartitionTable, Reconciler, free_memory, heal};
 use crate::producer_ids::ProducerIds;
-use crate::topics::Placing;
+use crate::topics::PendingPlacements;
 use crate::{Broker, BrokerSettings, Formation, StartError};
-use crate::{hearsay, leadership, listeners, movement, retention, scrub, throttles};
+use crate::{gossip, leadership, listeners, movement, retention, scrub, throttles};
 
 /// How long a start waits to join before it continues in the background.
 const JOIN_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -49,10 +49,10 @@ impl Broker {
         clock: Arc<dyn Clock>,
         settings: BrokerSettings,
     ) -> Result<Arc<Self>, StartError> {
-        let neighbours = NoNeighbours {
+        let neighbours = NoGossip {
             broker: settings.identity.broker,
         };
-        Self::start_among(replication, Arc::new(neighbours), clock, settings).await
+        Self::start_with_peers(replication, Arc::new(neighbours), clock, settings).await
     }
 
     /// Starts a cluster member, which reaches its peers through `replication` and gets gossip from `neighbours`. It may
@@ -61,9 +61,9 @@ impl Broker {
     ///
     /// # Errors
     /// [`StartError`]. A damaged partition does not prevent a start; its requests fail.
-    pub async fn start_among(
+    pub async fn start_with_peers(
         replication: Arc<Replication>,
-        neighbours: Arc<dyn Neighbours>,
+        neighbours: Arc<dyn ClusterGossip>,
         clock: Arc<dyn Clock>,
         settings: BrokerSettings,
     ) -> Result<Arc<Self>, StartError> {
@@ -74,11 +74,11 @@ impl Broker {
             fetch_budget: FetchBudget::new(settings.fetch_bytes_in_flight_max),
             surveys: [(); 2].map(|()| Arc::new(Semaphore::new(SURVEYS_MAX))),
             producer_ids: ProducerIds::default(),
-            partitions: Partitions::new(),
+            partitions: PartitionTable::new(),
             auto_creation: tokio::sync::Mutex::default(),
-            placing: Placing::default(),
-            coordinators: Coordinators::default(),
-            meters: Arc::new(Meters::new()),
+            placing: PendingPlacements::default(),
+            coordinators: CoordinatorShards::default(),
+            meters: Arc::new(BrokerMeters::new()),
             background: Mutex::default(),
             stop: watch::Sender::new(false),
             registered: watch::Sender::new(false),
@@ -93,11 +93,11 @@ impl Broker {
             replication,
             metadata,
         });
-        for number in 0..Coordinators::COUNT {
+        for number in 0..CoordinatorShards::COUNT {
             let coordinating = spawn(groups::run(broker.clone(), number));
             broker.background.lock().push(coordinating);
         }
-        let is_joined = broker.join_at_first().await?;
+        let is_joined = broker.try_initial_join().await?;
         let mut reconciler = Reconciler::new(&broker).await?;
         reconciler.pass(&broker).await;
         if !is_joined {
@@ -108,7 +108,7 @@ impl Broker {
             spawn(reconciler.run(broker.clone())),
             spawn(movement::run(broker.clone())),
             spawn(leadership::run(broker.clone())),
-            spawn(hearsay::run(broker.clone())),
+            spawn(gossip::run(broker.clone())),
             spawn(retention::run(broker.clone())),
             spawn(scrub::run(broker.clone())),
             spawn(heal::run(broker.clone())),
@@ -120,7 +120,7 @@ impl Broker {
     }
 
     /// Joins within `JOIN_WAIT_MAX`, or returns false. A standalone broker waits until it has joined.
-    async fn join_at_first(&self) -> Result<bool, StartError> {
+    async fn try_initial_join(&self) -> Result<bool, StartError> {
         if self.settings.formation == Formation::Alone {
             self.serve_metadata().await?;
             self.join_alone().await?;

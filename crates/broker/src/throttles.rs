@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use metadata::command::UpdateBrokerConfigs;
-use metadata::{BrokerState, ClusterState, Command};
+use metadata::{BrokerAdminState, ClusterState, Command};
 use model::BrokerId;
 
 use crate::{Broker, ChangeError};
@@ -91,7 +91,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             .throttle(broker.state(|state| rate_of_sender(here, state)));
         tokio::select! {
             biased;
-            () = broker.stops() => return,
+            () = broker.wait_for_shutdown() => return,
             changed = applied.changed() => if changed.is_err() { return },
         }
     }
@@ -100,7 +100,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 fn rate_of_sender(sender: BrokerId, state: &ClusterState) -> Option<u64> {
     let present = state
         .brokers()
-        .filter(|known| known.state != BrokerState::Decommissioned);
+        .filter(|known| known.state != BrokerAdminState::Decommissioned);
     let rates = present.filter_map(|known| {
         let throttle = if known.id == sender {
             Throttle::Leader

@@ -13,14 +13,14 @@ mod update;
 use std::collections::BTreeMap;
 
 use metadata::plan::TopicWarning;
-use metadata::{ConfigDescription, DoubtState};
+use metadata::{DoubtStatus, TopicConfigDescription};
 use model::{BrokerId, Offset, PartitionIndex, Term, TopicId, TopicName};
 
 use crate::{At, PartitionError};
 
-pub use accept_loss::AcceptedLoss;
+pub use accept_loss::LossAcceptance;
 pub(crate) use create::BROKERS_WAIT_MAX;
-pub(crate) use placing::Placing;
+pub(crate) use placing::PendingPlacements;
 
 /// A request to create a topic.
 #[allow(missing_docs)]
@@ -42,9 +42,9 @@ pub struct CreateTopic {
 
 /// A topic that was created.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CreatedTopic {
+pub struct TopicCreation {
     /// The topic; where nothing was to be created, as it would be.
-    pub topic: TopicDescription,
+    pub topic: TopicDetails,
     /// What the user may not expect.
     pub warning: Option<TopicWarning>,
 }
@@ -52,22 +52,22 @@ pub struct CreatedTopic {
 /// A topic.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TopicDescription {
+pub struct TopicDetails {
     pub name: TopicName,
     /// This incarnation; `None` for a topic that was only checked.
     pub id: Option<TopicId>,
     /// How many replicas each partition was placed on.
     pub replication_factor: u16,
     /// The partitions, in order.
-    pub partitions: Vec<PartitionDescription>,
+    pub partitions: Vec<PartitionDetails>,
     /// Every config, set or not; empty where configs were not asked for.
-    pub configs: Vec<ConfigDescription>,
+    pub configs: Vec<TopicConfigDescription>,
 }
 
 /// A partition.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PartitionDescription {
+pub struct PartitionDetails {
     pub partition: PartitionIndex,
     pub leader: Option<BrokerId>,
     /// Whether the leader had recent contact. Without a quorum the last leader stays listed.
@@ -90,33 +90,33 @@ pub struct PartitionDescription {
     /// Why it does not serve here, where it does not.
     pub problem: Option<At<PartitionError>>,
     /// The replicas that may have forgotten, or have lost, what they acknowledged before a power cut.
-    pub doubts: Vec<ReplicaDoubt>,
+    pub doubts: Vec<DoubtDetails>,
 }
 
 /// A replica that was on `page-cache` in a power cut.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ReplicaDoubt {
+pub struct DoubtDetails {
     pub broker: BrokerId,
     /// The run of its data directory at which that arose.
     pub since: u64,
-    pub state: DoubtState,
+    pub state: DoubtStatus,
 }
 
 /// A page of topics, sorted by name, without their configs.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicListing {
-    pub topics: Vec<TopicDescription>,
+    pub topics: Vec<TopicDetails>,
     /// The `after` argument for the next page; `None` on the last page.
     pub next_after: Option<TopicName>,
 }
 
 /// Topics asked for by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TopicsAndGaps {
+pub struct TopicLookup {
     /// Those that exist, without their configs.
-    pub topics: Vec<TopicDescription>,
+    pub topics: Vec<TopicDetails>,
     /// The names that no topic has.
     pub unknown: Vec<TopicName>,
 }

@@ -11,13 +11,13 @@ use clap::{Parser, Subcommand};
 pub(crate) use global::{GlobalArgs, OutputFormat};
 pub(crate) use model::vocabulary::size as byte_count;
 pub(crate) use parsers::{
-    Addresses, Assignment, Separator, assignment, broker, brokers, duration, separator,
+    KeyValueArg, Separator, ServerAddresses, assignment, broker, brokers, duration, separator,
 };
 
 use crate::commands::{
     bench, broker, cluster, completions, consume, dev, group, log, produce, topic,
 };
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -45,11 +45,11 @@ pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) global: GlobalArgs,
     #[command(subcommand)]
-    pub(crate) command: Command,
+    pub(crate) command: CliCommand,
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Command {
+pub(crate) enum CliCommand {
     Broker(broker::BrokerCommand),
     Dev(dev::DevArgs),
     Topic(topic::TopicCommand),
@@ -76,7 +76,7 @@ pub(crate) fn parse() -> Result<Cli, ExitCode> {
         }
         let text = error.render().to_string();
         let text = text.strip_prefix("error: ").unwrap_or(&text).trim_end();
-        Failure::new(Exit::Usage, "USAGE", text).report(OutputFormat::Json)
+        CliError::new(ExitKind::Usage, "USAGE", text).report(OutputFormat::Json)
     })
 }
 

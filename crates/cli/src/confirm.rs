@@ -2,15 +2,15 @@
 
 use std::io;
 
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 
 /// Prompts on the terminal and returns whether the answer is yes.
-pub(crate) fn is_confirmed(question: &str) -> Result<bool, Failure> {
+pub(crate) fn is_confirmed(question: &str) -> Result<bool, CliError> {
     eprint!("{question} [y/N] ");
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).map_err(|error| {
-        Failure::new(
-            Exit::Failed,
+        CliError::new(
+            ExitKind::Failed,
             "INPUT",
             format!("cannot read the answer: {error}"),
         )

@@ -12,7 +12,7 @@ use crate::arguments::OutputFormat;
 
 /// The exit codes that `strand --help` lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Exit {
+pub(crate) enum ExitKind {
     Failed = 1,
     Usage = 2,
     NotFound = 3,
@@ -24,8 +24,8 @@ pub(crate) enum Exit {
 
 /// Why a command failed.
 #[derive(Debug)]
-pub(crate) struct Failure {
-    exit: Exit,
+pub(crate) struct CliError {
+    exit: ExitKind,
     reason: String,
     message: String,
     facts: BTreeMap<String, String>,
@@ -33,7 +33,7 @@ pub(crate) struct Failure {
 
 /// A failure as JSON on stderr.
 #[derive(Serialize)]
-struct Report<'a> {
+struct CliErrorJson<'a> {
     error: &'a str,
     reason: &'a str,
     exit_code: u8,
@@ -41,9 +41,13 @@ struct Report<'a> {
     metadata: &'a BTreeMap<String, String>,
 }
 
-impl Failure {
+impl CliError {
     /// A failure with a reason for programs and a message for people.
-    pub(crate) fn new(exit: Exit, reason: impl Into<String>, message: impl Into<String>) -> Self {
+    pub(crate) fn new(
+        exit: ExitKind,
+        reason: impl Into<String>,
+        message: impl Into<String>,
+    ) -> Self {
         Self {
             exit,
             reason: reason.into(),
@@ -73,7 +77,7 @@ impl Failure {
         self
     }
 
-    pub(crate) fn exit(&self) -> Exit {
+    pub(crate) fn exit(&self) -> ExitKind {
         self.exit
     }
 
@@ -90,7 +94,7 @@ impl Failure {
     pub(crate) fn report(&self, format: OutputFormat) -> ExitCode {
         let line = match format {
             OutputFormat::Table => format!("error: {}", self.message),
-            OutputFormat::Json => serde_json::to_string(&Report {
+            OutputFormat::Json => serde_json::to_string(&CliErrorJson {
                 error: &self.message,
                 reason: &self.reason,
                 exit_code: self.exit as u8,

@@ -9,9 +9,9 @@ mod confirm;
 mod failure;
 mod output;
 mod progress;
+mod retry;
 mod session;
 mod time;
-mod trouble;
 mod waiting;
 
 use std::process::ExitCode;

@@ -5,28 +5,28 @@ use std::io::{self, ErrorKind, Write};
 use comfy_table::{ContentArrangement, Table, presets};
 use serde::Serialize;
 
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 
-pub(crate) fn write_bytes(bytes: &[u8]) -> Result<(), Failure> {
+pub(crate) fn write_bytes(bytes: &[u8]) -> Result<(), CliError> {
     let mut stdout = io::stdout().lock();
     match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
             let message = format!("cannot write to stdout: {error}");
-            Err(Failure::new(Exit::Failed, "OUTPUT", message))
+            Err(CliError::new(ExitKind::Failed, "OUTPUT", message))
         }
         _ => Ok(()),
     }
 }
 
-pub(crate) fn write_line(line: &str) -> Result<(), Failure> {
+pub(crate) fn write_line(line: &str) -> Result<(), CliError> {
     write_bytes(format!("{line}\n").as_bytes())
 }
 
 /// Writes a JSON value on a line of its own.
-pub(crate) fn write_json(value: &impl Serialize) -> Result<(), Failure> {
+pub(crate) fn write_json(value: &impl Serialize) -> Result<(), CliError> {
     let line = serde_json::to_string(value).map_err(|error| {
-        Failure::new(
-            Exit::Failed,
+        CliError::new(
+            ExitKind::Failed,
             "OUTPUT",
             format!("cannot write JSON: {error}"),
         )
@@ -38,7 +38,7 @@ pub(crate) fn write_json(value: &impl Serialize) -> Result<(), Failure> {
 pub(crate) fn write_table<const COLUMNS: usize>(
     headings: [&str; COLUMNS],
     rows: impl IntoIterator<Item = [String; COLUMNS]>,
-) -> Result<(), Failure> {
+) -> Result<(), CliError> {
     let mut table = Table::new();
     table
         .load_style(presets::NOTHING)

@@ -7,8 +7,8 @@ use strandline_client::{Admin, Client, ClientSettings};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::arguments::{Addresses, OutputFormat};
-use crate::failure::{Exit, Failure};
+use crate::arguments::{OutputFormat, ServerAddresses};
+use crate::failure::{CliError, ExitKind};
 use crate::output::notice;
 
 /// How long an address may take to accept a connection before the next one is tried.
@@ -18,25 +18,28 @@ const CONNECT_WAIT: Duration = Duration::from_millis(300);
 const BROKERS_WAIT: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
-pub(crate) struct Session {
+pub(crate) struct CliSession {
     pub(crate) client: Client,
     pub(crate) format: OutputFormat,
 }
 
-impl Session {
+impl CliSession {
     /// Creates a client that starts with the first reachable address in `server`. Sends no request yet.
-    pub(crate) async fn open(server: &Addresses, format: OutputFormat) -> Result<Self, Failure> {
+    pub(crate) async fn open(
+        server: &ServerAddresses,
+        format: OutputFormat,
+    ) -> Result<Self, CliError> {
         warn_of_near_misses();
         let mut addresses = server.0.clone();
         let first = answering(&addresses).await;
         addresses.rotate_left(first);
         let client = Client::connect_to_any(&addresses, ClientSettings::default())
-            .map_err(|error| Failure::new(Exit::Usage, "USAGE", error.to_string()))?;
+            .map_err(|error| CliError::new(ExitKind::Usage, "USAGE", error.to_string()))?;
         Ok(Self { client, format })
     }
 
     /// Discovers the other brokers for failover. If that fails, the client keeps the given addresses.
-    pub(crate) async fn know_all(&self) {
+    pub(crate) async fn discover_brokers(&self) {
         let _ = timeout(BROKERS_WAIT, self.client.learn_brokers()).await;
     }
 

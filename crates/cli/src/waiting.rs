@@ -12,13 +12,13 @@ use strandline_client::CallError;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::arguments::duration;
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::output::{notice, write_json};
 use crate::progress;
-use crate::session::Session;
+use crate::session::CliSession;
 
 /// Interval between progress polls.
-const ASK_INTERVAL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Interval between refreshes of the broker list.
 const LEARN_INTERVAL: Duration = Duration::from_secs(5);
@@ -44,14 +44,14 @@ impl WaitArgs {
     pub(crate) async fn answered<T>(
         &self,
         asking: impl Future<Output = Result<T, CallError>>,
-    ) -> Result<T, Failure> {
+    ) -> Result<T, CliError> {
         let began = Instant::now();
         let asking = answered(asking);
         let answer = match self.timeout {
             None => asking.await,
             Some(timeout) => timeout_at(began + timeout, asking).await.map_err(|_| {
                 let message = format!("no answer after {:.1} s", timeout.as_secs_f64());
-                Failure::new(Exit::Unavailable, "NOT_DONE_IN_TIME", message)
+                CliError::new(ExitKind::Unavailable, "NOT_DONE_IN_TIME", message)
             })?,
         };
         Ok(answer?)
@@ -68,7 +68,7 @@ impl WaitArgs {
 
 /// A progress snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct Step {
+pub(crate) struct WaitProgress {
     pub(crate) done: u64,
     pub(crate) total: u64,
     /// Additional detail for the user.
@@ -93,19 +93,19 @@ pub(crate) async fn answered<T>(asking: impl Future<Output = T>) -> T {
 /// starting.
 pub(crate) async fn until_done(
     args: &WaitArgs,
-    session: &Session,
+    session: &CliSession,
     what: &'static str,
-    mut ask: impl AsyncFnMut() -> Result<Step, Failure>,
-) -> Result<(), Failure> {
+    mut ask: impl AsyncFnMut() -> Result<WaitProgress, CliError>,
+) -> Result<(), CliError> {
     let began = Instant::now();
     let end = args.timeout.map(|timeout| began + timeout);
-    let mut shown = Shown::new(session, what);
+    let mut shown = ProgressDisplay::new(session, what);
     // The caller has just refreshed the broker list.
     let mut learned = began;
     loop {
         let asked = Instant::now();
         if asked.duration_since(learned) >= LEARN_INTERVAL {
-            session.know_all().await;
+            session.discover_brokers().await;
             learned = asked;
         }
         let unanswered = match shown.answer(ask(), end).await? {
@@ -118,13 +118,13 @@ pub(crate) async fn until_done(
                 }
                 None
             }
-            Some(Err(failure)) if failure.exit() == Exit::Unavailable => {
+            Some(Err(failure)) if failure.exit() == ExitKind::Unavailable => {
                 shown.note(format!("trying again: {}", failure.message()))?;
                 Some(failure)
             }
             Some(Err(failure)) => return Err(failure),
         };
-        let next = (asked + ASK_INTERVAL).max(Instant::now());
+        let next = (asked + POLL_INTERVAL).max(Instant::now());
         if end.is_some_and(|end| next >= end) {
             return Err(unanswered.unwrap_or_else(|| shown.timed_out(began.elapsed())));
         }
@@ -133,15 +133,15 @@ pub(crate) async fn until_done(
 }
 
 /// The progress output and its last state.
-struct Shown {
+struct ProgressDisplay {
     what: &'static str,
     json: bool,
     bar: ProgressBar,
-    last: Option<Step>,
+    last: Option<WaitProgress>,
 }
 
-impl Shown {
-    fn new(session: &Session, what: &'static str) -> Self {
+impl ProgressDisplay {
+    fn new(session: &CliSession, what: &'static str) -> Self {
         let bar = match session.json() {
             true => ProgressBar::hidden(),
             false => progress::counting(0, what),
@@ -159,7 +159,7 @@ impl Shown {
         &mut self,
         asking: impl Future<Output = T>,
         end: Option<Instant>,
-    ) -> Result<Option<T>, Failure> {
+    ) -> Result<Option<T>, CliError> {
         let mut asking = pin!(asking);
         tokio::select! {
             answer = &mut asking => return Ok(Some(answer)),
@@ -172,17 +172,17 @@ impl Shown {
     }
 
     /// Shows a note with the last known progress.
-    fn note(&mut self, note: String) -> Result<(), Failure> {
+    fn note(&mut self, note: String) -> Result<(), CliError> {
         let last = self.last.clone().unwrap_or_default();
-        self.show(Step { note, ..last })
+        self.show(WaitProgress { note, ..last })
     }
 
-    fn show(&mut self, step: Step) -> Result<(), Failure> {
+    fn show(&mut self, step: WaitProgress) -> Result<(), CliError> {
         if self.last.as_ref() == Some(&step) {
             return Ok(());
         }
         if self.json {
-            write_json(&Progress { progress: &step })?;
+            write_json(&WaitProgressJson { progress: &step })?;
         } else if self.bar.is_hidden() {
             notice(&line(&step, self.what));
         } else {
@@ -194,7 +194,7 @@ impl Shown {
         Ok(())
     }
 
-    fn timed_out(&self, after: Duration) -> Failure {
+    fn timed_out(&self, after: Duration) -> CliError {
         let far = match &self.last {
             Some(step) => line(step, self.what),
             None => format!("no {} yet", self.what),
@@ -203,11 +203,11 @@ impl Shown {
             "not done after {:.1} s: {far}; the operation continues, check it with `strand cluster moves` or `describe`",
             after.as_secs_f64()
         );
-        Failure::new(Exit::Unavailable, "NOT_DONE_IN_TIME", message)
+        CliError::new(ExitKind::Unavailable, "NOT_DONE_IN_TIME", message)
     }
 }
 
-impl Drop for Shown {
+impl Drop for ProgressDisplay {
     fn drop(&mut self) {
         self.bar.finish_and_clear();
     }
@@ -215,11 +215,11 @@ impl Drop for Shown {
 
 /// Wraps a snapshot so that JSON readers can distinguish it from the final result.
 #[derive(Serialize)]
-struct Progress<'a> {
-    progress: &'a Step,
+struct WaitProgressJson<'a> {
+    progress: &'a WaitProgress,
 }
 
-fn line(step: &Step, what: &str) -> String {
+fn line(step: &WaitProgress, what: &str) -> String {
     let note = match step.note.as_str() {
         "" => String::new(),
         note => format!("; {note}"),

@@ -14,7 +14,7 @@ use tonic::server::NamedService;
 use tonic::{Code, Status};
 use tower::Service;
 
-use crate::held_body::hold;
+use crate::permit_body::hold;
 
 #[derive(Clone, Debug)]
 pub(crate) struct ExplainBrokenMessages<S>(pub(crate) S);
@@ -23,7 +23,8 @@ impl<S: NamedService> NamedService for ExplainBrokenMessages<S> {
     const NAME: &'static str = S::NAME;
 }
 
-type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
+type ExplainedResponseFuture =
+    Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
 
 impl<S> Service<Request<Body>> for ExplainBrokenMessages<S>
 where
@@ -32,13 +33,13 @@ where
 {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = ResponseFuture;
+    type Future = ExplainedResponseFuture;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         self.0.poll_ready(context)
     }
 
-    fn call(&mut self, request: Request<Body>) -> ResponseFuture {
+    fn call(&mut self, request: Request<Body>) -> ExplainedResponseFuture {
         let response = self.0.call(request);
         Box::pin(async move {
             let response = response.await?;

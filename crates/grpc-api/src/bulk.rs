@@ -24,7 +24,7 @@ use tower::Service;
 
 use crate::broken_message::explained;
 use crate::consumer::ConsumerService;
-use crate::held_body::hold;
+use crate::permit_body::hold;
 use crate::producer::ProducerService;
 
 /// Routes a service's bulk RPCs to `calls` and the rest to tonic.
@@ -42,12 +42,12 @@ impl<C, S> Bulk<C, S> {
 
 pub(crate) trait BulkCalls: Clone + Send + 'static {
     /// Handles a bulk RPC, or delegates to `others`.
-    fn call(&self, request: Request<Body>, others: impl Others) -> ResponseFuture;
+    fn call(&self, request: Request<Body>, others: impl TonicFallback) -> ResponseFuture;
 }
 
-pub(crate) trait Others: FnOnce(Request<Body>) -> ResponseFuture {}
+pub(crate) trait TonicFallback: FnOnce(Request<Body>) -> ResponseFuture {}
 
-impl<F: FnOnce(Request<Body>) -> ResponseFuture> Others for F {}
+impl<F: FnOnce(Request<Body>) -> ResponseFuture> TonicFallback for F {}
 
 pub(crate) type ResponseFuture =
     Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
@@ -88,7 +88,7 @@ pub(crate) struct BulkProduce {
 }
 
 impl BulkCalls for BulkProduce {
-    fn call(&self, request: Request<Body>, others: impl Others) -> ResponseFuture {
+    fn call(&self, request: Request<Body>, others: impl TonicFallback) -> ResponseFuture {
         if request.uri().path() != "/strandline.v1.Producer/ProduceStream" {
             return others(request);
         }
@@ -113,7 +113,7 @@ pub(crate) struct BulkConsume {
 }
 
 impl BulkCalls for BulkConsume {
-    fn call(&self, request: Request<Body>, others: impl Others) -> ResponseFuture {
+    fn call(&self, request: Request<Body>, others: impl TonicFallback) -> ResponseFuture {
         match request.uri().path() {
             "/strandline.v1.Consumer/Subscribe" => {
                 let (head, body) = request.into_parts();

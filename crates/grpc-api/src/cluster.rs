@@ -12,22 +12,22 @@ use tonic::{Request, Response, Status};
 
 use crate::deadline::Deadline;
 use crate::failure;
-use crate::forward::Forward;
+use crate::forward::Forwarder;
 use crate::meters::Meter;
-use crate::settings::Settings;
+use crate::settings::GrpcApiSettings;
 use crate::topic::describe;
 use movements::Movements;
 
 pub(crate) struct ClusterService {
     movements: Movements,
-    forward: Forward,
+    forward: Forwarder,
     broker: Arc<Broker>,
     message_bytes_max: i64,
     version: String,
-    meters: Meters,
+    meters: ClusterRpcMeters,
 }
 
-struct Meters {
+struct ClusterRpcMeters {
     describe: Meter,
     brokers: Meter,
     partitions: Meter,
@@ -41,14 +41,14 @@ struct Meters {
 }
 
 impl ClusterService {
-    pub(crate) fn new(broker: Arc<Broker>, forward: Forward, settings: &Settings) -> Self {
+    pub(crate) fn new(broker: Arc<Broker>, forward: Forwarder, settings: &GrpcApiSettings) -> Self {
         Self {
             movements: Movements::new(Arc::clone(&broker)),
             forward,
             broker,
             message_bytes_max: i64::try_from(settings.message_bytes_max).unwrap_or(i64::MAX),
             version: settings.version.clone(),
-            meters: Meters {
+            meters: ClusterRpcMeters {
                 describe: Meter::of("DescribeCluster"),
                 brokers: Meter::of("ListBrokers"),
                 partitions: Meter::of("DescribePartitions"),

@@ -36,7 +36,7 @@ impl CodecJobs {
         if bytes <= limit {
             Ok(work())
         } else {
-            self.beside(work).await
+            self.run_blocking(work).await
         }
     }
 
@@ -50,11 +50,11 @@ impl CodecJobs {
         if !any_compressed && bytes <= INLINE_PLAIN_BYTES {
             Ok(work())
         } else {
-            self.beside(work).await
+            self.run_blocking(work).await
         }
     }
 
-    async fn beside<T: Send + 'static>(
+    async fn run_blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, v1::Error> {

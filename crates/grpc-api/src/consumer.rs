@@ -21,26 +21,26 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::codec_jobs::CodecJobs;
 use crate::deadline::Deadline;
-use crate::forward::{Forward, Hints};
-use crate::held_body::Held;
+use crate::forward::{Forwarder, LeaderHints};
 use crate::meters::{Meter, StreamMeter};
-use crate::settings::Settings;
+use crate::permit_body::ResponsePermit;
+use crate::settings::GrpcApiSettings;
 use crate::stop::StopSignal;
 use respond::Responder;
-use subscribe::Subscription;
+use subscribe::SubscriptionTask;
 
 /// Reads records by offset.
 pub(crate) struct ConsumerService {
     broker: Arc<Broker>,
     responder: Responder,
-    settings: Settings,
-    forward: Forward,
-    hints: Hints,
+    settings: GrpcApiSettings,
+    forward: Forwarder,
+    hints: LeaderHints,
     stop: StopSignal,
-    meters: Meters,
+    meters: ConsumerRpcMeters,
 }
 
-struct Meters {
+struct ConsumerRpcMeters {
     fetch: Meter,
     list_offsets: Meter,
     subscribe: StreamMeter,
@@ -50,18 +50,18 @@ impl ConsumerService {
     pub(crate) fn new(
         broker: Arc<Broker>,
         jobs: CodecJobs,
-        forward: Forward,
+        forward: Forwarder,
         stop: StopSignal,
-        settings: &Settings,
+        settings: &GrpcApiSettings,
     ) -> Self {
         Self {
-            hints: Hints::new(Arc::clone(&broker)),
+            hints: LeaderHints::new(Arc::clone(&broker)),
             forward,
             broker,
             responder: Responder::new(jobs, settings),
             settings: settings.clone(),
             stop,
-            meters: Meters {
+            meters: ConsumerRpcMeters {
                 fetch: Meter::of("Fetch"),
                 list_offsets: Meter::of("ListOffsets"),
                 subscribe: StreamMeter::of("Subscribe"),
@@ -74,9 +74,9 @@ impl ConsumerService {
         &self,
         request: v1::FetchRequest,
         deadline: Deadline,
-    ) -> Result<(v1::FetchResponse, Held), v1::Error> {
+    ) -> Result<(v1::FetchResponse, ResponsePermit), v1::Error> {
         let mut wanted = request::fetch(request, self.settings.message_bytes_max)?;
-        wanted.fetch.wait_max = deadline.cut(wanted.fetch.wait_max);
+        wanted.fetch.wait_max = deadline.cap(wanted.fetch.wait_max);
         let (asked, format) = (wanted.asked, wanted.format);
         let mut reader = self.broker.partition_reader();
         let mut stop = self.stop.clone();
@@ -95,7 +95,7 @@ impl ConsumerService {
         let message = v1::FetchResponse {
             results: response.results,
         };
-        Ok((message, Held::new(response.permit)))
+        Ok((message, ResponsePermit::new(response.permit)))
     }
 }
 
@@ -106,7 +106,7 @@ impl ConsumerService {
         requests: Streaming<v1::SubscribeRequest>,
         headers: &MetadataMap,
     ) -> impl Stream<Item = Result<v1::SubscribeResponse, Status>> + Send + use<> {
-        let subscription = Subscription {
+        let subscription = SubscriptionTask {
             forward: self.forward.permitted(headers),
             hints: self.hints.clone(),
             broker: Arc::clone(&self.broker),
@@ -158,7 +158,7 @@ impl Consumer for ConsumerService {
 
 /// The requested partition and offset, echoed in the result.
 #[derive(Clone, Debug)]
-pub(crate) struct Asked {
+pub(crate) struct RequestedPosition {
     topic: model::TopicName,
     partition: model::PartitionIndex,
     offset: Offset,

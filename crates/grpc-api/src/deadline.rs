@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 
 /// Maximum time reserved for delivering the response.
-const KEPT_BACK_MAX: Duration = Duration::from_millis(100);
+const MARGIN_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deadline(Option<Instant>);
@@ -18,7 +18,7 @@ impl Deadline {
         let header = metadata.get("grpc-timeout");
         let timeout = header.and_then(|value| parse(value.as_bytes()));
         Self(timeout.and_then(|timeout| {
-            let kept_back = (timeout / 10).min(KEPT_BACK_MAX);
+            let kept_back = (timeout / 10).min(MARGIN_MAX);
             Instant::now().checked_add(timeout - kept_back)
         }))
     }
@@ -54,7 +54,7 @@ impl Deadline {
     }
 
     /// Caps `wanted` at the remaining time.
-    pub(crate) fn cut(self, wanted: Duration) -> Duration {
+    pub(crate) fn cap(self, wanted: Duration) -> Duration {
         self.0.map_or(wanted, |at| {
             wanted.min(at.saturating_duration_since(Instant::now()))
         })
@@ -102,11 +102,11 @@ mod tests {
         metadata.insert("grpc-timeout", "1S".parse().unwrap());
         let deadline = Deadline::of(&metadata);
         let (short, long) = (Duration::from_millis(300), Duration::from_secs(60));
-        assert_eq!(deadline.cut(short), short);
-        assert_eq!(deadline.cut(long), Duration::from_millis(900));
+        assert_eq!(deadline.cap(short), short);
+        assert_eq!(deadline.cap(long), Duration::from_millis(900));
         tokio::time::advance(Duration::from_secs(2)).await;
-        assert_eq!(deadline.cut(short), Duration::ZERO);
-        assert_eq!(Deadline::of(&MetadataMap::new()).cut(long), long);
+        assert_eq!(deadline.cap(short), Duration::ZERO);
+        assert_eq!(Deadline::of(&MetadataMap::new()).cap(long), long);
     }
 
     #[tokio::test(start_paused = true)]

@@ -3,17 +3,17 @@
 //! The broker's messages already name topic, partition, numbers and remedy; this module adds the machine-readable
 //! parts.
 
-mod refusal;
+mod metadata_refusal;
 
 use broker::{
     At, COMMIT_METADATA_BYTES_MAX, ChangeError, CommitError, DeleteRecordsError, Explain,
     FetchError, GroupError, InitProducerError, ListOffsetsError, MissingTopicError, NotJoined,
-    PartitionError, ProduceError, ProduceRefusal, TransferLeadershipError,
+    PartitionError, ProduceBatchError, ProduceRefusal, TransferLeadershipError,
 };
 use model::{BrokerId, GroupName, PartitionIndex, TopicName};
 use rpc::{Reason, v1};
 
-use crate::forward::Target;
+use crate::forward::ForwardTarget;
 
 pub(crate) fn partition(failed: &At<PartitionError>) -> v1::Error {
     not_serving(failed, &failed.error)
@@ -63,17 +63,17 @@ pub(crate) fn not_joined(error: &NotJoined) -> v1::Error {
     v1::Error::new(Reason::NotReady, error.to_string())
 }
 
-pub(crate) fn produce(failed: &At<ProduceError>) -> v1::Error {
+pub(crate) fn produce(failed: &At<ProduceBatchError>) -> v1::Error {
     let said = |reason| located(reason, failed);
     match &failed.error {
-        ProduceError::Partition(error) => not_serving(failed, error),
-        ProduceError::Invalid { reason } => reworded(v1::Error::from(reason), failed)
+        ProduceBatchError::Partition(error) => not_serving(failed, error),
+        ProduceBatchError::Invalid { reason } => reworded(v1::Error::from(reason), failed)
             .with("topic", &failed.topic)
             .with("partition", failed.partition),
-        ProduceError::NotCreated { reason } => {
+        ProduceBatchError::NotCreated { reason } => {
             reworded(change(reason), failed).with("topic", &failed.topic)
         }
-        ProduceError::Refused(refusal) => match refusal {
+        ProduceBatchError::Refused(refusal) => match refusal {
             ProduceRefusal::OutOfOrderSequence {
                 expected, found, ..
             } => said(Reason::OutOfOrderSequence)
@@ -95,10 +95,10 @@ pub(crate) fn produce(failed: &At<ProduceError>) -> v1::Error {
                 .with("expected", expected)
                 .with("actual", actual),
         },
-        ProduceError::NoSpace { needed, free } => said(Reason::NoSpace)
+        ProduceBatchError::NoSpace { needed, free } => said(Reason::NoSpace)
             .with("needed", needed)
             .with("free", free),
-        ProduceError::OutcomeUnknown => said(Reason::OutcomeUnknown),
+        ProduceBatchError::OutcomeUnknown => said(Reason::OutcomeUnknown),
     }
 }
 
@@ -239,8 +239,8 @@ pub(crate) fn no_coordinator() -> v1::Error {
     v1::Error::new(Reason::NotCoordinator, message)
 }
 
-pub(crate) fn coordinator_unreachable(target: &Target, cause: &str) -> v1::Error {
-    let Target { broker, address } = target;
+pub(crate) fn coordinator_unreachable(target: &ForwardTarget, cause: &str) -> v1::Error {
+    let ForwardTarget { broker, address } = target;
     let message = format!(
         "broker {broker} coordinates the group and gave no answer at {address} ({cause}); try again in a moment"
     );
@@ -251,7 +251,7 @@ pub(crate) fn coordinator_unreachable(target: &Target, cause: &str) -> v1::Error
 pub(crate) fn change(error: &ChangeError) -> v1::Error {
     let said = |reason| v1::Error::new(reason, error.to_string());
     match error {
-        ChangeError::Refused(refusal) => refusal::of(refusal),
+        ChangeError::Refused(refusal) => metadata_refusal::of(refusal),
         ChangeError::NotLeader { leader } => with_leader(said(Reason::NotLeader), *leader),
         ChangeError::NoQuorum => said(Reason::NoQuorum),
         ChangeError::NoSpace { needed, free } => said(Reason::NoSpace)

@@ -1,8 +1,8 @@
 //! Forwards requests to partition leaders. One hop only, so two brokers with stale leader information cannot loop.
 
+mod by_target;
 mod channels;
-mod groups;
-mod lane;
+mod leader_stream;
 
 use std::collections::HashMap;
 use std::iter;
@@ -23,26 +23,26 @@ use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 
 use crate::failure;
-use crate::settings::{RESPONSE_EXTRA_BYTES, Settings};
+use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
 use crate::topic::describe::broker_id;
+pub(crate) use by_target::{TargetParts, groups};
 use channels::Channels;
-pub(crate) use groups::{Group, groups};
-pub(crate) use lane::Lane;
+pub(crate) use leader_stream::LeaderStream;
 
 /// Marks a forwarded request, which must not be forwarded again. The value is the sender's broker id.
 const FORWARDED_HEADER: &str = "strandline-forwarded";
 /// Added to a forwarded request's timeout to cover the round trip.
-const PATIENCE: Duration = Duration::from_secs(10);
+const ROUND_TRIP_MARGIN: Duration = Duration::from_secs(10);
 
 /// A broker to forward to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Target {
+pub(crate) struct ForwardTarget {
     pub(crate) broker: BrokerId,
     pub(crate) address: String,
 }
 
-impl Target {
-    pub(crate) fn told(&self) -> Option<v1::Leader> {
+impl ForwardTarget {
+    pub(crate) fn to_leader(&self) -> Option<v1::Leader> {
         Some(v1::Leader {
             broker: broker_id(self.broker),
             grpc_address: self.address.clone(),
@@ -88,7 +88,7 @@ impl Target {
 
 /// Forwards requests. Clones share the connections.
 #[derive(Clone)]
-pub(crate) struct Forward {
+pub(crate) struct Forwarder {
     broker: Arc<Broker>,
     channels: Arc<Channels>,
     /// Separate connections for batches: backpressure from a full partition fills the whole connection and must not
@@ -97,8 +97,8 @@ pub(crate) struct Forward {
     message_bytes_max: usize,
 }
 
-impl Forward {
-    pub(crate) fn new(broker: Arc<Broker>, settings: &Settings) -> Self {
+impl Forwarder {
+    pub(crate) fn new(broker: Arc<Broker>, settings: &GrpcApiSettings) -> Self {
         Self {
             broker,
             channels: Arc::default(),
@@ -114,18 +114,22 @@ impl Forward {
     }
 
     /// The partition's leader, if it is known and remote.
-    pub(crate) fn elsewhere(&self, topic: &TopicName, partition: PartitionIndex) -> Option<Target> {
+    pub(crate) fn remote_leader(
+        &self,
+        topic: &TopicName,
+        partition: PartitionIndex,
+    ) -> Option<ForwardTarget> {
         let leader = self.broker.leader_of(topic, partition)?;
         self.broker(leader)
     }
 
     /// `None` for the local broker or an unknown address.
-    pub(crate) fn broker(&self, broker: BrokerId) -> Option<Target> {
+    pub(crate) fn broker(&self, broker: BrokerId) -> Option<ForwardTarget> {
         if broker == self.broker.settings().identity.broker {
             return None;
         }
         let address = self.broker.grpc_address_of(broker)?;
-        Some(Target { broker, address })
+        Some(ForwardTarget { broker, address })
     }
 
     /// Builds a request that is marked as forwarded.
@@ -134,31 +138,37 @@ impl Forward {
         let here = self.broker.settings().identity.broker.get();
         request.metadata_mut().insert(FORWARDED_HEADER, here.into());
         if let Some(timeout) = timeout {
-            request.set_timeout(timeout.saturating_add(PATIENCE));
+            request.set_timeout(timeout.saturating_add(ROUND_TRIP_MARGIN));
         }
         request
     }
 
-    pub(crate) fn producer(&self, to: &Target) -> Result<ProducerClient<Channel>, v1::Error> {
+    pub(crate) fn producer(
+        &self,
+        to: &ForwardTarget,
+    ) -> Result<ProducerClient<Channel>, v1::Error> {
         let client = ProducerClient::new(self.batch_channels.to(to)?);
         Ok(client.max_encoding_message_size(self.response_bytes_max()))
     }
 
-    pub(crate) fn consumer(&self, to: &Target) -> Result<ConsumerClient<Channel>, v1::Error> {
+    pub(crate) fn consumer(
+        &self,
+        to: &ForwardTarget,
+    ) -> Result<ConsumerClient<Channel>, v1::Error> {
         let client = ConsumerClient::new(self.channels.to(to)?);
         Ok(client.max_decoding_message_size(self.response_bytes_max()))
     }
 
-    pub(crate) fn topic(&self, to: &Target) -> Result<TopicClient<Channel>, v1::Error> {
+    pub(crate) fn topic(&self, to: &ForwardTarget) -> Result<TopicClient<Channel>, v1::Error> {
         Ok(TopicClient::new(self.channels.to(to)?))
     }
 
-    pub(crate) fn group(&self, to: &Target) -> Result<GroupClient<Channel>, v1::Error> {
+    pub(crate) fn group(&self, to: &ForwardTarget) -> Result<GroupClient<Channel>, v1::Error> {
         let client = GroupClient::new(self.channels.to(to)?);
         Ok(client.max_decoding_message_size(self.response_bytes_max()))
     }
 
-    pub(crate) fn cluster(&self, to: &Target) -> Result<ClusterClient<Channel>, v1::Error> {
+    pub(crate) fn cluster(&self, to: &ForwardTarget) -> Result<ClusterClient<Channel>, v1::Error> {
         let client = ClusterClient::new(self.channels.to(to)?);
         Ok(client.max_decoding_message_size(self.response_bytes_max()))
     }
@@ -170,9 +180,9 @@ impl Forward {
 
 /// Adds leader hints to errors.
 #[derive(Clone)]
-pub(crate) struct Hints(Arc<Broker>);
+pub(crate) struct LeaderHints(Arc<Broker>);
 
-impl Hints {
+impl LeaderHints {
     pub(crate) fn new(broker: Arc<Broker>) -> Self {
         Self(broker)
     }
@@ -201,8 +211,9 @@ impl Hints {
     /// Reports a stopped replica as `NOT_LEADER` if the others can elect a leader, so that clients fail over.
     fn unless_others_serve(&self, error: v1::Error) -> v1::Error {
         let has_stopped = error.known_reason() == Some(Reason::PartitionStopped);
-        let place = has_stopped.then(|| place(&error.metadata)).flatten();
-        if !place.is_some_and(|(topic, partition)| self.0.survives_a_replica(&topic, partition)) {
+        let place = has_stopped.then(|| partition_of(&error.metadata)).flatten();
+        if !place.is_some_and(|(topic, partition)| self.0.tolerates_replica_loss(&topic, partition))
+        {
             return error;
         }
         v1::Error {
@@ -212,19 +223,19 @@ impl Hints {
     }
 
     fn leader_of(&self, facts: &HashMap<String, String>) -> Option<BrokerId> {
-        let (topic, partition) = place(facts)?;
+        let (topic, partition) = partition_of(facts)?;
         self.0.leader_of(&topic, partition)
     }
 
     /// The error for a permanently leaderless partition, if this is one.
     fn lost(&self, facts: &HashMap<String, String>) -> Option<v1::Error> {
-        let (topic, partition) = place(facts)?;
+        let (topic, partition) = partition_of(facts)?;
         let lost = self.0.why_leaderless(&topic, partition)?;
         Some(failure::partition(&lost))
     }
 }
 
-fn place(facts: &HashMap<String, String>) -> Option<(TopicName, PartitionIndex)> {
+fn partition_of(facts: &HashMap<String, String>) -> Option<(TopicName, PartitionIndex)> {
     let topic = TopicName::new(facts.get("topic")?).ok()?;
     let partition = PartitionIndex::new(facts.get("partition")?.parse().ok()?);
     Some((topic, partition))

@@ -1,14 +1,14 @@
 //! The `Group` service. Forwards requests to the group's coordinator, one hop at most.
 
-mod answers;
 mod lag;
-mod pass;
 mod requests;
 mod reset;
+mod responses;
+mod routing;
 
 use std::sync::Arc;
 
-use broker::{Broker, FetchOffsets, GroupDescription, LeaveGroup, Place};
+use broker::{Broker, FetchOffsets, GroupDetails, LeaveGroup, NamedPartition};
 use futures_util::FutureExt;
 use model::{Clock, GroupName, MemberId};
 use rpc::v1;
@@ -16,9 +16,9 @@ use rpc::v1::group_server::Group;
 use tonic::{Request, Response, Status};
 
 use crate::consumer::ConsumerService;
-use crate::forward::Forward;
+use crate::forward::Forwarder;
 use crate::meters::Meter;
-use pass::Call;
+use routing::GroupRpcCall;
 
 pub use lag::{GroupLag, GroupLags};
 
@@ -27,11 +27,11 @@ pub(crate) struct GroupService {
     clock: Arc<dyn Clock>,
     /// Looks up end offsets at the partition leaders.
     consumer: Arc<ConsumerService>,
-    forward: Forward,
-    meters: Meters,
+    forward: Forwarder,
+    meters: GroupRpcMeters,
 }
 
-struct Meters {
+struct GroupRpcMeters {
     join: Meter,
     heartbeat: Meter,
     leave: Meter,
@@ -48,14 +48,14 @@ impl GroupService {
         broker: Arc<Broker>,
         clock: Arc<dyn Clock>,
         consumer: Arc<ConsumerService>,
-        forward: Forward,
+        forward: Forwarder,
     ) -> Self {
         Self {
             broker,
             clock,
             consumer,
             forward,
-            meters: Meters {
+            meters: GroupRpcMeters {
                 join: Meter::of("JoinGroup"),
                 heartbeat: Meter::of("Heartbeat"),
                 leave: Meter::of("LeaveGroup"),
@@ -71,7 +71,7 @@ impl GroupService {
 
     async fn join(
         &self,
-        mut call: Call<v1::JoinGroupRequest>,
+        mut call: GroupRpcCall<v1::JoinGroupRequest>,
     ) -> Result<v1::JoinGroupResponse, v1::Error> {
         if call.message.member.is_empty() {
             // Assign the id before forwarding, so that a repeated forward joins the same member.
@@ -81,7 +81,7 @@ impl GroupService {
         let (group, member) = (wanted.group.clone(), wanted.member.clone());
         let here = async {
             let joined = self.broker.join_group(wanted.clone()).await?;
-            Ok(answers::joined(&member, joined, self.coordinator_here()))
+            Ok(responses::joined(&member, joined, self.coordinator_here()))
         };
         self.at_coordinator(&group, call, here, |mut api, request| async move {
             api.join_group(request).await
@@ -91,13 +91,13 @@ impl GroupService {
 
     async fn heartbeat(
         &self,
-        call: Call<v1::HeartbeatRequest>,
+        call: GroupRpcCall<v1::HeartbeatRequest>,
     ) -> Result<v1::HeartbeatResponse, v1::Error> {
         let wanted = requests::heartbeat(&call)?;
         let group = wanted.group.clone();
         let here = async {
             let told = self.broker.heartbeat_group(wanted.clone()).await?;
-            Ok(answers::told(told, self.coordinator_here()))
+            Ok(responses::heartbeat(told, self.coordinator_here()))
         };
         self.at_coordinator(&group, call, here, |mut api, request| async move {
             api.heartbeat(request).await
@@ -107,7 +107,7 @@ impl GroupService {
 
     async fn leave(
         &self,
-        call: Call<v1::LeaveGroupRequest>,
+        call: GroupRpcCall<v1::LeaveGroupRequest>,
     ) -> Result<v1::LeaveGroupResponse, v1::Error> {
         let group = GroupName::new(&call.message.group)?;
         let member = MemberId::new(&call.message.member)?;
@@ -126,13 +126,13 @@ impl GroupService {
 
     async fn commit(
         &self,
-        call: Call<v1::CommitOffsetsRequest>,
+        call: GroupRpcCall<v1::CommitOffsetsRequest>,
     ) -> Result<v1::CommitOffsetsResponse, v1::Error> {
         let wanted = requests::commit(&call.message)?;
         let group = wanted.group.clone();
         let here = async {
             let results = self.broker.commit_offsets(wanted.clone()).await?;
-            Ok(answers::committed(&wanted, results))
+            Ok(responses::committed(&wanted, results))
         };
         self.at_coordinator(&group, call, here, |mut api, request| async move {
             api.commit_offsets(request).await
@@ -142,10 +142,10 @@ impl GroupService {
 
     async fn fetch(
         &self,
-        call: Call<v1::FetchOffsetsRequest>,
+        call: GroupRpcCall<v1::FetchOffsetsRequest>,
     ) -> Result<v1::FetchOffsetsResponse, v1::Error> {
         let group = GroupName::new(&call.message.group)?;
-        let asked = requests::places("partitions", &call.message.partitions)?;
+        let asked = requests::topic_partitions("partitions", &call.message.partitions)?;
         let partitions = (!asked.is_empty()).then_some(asked);
         let here = async {
             let (group, partitions) = (group.clone(), partitions.clone());
@@ -153,7 +153,7 @@ impl GroupService {
                 .broker
                 .committed_offsets(FetchOffsets { group, partitions })
                 .await?;
-            Ok(answers::offsets(found))
+            Ok(responses::offsets(found))
         };
         self.at_coordinator(&group, call, here, |mut api, request| async move {
             api.fetch_offsets(request).await
@@ -163,14 +163,14 @@ impl GroupService {
 
     async fn describe(
         &self,
-        call: Call<v1::DescribeGroupRequest>,
+        call: GroupRpcCall<v1::DescribeGroupRequest>,
     ) -> Result<v1::DescribeGroupResponse, v1::Error> {
         let group = GroupName::new(&call.message.group)?;
         let deadline = call.deadline;
         let here = async {
             let found = self.broker.describe_group(group.clone()).await?;
             let partitions = self.lags(&found, deadline).await;
-            Ok(answers::description(
+            Ok(responses::description(
                 found,
                 partitions,
                 self.coordinator_here(),
@@ -184,7 +184,7 @@ impl GroupService {
 
     async fn delete(
         &self,
-        call: Call<v1::DeleteGroupRequest>,
+        call: GroupRpcCall<v1::DeleteGroupRequest>,
     ) -> Result<v1::DeleteGroupResponse, v1::Error> {
         let group = GroupName::new(&call.message.group)?;
         let here = async {
@@ -199,7 +199,7 @@ impl GroupService {
 }
 
 /// The group's partitions that are assigned or have a committed offset.
-fn partitions_of(group: &GroupDescription) -> std::collections::BTreeSet<Place> {
+fn partitions_of(group: &GroupDetails) -> std::collections::BTreeSet<NamedPartition> {
     let assigned = group.members.values().flat_map(|member| &member.assigned);
     assigned.chain(group.committed.keys()).cloned().collect()
 }
@@ -212,7 +212,7 @@ macro_rules! calls {
                 &self,
                 request: Request<v1::$request>,
             ) -> Result<Response<v1::$response>, Status> {
-                let call = Call::of(request, &self.forward);
+                let call = GroupRpcCall::of(request, &self.forward);
                 let deadline = call.deadline;
                 // Boxed here and in callees: the future types are otherwise too deep for the compiler.
                 let work = deadline.or_fail(self.$work(call).boxed());

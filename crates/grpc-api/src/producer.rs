@@ -1,8 +1,8 @@
 //! The `Producer` service.
 
 mod answer;
-mod passer;
-mod placement;
+mod leader_streams;
+mod partitioner;
 mod prepare;
 mod session;
 mod stream;
@@ -22,26 +22,26 @@ use tonic::{Request, Response, Status, Streaming};
 use crate::codec_jobs::CodecJobs;
 use crate::deadline::Deadline;
 use crate::failure;
-use crate::forward::{Forward, Hints};
+use crate::forward::{Forwarder, LeaderHints};
 use crate::meters::{Meter, StreamMeter};
-use crate::settings::Settings;
+use crate::settings::GrpcApiSettings;
 use crate::stop::StopSignal;
-use answer::{asked, outcome_unknown};
-use passer::Passer;
-use placement::Placement;
+use answer::{blank_result, outcome_unknown};
+use leader_streams::LeaderStreams;
+use partitioner::RecordPartitioner;
 use prepare::Preparer;
 use session::open;
 
 pub(crate) struct ProducerService {
     broker: Arc<Broker>,
     preparer: Preparer,
-    forward: Forward,
+    forward: Forwarder,
     forwarded_bytes_max: usize,
     stop: StopSignal,
-    meters: Meters,
+    meters: ProducerRpcMeters,
 }
 
-struct Meters {
+struct ProducerRpcMeters {
     init_producer: Meter,
     produce: Meter,
     produce_stream: StreamMeter,
@@ -52,13 +52,13 @@ impl ProducerService {
         broker: Arc<Broker>,
         clock: Arc<dyn Clock>,
         jobs: CodecJobs,
-        forward: Forward,
+        forward: Forwarder,
         stop: StopSignal,
-        settings: &Settings,
+        settings: &GrpcApiSettings,
     ) -> Self {
         Self {
             preparer: Preparer {
-                placement: Arc::new(Placement::new(Arc::clone(&broker))),
+                placement: Arc::new(RecordPartitioner::new(Arc::clone(&broker))),
                 clock,
                 jobs,
                 last_topic: None,
@@ -67,7 +67,7 @@ impl ProducerService {
             forward,
             forwarded_bytes_max: settings.forwarded_bytes_max,
             stop,
-            meters: Meters {
+            meters: ProducerRpcMeters {
                 init_producer: Meter::of("InitProducer"),
                 produce: Meter::of("Produce"),
                 produce_stream: StreamMeter::of("ProduceStream"),
@@ -76,10 +76,10 @@ impl ProducerService {
     }
 
     /// Returns `None` if the request was already forwarded.
-    fn passer(&self, headers: &MetadataMap) -> Option<Passer> {
+    fn leader_streams(&self, headers: &MetadataMap) -> Option<LeaderStreams> {
         let forward = self.forward.permitted(headers)?;
-        let hints = Hints::new(Arc::clone(&self.broker));
-        Some(Passer::new(forward, hints, self.forwarded_bytes_max))
+        let hints = LeaderHints::new(Arc::clone(&self.broker));
+        Some(LeaderStreams::new(forward, hints, self.forwarded_bytes_max))
     }
 
     async fn issue_id(&self) -> Result<v1::InitProducerResponse, v1::Error> {
@@ -96,7 +96,7 @@ impl ProducerService {
         &self,
         request: v1::ProduceRequest,
         deadline: Deadline,
-        passer: Option<Passer>,
+        passer: Option<LeaderStreams>,
     ) -> Result<v1::ProduceResponse, v1::Error> {
         let acks = Acks::from(v1::Acks::read("acks", request.acks)?);
         if request.batches.is_empty() {
@@ -104,7 +104,7 @@ impl ProducerService {
         }
         let (submitter, mut answers) = open(&self.broker, &self.preparer, passer);
         let batches = request.batches.iter().enumerate();
-        let asked = batches.map(|(position, batch)| asked(position, batch));
+        let asked = batches.map(|(position, batch)| blank_result(position, batch));
         let mut not_submitted: VecDeque<_> = asked.collect();
         let submit = async {
             // Moved in, so that the session ends after the last batch.
@@ -142,7 +142,7 @@ impl ProducerService {
     where
         R: Stream<Item = Result<v1::ProduceStreamRequest, Status>> + Send + Unpin + 'static,
     {
-        let (submitter, answers) = open(&self.broker, &self.preparer, self.passer(headers));
+        let (submitter, answers) = open(&self.broker, &self.preparer, self.leader_streams(headers));
         tokio::spawn(stream::read(requests, submitter, self.stop.clone()));
         stream::responses(answers, self.meters.produce_stream.open())
     }
@@ -164,7 +164,7 @@ impl Producer for ProducerService {
         request: Request<v1::ProduceRequest>,
     ) -> Result<Response<v1::ProduceResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let passer = self.passer(request.metadata());
+        let passer = self.leader_streams(request.metadata());
         let work = self.produce_all(request.into_inner(), deadline, passer);
         self.meters.produce.call(work).await
     }

@@ -18,22 +18,22 @@ use crate::bulk::{Bulk, BulkConsume, BulkProduce};
 use crate::cluster::ClusterService;
 use crate::codec_jobs::CodecJobs;
 use crate::consumer::ConsumerService;
-use crate::forward::Forward;
+use crate::forward::Forwarder;
 use crate::group::{GroupLags, GroupService};
 use crate::health::set_serving;
 use crate::producer::ProducerService;
-use crate::settings::{RESPONSE_EXTRA_BYTES, Settings};
-use crate::stop::Stop;
+use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
+use crate::stop::StreamStopper;
 use crate::topic::TopicService;
 
 /// Everything that the gRPC port serves.
-pub struct Api {
+pub struct GrpcApi {
     /// The services, health and reflection, for a [tuned](crate::tuned) server.
     pub routes: Routes,
     /// Reports service health. Services start as NOT_SERVING; see [`set_serving`].
     pub health: HealthReporter,
     /// Ends streams and long polls, which would outlast any shutdown timeout.
-    pub stop: Stop,
+    pub stop: StreamStopper,
     /// Reports consumer group lag.
     pub lags: GroupLags,
 }
@@ -42,8 +42,8 @@ pub struct Api {
 pub async fn routes(
     broker: Arc<Broker>,
     clock: Arc<dyn Clock>,
-    settings: Settings,
-) -> Result<Api, ReflectionError> {
+    settings: GrpcApiSettings,
+) -> Result<GrpcApi, ReflectionError> {
     let incoming = settings.message_bytes_max;
     let outgoing = settings.message_bytes_max + RESPONSE_EXTRA_BYTES;
     macro_rules! limited {
@@ -55,8 +55,11 @@ pub async fn routes(
             )
         };
     }
-    let forward = Forward::new(Arc::clone(&broker), &settings);
-    let (stop, jobs) = (Stop::new(), CodecJobs::new(settings.codec_jobs_max));
+    let forward = Forwarder::new(Arc::clone(&broker), &settings);
+    let (stop, jobs) = (
+        StreamStopper::new(),
+        CodecJobs::new(settings.codec_jobs_max),
+    );
     let producer = Arc::new(ProducerService::new(
         Arc::clone(&broker),
         Arc::clone(&clock),
@@ -101,7 +104,7 @@ pub async fn routes(
         .add_service(descriptors().build_v1()?)
         .add_service(descriptors().build_v1alpha()?)
         .prepare();
-    Ok(Api {
+    Ok(GrpcApi {
         routes,
         health,
         stop,

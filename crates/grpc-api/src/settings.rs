@@ -7,7 +7,7 @@ pub(crate) const RESPONSE_EXTRA_BYTES: usize = 64 << 10;
 
 /// Settings of the gRPC API.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Settings {
+pub struct GrpcApiSettings {
     /// The largest message that a client may send, in bytes; responses may have 64 KiB more. Default 16 MiB.
     pub message_bytes_max: usize,
     /// The broker version that DescribeCluster reports.
@@ -20,7 +20,7 @@ pub struct Settings {
     pub codec_jobs_max: usize,
 }
 
-impl Settings {
+impl GrpcApiSettings {
     /// The defaults.
     pub fn new(version: impl Into<String>) -> Self {
         Self {

@@ -6,13 +6,13 @@ use rpc::{Reason, v1};
 use tokio::sync::watch;
 
 /// How long a disconnected client's batch may still wait, mainly for capacity in its partition.
-pub(crate) const LAST_WAIT: Duration = Duration::from_secs(5);
+pub(crate) const DISCONNECT_GRACE: Duration = Duration::from_secs(5);
 
 /// Signals every stream and long poll to end.
 #[derive(Debug)]
-pub struct Stop(watch::Sender<bool>);
+pub struct StreamStopper(watch::Sender<bool>);
 
-impl Stop {
+impl StreamStopper {
     pub(crate) fn new() -> Self {
         Self(watch::Sender::new(false))
     }
@@ -31,7 +31,7 @@ impl Stop {
 pub(crate) struct StopSignal(watch::Receiver<bool>);
 
 impl StopSignal {
-    /// Waits until the API stops. Never resolves if [`Stop`] is dropped first.
+    /// Waits until the API stops. Never resolves if [`StreamStopper`] is dropped first.
     pub(crate) async fn stopped(&mut self) {
         if self.0.wait_for(|stopped| *stopped).await.is_err() {
             std::future::pending::<()>().await;

@@ -14,17 +14,17 @@ use tonic::{Request, Response, Status};
 
 use crate::deadline::Deadline;
 use crate::failure;
-use crate::forward::{Forward, Hints};
+use crate::forward::{Forwarder, LeaderHints};
 use crate::meters::Meter;
 
 pub(crate) struct TopicService {
     broker: Arc<Broker>,
-    forward: Forward,
-    hints: Hints,
-    meters: Meters,
+    forward: Forwarder,
+    hints: LeaderHints,
+    meters: TopicRpcMeters,
 }
 
-struct Meters {
+struct TopicRpcMeters {
     create: Meter,
     get: Meter,
     list: Meter,
@@ -37,12 +37,12 @@ struct Meters {
 }
 
 impl TopicService {
-    pub(crate) fn new(broker: Arc<Broker>, forward: Forward) -> Self {
+    pub(crate) fn new(broker: Arc<Broker>, forward: Forwarder) -> Self {
         Self {
-            hints: Hints::new(Arc::clone(&broker)),
+            hints: LeaderHints::new(Arc::clone(&broker)),
             broker,
             forward,
-            meters: Meters {
+            meters: TopicRpcMeters {
                 create: Meter::of("CreateTopic"),
                 get: Meter::of("GetTopic"),
                 list: Meter::of("ListTopics"),

@@ -7,12 +7,12 @@ use kafka_wire::ErrorCode;
 use model::{TopicId, TopicName};
 
 use crate::numbers;
-use crate::settings::Settings;
+use crate::settings::KafkaListenerSettings;
 
 #[derive(Clone)]
-pub(crate) struct Call {
+pub(crate) struct KafkaRequestContext {
     pub(crate) broker: Arc<Broker>,
-    pub(crate) settings: Arc<Settings>,
+    pub(crate) settings: Arc<KafkaListenerSettings>,
     /// The request's API version.
     pub(crate) version: i16,
     /// Whether the request got memory to wait for records or for other group members.
@@ -25,7 +25,7 @@ pub(crate) struct Call {
     pub(crate) listener: Option<Arc<str>>,
 }
 
-impl Call {
+impl KafkaRequestContext {
     /// Resolves a request's topic: by id from version `ids_since` on, by name before.
     pub(crate) fn topic(
         &self,

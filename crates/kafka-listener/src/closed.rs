@@ -8,7 +8,7 @@ use thiserror::Error;
 
 /// Used only where the protocol has no error code for the problem.
 #[derive(Debug, Error)]
-pub(crate) enum Closed {
+pub(crate) enum KafkaCloseReason {
     #[error("the connection is broken: {0}")]
     Broken(#[from] io::Error),
     /// The client disconnected during a request.
@@ -56,7 +56,7 @@ pub(crate) enum Closed {
     Response(#[from] WriteError),
 }
 
-impl Closed {
+impl KafkaCloseReason {
     /// Whether this is an ordinary disconnect rather than a client error.
     pub(crate) const fn is_usual(&self) -> bool {
         matches!(self, Self::Broken(_) | Self::Gone | Self::Idle(_))

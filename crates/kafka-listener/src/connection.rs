@@ -4,23 +4,23 @@ use std::mem;
 use std::pin::pin;
 use std::sync::Arc;
 
-use broker::{ByteShare, PartitionReader, ProduceSession, Results};
+use broker::{ByteShare, PartitionReader, ProduceResults, ProduceSession};
 use bytes::Bytes;
 use futures_util::FutureExt;
-use kafka_wire::{Api, Reader, RequestHeader, response_frame};
+use kafka_wire::{Api, RequestHeader, WireReader, response_frame};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, sleep};
 
-use crate::call::Call;
-use crate::closed::Closed;
-use crate::frames::{Frame, Frames};
-use crate::handlers::produce::Place;
+use crate::call::KafkaRequestContext;
+use crate::closed::KafkaCloseReason;
+use crate::frames::{KafkaFrame, KafkaFrameReader};
+use crate::handlers::produce::ProduceResponseIndex;
 use crate::handlers::{answer, api_versions};
-use crate::listener::{Client, Listener};
-use crate::reply::Reply;
-use crate::send::{Files, Kept, send};
+use crate::listener::{KafkaClientInfo, KafkaProtocolListener};
+use crate::reply::KafkaReply;
+use crate::send::{ResponseMemory, SendfileSources, send};
 
 /// Maximum pending responses per connection. Only produce requests are pipelined.
 const UNANSWERED_MAX: u32 = 256;
@@ -33,64 +33,64 @@ const MEMORY_PER_BYTE: usize = 8;
 const MEMORY_MIN: usize = 64 << 10;
 
 /// Connection state that can move between cores.
-pub(crate) struct Connection {
-    listener: Arc<Listener>,
-    client: Client,
-    frames: Frames,
-    session: ProduceSession<Place>,
+pub(crate) struct KafkaConnection {
+    listener: Arc<KafkaProtocolListener>,
+    client: KafkaClientInfo,
+    frames: KafkaFrameReader,
+    session: ProduceSession<ProduceResponseIndex>,
     reader: PartitionReader,
-    results: Results<Place>,
+    results: ProduceResults<ProduceResponseIndex>,
 }
 
 /// A connection moving to the core that receives most of its batches.
-pub(crate) struct Moving {
-    pub(crate) connection: Connection,
+pub(crate) struct MigratingConnection {
+    pub(crate) connection: KafkaConnection,
     pub(crate) stream: std::net::TcpStream,
     pub(crate) to: Handle,
 }
 
-struct Served<'a> {
-    listener: &'a Arc<Listener>,
-    client: &'a Client,
+struct ConnectionIo<'a> {
+    listener: &'a Arc<KafkaProtocolListener>,
+    client: &'a KafkaClientInfo,
     stream: &'a TcpStream,
 }
 
-struct Asked {
+struct ReceivedKafkaRequest {
     header: RequestHeader,
     api: Api,
-    body: Reader,
+    body: WireReader,
     /// Memory reserved for the decoded request.
-    _room: ByteShare,
+    _memory: ByteShare,
     may_wait: bool,
     oversized: Option<usize>,
 }
 
-struct Unanswered {
+struct PendingKafkaResponse {
     api: Api,
     version: i16,
     correlation_id: i32,
-    reply: Reply,
+    reply: KafkaReply,
     since: Instant,
-    _place: Option<OwnedSemaphorePermit>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 /// Responses that are sent together.
 #[derive(Default)]
-struct Ready {
+struct CoalescedResponses {
     pieces: Vec<Bytes>,
     bytes: usize,
     /// The API and arrival time of each request, for the latency metric.
     requests: Vec<(Api, Instant)>,
 }
 
-impl Connection {
-    pub(crate) fn new(listener: Arc<Listener>, client: Client) -> Self {
+impl KafkaConnection {
+    pub(crate) fn new(listener: Arc<KafkaProtocolListener>, client: KafkaClientInfo) -> Self {
         let (session, results) = listener.broker.produce_session();
         Self {
             reader: listener.broker.partition_reader(),
             listener,
             client,
-            frames: Frames::default(),
+            frames: KafkaFrameReader::default(),
             session,
             results,
         }
@@ -101,8 +101,8 @@ impl Connection {
         mut self,
         stream: TcpStream,
         stopped: watch::Receiver<bool>,
-    ) -> Result<Option<Moving>, Closed> {
-        let served = Served {
+    ) -> Result<Option<MigratingConnection>, KafkaCloseReason> {
+        let served = ConnectionIo {
             listener: &self.listener,
             client: &self.client,
             stream: &stream,
@@ -120,7 +120,7 @@ impl Connection {
             served.write(&mut self.results, unanswered)
         )?;
         let Some(to) = home else { return Ok(None) };
-        Ok(Some(Moving {
+        Ok(Some(MigratingConnection {
             stream: stream.into_std()?,
             connection: self,
             to,
@@ -128,17 +128,17 @@ impl Connection {
     }
 }
 
-impl Served<'_> {
+impl ConnectionIo<'_> {
     /// Reads and dispatches requests. Returns a core to move to if most batches go there and it serves fewer
     /// connections.
     async fn read(
         &self,
-        frames: &mut Frames,
-        session: &mut ProduceSession<Place>,
+        frames: &mut KafkaFrameReader,
+        session: &mut ProduceSession<ProduceResponseIndex>,
         reader: &mut PartitionReader,
-        queue: mpsc::UnboundedSender<Unanswered>,
+        queue: mpsc::UnboundedSender<PendingKafkaResponse>,
         mut stopped: watch::Receiver<bool>,
-    ) -> Result<Option<Handle>, Closed> {
+    ) -> Result<Option<Handle>, KafkaCloseReason> {
         let here = self.listener.load.serve_here();
         let places = Arc::new(Semaphore::new(UNANSWERED_MAX as usize));
         // An error means the sender was dropped: stop as well.
@@ -157,19 +157,21 @@ impl Served<'_> {
             let frame = match frame {
                 Ok(Some(frame)) => frame,
                 Ok(None) => return Ok(None),
-                Err(closed @ Closed::TooLarge { bytes, .. }) => tokio::select! {
+                Err(closed @ KafkaCloseReason::TooLarge { bytes, .. }) => tokio::select! {
                     frame = frames.without_records(self.stream, settings, bytes) => frame.ok_or(closed)?,
                     () = &mut stopped => return Ok(None),
                 },
                 // A connection with pending responses is not idle.
-                Err(Closed::Idle(_)) if places.available_permits() < UNANSWERED_MAX as usize => {
+                Err(KafkaCloseReason::Idle(_))
+                    if places.available_permits() < UNANSWERED_MAX as usize =>
+                {
                     continue;
                 }
                 Err(closed) => return Err(closed),
             };
             let since = Instant::now();
             (self.client.on_request)();
-            let asked = self.take_in(frame).await?;
+            let asked = self.admit(frame).await?;
             let (api, version) = (asked.api, asked.header.version);
             let correlation_id = asked.header.correlation_id;
             // Other requests wait for all earlier responses, so an offset lookup sees the batches sent before it.
@@ -178,7 +180,7 @@ impl Served<'_> {
                 _ => UNANSWERED_MAX,
             };
             let place = places.clone().acquire_many_owned(wanted).await.ok();
-            let answered = Unanswered {
+            let answered = PendingKafkaResponse {
                 api,
                 version,
                 correlation_id,
@@ -186,7 +188,7 @@ impl Served<'_> {
                     .answer(asked, session, reader, frames.has_begun())
                     .await?,
                 since,
-                _place: place,
+                _permit: place,
             };
             if queue.send(answered).is_err() {
                 return Ok(None);
@@ -195,15 +197,16 @@ impl Served<'_> {
     }
 
     /// Parses the header and reserves memory for decoding the body.
-    async fn take_in(&self, frame: Frame) -> Result<Asked, Closed> {
+    async fn admit(&self, frame: KafkaFrame) -> Result<ReceivedKafkaRequest, KafkaCloseReason> {
         let bytes = frame.bytes.len();
-        let mut body = Reader::new(frame.bytes.clone());
-        let header = RequestHeader::read(&mut body).map_err(|reason| Closed::Malformed {
-            api: "header",
-            version: 0,
-            reason,
-        })?;
-        let api = Api::of_key(header.api_key).ok_or(Closed::Unknown {
+        let mut body = WireReader::new(frame.bytes.clone());
+        let header =
+            RequestHeader::read(&mut body).map_err(|reason| KafkaCloseReason::Malformed {
+                api: "header",
+                version: 0,
+                reason,
+            })?;
+        let api = Api::of_key(header.api_key).ok_or(KafkaCloseReason::Unknown {
             api_key: header.api_key,
             version: header.version,
         })?;
@@ -212,15 +215,15 @@ impl Served<'_> {
             Api::Produce if frame.oversized.is_none() => bytes,
             _ => bytes * MEMORY_PER_BYTE,
         };
-        let room = &self.listener.settings.room;
+        let room = &self.listener.settings.memory;
         let waiting = waits(api).then(|| room.try_wait(memory)).flatten();
-        Ok(Asked {
+        Ok(ReceivedKafkaRequest {
             header,
             api,
             body: body.with_memory_max(memory + MEMORY_MIN),
             may_wait: waiting.is_some(),
             oversized: frame.oversized,
-            _room: match waiting {
+            _memory: match waiting {
                 Some(share) => share,
                 None => room.answer(memory).await,
             },
@@ -229,20 +232,20 @@ impl Served<'_> {
 
     async fn answer(
         &self,
-        asked: Asked,
-        session: &mut ProduceSession<Place>,
+        asked: ReceivedKafkaRequest,
+        session: &mut ProduceSession<ProduceResponseIndex>,
         reader: &mut PartitionReader,
         has_more: bool,
-    ) -> Result<Reply, Closed> {
+    ) -> Result<KafkaReply, KafkaCloseReason> {
         let (api, version) = (asked.api, asked.header.version);
         if !api.versions().contains(&version) {
             return api_versions::refuse(api, version);
         }
         let client_id = asked.header.client_id.unwrap_or_default();
         if api == Api::ApiVersions {
-            self.listener.own_call.hear(&client_id);
+            self.listener.own_call.observe(&client_id);
         }
-        let call = Call {
+        let call = KafkaRequestContext {
             broker: self.listener.broker.clone(),
             settings: self.listener.settings.clone(),
             version,
@@ -259,14 +262,14 @@ impl Served<'_> {
         }
         tokio::select! {
             answered = answered => answered,
-            closed = self.ends() => Err(closed),
+            closed = self.wait_for_close() => Err(closed),
         }
     }
 
     /// Resolves when the client disconnects. Never resolves if it sends more data first.
-    async fn ends(&self) -> Closed {
+    async fn wait_for_close(&self) -> KafkaCloseReason {
         match self.stream.peek(&mut [0]).await {
-            Ok(0) => Closed::Gone,
+            Ok(0) => KafkaCloseReason::Gone,
             Ok(_) => std::future::pending().await,
             Err(error) => error.into(),
         }
@@ -275,44 +278,46 @@ impl Served<'_> {
     /// Sends responses in request order, coalescing those that are ready.
     async fn write(
         &self,
-        results: &mut Results<Place>,
-        mut unanswered: mpsc::UnboundedReceiver<Unanswered>,
-    ) -> Result<(), Closed> {
-        let mut ready = Ready::default();
+        results: &mut ProduceResults<ProduceResponseIndex>,
+        mut unanswered: mpsc::UnboundedReceiver<PendingKafkaResponse>,
+    ) -> Result<(), KafkaCloseReason> {
+        let mut ready = CoalescedResponses::default();
         loop {
             let next = if let Ok(next) = unanswered.try_recv() {
                 next
             } else {
-                self.send(&mut ready, &Files::default(), None).await?;
+                self.send(&mut ready, &SendfileSources::default(), None)
+                    .await?;
                 match unanswered.recv().await {
                     Some(next) => next,
                     None => return Ok(()),
                 }
             };
             let (body, files, kept) = match next.reply {
-                Reply::Ready(body) => (body, Files::default(), None),
-                Reply::Fetched(fetched) => {
+                KafkaReply::Ready(body) => (body, SendfileSources::default(), None),
+                KafkaReply::Fetched(fetched) => {
                     if !fetched.delay.is_zero()
                         && let Some(_share) =
-                            self.listener.settings.room.try_keep(fetched.kept.bytes)
+                            self.listener.settings.memory.try_keep(fetched.kept.bytes)
                     {
                         sleep(fetched.delay).await;
                     }
                     (fetched.body, fetched.files, Some(fetched.kept))
                 }
-                Reply::Produced(produced) => {
+                KafkaReply::Produced(produced) => {
                     let mut finish =
                         pin!(produced.finish(results, &self.listener.broker, next.version));
                     let finished = finish.as_mut().now_or_never();
                     if !matches!(finished, Some(Ok(_))) {
-                        self.send(&mut ready, &Files::default(), None).await?;
+                        self.send(&mut ready, &SendfileSources::default(), None)
+                            .await?;
                     }
                     let body = match finished {
                         Some(finished) => finished?,
                         None => finish.await?,
                     };
                     match body {
-                        Some(body) => (body, Files::default(), None),
+                        Some(body) => (body, SendfileSources::default(), None),
                         None => continue,
                     }
                 }
@@ -330,19 +335,19 @@ impl Served<'_> {
     /// `kept` is the memory held by a fetch response. Other responses hold their own size.
     async fn send(
         &self,
-        ready: &mut Ready,
-        files: &Files,
-        kept: Option<Kept>,
-    ) -> Result<(), Closed> {
-        let Ready {
+        ready: &mut CoalescedResponses,
+        files: &SendfileSources,
+        kept: Option<ResponseMemory>,
+    ) -> Result<(), KafkaCloseReason> {
+        let CoalescedResponses {
             pieces,
             bytes,
             requests,
         } = mem::take(ready);
         if !pieces.is_empty() {
-            let kept = kept.unwrap_or(Kept {
+            let kept = kept.unwrap_or(ResponseMemory {
                 bytes,
-                ..Kept::default()
+                ..ResponseMemory::default()
             });
             send(self.stream, pieces, files, kept, self.listener).await?;
         }

@@ -3,11 +3,11 @@
 //! The code decides whether a client retries, refreshes its metadata first, or assumes that the request may have been
 //! applied. The broker's message is included if the response has a field for it.
 
-mod refusal;
+mod metadata_refusal;
 
 use broker::{
     At, ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, FetchError, GroupError,
-    GroupProtocol, ListOffsetsError, PartitionError, ProduceError, ProduceRefusal,
+    GroupProtocol, ListOffsetsError, PartitionError, ProduceBatchError, ProduceRefusal,
     TransferLeadershipError,
 };
 use kafka_wire::ErrorCode;
@@ -33,23 +33,25 @@ pub(crate) const fn partition(error: &PartitionError) -> ErrorCode {
     }
 }
 
-pub(crate) const fn produce(failed: &At<ProduceError>) -> ErrorCode {
+pub(crate) const fn produce(failed: &At<ProduceBatchError>) -> ErrorCode {
     match &failed.error {
         // Includes `NoQuorum`: a code for that would make clients retry here forever while another broker leads.
-        ProduceError::Partition(reason) => partition(reason),
-        ProduceError::Invalid { reason, .. } => batch(reason),
-        ProduceError::NotCreated { .. } => ErrorCode::UnknownTopicOrPartition,
-        ProduceError::Refused(ProduceRefusal::OutOfOrderSequence { .. }) => {
+        ProduceBatchError::Partition(reason) => partition(reason),
+        ProduceBatchError::Invalid { reason, .. } => batch(reason),
+        ProduceBatchError::NotCreated { .. } => ErrorCode::UnknownTopicOrPartition,
+        ProduceBatchError::Refused(ProduceRefusal::OutOfOrderSequence { .. }) => {
             ErrorCode::OutOfOrderSequenceNumber
         }
-        ProduceError::Refused(ProduceRefusal::DuplicateSequence { .. }) => {
+        ProduceBatchError::Refused(ProduceRefusal::DuplicateSequence { .. }) => {
             ErrorCode::DuplicateSequenceNumber
         }
-        ProduceError::Refused(ProduceRefusal::Fenced { .. }) => ErrorCode::InvalidProducerEpoch,
+        ProduceBatchError::Refused(ProduceRefusal::Fenced { .. }) => {
+            ErrorCode::InvalidProducerEpoch
+        }
         // Kafka clients cannot set an expected offset.
-        ProduceError::Refused(ProduceRefusal::LogMovedOn { .. }) => ErrorCode::InvalidRequest,
-        ProduceError::NoSpace { .. } => ErrorCode::KafkaStorageError,
-        ProduceError::OutcomeUnknown => ErrorCode::NotEnoughReplicasAfterAppend,
+        ProduceBatchError::Refused(ProduceRefusal::LogMovedOn { .. }) => ErrorCode::InvalidRequest,
+        ProduceBatchError::NoSpace { .. } => ErrorCode::KafkaStorageError,
+        ProduceBatchError::OutcomeUnknown => ErrorCode::NotEnoughReplicasAfterAppend,
     }
 }
 
@@ -110,7 +112,7 @@ pub(crate) const fn transfer(failed: &At<TransferLeadershipError>) -> ErrorCode 
 /// Maps a failed change of the cluster metadata. An unknown outcome is a timeout, as in Kafka.
 pub(crate) const fn change(error: &ChangeError) -> ErrorCode {
     match error {
-        ChangeError::Refused(refusal) => refusal::of(refusal),
+        ChangeError::Refused(refusal) => metadata_refusal::of(refusal),
         ChangeError::TooLarge { .. } => ErrorCode::InvalidRequest,
         ChangeError::TooManyReplicas { .. } | ChangeError::UpgradeFirst { .. } => {
             ErrorCode::PolicyViolation

@@ -4,15 +4,15 @@ use std::io::{self, ErrorKind};
 use std::mem::MaybeUninit;
 use std::time::Duration;
 
-use broker::Arrival;
+use broker::RequestMemory;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_wire::Api;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::closed::Closed;
-use crate::settings::{Settings, bytes_due_in};
+use crate::closed::KafkaCloseReason;
+use crate::settings::{KafkaListenerSettings, bytes_due_in};
 
 mod oversized;
 
@@ -37,28 +37,28 @@ const FIRST_STEP_BYTES: usize = 256 << 10;
 const GROWTH: usize = 4;
 
 /// A request's bytes and their memory reservation.
-pub(crate) struct Frame {
+pub(crate) struct KafkaFrame {
     pub(crate) bytes: Bytes,
     /// The length of a produce request above the limit. Its records are left out of `bytes`.
     pub(crate) oversized: Option<usize>,
-    pub(crate) _room: Option<Arrival>,
+    pub(crate) _memory: Option<RequestMemory>,
 }
 
 /// A connection's receive buffer.
 #[derive(Default)]
-pub(crate) struct Frames {
+pub(crate) struct KafkaFrameReader {
     buffer: BytesMut,
-    /// The reservation of the partly read request. It survives cancellation of [`Frames::next`].
-    arriving: Option<Arrival>,
+    /// The reservation of the partly read request. It survives cancellation of [`KafkaFrameReader::next`].
+    arriving: Option<RequestMemory>,
 }
 
-impl Frames {
+impl KafkaFrameReader {
     /// Waits for the next request; `None` once the client has closed the connection. Cancel safe.
     pub(crate) async fn next(
         &mut self,
         stream: &TcpStream,
-        settings: &Settings,
-    ) -> Result<Option<Frame>, Closed> {
+        settings: &KafkaListenerSettings,
+    ) -> Result<Option<KafkaFrame>, KafkaCloseReason> {
         if !self.has_begun() && !self.begin(stream, settings.idle_max).await? {
             return Ok(None);
         }
@@ -73,7 +73,7 @@ impl Frames {
             }
             let arriving = self
                 .arriving
-                .get_or_insert_with(|| settings.room.arriving.arrive());
+                .get_or_insert_with(|| settings.memory.arriving.arrive());
             arriving.grow(step).await;
             self.reserve(step);
             self.fill(stream, step, settings).await?;
@@ -83,10 +83,10 @@ impl Frames {
             // Copy the remainder, so that it does not keep the large allocation alive.
             self.buffer = BytesMut::from(&*self.buffer);
         }
-        Ok(Some(Frame {
+        Ok(Some(KafkaFrame {
             bytes: bytes.slice(LENGTH_BYTES..),
             oversized: None,
-            _room: self.arriving.take(),
+            _memory: self.arriving.take(),
         }))
     }
 
@@ -96,7 +96,11 @@ impl Frames {
     }
 
     /// Waits for the first bytes of a request. Returns false at the end of the stream.
-    async fn begin(&mut self, stream: &TcpStream, idle_max: Duration) -> Result<bool, Closed> {
+    async fn begin(
+        &mut self,
+        stream: &TcpStream,
+        idle_max: Duration,
+    ) -> Result<bool, KafkaCloseReason> {
         // An idle connection holds no buffer.
         self.buffer = BytesMut::new();
         let first = async {
@@ -107,7 +111,7 @@ impl Frames {
                 }
             }
         };
-        let idle = Err(Closed::Idle(idle_max));
+        let idle = Err(KafkaCloseReason::Idle(idle_max));
         timeout(idle_max, first).await.unwrap_or(idle)
     }
 
@@ -132,8 +136,8 @@ impl Frames {
         &mut self,
         stream: &TcpStream,
         bytes: usize,
-        settings: &Settings,
-    ) -> Result<(), Closed> {
+        settings: &KafkaListenerSettings,
+    ) -> Result<(), KafkaCloseReason> {
         // Usually the data is already there, so no timer is needed.
         match self.has_read(stream, bytes)? {
             true => Ok(()),
@@ -146,8 +150,8 @@ impl Frames {
         &mut self,
         stream: &TcpStream,
         bytes: usize,
-        settings: &Settings,
-    ) -> Result<(), Closed> {
+        settings: &KafkaListenerSettings,
+    ) -> Result<(), KafkaCloseReason> {
         let at_most = settings.time_for(bytes);
         let until = Instant::now() + at_most;
         let silence_max = settings.silence_max();
@@ -167,22 +171,22 @@ impl Frames {
             }
             if Instant::now() >= until {
                 let what = "not sent the rest of a request";
-                return Err(Closed::Stalled(what, at_most));
+                return Err(KafkaCloseReason::Stalled(what, at_most));
             }
             let is_slow = self.buffer.len() - had < bytes_due_in(silence_max);
-            if is_slow && settings.room.arriving.is_short() {
+            if is_slow && settings.memory.arriving.is_short() {
                 let what = "sent a request too slowly, while others wait for memory,";
-                return Err(Closed::Stalled(what, silence_max));
+                return Err(KafkaCloseReason::Stalled(what, silence_max));
             }
         }
     }
 
     /// Reads without blocking, up to `bytes` plus the next head. Returns whether `bytes` bytes are buffered.
-    fn has_read(&mut self, stream: &TcpStream, bytes: usize) -> Result<bool, Closed> {
+    fn has_read(&mut self, stream: &TcpStream, bytes: usize) -> Result<bool, KafkaCloseReason> {
         while self.buffer.len() < bytes {
             let most = bytes + HEAD_BYTES - self.buffer.len();
             match stream.try_read_buf(&mut (&mut self.buffer).limit(most)) {
-                Ok(0) => return Err(Closed::Gone),
+                Ok(0) => return Err(KafkaCloseReason::Gone),
                 Ok(_) => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(false),
                 Err(error) => return Err(error.into()),
@@ -214,9 +218,9 @@ impl Frames {
     }
 
     /// Validates and returns the current request's length.
-    fn length(&self, settings: &Settings) -> Result<usize, Closed> {
+    fn length(&self, settings: &KafkaListenerSettings) -> Result<usize, KafkaCloseReason> {
         let Some((length, rest)) = self.buffer.split_first_chunk() else {
-            return Err(Closed::Gone);
+            return Err(KafkaCloseReason::Gone);
         };
         let said = i32::from_be_bytes(*length);
         let key = rest.first_chunk().copied().unwrap_or_default();
@@ -229,19 +233,19 @@ impl Frames {
             return Ok(bytes);
         }
         let refused = match bytes > limit {
-            true => Closed::TooLarge { bytes, limit },
-            false => Closed::TooShort(said),
+            true => KafkaCloseReason::TooLarge { bytes, limit },
+            false => KafkaCloseReason::TooShort(said),
         };
         Err(other_protocol(*length).unwrap_or(refused))
     }
 }
 
 /// Recognizes HTTP, gRPC and TLS by their first bytes.
-fn other_protocol(first: [u8; LENGTH_BYTES]) -> Option<Closed> {
+fn other_protocol(first: [u8; LENGTH_BYTES]) -> Option<KafkaCloseReason> {
     match &first {
-        b"GET " | b"POST" | b"HEAD" | b"PUT " => Some(Closed::OtherProtocol("HTTP")),
-        b"PRI " => Some(Closed::OtherProtocol("HTTP/2 or gRPC")),
-        [0x16, 0x03, _, _] => Some(Closed::OtherProtocol("TLS")),
+        b"GET " | b"POST" | b"HEAD" | b"PUT " => Some(KafkaCloseReason::OtherProtocol("HTTP")),
+        b"PRI " => Some(KafkaCloseReason::OtherProtocol("HTTP/2 or gRPC")),
+        [0x16, 0x03, _, _] => Some(KafkaCloseReason::OtherProtocol("TLS")),
         _ => None,
     }
 }

@@ -39,30 +39,33 @@ pub(crate) mod produce;
 mod sync_group;
 
 use broker::{PartitionReader, ProduceSession};
-use kafka_wire::{Api, Reader, Request, Wire, Writer, messages};
+use kafka_wire::{Api, ApiRequest, Wire, WireReader, WireWriter, messages};
 
-use crate::call::Call;
-use crate::closed::Closed;
-use crate::reply::Reply;
+use crate::call::KafkaRequestContext;
+use crate::closed::KafkaCloseReason;
+use crate::reply::KafkaReply;
 
-pub(crate) trait Handle: Request {
+pub(crate) trait KafkaHandler: ApiRequest {
     /// Handles the request. Errors are codes in the response.
-    fn handle(self, call: &Call) -> impl Future<Output = Self::Response> + Send;
+    fn handle(self, call: &KafkaRequestContext) -> impl Future<Output = Self::Response> + Send;
 }
 
 /// Decodes a request. Ignores trailing bytes, as Kafka does: librdkafka sends some.
-fn read<R: Request>(mut body: Reader, version: i16) -> Result<R, Closed> {
+fn read<R: ApiRequest>(mut body: WireReader, version: i16) -> Result<R, KafkaCloseReason> {
     let read = R::read(&mut body, R::API.form(version));
-    read.map_err(|reason| Closed::Malformed {
+    read.map_err(|reason| KafkaCloseReason::Malformed {
         api: R::API.name(),
         version,
         reason,
     })
 }
 
-async fn handle<R>(body: Reader, call: &Call) -> Result<Reply, Closed>
+async fn handle<R>(
+    body: WireReader,
+    call: &KafkaRequestContext,
+) -> Result<KafkaReply, KafkaCloseReason>
 where
-    R: Handle + Send,
+    R: KafkaHandler + Send,
     R::Response: Send,
 {
     let request = read::<R>(body, call.version)?;
@@ -70,9 +73,9 @@ where
         call.broker.refresh_metadata().await;
     }
     let response = request.handle(call).await;
-    let mut written = Writer::default();
+    let mut written = WireWriter::default();
     response.write(&mut written, R::API.form(call.version))?;
-    Ok(Reply::Ready(written))
+    Ok(KafkaReply::Ready(written))
 }
 
 /// Whether the request reads cluster metadata or bases a change on it. All brokers must agree right after a change.
@@ -98,20 +101,20 @@ const fn needs_fresh_metadata(api: Api) -> bool {
 }
 
 macro_rules! handled {
-    ($($Name:ident: $module:ident::$Request:ident;)*) => {
+    ($($Name:ident: $module:ident::$ApiRequest:ident;)*) => {
         /// Dispatches a request of a supported version.
         pub(crate) async fn answer(
             api: Api,
-            body: Reader,
-            call: &Call,
-            session: &mut ProduceSession<produce::Place>,
+            body: WireReader,
+            call: &KafkaRequestContext,
+            session: &mut ProduceSession<produce::ProduceResponseIndex>,
             reader: &mut PartitionReader,
-        ) -> Result<Reply, Closed> {
+        ) -> Result<KafkaReply, KafkaCloseReason> {
             match api {
                 Api::Produce => produce::submit(body, call, session).await,
                 Api::Fetch => fetch::answer(read(body, call.version)?, call, reader).await,
                 // Boxed, so that a connection's future is not as large as the largest handler's.
-                $(Api::$Name => Box::pin(handle::<messages::$module::$Request>(body, call)).await,)*
+                $(Api::$Name => Box::pin(handle::<messages::$module::$ApiRequest>(body, call)).await,)*
             }
         }
     };

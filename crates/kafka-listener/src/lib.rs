@@ -1,7 +1,7 @@
 //! The broker's Kafka protocol listener. Kafka clients need only a new address.
 //!
 //! ```text
-//! Listener::serve ── one connection
+//! KafkaProtocolListener::serve ── one connection
 //!   ├─ frames     reads requests within a memory budget
 //!   ├─ handlers   one module per Kafka API
 //!   └─ send       responses, in the order of the requests; records go from the page cache to the socket
@@ -14,21 +14,21 @@ mod call;
 mod closed;
 mod connection;
 mod failure;
+mod forward;
 mod frames;
 mod handlers;
-mod leads_back;
 mod listener;
 mod load;
+mod memory;
 mod meters;
 mod nodes;
 mod numbers;
-mod pass_on;
 mod reply;
-mod room;
+mod self_probe;
 mod send;
 mod settings;
 
-pub use leads_back::LeadsElsewhere;
-pub use listener::Listener;
-pub use room::Room;
-pub use settings::Settings;
+pub use listener::KafkaProtocolListener;
+pub use memory::KafkaMemory;
+pub use self_probe::AddressProbeError;
+pub use settings::KafkaListenerSettings;

@@ -7,38 +7,38 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::closed::Closed;
-use crate::connection::{Connection, Moving};
-use crate::leads_back::OwnCall;
-use crate::load::Load;
-use crate::meters::Meters;
-use crate::settings::Settings;
+use crate::closed::KafkaCloseReason;
+use crate::connection::{KafkaConnection, MigratingConnection};
+use crate::load::CoreLoad;
+use crate::meters::KafkaMeters;
+use crate::self_probe::ProbeClientId;
+use crate::settings::KafkaListenerSettings;
 
 /// Serves Kafka connections. The caller accepts them.
-pub struct Listener {
+pub struct KafkaProtocolListener {
     pub(crate) broker: Arc<Broker>,
-    pub(crate) settings: Arc<Settings>,
-    pub(crate) meters: Meters,
-    pub(crate) own_call: OwnCall,
-    pub(crate) load: Load,
+    pub(crate) settings: Arc<KafkaListenerSettings>,
+    pub(crate) meters: KafkaMeters,
+    pub(crate) own_call: ProbeClientId,
+    pub(crate) load: CoreLoad,
 }
 
 /// The other end of a connection.
-pub(crate) struct Client {
+pub(crate) struct KafkaClientInfo {
     pub(crate) host: String,
     pub(crate) listener: Option<Arc<str>>,
     pub(crate) on_request: Box<dyn Fn() + Send + Sync>,
 }
 
-impl Listener {
+impl KafkaProtocolListener {
     /// Creates a listener for a broker.
-    pub fn new(broker: Arc<Broker>, settings: Settings) -> Arc<Self> {
+    pub fn new(broker: Arc<Broker>, settings: KafkaListenerSettings) -> Arc<Self> {
         Arc::new(Self {
             broker,
             settings: Arc::new(settings),
-            meters: Meters::default(),
-            own_call: OwnCall::default(),
-            load: Load::default(),
+            meters: KafkaMeters::default(),
+            own_call: ProbeClientId::default(),
+            load: CoreLoad::default(),
         })
     }
 
@@ -61,12 +61,12 @@ impl Listener {
             return;
         };
         let _open = self.meters.open();
-        let client = Client {
+        let client = KafkaClientInfo {
             host: peer.ip().to_string(),
             listener,
             on_request: Box::new(on_request),
         };
-        match serve(Connection::new(self.clone(), client), stream, stopped).await {
+        match serve(KafkaConnection::new(self.clone(), client), stream, stopped).await {
             Ok(()) => tracing::debug!(%peer, "a Kafka client disconnected"),
             Err(reason) if reason.is_usual() => {
                 tracing::debug!(%peer, %reason, "a Kafka client's connection is closed");
@@ -81,13 +81,13 @@ impl Listener {
 
 /// Serves a connection, moving it to the core that receives most of its batches if that core has fewer connections.
 async fn serve(
-    connection: Connection,
+    connection: KafkaConnection,
     stream: TcpStream,
     stopped: watch::Receiver<bool>,
-) -> Result<(), Closed> {
+) -> Result<(), KafkaCloseReason> {
     // Boxed, so that the future's memory is freed after a move.
     let mut served = Box::pin(connection.serve(stream, stopped.clone())).await?;
-    while let Some(Moving {
+    while let Some(MigratingConnection {
         connection,
         stream,
         to,
@@ -110,7 +110,7 @@ async fn serve(
     Ok(())
 }
 
-impl std::fmt::Debug for Listener {
+impl std::fmt::Debug for KafkaProtocolListener {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Listener").finish_non_exhaustive()
     }

@@ -8,20 +8,20 @@ use tokio::runtime::{Handle, Id};
 
 /// The connections of each core, by its runtime.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Load(Arc<Mutex<HashMap<Id, usize>>>);
+pub(crate) struct CoreLoad(Arc<Mutex<HashMap<Id, usize>>>);
 
 /// Counts a connection on its core until dropped.
-pub(crate) struct Served {
-    load: Load,
+pub(crate) struct CoreLoadGuard {
+    load: CoreLoad,
     core: Id,
 }
 
-impl Load {
+impl CoreLoad {
     /// Counts a connection on this core.
-    pub(crate) fn serve_here(&self) -> Served {
+    pub(crate) fn serve_here(&self) -> CoreLoadGuard {
         let core = Handle::current().id();
         *self.0.lock().entry(core).or_default() += 1;
-        Served {
+        CoreLoadGuard {
             load: self.clone(),
             core,
         }
@@ -32,14 +32,14 @@ impl Load {
     }
 }
 
-impl Served {
+impl CoreLoadGuard {
     /// Whether another core serves fewer connections than this one.
     pub(crate) fn is_emptier(&self, core: Id) -> bool {
         core != self.core && self.load.of(core) < self.load.of(self.core)
     }
 }
 
-impl Drop for Served {
+impl Drop for CoreLoadGuard {
     fn drop(&mut self) {
         if let Some(count) = self.load.0.lock().get_mut(&self.core) {
             *count = count.saturating_sub(1);
@@ -57,7 +57,7 @@ mod tests {
     fn a_core_is_emptier_only_while_it_serves_fewer_connections() {
         let cores = [(); 2].map(|()| Builder::new_current_thread().build().unwrap());
         let [here, other] = &cores;
-        let load = Load::default();
+        let load = CoreLoad::default();
         let serve_on = |core: &tokio::runtime::Runtime| core.block_on(async { load.serve_here() });
         let first = serve_on(here);
         assert!(first.is_emptier(other.handle().id()));

@@ -9,14 +9,14 @@ use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 /// Upper bound of Kafka's API keys.
 const API_KEYS: usize = 128;
 
-pub(crate) struct Meters {
+pub(crate) struct KafkaMeters {
     seconds: [OnceLock<Histogram>; API_KEYS],
     /// Connections closed because of a client error.
     pub(crate) dropped: Counter,
     connections: Gauge,
 }
 
-impl Default for Meters {
+impl Default for KafkaMeters {
     fn default() -> Self {
         let meters = Self {
             seconds: [const { OnceLock::new() }; API_KEYS],
@@ -29,7 +29,7 @@ impl Default for Meters {
     }
 }
 
-impl Meters {
+impl KafkaMeters {
     /// Records the time from a request's last byte to its response's last byte.
     pub(crate) fn answered(&self, api: Api, took: Duration) {
         if let Some(seconds) = self.seconds(api) {

@@ -4,7 +4,7 @@ use broker::{Broker, KafkaNode};
 use kafka_wire::messages::current_leader::{LeaderIdAndEpoch, NodeEndpoint};
 use model::{BrokerId, Term};
 
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 use crate::numbers;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ impl Node {
 }
 
 /// The reachable brokers.
-pub(crate) fn all(call: &Call) -> Vec<Node> {
+pub(crate) fn all(call: &KafkaRequestContext) -> Vec<Node> {
     let known = call
         .broker
         .kafka_nodes(call.listener.as_deref())

@@ -45,7 +45,7 @@ pub(crate) fn topic(name: &str) -> Result<TopicName, ErrorCode> {
 }
 
 /// Clamps a negative duration or count to 0.
-pub(crate) fn positive(number: i32) -> u32 {
+pub(crate) fn non_negative(number: i32) -> u32 {
     u32::try_from(number).unwrap_or(0)
 }
 

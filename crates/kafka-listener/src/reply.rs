@@ -2,25 +2,25 @@
 
 use std::time::Duration;
 
-use kafka_wire::Writer;
+use kafka_wire::WireWriter;
 
-use crate::handlers::produce::Produced;
-use crate::send::{Files, Kept};
+use crate::handlers::produce::PendingProduceResponse;
+use crate::send::{ResponseMemory, SendfileSources};
 
-pub(crate) enum Reply {
+pub(crate) enum KafkaReply {
     /// An encoded response.
-    Ready(Writer),
-    Fetched(Fetched),
+    Ready(WireWriter),
+    Fetched(FetchReply),
     /// A response that waits for produce results. Not sent for `acks=0`.
-    Produced(Box<Produced>),
+    Produced(Box<PendingProduceResponse>),
 }
 
 /// A response with batches.
-pub(crate) struct Fetched {
-    pub(crate) body: Writer,
+pub(crate) struct FetchReply {
+    pub(crate) body: WireWriter,
     /// The file locations of the batches.
-    pub(crate) files: Files,
-    pub(crate) kept: Kept,
+    pub(crate) files: SendfileSources,
+    pub(crate) kept: ResponseMemory,
     /// Delays an empty response whose request had no memory to wait.
     pub(crate) delay: Duration,
 }

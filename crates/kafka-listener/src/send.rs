@@ -13,8 +13,8 @@ use futures_util::FutureExt;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
-use crate::closed::Closed;
-use crate::listener::Listener;
+use crate::closed::KafkaCloseReason;
+use crate::listener::KafkaProtocolListener;
 use crate::settings::bytes_due_in;
 pub(crate) use from_file::CAN_SEND;
 use from_file::send_from_file;
@@ -28,9 +28,9 @@ const FILE_BYTES_MIN: usize = 16 << 10;
 
 /// Maps a chunk's memory address to its file location.
 #[derive(Default)]
-pub(crate) struct Files(HashMap<usize, FilePart>);
+pub(crate) struct SendfileSources(HashMap<usize, FilePart>);
 
-impl Files {
+impl SendfileSources {
     /// Registers a partition's runs that qualify for `sendfile`.
     pub(crate) fn add(&mut self, read: &FetchedPartition) {
         for (run, file) in read.batches.iter().zip(&read.files) {
@@ -50,7 +50,7 @@ impl Files {
 
 /// The memory that a response holds until it is sent.
 #[derive(Default)]
-pub(crate) struct Kept {
+pub(crate) struct ResponseMemory {
     /// Bytes other than batches.
     pub(crate) bytes: usize,
     /// The permit for the batches.
@@ -61,20 +61,20 @@ pub(crate) struct Kept {
 pub(crate) async fn send(
     stream: &TcpStream,
     pieces: Vec<Bytes>,
-    files: &Files,
-    kept: Kept,
-    listener: &Listener,
-) -> Result<(), Closed> {
+    files: &SendfileSources,
+    kept: ResponseMemory,
+    listener: &KafkaProtocolListener,
+) -> Result<(), KafkaCloseReason> {
     let sent = AtomicUsize::new(0);
     let mut sending = pin!(send_all(stream, pieces, files, &sent));
     // Usually the socket accepts everything at once, so no timer is needed.
     if let Some(done) = sending.as_mut().now_or_never() {
         return done;
     }
-    let (room, idle_max) = (&listener.settings.room, listener.settings.idle_max);
+    let (room, idle_max) = (&listener.settings.memory, listener.settings.idle_max);
     let share = room
         .try_keep(kept.bytes)
-        .ok_or(Closed::NoMemory(kept.bytes))?;
+        .ok_or(KafkaCloseReason::NoMemory(kept.bytes))?;
     // A socket takes more only once a third of its buffer is free: a slow reader shows no progress for seconds.
     let interval = listener.settings.silence_max();
     let mut moved_at = Instant::now();
@@ -88,12 +88,12 @@ pub(crate) async fn send(
             || (kept.permit.holds_memory() && listener.broker.is_short_of_fetch_memory());
         if is_in_the_way && moved < bytes_due_in(interval) {
             let what = "read a response too slowly, while others need its memory,";
-            return Err(Closed::Stalled(what, interval));
+            return Err(KafkaCloseReason::Stalled(what, interval));
         }
         if moved > 0 {
             moved_at = Instant::now();
         } else if moved_at.elapsed() >= idle_max {
-            return Err(Closed::Stalled("not read a response", idle_max));
+            return Err(KafkaCloseReason::Stalled("not read a response", idle_max));
         }
     }
 }
@@ -102,9 +102,9 @@ pub(crate) async fn send(
 async fn send_all(
     stream: &TcpStream,
     pieces: Vec<Bytes>,
-    files: &Files,
+    files: &SendfileSources,
     progress: &AtomicUsize,
-) -> Result<(), Closed> {
+) -> Result<(), KafkaCloseReason> {
     let mut pieces = VecDeque::from(pieces);
     while let Some(first) = pieces.front() {
         if let Some(file) = files.of(first) {
@@ -128,7 +128,10 @@ async fn send_all(
 }
 
 /// Returns the write's result. On `WouldBlock`, waits until the socket is writable and returns `None`.
-async fn or_wait<T>(stream: &TcpStream, sent: io::Result<T>) -> Result<Option<T>, Closed> {
+async fn or_wait<T>(
+    stream: &TcpStream,
+    sent: io::Result<T>,
+) -> Result<Option<T>, KafkaCloseReason> {
     match sent {
         Ok(sent) => Ok(Some(sent)),
         Err(error) if error.kind() == ErrorKind::WouldBlock => {

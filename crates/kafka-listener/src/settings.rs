@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::room::Room;
+use crate::memory::KafkaMemory;
 
 /// The slowest tolerated transfer rate.
 const BYTES_PER_SECOND_MIN: usize = 64 << 10;
 
-/// Under memory pressure, a client may stall for [`Settings::stall_max`] divided by this.
+/// Under memory pressure, a client may stall for [`KafkaListenerSettings::stall_max`] divided by this.
 const SILENCE_PART: u32 = 6;
 
 /// The bytes transferred in `time` at the slowest tolerated rate.
@@ -17,11 +17,11 @@ pub(crate) fn bytes_due_in(time: Duration) -> usize {
 
 /// Settings of the Kafka listener.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub struct KafkaListenerSettings {
     /// The largest request that a client may send, in bytes.
     pub request_bytes_max: usize,
     /// The memory budgets shared by all connections.
-    pub room: Room,
+    pub memory: KafkaMemory,
     /// `connections.max.idle.ms`: how long a client may be idle or leave a response unread. Default 10 min.
     pub idle_max: Duration,
     /// Timeout for receiving a request, plus one second per 64 KiB. Default 30 s.
@@ -30,12 +30,12 @@ pub struct Settings {
     pub data_directory: String,
 }
 
-impl Settings {
+impl KafkaListenerSettings {
     /// The defaults, with a request size limit and a total memory budget in bytes.
     pub fn new(request_bytes_max: usize, memory_max: usize) -> Self {
         Self {
             request_bytes_max,
-            room: Room::new(request_bytes_max, memory_max),
+            memory: KafkaMemory::new(request_bytes_max, memory_max),
             idle_max: Duration::from_secs(10 * 60),
             stall_max: Duration::from_secs(30),
             data_directory: String::new(),

@@ -6,7 +6,7 @@ use crate::messages;
 use crate::wire::{Form, Wire};
 
 /// A request and its response type.
-pub trait Request: Wire {
+pub trait ApiRequest: Wire {
     /// The request's API.
     const API: Api;
     /// The response type.
@@ -19,11 +19,11 @@ pub trait Visitor {
     type Output;
 
     /// Runs the operation for one request type.
-    fn visit<R: Request>(self) -> Self::Output;
+    fn visit<R: ApiRequest>(self) -> Self::Output;
 }
 
 macro_rules! apis {
-    ($($Name:ident = $key:literal, $module:ident::{$Request:ident, $Response:ident}, $versions:expr, flexible from $flexible:expr;)*) => {
+    ($($Name:ident = $key:literal, $module:ident::{$ApiRequest:ident, $Response:ident}, $versions:expr, flexible from $flexible:expr;)*) => {
         /// A Kafka API. The discriminant is its API key.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[allow(missing_docs, reason = "its module says what it is for")]
@@ -73,12 +73,12 @@ macro_rules! apis {
             /// Calls `visitor` with this API's request type.
             pub fn visit<V: Visitor>(self, visitor: V) -> V::Output {
                 match self {
-                    $(Self::$Name => visitor.visit::<messages::$module::$Request>(),)*
+                    $(Self::$Name => visitor.visit::<messages::$module::$ApiRequest>(),)*
                 }
             }
         }
 
-        $(impl Request for messages::$module::$Request {
+        $(impl ApiRequest for messages::$module::$ApiRequest {
             const API: Api = Api::$Name;
             type Response = messages::$module::$Response;
         })*

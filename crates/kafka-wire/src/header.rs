@@ -3,9 +3,9 @@
 use crate::api::Api;
 use crate::error::{ReadError, WriteError};
 use crate::message::read_tags;
-use crate::reader::Reader;
+use crate::reader::WireReader;
 use crate::wire::{Form, Wire};
-use crate::writer::Writer;
+use crate::writer::WireWriter;
 
 /// A request header.
 #[allow(missing_docs)]
@@ -28,7 +28,7 @@ const PLAIN: Form = Form {
 
 impl RequestHeader {
     /// Reads the header. For an unknown API, the header's tagged fields may remain unread before the body.
-    pub fn read(reader: &mut Reader) -> Result<Self, ReadError> {
+    pub fn read(reader: &mut WireReader) -> Result<Self, ReadError> {
         let header = Self {
             api_key: i16::read(reader, PLAIN)?,
             version: i16::read(reader, PLAIN)?,
@@ -44,7 +44,7 @@ impl RequestHeader {
     }
 
     /// Writes the header, as a client does.
-    pub fn write(&self, writer: &mut Writer) -> Result<(), WriteError> {
+    pub fn write(&self, writer: &mut WireWriter) -> Result<(), WriteError> {
         self.api_key.write(writer, PLAIN)?;
         self.version.write(writer, PLAIN)?;
         self.correlation_id.write(writer, PLAIN)?;
@@ -63,7 +63,7 @@ impl Api {
         self,
         version: i16,
         correlation_id: i32,
-        writer: &mut Writer,
+        writer: &mut WireWriter,
     ) -> Result<(), WriteError> {
         correlation_id.write(writer, PLAIN)?;
         if self.form(version).is_flexible && self != Self::ApiVersions {
@@ -73,7 +73,11 @@ impl Api {
     }
 
     /// Reads a response header and returns its correlation id.
-    pub fn read_response_header(self, version: i16, reader: &mut Reader) -> Result<i32, ReadError> {
+    pub fn read_response_header(
+        self,
+        version: i16,
+        reader: &mut WireReader,
+    ) -> Result<i32, ReadError> {
         let correlation_id = i32::read(reader, PLAIN)?;
         if self != Self::ApiVersions {
             for tag in read_tags(reader, self.form(version))? {

@@ -30,12 +30,12 @@ mod tests;
 mod wire;
 mod writer;
 
-pub use api::{Api, Request, Visitor};
+pub use api::{Api, ApiRequest, Visitor};
 pub use error::{ReadError, WriteError};
 pub use error_code::ErrorCode;
 pub use frame::{request_frame, response_frame};
 pub use header::RequestHeader;
-pub use primitives::Pieces;
-pub use reader::Reader;
+pub use primitives::ChunkedBytes;
+pub use reader::WireReader;
 pub use wire::{Form, Wire};
-pub use writer::Writer;
+pub use writer::WireWriter;

@@ -9,9 +9,9 @@
 //! Tagged fields come last, only in flexible versions, and only if they differ from their default.
 
 use crate::error::{ReadError, WriteError};
-use crate::reader::Reader;
+use crate::reader::WireReader;
 use crate::wire::{Form, Wire};
-use crate::writer::Writer;
+use crate::writer::WireWriter;
 
 macro_rules! messages {
     ($(struct $Name:ident { $($field:ident: $Type:ty $([$($when:tt)*])? $(= $default:expr)?,)* })*) => {$(
@@ -26,10 +26,10 @@ macro_rules! messages {
             }
         }
 
-        impl $crate::wire::Fields for $Name {}
+        impl $crate::wire::WireStruct for $Name {}
 
         impl $crate::Wire for $Name {
-            fn read(reader: &mut $crate::Reader, form: $crate::Form) -> Result<Self, $crate::ReadError> {
+            fn read(reader: &mut $crate::WireReader, form: $crate::Form) -> Result<Self, $crate::ReadError> {
                 let mut message = Self::default();
                 $($crate::message::read_field!(message.$field, reader, form, [$($($when)*)?]);)*
                 for tag in $crate::message::read_tags(reader, form)? {
@@ -45,7 +45,7 @@ macro_rules! messages {
                 Ok(message)
             }
 
-            fn write(&self, writer: &mut $crate::Writer, form: $crate::Form) -> Result<(), $crate::WriteError> {
+            fn write(&self, writer: &mut $crate::WireWriter, form: $crate::Form) -> Result<(), $crate::WriteError> {
                 $($crate::message::write_field!(self.$field, writer, form, [$($($when)*)?]);)*
                 if form.is_flexible {
                     let tags = $crate::message::Tags::default();
@@ -157,11 +157,11 @@ pub(crate) use is_there;
 pub(crate) use {default_of, has_tag, messages, read_field, write_field, write_tag};
 
 /// A tagged field's number and value.
-type Tag = Result<(u32, Reader), ReadError>;
+type Tag = Result<(u32, WireReader), ReadError>;
 
 /// The tagged fields that follow; none where the version is not flexible.
 pub(crate) fn read_tags(
-    reader: &mut Reader,
+    reader: &mut WireReader,
     form: Form,
 ) -> Result<impl Iterator<Item = Tag>, ReadError> {
     let count = if form.is_flexible {
@@ -172,7 +172,7 @@ pub(crate) fn read_tags(
     let mut read = move || {
         let number = reader.varint()?;
         let bytes = reader.varint()? as usize;
-        Ok((number, Reader::new(reader.take(bytes)?)))
+        Ok((number, WireReader::new(reader.take(bytes)?)))
     };
     Ok((0..count).map(move |_| read()))
 }
@@ -181,7 +181,7 @@ pub(crate) fn read_tags(
 #[derive(Default)]
 pub(crate) struct Tags {
     count: u32,
-    written: Writer,
+    written: WireWriter,
 }
 
 impl Tags {
@@ -195,7 +195,7 @@ impl Tags {
         if value == blank {
             return Ok(self);
         }
-        let mut written = Writer::default();
+        let mut written = WireWriter::default();
         value.write(&mut written, form)?;
         let length = written.bytes();
         let bytes = u32::try_from(length).map_err(|_| WriteError {
@@ -209,7 +209,7 @@ impl Tags {
         Ok(self)
     }
 
-    pub(crate) fn write(self, writer: &mut Writer) {
+    pub(crate) fn write(self, writer: &mut WireWriter) {
         writer.put_varint(self.count);
         writer.append(self.written);
     }

@@ -8,18 +8,18 @@
 use bytes::{Buf, BufMut, Bytes};
 
 use crate::error::{ReadError, WriteError};
-use crate::reader::Reader;
-use crate::wire::{Fields, Form, Wire};
-use crate::writer::Writer;
+use crate::reader::WireReader;
+use crate::wire::{Form, Wire, WireStruct};
+use crate::writer::WireWriter;
 
 macro_rules! numbers {
     ($($Type:ty: $get:ident, $put:ident;)*) => {$(
         impl Wire for $Type {
-            fn read(reader: &mut Reader, _form: Form) -> Result<Self, ReadError> {
+            fn read(reader: &mut WireReader, _form: Form) -> Result<Self, ReadError> {
                 reader.number(Buf::$get)
             }
 
-            fn write(&self, writer: &mut Writer, _form: Form) -> Result<(), WriteError> {
+            fn write(&self, writer: &mut WireWriter, _form: Form) -> Result<(), WriteError> {
                 writer.put().$put(*self);
                 Ok(())
             }
@@ -40,11 +40,11 @@ numbers! {
 }
 
 impl Wire for bool {
-    fn read(reader: &mut Reader, form: Form) -> Result<Self, ReadError> {
+    fn read(reader: &mut WireReader, form: Form) -> Result<Self, ReadError> {
         i8::read(reader, form).map(|value| value != 0)
     }
 
-    fn write(&self, writer: &mut Writer, form: Form) -> Result<(), WriteError> {
+    fn write(&self, writer: &mut WireWriter, form: Form) -> Result<(), WriteError> {
         i8::from(*self).write(writer, form)
     }
 
@@ -56,11 +56,11 @@ impl Wire for bool {
 
 /// A UUID.
 impl Wire for [u8; 16] {
-    fn read(reader: &mut Reader, _form: Form) -> Result<Self, ReadError> {
+    fn read(reader: &mut WireReader, _form: Form) -> Result<Self, ReadError> {
         reader.number(Buf::try_get_u128).map(u128::to_be_bytes)
     }
 
-    fn write(&self, writer: &mut Writer, _form: Form) -> Result<(), WriteError> {
+    fn write(&self, writer: &mut WireWriter, _form: Form) -> Result<(), WriteError> {
         writer.put().put_slice(self);
         Ok(())
     }
@@ -80,7 +80,7 @@ enum Length {
 
 impl Length {
     /// `None`: null.
-    fn read(self, reader: &mut Reader, form: Form) -> Result<Option<usize>, ReadError> {
+    fn read(self, reader: &mut WireReader, form: Form) -> Result<Option<usize>, ReadError> {
         if form.is_flexible {
             let length = reader.varint()?.checked_sub(1);
             return Ok(length.map(|length| length as usize));
@@ -103,7 +103,7 @@ impl Length {
     fn write(
         self,
         length: Option<usize>,
-        writer: &mut Writer,
+        writer: &mut WireWriter,
         form: Form,
     ) -> Result<(), WriteError> {
         // Flexible versions could encode more, but clients reject it.
@@ -131,8 +131,8 @@ trait Nullable: Sized {
     const LENGTH: Length;
 
     fn length(&self) -> usize;
-    fn read_rest(length: usize, reader: &mut Reader, form: Form) -> Result<Self, ReadError>;
-    fn write_rest(&self, writer: &mut Writer, form: Form) -> Result<(), WriteError>;
+    fn read_rest(length: usize, reader: &mut WireReader, form: Form) -> Result<Self, ReadError>;
+    fn write_rest(&self, writer: &mut WireWriter, form: Form) -> Result<(), WriteError>;
     #[cfg(test)]
     fn sample_rest(chance: &mut rand::rngs::StdRng, form: Form) -> Self;
 }
@@ -144,13 +144,13 @@ impl Nullable for String {
         self.len()
     }
 
-    fn read_rest(length: usize, reader: &mut Reader, _form: Form) -> Result<Self, ReadError> {
+    fn read_rest(length: usize, reader: &mut WireReader, _form: Form) -> Result<Self, ReadError> {
         let bytes = reader.take(length)?;
         let text = std::str::from_utf8(&bytes).map_err(|_| ReadError::Text)?;
         Ok(text.to_owned())
     }
 
-    fn write_rest(&self, writer: &mut Writer, _form: Form) -> Result<(), WriteError> {
+    fn write_rest(&self, writer: &mut WireWriter, _form: Form) -> Result<(), WriteError> {
         writer.put().put_slice(self.as_bytes());
         Ok(())
     }
@@ -171,11 +171,11 @@ impl Nullable for Bytes {
         self.len()
     }
 
-    fn read_rest(length: usize, reader: &mut Reader, _form: Form) -> Result<Self, ReadError> {
+    fn read_rest(length: usize, reader: &mut WireReader, _form: Form) -> Result<Self, ReadError> {
         reader.take(length)
     }
 
-    fn write_rest(&self, writer: &mut Writer, _form: Form) -> Result<(), WriteError> {
+    fn write_rest(&self, writer: &mut WireWriter, _form: Form) -> Result<(), WriteError> {
         writer.put_bytes(self);
         Ok(())
     }
@@ -191,20 +191,20 @@ impl Nullable for Bytes {
 
 /// A bytes field made of several buffers, written consecutively. Decoding yields one buffer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Pieces(pub Vec<Bytes>);
+pub struct ChunkedBytes(pub Vec<Bytes>);
 
-impl Nullable for Pieces {
+impl Nullable for ChunkedBytes {
     const LENGTH: Length = Length::Long;
 
     fn length(&self) -> usize {
         self.0.iter().map(Bytes::len).sum()
     }
 
-    fn read_rest(length: usize, reader: &mut Reader, _form: Form) -> Result<Self, ReadError> {
+    fn read_rest(length: usize, reader: &mut WireReader, _form: Form) -> Result<Self, ReadError> {
         Ok(Self(vec![reader.take(length)?]))
     }
 
-    fn write_rest(&self, writer: &mut Writer, _form: Form) -> Result<(), WriteError> {
+    fn write_rest(&self, writer: &mut WireWriter, _form: Form) -> Result<(), WriteError> {
         self.0.iter().for_each(|piece| writer.put_bytes(piece));
         Ok(())
     }
@@ -222,13 +222,13 @@ impl<T: Wire> Nullable for Vec<T> {
         self.len()
     }
 
-    fn read_rest(count: usize, reader: &mut Reader, form: Form) -> Result<Self, ReadError> {
+    fn read_rest(count: usize, reader: &mut WireReader, form: Form) -> Result<Self, ReadError> {
         // The list grows as elements are decoded.
         reader.begin_list::<T>(count)?;
         (0..count).map(|_| T::read(reader, form)).collect()
     }
 
-    fn write_rest(&self, writer: &mut Writer, form: Form) -> Result<(), WriteError> {
+    fn write_rest(&self, writer: &mut WireWriter, form: Form) -> Result<(), WriteError> {
         self.iter().try_for_each(|one| one.write(writer, form))
     }
 
@@ -242,11 +242,11 @@ impl<T: Wire> Nullable for Vec<T> {
 macro_rules! nullable {
     ($($Type:ty $(, of $T:ident)?;)*) => {$(
         impl$(<$T: Wire>)? Wire for $Type {
-            fn read(reader: &mut Reader, form: Form) -> Result<Self, ReadError> {
+            fn read(reader: &mut WireReader, form: Form) -> Result<Self, ReadError> {
                 Option::<Self>::read(reader, form)?.ok_or(ReadError::Null)
             }
 
-            fn write(&self, writer: &mut Writer, form: Form) -> Result<(), WriteError> {
+            fn write(&self, writer: &mut WireWriter, form: Form) -> Result<(), WriteError> {
                 Self::LENGTH.write(Some(self.length()), writer, form)?;
                 self.write_rest(writer, form)
             }
@@ -258,12 +258,12 @@ macro_rules! nullable {
         }
 
         impl$(<$T: Wire>)? Wire for Option<$Type> {
-            fn read(reader: &mut Reader, form: Form) -> Result<Self, ReadError> {
+            fn read(reader: &mut WireReader, form: Form) -> Result<Self, ReadError> {
                 let length = <$Type>::LENGTH.read(reader, form)?;
                 length.map(|length| <$Type>::read_rest(length, reader, form)).transpose()
             }
 
-            fn write(&self, writer: &mut Writer, form: Form) -> Result<(), WriteError> {
+            fn write(&self, writer: &mut WireWriter, form: Form) -> Result<(), WriteError> {
                 match self {
                     Some(value) => value.write(writer, form),
                     None => <$Type>::LENGTH.write(None, writer, form),
@@ -281,17 +281,17 @@ macro_rules! nullable {
 nullable! {
     String;
     Bytes;
-    Pieces;
+    ChunkedBytes;
     Vec<T>, of T;
 }
 
-impl<T: Fields> Wire for Option<T> {
-    fn read(reader: &mut Reader, form: Form) -> Result<Self, ReadError> {
+impl<T: WireStruct> Wire for Option<T> {
+    fn read(reader: &mut WireReader, form: Form) -> Result<Self, ReadError> {
         let is_there = i8::read(reader, form)? >= 0;
         is_there.then(|| T::read(reader, form)).transpose()
     }
 
-    fn write(&self, writer: &mut Writer, form: Form) -> Result<(), WriteError> {
+    fn write(&self, writer: &mut WireWriter, form: Form) -> Result<(), WriteError> {
         match self {
             Some(fields) => {
                 1_i8.write(writer, form)?;

@@ -9,13 +9,13 @@ const VARINT_BITS: u32 = 7;
 
 /// The unread part of a message.
 #[derive(Clone, Debug)]
-pub struct Reader {
+pub struct WireReader {
     bytes: Bytes,
     /// The remaining memory budget for lists, in bytes.
     memory_left: usize,
 }
 
-impl Reader {
+impl WireReader {
     /// Reads these bytes.
     pub const fn new(bytes: Bytes) -> Self {
         Self {

@@ -5,14 +5,15 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 
 use crate::{
-    Api, ErrorCode, Form, ReadError, Reader, Request, RequestHeader, Wire, Writer, messages,
+    Api, ApiRequest, ErrorCode, Form, ReadError, RequestHeader, Wire, WireReader, WireWriter,
+    messages,
 };
 
 const SEED: u64 = 1;
 const SAMPLES: usize = 40;
 
 fn written(message: &impl Wire, form: Form) -> Bytes {
-    let mut writer = Writer::default();
+    let mut writer = WireWriter::default();
     message.write(&mut writer, form).unwrap();
     let bytes = writer.bytes();
     let pieces = writer.into_pieces().concat();
@@ -54,13 +55,13 @@ where
 }
 
 macro_rules! agree_on {
-    ($($module:ident: $Request:ident, $Response:ident;)*) => {
+    ($($module:ident: $ApiRequest:ident, $Response:ident;)*) => {
         #[test]
         fn another_reading_of_the_protocol_has_the_same_bytes_for_every_version_of_every_message() {
             let mut known = Vec::new();
             $(
-                let api = messages::$module::$Request::API;
-                agree::<messages::$module::$Request, theirs::$Request>(api);
+                let api = messages::$module::$ApiRequest::API;
+                agree::<messages::$module::$ApiRequest, theirs::$ApiRequest>(api);
                 agree::<messages::$module::$Response, theirs::$Response>(api);
                 known.push(api);
             )*
@@ -116,7 +117,7 @@ fn a_request_of_any_version_can_be_answered_and_only_its_own_client_expects_tags
                 correlation_id: 7,
                 client_id: Some("me".to_owned()),
             };
-            let mut writer = Writer::default();
+            let mut writer = WireWriter::default();
             header.write(&mut writer).unwrap();
             let bytes = Bytes::from(writer.into_pieces().concat());
             let theirs = theirs::RequestHeader::decode(
@@ -124,7 +125,7 @@ fn a_request_of_any_version_can_be_answered_and_only_its_own_client_expects_tags
                 if api.form(version).is_flexible { 2 } else { 1 },
             );
             assert_eq!(theirs.unwrap().client_id.unwrap().as_str(), "me");
-            let mut reader = Reader::new(bytes);
+            let mut reader = WireReader::new(bytes);
             assert_eq!(RequestHeader::read(&mut reader), Ok(header));
             reader.end().unwrap();
         }
@@ -149,7 +150,7 @@ fn records_are_slices_of_the_message_and_are_sent_as_they_are() {
         records: Some(records.clone()),
         ..Default::default()
     };
-    let mut writer = Writer::default();
+    let mut writer = WireWriter::default();
     partition.write(&mut writer, Api::Produce.form(9)).unwrap();
     let pieces = writer.into_pieces();
     let same = |piece: &Bytes| piece.as_ptr() == records.as_ptr();
@@ -184,7 +185,7 @@ fn lists_take_no_more_memory_than_the_reader_lets_them() {
     };
     let bytes = written(&request, form);
     let read = |memory| {
-        let mut reader = Reader::new(bytes.clone()).with_memory_max(memory);
+        let mut reader = WireReader::new(bytes.clone()).with_memory_max(memory);
         messages::metadata::MetadataRequest::read(&mut reader, form)
     };
     assert_eq!(read(10 * each).unwrap().topics, request.topics);

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use crate::error::{ReadError, WriteError};
-use crate::reader::Reader;
-use crate::writer::Writer;
+use crate::reader::WireReader;
+use crate::writer::WireWriter;
 
 /// The version and encoding of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,10 +18,10 @@ pub struct Form {
 /// A message, or a part of one.
 pub trait Wire: Sized {
     /// Decodes a value.
-    fn read(reader: &mut Reader, form: Form) -> Result<Self, ReadError>;
+    fn read(reader: &mut WireReader, form: Form) -> Result<Self, ReadError>;
 
     /// Encodes the value, omitting fields that the version lacks.
-    fn write(&self, writer: &mut Writer, form: Form) -> Result<(), WriteError>;
+    fn write(&self, writer: &mut WireWriter, form: Form) -> Result<(), WriteError>;
 
     /// A random value that this version can represent.
     #[cfg(test)]
@@ -29,7 +29,7 @@ pub trait Wire: Sized {
 
     /// Decodes a message that must consume all the bytes.
     fn read_all(bytes: Bytes, form: Form) -> Result<Self, ReadError> {
-        let mut reader = Reader::new(bytes);
+        let mut reader = WireReader::new(bytes);
         let message = Self::read(&mut reader, form)?;
         reader.end()?;
         Ok(message)
@@ -37,4 +37,4 @@ pub trait Wire: Sized {
 }
 
 /// A struct, which may be nullable or a list element.
-pub(crate) trait Fields: Wire {}
+pub(crate) trait WireStruct: Wire {}

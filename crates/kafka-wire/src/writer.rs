@@ -10,12 +10,12 @@ const OPEN_BYTES: usize = 256;
 
 /// A message being encoded. Record batches are not copied.
 #[derive(Debug, Default)]
-pub struct Writer {
+pub struct WireWriter {
     pieces: Vec<Bytes>,
     open: BytesMut,
 }
 
-impl Writer {
+impl WireWriter {
     /// The buffers, in send order.
     pub fn into_pieces(mut self) -> Vec<Bytes> {
         self.close();

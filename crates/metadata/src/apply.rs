@@ -17,14 +17,14 @@ mod update_broker_configs;
 mod update_topic_configs;
 
 use crate::command::Command;
-use crate::outcome::{Answer, Effect, Outcome};
-use crate::refusal::Refusal;
-use crate::state::{ClusterState, Formed};
+use crate::outcome::{CommandOutcome, CommandReply, Effect};
+use crate::refusal::MetadataRefusal;
+use crate::state::{ClusterState, FormedCluster};
 
 impl ClusterState {
-    /// Applies a command. The result depends only on the state and the command. A [`Refusal`] leaves the state
+    /// Applies a command. The result depends only on the state and the command. A [`MetadataRefusal`] leaves the state
     /// unchanged.
-    pub fn apply(&mut self, command: &Command) -> Result<Outcome, Refusal> {
+    pub fn apply(&mut self, command: &Command) -> Result<CommandOutcome, MetadataRefusal> {
         let result = match command {
             Command::FormCluster(command) => self.form_cluster(command),
             Command::SetLimits(limits) => self.set_limits(*limits),
@@ -40,7 +40,7 @@ impl ClusterState {
             Command::DrainBroker(command) => self.drain_broker(*command),
             Command::UndrainBroker(broker) => self.undrain_broker(*broker),
             Command::DecommissionBroker(broker) => self.decommission_broker(*broker),
-            Command::NoteDoubts(command) => self.note_doubts(command),
+            Command::NoteDoubts(command) => self.record_doubts(command),
             Command::AcceptLoss(command) => self.accept_loss(command),
             Command::UpdateBrokerConfigs(command) => self.update_broker_configs(command),
         };
@@ -49,21 +49,21 @@ impl ClusterState {
     }
 
     /// The cluster's identity and limits, which every command but the first needs.
-    pub(crate) fn formed(&self) -> Result<Formed, Refusal> {
-        self.formed.ok_or(Refusal::NotFormed)
+    pub(crate) fn formed(&self) -> Result<FormedCluster, MetadataRefusal> {
+        self.formed.ok_or(MetadataRefusal::NotFormed)
     }
 }
 
-impl Outcome {
+impl CommandOutcome {
     /// An outcome without effects.
-    fn unchanged(answer: Answer) -> Self {
+    fn unchanged(answer: CommandReply) -> Self {
         Self {
             answer,
             effects: Vec::new(),
         }
     }
 
-    fn changed(answer: Answer, effect: Effect) -> Self {
+    fn changed(answer: CommandReply, effect: Effect) -> Self {
         Self {
             answer,
             effects: vec![effect],

@@ -6,7 +6,7 @@ use model::{BrokerId, DiskEpoch, DiskId, ReplicaId};
 
 /// A broker's registration and state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Broker {
+pub struct BrokerRecord {
     /// The id assigned by the operator.
     pub id: BrokerId,
     /// The data directory it last registered with.
@@ -26,12 +26,12 @@ pub struct Broker {
     /// The failure domain, if configured.
     pub rack: Option<String>,
     /// The administrative state.
-    pub state: BrokerState,
+    pub state: BrokerAdminState,
 }
 
 /// A broker's administrative state. Says nothing about liveness.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum BrokerState {
+pub enum BrokerAdminState {
     /// Hosts and leads replicas.
     #[default]
     Active,
@@ -46,7 +46,7 @@ pub enum BrokerState {
     Decommissioned,
 }
 
-impl BrokerState {
+impl BrokerAdminState {
     /// Whether the broker is decommissioning or decommissioned.
     pub const fn is_leaving(self) -> bool {
         matches!(self, Self::Decommissioning | Self::Decommissioned)
@@ -58,7 +58,7 @@ impl BrokerState {
     }
 }
 
-impl fmt::Display for BrokerState {
+impl fmt::Display for BrokerAdminState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Active => "active",

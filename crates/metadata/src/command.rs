@@ -7,9 +7,9 @@ use model::{
     BrokerId, ClusterId, DiskEpoch, DiskId, PartitionIndex, ReplicaId, TopicId, TopicName,
 };
 
-use crate::limits::Limits;
+use crate::limits::ClusterLimits;
 use crate::replication_factor::ReplicationFactor;
-use crate::topic::Placement;
+use crate::topic::ReplicaPlacement;
 
 /// A change to the cluster state.
 #[allow(missing_docs)]
@@ -18,9 +18,9 @@ pub enum Command {
     /// Sets the cluster's identity. Must be the first command.
     FormCluster(FormCluster),
     /// Replaces the limits. Idempotent.
-    SetLimits(Limits),
+    SetLimits(ClusterLimits),
     RegisterBroker(RegisterBroker),
-    CreateTopic(CreateTopic),
+    CreateTopic(CreateTopicCommand),
     /// Deletes one incarnation of a topic. Idempotent.
     DeleteTopic(TopicId),
     UpdateTopicConfigs(UpdateTopicConfigs),
@@ -63,7 +63,7 @@ pub struct FormCluster {
     pub cluster: ClusterId,
     /// N: the first disks of brokers 0..N-1 get the replica ids 0..N-1.
     pub initial_brokers: u32,
-    pub limits: Limits,
+    pub limits: ClusterLimits,
 }
 
 /// See [`Command::RegisterBroker`]. A retry returns the same replica id.
@@ -78,7 +78,7 @@ pub struct RegisterBroker {
     pub epoch: DiskEpoch,
     /// The replica id that the directory already has, from cluster formation or an earlier registration. `None` if the
     /// directory is empty and needs one.
-    pub bears: Option<ReplicaId>,
+    pub existing_replica: Option<ReplicaId>,
     pub grpc_address: String,
     pub peer_address: String,
     pub kafka_address: Option<String>,
@@ -88,13 +88,13 @@ pub struct RegisterBroker {
 /// See [`Command::CreateTopic`]. Idempotent for the same id and name.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CreateTopic {
+pub struct CreateTopicCommand {
     /// Generated randomly by the proposer.
     pub id: TopicId,
     pub name: TopicName,
     pub replication_factor: ReplicationFactor,
     /// The partitions, placed by the proposer ([`crate::placement`]).
-    pub partitions: Vec<Placement>,
+    pub partitions: Vec<ReplicaPlacement>,
     pub configs: BTreeMap<String, String>,
 }
 
@@ -115,7 +115,7 @@ pub struct AddPartitions {
     pub topic: TopicId,
     /// The first new partition: the partition count when the command was built.
     pub first: PartitionIndex,
-    pub partitions: Vec<Placement>,
+    pub partitions: Vec<ReplicaPlacement>,
 }
 
 /// See [`Command::AllocateProducerIds`]. A retry allocates another block; gaps are harmless.
@@ -130,14 +130,14 @@ pub struct AllocateProducerIds {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReassignPartitions {
     /// At most one per partition.
-    pub moves: Vec<Reassignment>,
+    pub moves: Vec<PartitionReassignment>,
 }
 
 /// One partition's target replicas. Their count must equal the replication factor, unless the command gives every
 /// partition of the topic the same count, which becomes the new factor.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reassignment {
+pub struct PartitionReassignment {
     pub topic: TopicId,
     pub partition: PartitionIndex,
     /// The partition epoch that the command expects.
@@ -170,13 +170,13 @@ pub struct CompletedMove {
 pub struct ConfirmRemoved {
     pub replica: ReplicaId,
     /// Partitions that the replica believes it was removed from.
-    pub partitions: Vec<PartitionPlace>,
+    pub partitions: Vec<TopicIdPartition>,
 }
 
 /// A partition of one incarnation of a topic.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PartitionPlace {
+pub struct TopicIdPartition {
     pub topic: TopicId,
     pub partition: PartitionIndex,
 }
@@ -196,7 +196,7 @@ pub struct DrainBroker {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NoteDoubts {
     pub replica: ReplicaId,
-    pub arisen: Vec<NotedDoubt>,
+    pub arisen: Vec<ReportedDoubt>,
     pub ended: Vec<EndedDoubt>,
 }
 
@@ -213,7 +213,7 @@ pub struct EndedDoubt {
 /// A partition for which a replica may have lost acknowledged records.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NotedDoubt {
+pub struct ReportedDoubt {
     pub topic: TopicId,
     pub partition: PartitionIndex,
     /// The run of the replica's data directory in which the doubt arose.

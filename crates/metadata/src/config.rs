@@ -6,14 +6,14 @@
 
 mod describe;
 mod error;
+mod normalize;
 mod parse;
-mod spelled;
 mod table;
 mod topic_config;
 
-pub use describe::{ConfigDescription, ConfigSource, describe};
+pub use describe::{ConfigSource, TopicConfigDescription, describe};
 pub use error::ConfigError;
-pub use spelled::in_stored_form;
+pub use normalize::in_stored_form;
 pub use table::{ConfigEffect, ConfigKind, ConfigRow, TOPIC_CONFIGS, row};
 pub use topic_config::{CleanupPolicy, TopicConfig};
 

@@ -14,12 +14,12 @@ pub struct Doubt {
     pub replica: ReplicaId,
     /// The run of the data directory in which the doubt arose. A later power cut creates a new doubt.
     pub since: u64,
-    pub state: DoubtState,
+    pub state: DoubtStatus,
 }
 
 /// The state of a doubt. A doubt that ends without loss is removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DoubtState {
+pub enum DoubtStatus {
     /// The replica does not participate until a leader restores the records it may have lost.
     Open,
     /// The operator accepted the loss: the replica may start with its remaining records.
@@ -28,7 +28,7 @@ pub enum DoubtState {
     Lost,
 }
 
-impl fmt::Display for DoubtState {
+impl fmt::Display for DoubtStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Open => "in doubt",

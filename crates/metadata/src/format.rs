@@ -40,12 +40,12 @@ use thiserror::Error;
 pub use decode_error::DecodeError;
 
 use crate::command::Command;
-use crate::outcome::Answer;
-use crate::refusal::Refusal;
+use crate::outcome::CommandReply;
+use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
-use reader::Reader;
-use stored::Stored;
-use writer::Writer;
+use reader::ItemReader;
+use stored::Encodable;
+use writer::ItemWriter;
 
 /// The newest version read.
 pub const FORMAT_VERSION: u8 = 7;
@@ -132,27 +132,27 @@ impl ClusterState {
 }
 
 /// Encodes the result of a command for its proposer.
-pub fn encode_answer(answer: &Result<Answer, Refusal>) -> Bytes {
+pub fn encode_answer(answer: &Result<CommandReply, MetadataRefusal>) -> Bytes {
     let version = match answer {
-        Ok(Answer::BrokerConfigsUpdated) => BROKER_CONFIGS_SINCE,
+        Ok(CommandReply::BrokerConfigsUpdated) => BROKER_CONFIGS_SINCE,
         _ => FORMAT_VERSION_RELEASED,
     };
     encode(ANSWER, version, answer)
 }
 
 /// Decodes the result of a command.
-pub fn decode_answer(bytes: &[u8]) -> Result<Result<Answer, Refusal>, DecodeError> {
+pub fn decode_answer(bytes: &[u8]) -> Result<Result<CommandReply, MetadataRefusal>, DecodeError> {
     decode(ANSWER, bytes)
 }
 
-fn encode<T: Stored>(kind: u8, version: u8, value: &T) -> Bytes {
-    let mut writer = Writer::new([b'S', b'M', kind, version]);
+fn encode<T: Encodable>(kind: u8, version: u8, value: &T) -> Bytes {
+    let mut writer = ItemWriter::new([b'S', b'M', kind, version]);
     value.write(&mut writer);
     writer.finish()
 }
 
-fn decode<T: Stored>(kind: u8, bytes: &[u8]) -> Result<T, DecodeError> {
-    let mut reader = Reader::new(bytes);
+fn decode<T: Encodable>(kind: u8, bytes: &[u8]) -> Result<T, DecodeError> {
+    let mut reader = ItemReader::new(bytes);
     let [first, second, found, version] = reader.header()?;
     if [first, second, found] != [b'S', b'M', kind] {
         return Err(DecodeError::NotThisKind {

@@ -1,6 +1,6 @@
 //! The cluster's state as a pure state machine: brokers, replica ids, topics, configs, producer ids.
 //!
-//! [`ClusterState::apply`] takes a [`Command`] and returns an [`Outcome`] or a [`Refusal`]. Every replica applies the
+//! [`ClusterState::apply`] takes a [`Command`] and returns an [`CommandOutcome`] or a [`MetadataRefusal`]. Every replica applies the
 //! same commands in the same order, so it reads only the state and the command. The proposer makes every random or
 //! heuristic choice (a topic's id, its placement) and puts it in the command; [`plan`] builds such commands.
 //!
@@ -25,16 +25,16 @@ pub mod state;
 mod test_seed;
 pub mod topic;
 
-pub use broker::{Broker, BrokerState};
-pub use command::{Command, PartitionPlace};
-pub use config::{ConfigDescription, ConfigError, ConfigKind, ConfigSource, TopicConfig};
-pub use doubt::{Doubt, DoubtState};
+pub use broker::{BrokerAdminState, BrokerRecord};
+pub use command::{Command, TopicIdPartition};
+pub use config::{ConfigError, ConfigKind, ConfigSource, TopicConfig, TopicConfigDescription};
+pub use doubt::{Doubt, DoubtStatus};
 pub use format::DecodeError;
-pub use limits::Limits;
+pub use limits::ClusterLimits;
 pub use members::MetadataMembers;
-pub use outcome::{Answer, Effect, Outcome};
-pub use plan::{NewTopic, TopicPlan};
-pub use refusal::Refusal;
+pub use outcome::{CommandOutcome, CommandReply, Effect};
+pub use plan::{TopicPlan, TopicSpec};
+pub use refusal::MetadataRefusal;
 pub use replication_factor::ReplicationFactor;
 pub use state::ClusterState;
-pub use topic::{Partition, Placement, Topic};
+pub use topic::{Partition, ReplicaPlacement, Topic};

@@ -6,7 +6,7 @@
 /// The cluster's maximum counts of partitions, topics and brokers.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
+pub struct ClusterLimits {
     pub partitions_per_topic: u32,
     /// Across all topics.
     pub partitions: u32,
@@ -14,7 +14,7 @@ pub struct Limits {
     pub brokers: u32,
 }
 
-impl Limits {
+impl ClusterLimits {
     /// The upper bound of each limit.
     pub const CEILING: Self = Self {
         partitions_per_topic: 100_000,
@@ -41,7 +41,7 @@ impl Limits {
     }
 }
 
-impl Default for Limits {
+impl Default for ClusterLimits {
     fn default() -> Self {
         Self {
             partitions_per_topic: 10_000,

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use model::{BrokerId, ReplicaId};
 
-use crate::broker::BrokerState;
+use crate::broker::BrokerAdminState;
 use crate::state::ClusterState;
 
 /// The target membership of the cluster's state groups.
@@ -47,8 +47,8 @@ impl ClusterState {
             let may_vote = !broker.state.is_leaving() && !barred.contains(&broker.replica);
             // A decommissioned broker stays a learner while reachable: only so does it learn its state, which it is
             // queried for.
-            let is_gone =
-                broker.state == BrokerState::Decommissioned && barred.contains(&broker.replica);
+            let is_gone = broker.state == BrokerAdminState::Decommissioned
+                && barred.contains(&broker.replica);
             (!is_gone).then_some((broker.id, broker.replica, may_vote))
         });
         let mut all: Vec<(BrokerId, ReplicaId, bool)> = known.chain(absent).collect();
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
     use crate::apply::tests::{cluster_of, form, register};
     use crate::command::Command;
-    use crate::limits::Limits;
+    use crate::limits::ClusterLimits;
 
     fn ids(replicas: &BTreeSet<ReplicaId>) -> Vec<u64> {
         replicas.iter().map(|replica| replica.get()).collect()
@@ -109,7 +109,7 @@ mod tests {
     fn unregistered_initial_brokers_count() {
         let mut state = ClusterState::new();
         assert_eq!(members(&state), (vec![], vec![]));
-        state.apply(&form(3, Limits::default())).unwrap();
+        state.apply(&form(3, ClusterLimits::default())).unwrap();
         assert_eq!(members(&state), (vec![0, 1, 2], vec![]));
         state.apply(&register(1, 1, 1)).unwrap();
         assert_eq!(members(&state), (vec![0, 1, 2], vec![]));
@@ -118,7 +118,7 @@ mod tests {
     #[test]
     fn an_unregistered_broker_never_replaces_a_voter() {
         let mut state = ClusterState::new();
-        state.apply(&form(4, Limits::default())).unwrap();
+        state.apply(&form(4, ClusterLimits::default())).unwrap();
         for broker in 0..3 {
             state.apply(&register(broker, broker as u8, 1)).unwrap();
         }
@@ -141,7 +141,7 @@ mod tests {
     #[test]
     fn a_lone_broker_may_have_any_number() {
         let mut state = ClusterState::new();
-        state.apply(&form(1, Limits::default())).unwrap();
+        state.apply(&form(1, ClusterLimits::default())).unwrap();
         assert_eq!(members(&state), (vec![0], vec![]));
         state.apply(&register(5, 5, 1)).unwrap();
         assert_eq!(members(&state), (vec![1], vec![]));

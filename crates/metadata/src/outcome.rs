@@ -2,14 +2,14 @@
 
 use model::{BrokerId, ClusterId, PartitionIndex, ProducerId, ReplicaId, TopicId, TopicName};
 
-use crate::broker::BrokerState;
-use crate::command::PartitionPlace;
+use crate::broker::BrokerAdminState;
+use crate::command::TopicIdPartition;
 
 /// An applied command's answer for its proposer and effects for every broker.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outcome {
-    pub answer: Answer,
+pub struct CommandOutcome {
+    pub answer: CommandReply,
     /// In order. Empty if the command had already been applied.
     pub effects: Vec<Effect>,
 }
@@ -17,7 +17,7 @@ pub struct Outcome {
 /// The result that a command's proposer receives.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum CommandReply {
     ClusterFormed {
         cluster: ClusterId,
     },
@@ -56,10 +56,10 @@ pub enum Answer {
     },
     RemovalConfirmed {
         /// The requested partitions that the replica does not belong to.
-        partitions: Vec<PartitionPlace>,
+        partitions: Vec<TopicIdPartition>,
     },
     BrokerStateSet {
-        state: BrokerState,
+        state: BrokerAdminState,
     },
     DoubtsNoted {
         changed: u64,

@@ -12,7 +12,7 @@ use model::{BrokerId, ReplicaId, TopicId};
 
 use crate::replication_factor::ReplicationFactor;
 use crate::state::ClusterState;
-use crate::topic::Placement;
+use crate::topic::ReplicaPlacement;
 
 /// A broker that may receive replicas, with its current load.
 #[allow(missing_docs)]
@@ -30,11 +30,11 @@ pub struct Candidate {
 
 /// Placement inputs that are not in the replicated state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Circumstances {
+pub struct PlacementHints {
     /// Brokers to choose only if there are too few others.
     pub avoid: BTreeSet<BrokerId>,
     /// Placements that are proposed but not yet applied.
-    pub coming: Vec<Placement>,
+    pub pending: Vec<ReplicaPlacement>,
 }
 
 impl ClusterState {
@@ -54,14 +54,14 @@ impl ClusterState {
             .collect();
         candidates.sort_unstable_by_key(|candidate| candidate.replica);
         for partition in self.topics().flat_map(|topic| topic.partitions()) {
-            bear(&mut candidates, &partition.replicas);
+            add_load(&mut candidates, &partition.replicas);
         }
         candidates
     }
 }
 
 /// Adds a partition to the load of `candidates`, which must be sorted by replica id.
-pub(crate) fn bear(candidates: &mut [Candidate], replicas: &[ReplicaId]) {
+pub(crate) fn add_load(candidates: &mut [Candidate], replicas: &[ReplicaId]) {
     for (place, replica) in replicas.iter().enumerate() {
         let found = candidates.binary_search_by_key(replica, |c| c.replica);
         if let Some(bearer) = found.ok().and_then(|at| candidates.get_mut(at)) {
@@ -78,7 +78,7 @@ pub fn place(
     mut candidates: Vec<Candidate>,
     partitions: u32,
     replication_factor: ReplicationFactor,
-) -> Option<Vec<Placement>> {
+) -> Option<Vec<ReplicaPlacement>> {
     let wanted = usize::from(replication_factor.get());
     if candidates.len() < wanted {
         return None;
@@ -87,7 +87,7 @@ pub fn place(
     Some((0..partitions).map(one).collect())
 }
 
-fn place_one(topic: TopicId, candidates: &mut [Candidate], wanted: usize) -> Placement {
+fn place_one(topic: TopicId, candidates: &mut [Candidate], wanted: usize) -> ReplicaPlacement {
     let mut chosen: Vec<usize> = Vec::with_capacity(wanted);
     while chosen.len() < wanted {
         let leads = chosen.is_empty();
@@ -110,7 +110,7 @@ fn place_one(topic: TopicId, candidates: &mut [Candidate], wanted: usize) -> Pla
                     rack_taken,
                     candidate.replicas,
                     follows,
-                    lot(topic, candidate.replica),
+                    tie_breaker(topic, candidate.replica),
                 )
             })
             .map(|(at, _)| at);
@@ -126,11 +126,11 @@ fn place_one(topic: TopicId, candidates: &mut [Candidate], wanted: usize) -> Pla
         .filter_map(|at| candidates.get(*at))
         .map(|candidate| candidate.replica)
         .collect();
-    Placement { replicas }
+    ReplicaPlacement { replicas }
 }
 
 /// FNV-1a (Fowler, Noll, Vo) of the replica and the topic: the same in every version.
-fn lot(topic: TopicId, replica: ReplicaId) -> u64 {
+fn tie_breaker(topic: TopicId, replica: ReplicaId) -> u64 {
     let replica = replica.get().to_le_bytes();
     let bytes = replica.iter().chain(topic.as_bytes());
     bytes.fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {

@@ -10,14 +10,14 @@ use std::fmt;
 
 use model::{BrokerId, PartitionIndex, TopicId, TopicName};
 
-use crate::broker::Broker;
-use crate::command::{AddPartitions, Command, CreateTopic};
+use crate::broker::BrokerRecord;
+use crate::command::{AddPartitions, Command, CreateTopicCommand};
 use crate::config::TopicConfig;
-use crate::placement::{Circumstances, bear, place};
-use crate::refusal::Refusal;
+use crate::placement::{PlacementHints, add_load, place};
+use crate::refusal::MetadataRefusal;
 use crate::replication_factor::ReplicationFactor;
 use crate::state::ClusterState;
-use crate::topic::Placement;
+use crate::topic::ReplicaPlacement;
 
 /// The default replication factor, given enough brokers.
 pub const REPLICATION_FACTOR_DEFAULT: u16 = 3;
@@ -25,7 +25,7 @@ pub const REPLICATION_FACTOR_DEFAULT: u16 = 3;
 /// A request to create a topic.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NewTopic {
+pub struct TopicSpec {
     pub name: TopicName,
     pub partitions: u32,
     /// Defaults to the smaller of 3 and the number of brokers, including unregistered initial brokers.
@@ -75,10 +75,10 @@ impl ClusterState {
     /// Validates and places a new topic. Fails with the refusal that applying the command would return.
     pub fn plan_topic(
         &self,
-        known: &Circumstances,
+        known: &PlacementHints,
         id: TopicId,
-        wanted: &NewTopic,
-    ) -> Result<TopicPlan, Refusal> {
+        wanted: &TopicSpec,
+    ) -> Result<TopicPlan, MetadataRefusal> {
         let formed = self.formed()?;
         let placement = wanted.placement.as_deref();
         let partitions = placement.map_or(wanted.partitions.into(), |by_hand| by_hand.len() as u64);
@@ -87,12 +87,12 @@ impl ClusterState {
         let replicas = replicas.or(wanted.replication_factor);
         let replication_factor = self.resolve_replication_factor(replicas)?;
         TopicConfig::from_overrides(&wanted.configs)?.check_quorum(replication_factor)?;
-        let command = CreateTopic {
+        let command = CreateTopicCommand {
             id,
             name: wanted.name.clone(),
             replication_factor,
             partitions: match placement {
-                Some(by_hand) => self.place_by_hand(0, by_hand, replication_factor)?,
+                Some(by_hand) => self.place_explicitly(0, by_hand, replication_factor)?,
                 None => self.place_all(known, id, wanted.partitions, replication_factor)?,
             },
             configs: wanted.configs.clone(),
@@ -106,17 +106,17 @@ impl ClusterState {
     /// Places the partitions that grow a topic to `total`, automatically or as given in `by_hand`.
     pub fn plan_partitions(
         &self,
-        known: &Circumstances,
+        known: &PlacementHints,
         name: &TopicName,
         total: u32,
         by_hand: Option<&[Vec<BrokerId>]>,
-    ) -> Result<Command, Refusal> {
+    ) -> Result<Command, MetadataRefusal> {
         let formed = self.formed()?;
         let topic = self.require_topic(name)?;
         let have = topic.partition_count();
         let added = match total.checked_sub(have) {
             None | Some(0) => {
-                return Err(Refusal::PartitionsMayOnlyGrow {
+                return Err(MetadataRefusal::PartitionsMayOnlyGrow {
                     have,
                     wanted: total,
                 });
@@ -129,9 +129,9 @@ impl ClusterState {
             Some(by_hand) if by_hand.len() != added as usize => {
                 let named = u32::try_from(by_hand.len()).unwrap_or(u32::MAX);
                 let expected = total.saturating_sub(named);
-                return Err(Refusal::PartitionsChanged { expected, have });
+                return Err(MetadataRefusal::PartitionsChanged { expected, have });
             }
-            Some(by_hand) => self.place_by_hand(have, by_hand, factor)?,
+            Some(by_hand) => self.place_explicitly(have, by_hand, factor)?,
             None => self.place_all(known, topic.id(), added, factor)?,
         };
         Ok(Command::AddPartitions(AddPartitions {
@@ -142,7 +142,7 @@ impl ClusterState {
     }
 
     /// Builds the command that deletes the current topic of this name.
-    pub fn plan_deletion(&self, name: &TopicName) -> Result<Command, Refusal> {
+    pub fn plan_deletion(&self, name: &TopicName) -> Result<Command, MetadataRefusal> {
         Ok(Command::DeleteTopic(self.require_topic(name)?.id()))
     }
 
@@ -151,18 +151,18 @@ impl ClusterState {
     pub fn resolve_replication_factor(
         &self,
         wanted: Option<u16>,
-    ) -> Result<ReplicationFactor, Refusal> {
-        let stays = |broker: &&Broker| !broker.state.is_leaving();
+    ) -> Result<ReplicationFactor, MetadataRefusal> {
+        let stays = |broker: &&BrokerRecord| !broker.state.is_leaving();
         let registered = self.brokers().filter(stays).count() as u64;
         let brokers = registered + self.absent_brokers().count() as u64;
         let default = u16::try_from(brokers).map_or(REPLICATION_FACTOR_DEFAULT, |brokers| {
             brokers.clamp(1, REPLICATION_FACTOR_DEFAULT)
         });
         let factor = ReplicationFactor::new(wanted.unwrap_or(default))
-            .ok_or(Refusal::NoReplicas { brokers })?;
+            .ok_or(MetadataRefusal::NoReplicas { brokers })?;
         let replicas = u64::from(factor.get());
         if (registered + 1..=brokers).contains(&replicas) {
-            return Err(Refusal::StillForming {
+            return Err(MetadataRefusal::StillForming {
                 registered,
                 brokers,
                 wanted: replicas,
@@ -173,20 +173,20 @@ impl ClusterState {
     }
 
     /// Resolves and validates an explicit placement.
-    fn place_by_hand(
+    fn place_explicitly(
         &self,
         first: u32,
         by_hand: &[Vec<BrokerId>],
         replication_factor: ReplicationFactor,
-    ) -> Result<Vec<Placement>, Refusal> {
+    ) -> Result<Vec<ReplicaPlacement>, MetadataRefusal> {
         let replica = |broker: &BrokerId| Ok(self.require_broker(*broker)?.replica);
         let place = |brokers: &Vec<BrokerId>| {
-            let replicas: Result<_, Refusal> = brokers.iter().map(replica).collect();
-            Ok(Placement {
+            let replicas: Result<_, MetadataRefusal> = brokers.iter().map(replica).collect();
+            Ok(ReplicaPlacement {
                 replicas: replicas?,
             })
         };
-        let placed: Result<Vec<_>, Refusal> = by_hand.iter().map(place).collect();
+        let placed: Result<Vec<_>, MetadataRefusal> = by_hand.iter().map(place).collect();
         let placed = placed?;
         self.check_placement(first, &placed, replication_factor)?;
         Ok(placed)
@@ -194,18 +194,18 @@ impl ClusterState {
 
     fn place_all(
         &self,
-        known: &Circumstances,
+        known: &PlacementHints,
         topic: TopicId,
         partitions: u32,
         replication_factor: ReplicationFactor,
-    ) -> Result<Vec<Placement>, Refusal> {
+    ) -> Result<Vec<ReplicaPlacement>, MetadataRefusal> {
         let mut candidates = self.placement_candidates(&known.avoid);
-        for placed in &known.coming {
-            bear(&mut candidates, &placed.replicas);
+        for placed in &known.pending {
+            add_load(&mut candidates, &placed.replicas);
         }
         let brokers = candidates.len() as u64;
         place(topic, candidates, partitions, replication_factor).ok_or(
-            Refusal::ReplicationFactorTooLarge {
+            MetadataRefusal::ReplicationFactorTooLarge {
                 wanted: u64::from(replication_factor.get()),
                 brokers,
             },

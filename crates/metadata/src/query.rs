@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use model::{BrokerId, ClusterId, PartitionIndex, ReplicaId, TopicId, TopicName};
 
-use crate::broker::Broker;
-use crate::limits::Limits;
-use crate::refusal::Refusal;
+use crate::broker::BrokerRecord;
+use crate::limits::ClusterLimits;
+use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
 use crate::topic::{Partition, Topic};
 
@@ -22,22 +22,22 @@ impl ClusterState {
     }
 
     /// The limits in force: the defaults before the cluster is formed.
-    pub fn limits(&self) -> Limits {
+    pub fn limits(&self) -> ClusterLimits {
         self.formed.map(|formed| formed.limits).unwrap_or_default()
     }
 
     /// The brokers, sorted by id.
-    pub fn brokers(&self) -> impl ExactSizeIterator<Item = &Broker> {
+    pub fn brokers(&self) -> impl ExactSizeIterator<Item = &BrokerRecord> {
         self.brokers.values()
     }
 
     /// One broker.
-    pub fn broker(&self, id: BrokerId) -> Option<&Broker> {
+    pub fn broker(&self, id: BrokerId) -> Option<&BrokerRecord> {
         self.brokers.get(&id)
     }
 
     /// The broker with this replica id; `None` once its disk has been replaced.
-    pub fn broker_of_replica(&self, replica: ReplicaId) -> Option<&Broker> {
+    pub fn broker_of_replica(&self, replica: ReplicaId) -> Option<&BrokerRecord> {
         self.brokers().find(|broker| broker.replica == replica)
     }
 
@@ -56,10 +56,10 @@ impl ClusterState {
         self.topics.get(self.topics_by_name.get(name)?)
     }
 
-    /// Looks up a topic by name, or returns [`Refusal::UnknownTopic`].
-    pub fn require_topic(&self, name: &TopicName) -> Result<&Arc<Topic>, Refusal> {
+    /// Looks up a topic by name, or returns [`MetadataRefusal::UnknownTopic`].
+    pub fn require_topic(&self, name: &TopicName) -> Result<&Arc<Topic>, MetadataRefusal> {
         self.topic_named(name)
-            .ok_or_else(|| Refusal::UnknownTopic { name: name.clone() })
+            .ok_or_else(|| MetadataRefusal::UnknownTopic { name: name.clone() })
     }
 
     /// All topics, sorted by name.

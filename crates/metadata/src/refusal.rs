@@ -3,13 +3,13 @@
 use model::{BrokerId, ClusterId, DiskId, ReplicaId, TopicId, TopicName};
 use thiserror::Error;
 
-use crate::broker::BrokerState;
+use crate::broker::BrokerAdminState;
 use crate::config::ConfigError;
 
 /// Why a command was refused.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub enum Refusal {
+pub enum MetadataRefusal {
     #[error("the cluster is not formed yet; wait until all initial brokers have met")]
     NotFormed,
     #[error(
@@ -172,7 +172,7 @@ pub enum Refusal {
     BrokerLeaves {
         partition: u32,
         broker: BrokerId,
-        state: BrokerState,
+        state: BrokerAdminState,
     },
     /// The broker is decommissioning or decommissioned.
     #[error(
@@ -180,7 +180,7 @@ pub enum Refusal {
     )]
     IsLeaving {
         broker: BrokerId,
-        state: BrokerState,
+        state: BrokerAdminState,
     },
     #[error(
         "without broker {broker} there are {remaining} brokers, but topic `{topic}` has {wanted} replicas; \

@@ -5,25 +5,25 @@ use std::sync::Arc;
 
 use model::{BrokerId, ClusterId, DiskId, ReplicaId, TopicId, TopicName};
 
-use crate::broker::{Broker, BrokerState};
-use crate::limits::Limits;
+use crate::broker::{BrokerAdminState, BrokerRecord};
+use crate::limits::ClusterLimits;
 use crate::topic::Topic;
 
 /// The identity and limits of a formed cluster.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Formed {
+pub struct FormedCluster {
     pub cluster: ClusterId,
     /// N: brokers 0..N-1 formed the cluster; their first disks have the replica ids 0..N-1.
     pub initial_brokers: u32,
-    pub limits: Limits,
+    pub limits: ClusterLimits,
 }
 
 /// The replicated cluster metadata. Only [`ClusterState::apply`] changes it. Clones share their topics.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterState {
-    pub(crate) formed: Option<Formed>,
-    pub(crate) brokers: BTreeMap<BrokerId, Broker>,
+    pub(crate) formed: Option<FormedCluster>,
+    pub(crate) brokers: BTreeMap<BrokerId, BrokerRecord>,
     /// Replaced disks and the brokers they belonged to.
     pub(crate) replaced_disks: BTreeMap<DiskId, BrokerId>,
     /// The next replica id that is neither issued nor reserved for an initial broker's first disk.
@@ -84,15 +84,15 @@ impl ClusterState {
                 "each partition has its replicas, all different, all issued",
             ),
             (
-                self.moves_make_sense(),
+                self.moves_are_consistent(),
                 "a replica to be removed is not one that stays, and only a move removes any",
             ),
             (
-                self.doubts_make_sense(),
+                self.doubts_are_consistent(),
                 "only replicas of a partition are in doubt about it, each once",
             ),
             (
-                self.leavers_are_empty(),
+                self.decommissioned_brokers_are_empty(),
                 "a decommissioned broker hosts no replicas",
             ),
             (
@@ -107,7 +107,7 @@ impl ClusterState {
         broken.map(|(_, invariant)| invariant)
     }
 
-    fn replicas_issued_once(&self, formed: Formed) -> bool {
+    fn replicas_issued_once(&self, formed: FormedCluster) -> bool {
         let mut replicas: Vec<ReplicaId> = self.brokers.values().map(|b| b.replica).collect();
         replicas.sort_unstable();
         replicas.is_sorted_by(|left, right| left < right)
@@ -153,7 +153,7 @@ impl ClusterState {
         })
     }
 
-    fn moves_make_sense(&self) -> bool {
+    fn moves_are_consistent(&self) -> bool {
         let mut partitions = self.topics.values().flat_map(|topic| topic.partitions());
         partitions.all(|partition| {
             let mut removing = partition.removing.iter();
@@ -167,7 +167,7 @@ impl ClusterState {
         })
     }
 
-    fn doubts_make_sense(&self) -> bool {
+    fn doubts_are_consistent(&self) -> bool {
         let mut partitions = self.topics.values().flat_map(|topic| topic.partitions());
         partitions.all(|partition| {
             let doubts = &partition.doubts;
@@ -176,8 +176,8 @@ impl ClusterState {
         })
     }
 
-    fn leavers_are_empty(&self) -> bool {
-        let gone = |broker: &&Broker| broker.state == BrokerState::Decommissioned;
+    fn decommissioned_brokers_are_empty(&self) -> bool {
+        let gone = |broker: &&BrokerRecord| broker.state == BrokerAdminState::Decommissioned;
         self.brokers()
             .filter(gone)
             .all(|broker| self.partitions_on(broker.replica).next().is_none())

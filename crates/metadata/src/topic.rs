@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use model::{PartitionIndex, ReplicaId, TopicId, TopicName};
 
-use crate::config::{ConfigDescription, ConfigError, TopicConfig, describe};
+use crate::config::{ConfigError, TopicConfig, TopicConfigDescription, describe};
 use crate::doubt::Doubt;
-use crate::refusal::Refusal;
+use crate::refusal::MetadataRefusal;
 use crate::replication_factor::ReplicationFactor;
 
 /// The proposed replicas of a partition. The first is the preferred leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Placement {
+pub struct ReplicaPlacement {
     /// The partition's replicas, each once.
     pub replicas: Vec<ReplicaId>,
 }
@@ -31,17 +31,17 @@ pub struct Partition {
     pub moved_from: Vec<ReplicaId>,
     /// Approximate replicas per broker when the partition was created. It determines the heartbeat interval, so that
     /// all replicas agree on the election timeout.
-    pub neighbours: u64,
+    pub replicas_per_broker: u64,
     /// The replicas that may have lost acknowledged records, sorted by replica id.
     pub doubts: Vec<Doubt>,
 }
 
 impl Partition {
     /// A partition that was just placed.
-    pub fn new(placement: &Placement, neighbours: u64) -> Self {
+    pub fn new(placement: &ReplicaPlacement, neighbours: u64) -> Self {
         Self {
             replicas: placement.replicas.clone(),
-            neighbours,
+            replicas_per_broker: neighbours,
             ..Self::default()
         }
     }
@@ -158,7 +158,7 @@ impl Topic {
         )
     }
 
-    pub(crate) fn add_partitions(&mut self, added: &[Placement], neighbours: u64) {
+    pub(crate) fn add_partitions(&mut self, added: &[ReplicaPlacement], neighbours: u64) {
         let added = added.iter();
         self.partitions
             .extend(added.map(|placement| Partition::new(placement, neighbours)));
@@ -214,9 +214,12 @@ impl Topic {
         self.partitions.get(usize::try_from(index.get()).ok()?)
     }
 
-    pub(crate) fn require_partition(&self, index: PartitionIndex) -> Result<&Partition, Refusal> {
+    pub(crate) fn require_partition(
+        &self,
+        index: PartitionIndex,
+    ) -> Result<&Partition, MetadataRefusal> {
         self.partition(index)
-            .ok_or_else(|| Refusal::UnknownPartition {
+            .ok_or_else(|| MetadataRefusal::UnknownPartition {
                 topic: self.name.clone(),
                 partition: index.get(),
                 partitions: self.partition_count(),
@@ -234,7 +237,7 @@ impl Topic {
     }
 
     /// Every config of the topic, set or not, for users.
-    pub fn describe_configs(&self) -> Vec<ConfigDescription> {
+    pub fn describe_configs(&self) -> Vec<TopicConfigDescription> {
         describe(&self.overrides, self.replication_factor)
     }
 }

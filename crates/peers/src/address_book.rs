@@ -21,20 +21,20 @@ pub struct RegisteredBroker {
 
 /// Maps brokers to their peer addresses, and replicas to brokers.
 pub struct AddressBook {
-    entries: RwLock<Entries>,
+    entries: RwLock<AddressMaps>,
     changed: watch::Sender<u64>,
 }
 
 #[derive(Default)]
-struct Entries {
+struct AddressMaps {
     registered: BTreeMap<BrokerId, String>,
     replicas: HashMap<ReplicaId, BrokerId>,
     /// Brokers that have left the cluster and hold no data, according to the metadata.
     left: BTreeSet<BrokerId>,
     /// Addresses from each broker's own `Hello`; fresher than the registered ones.
-    said: BTreeMap<BrokerId, String>,
+    advertised: BTreeMap<BrokerId, String>,
     /// The seed address at which each broker last answered.
-    found: BTreeMap<BrokerId, String>,
+    discovered: BTreeMap<BrokerId, String>,
 }
 
 impl Default for AddressBook {
@@ -59,7 +59,7 @@ impl AddressBook {
         entries.registered = registered;
         entries.replicas = replicas;
         drop(entries);
-        self.tell(!is_same);
+        self.notify_if(!is_same);
     }
 
     /// Replaces the set of brokers that have permanently left the cluster.
@@ -78,8 +78,8 @@ impl AddressBook {
     /// Removes a broker's advertised and discovered addresses.
     pub(crate) fn forget(&self, broker: BrokerId) {
         let mut entries = self.entries.write();
-        entries.said.remove(&broker);
-        entries.found.remove(&broker);
+        entries.advertised.remove(&broker);
+        entries.discovered.remove(&broker);
     }
 
     /// The broker that hosts `replica`, according to the metadata.
@@ -90,7 +90,11 @@ impl AddressBook {
     /// A broker's addresses, most likely first.
     pub fn addresses_of(&self, broker: BrokerId) -> Vec<String> {
         let entries = self.entries.read();
-        let all = [&entries.said, &entries.registered, &entries.found];
+        let all = [
+            &entries.advertised,
+            &entries.registered,
+            &entries.discovered,
+        ];
         let mut addresses = Vec::new();
         for address in all.into_iter().filter_map(|map| map.get(&broker)) {
             if !address.is_empty() && !addresses.contains(address) {
@@ -103,7 +107,11 @@ impl AddressBook {
     /// Every broker with an address.
     pub fn brokers(&self) -> Vec<BrokerId> {
         let entries = self.entries.read();
-        let maps = [&entries.said, &entries.registered, &entries.found];
+        let maps = [
+            &entries.advertised,
+            &entries.registered,
+            &entries.discovered,
+        ];
         let mut brokers: Vec<_> = maps.into_iter().flat_map(BTreeMap::keys).copied().collect();
         brokers.sort_unstable();
         brokers.dedup();
@@ -116,30 +124,38 @@ impl AddressBook {
     }
 
     /// Records the address that a broker advertised in its `Hello`.
-    pub(crate) fn said(&self, broker: BrokerId, address: &str) {
-        let old = self.entries.write().said.insert(broker, address.to_owned());
-        self.tell(old.as_deref() != Some(address));
-    }
-
-    /// Records a seed address at which a broker answered.
-    pub(crate) fn found(&self, broker: BrokerId, address: &str) {
+    pub(crate) fn set_advertised(&self, broker: BrokerId, address: &str) {
         let old = self
             .entries
             .write()
-            .found
+            .advertised
             .insert(broker, address.to_owned());
-        self.tell(old.as_deref() != Some(address));
+        self.notify_if(old.as_deref() != Some(address));
+    }
+
+    /// Records a seed address at which a broker answered.
+    pub(crate) fn set_discovered(&self, broker: BrokerId, address: &str) {
+        let old = self
+            .entries
+            .write()
+            .discovered
+            .insert(broker, address.to_owned());
+        self.notify_if(old.as_deref() != Some(address));
     }
 
     /// Removes a discovered address at which a different broker now answers.
-    pub(crate) fn lost(&self, broker: BrokerId, address: &str) {
+    pub(crate) fn remove_discovered(&self, broker: BrokerId, address: &str) {
         let mut entries = self.entries.write();
-        if entries.found.get(&broker).is_some_and(|at| at == address) {
-            entries.found.remove(&broker);
+        if entries
+            .discovered
+            .get(&broker)
+            .is_some_and(|at| at == address)
+        {
+            entries.discovered.remove(&broker);
         }
     }
 
-    fn tell(&self, changed: bool) {
+    fn notify_if(&self, changed: bool) {
         if changed {
             self.changed.send_modify(|count| *count += 1);
         }
@@ -164,10 +180,10 @@ mod tests {
         let broker = BrokerId::new(1);
         book.register([registered(1, 5, "old:1")]);
         assert_eq!(book.broker_of(ReplicaId::new(5)), Some(broker));
-        book.said(broker, "new:1");
-        book.found(broker, "10.0.0.9:1");
+        book.set_advertised(broker, "new:1");
+        book.set_discovered(broker, "10.0.0.9:1");
         assert_eq!(book.addresses_of(broker), ["new:1", "old:1", "10.0.0.9:1"]);
-        book.lost(broker, "10.0.0.9:1");
+        book.remove_discovered(broker, "10.0.0.9:1");
         assert_eq!(book.addresses_of(broker), ["new:1", "old:1"]);
     }
 

@@ -9,7 +9,7 @@ use thiserror::Error;
 /// Why a request got no reply.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub enum CallError {
+pub enum PeerCallError {
     /// There is no connection to the replica. The request was not sent.
     #[error("replica {to} cannot be reached: {reason}")]
     Unreachable { to: ReplicaId, reason: Arc<str> },
@@ -37,7 +37,7 @@ pub enum CallError {
     TooLarge { bytes: usize, limit: usize },
 }
 
-impl CallError {
+impl PeerCallError {
     /// Whether the request is certain never to take effect, so that it is safe to retry on any replica.
     pub fn is_without_effect(&self) -> bool {
         match self {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::{
-    CallError, GroupInbox, PeerReply, PeerRequest, Peers, Registration, ReplySlot, RequestKind,
+    GroupInbox, PeerCallError, PeerReply, PeerRequest, Peers, Registration, ReplySlot, RequestKind,
 };
 
 /// Timeout for events that should happen immediately.
@@ -21,7 +21,7 @@ const SOON: Duration = Duration::from_secs(20);
 /// Timeout for events that should never happen.
 const SHORT: Duration = Duration::from_millis(100);
 /// Interval between polls of a condition.
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Three brokers under test.
 pub trait ThreeBrokers: Send + Sync {
@@ -49,17 +49,17 @@ pub async fn test_all(brokers: &dyn ThreeBrokers) {
 }
 
 /// A delivered request: its sender, the request, and the reply slot if still unused.
-type Taken = (Option<ReplicaId>, PeerRequest, Option<ReplySlot>);
+type DeliveredRequest = (Option<ReplicaId>, PeerRequest, Option<ReplySlot>);
 
 /// Records delivered requests.
 #[derive(Default)]
-struct Inbox {
-    taken: Mutex<Vec<Taken>>,
+struct RecordingInbox {
+    taken: Mutex<Vec<DeliveredRequest>>,
     news: Notify,
     echoes: bool,
 }
 
-impl Inbox {
+impl RecordingInbox {
     /// Leaves replying to the test.
     fn silent() -> Arc<Self> {
         Arc::default()
@@ -97,7 +97,7 @@ impl Inbox {
     }
 }
 
-impl GroupInbox for Inbox {
+impl GroupInbox for RecordingInbox {
     fn deliver(&self, from: Option<ReplicaId>, request: PeerRequest, reply: ReplySlot) {
         let slot = if self.echoes {
             reply.answer(PeerReply {
@@ -130,7 +130,7 @@ fn register(
     brokers: &dyn ThreeBrokers,
     broker: u32,
     group: u16,
-    inbox: &Arc<Inbox>,
+    inbox: &Arc<RecordingInbox>,
 ) -> Registration {
     let peers = brokers.peers(broker);
     peers.register(GroupId::State(group), inbox.clone())
@@ -142,7 +142,7 @@ async fn call(
     to: u64,
     request: PeerRequest,
     timeout: Duration,
-) -> Result<PeerReply, CallError> {
+) -> Result<PeerReply, PeerCallError> {
     let called = brokers
         .peers(from)
         .call(ReplicaId::new(to), request, timeout);
@@ -157,10 +157,10 @@ async fn reach(brokers: &dyn ThreeBrokers, from: u32, to: u64, group: u16) {
             match call(brokers, from, to, request, SOON).await {
                 Ok(_) => return,
                 Err(
-                    CallError::Unreachable { .. }
-                    | CallError::Lost { .. }
-                    | CallError::NoSuchGroup { .. },
-                ) => tokio::time::sleep(LOOK).await,
+                    PeerCallError::Unreachable { .. }
+                    | PeerCallError::Lost { .. }
+                    | PeerCallError::NoSuchGroup { .. },
+                ) => tokio::time::sleep(POLL_INTERVAL).await,
                 Err(other) => panic!("replica {to} is not reached: {other}"),
             }
         }
@@ -170,7 +170,7 @@ async fn reach(brokers: &dyn ThreeBrokers, from: u32, to: u64, group: u16) {
 }
 
 async fn requests_arrive_in_order_and_are_answered(brokers: &dyn ThreeBrokers) {
-    let (echo, other) = (Inbox::echo(), Inbox::echo());
+    let (echo, other) = (RecordingInbox::echo(), RecordingInbox::echo());
     let _to_1 = register(brokers, 1, 1, &echo);
     let _to_2 = register(brokers, 2, 1, &other);
     reach(brokers, 0, 1, 1).await;
@@ -201,7 +201,7 @@ async fn requests_arrive_in_order_and_are_answered(brokers: &dyn ThreeBrokers) {
 }
 
 async fn replies_may_come_and_be_awaited_in_any_order(brokers: &dyn ThreeBrokers) {
-    let inbox = Inbox::silent();
+    let inbox = RecordingInbox::silent();
     let _registration = register(brokers, 1, 2, &inbox);
     let peers = brokers.peers(0);
     let mut replies = Vec::new();
@@ -223,7 +223,7 @@ async fn replies_may_come_and_be_awaited_in_any_order(brokers: &dyn ThreeBrokers
 }
 
 async fn heartbeats_are_answered_each(brokers: &dyn ThreeBrokers) {
-    let inboxes: Vec<_> = (0..50).map(|_| Inbox::echo()).collect();
+    let inboxes: Vec<_> = (0..50).map(|_| RecordingInbox::echo()).collect();
     let groups = inboxes.iter().zip(100..);
     let _registrations: Vec<_> = groups
         .map(|(inbox, group)| register(brokers, 1, group, inbox))
@@ -238,12 +238,12 @@ async fn heartbeats_are_answered_each(brokers: &dyn ThreeBrokers) {
 }
 
 async fn a_request_times_out_and_its_late_reply_is_forgotten(brokers: &dyn ThreeBrokers) {
-    let inbox = Inbox::silent();
+    let inbox = RecordingInbox::silent();
     let _registration = register(brokers, 1, 3, &inbox);
     let first = request(3, RequestKind::Append, "first");
     let lost = call(brokers, 0, 1, first, SHORT).await;
     let to = ReplicaId::new(1);
-    let timeout = CallError::Timeout {
+    let timeout = PeerCallError::Timeout {
         to,
         after: SHORT,
         sent: true,
@@ -276,9 +276,9 @@ async fn an_unknown_group_a_refusal_and_a_dropped_slot_are_distinguished(
     let to = ReplicaId::new(1);
     let group = GroupId::State(999);
     let unknown = call(brokers, 0, 1, request(999, RequestKind::Vote, "v"), SOON).await;
-    assert_eq!(unknown, Err(CallError::NoSuchGroup { to, group }));
+    assert_eq!(unknown, Err(PeerCallError::NoSuchGroup { to, group }));
 
-    let inbox = Inbox::silent();
+    let inbox = RecordingInbox::silent();
     let _registration = register(brokers, 1, 4, &inbox);
     let calls = async {
         let refused = call(brokers, 0, 1, request(4, RequestKind::Append, "a"), SOON).await;
@@ -295,12 +295,12 @@ async fn an_unknown_group_a_refusal_and_a_dropped_slot_are_distinguished(
     };
     let ((refused, dropped), ()) = futures_util::future::join(calls, answers).await;
     let reason = "not today".into();
-    assert_eq!(refused, Err(CallError::Refused { to, reason }));
-    assert_eq!(dropped, Err(CallError::Dropped { to }));
+    assert_eq!(refused, Err(PeerCallError::Refused { to, reason }));
+    assert_eq!(dropped, Err(PeerCallError::Dropped { to }));
 }
 
 async fn entries_arrive_unchanged(brokers: &dyn ThreeBrokers) {
-    let echo = Inbox::echo();
+    let echo = RecordingInbox::echo();
     let _registration = register(brokers, 2, 5, &echo);
     let lengths = [0, 1, 4_095, 4_097, 100_000, 3, 1_500_000, 5];
     let entries: Vec<_> = lengths
@@ -326,7 +326,7 @@ async fn entries_arrive_unchanged(brokers: &dyn ThreeBrokers) {
 async fn a_registration_ends_when_it_is_dropped_and_is_replaced_by_a_later_one(
     brokers: &dyn ThreeBrokers,
 ) {
-    let (first, second) = (Inbox::echo(), Inbox::echo());
+    let (first, second) = (RecordingInbox::echo(), RecordingInbox::echo());
     let old = register(brokers, 1, 6, &first);
     let new = register(brokers, 1, 6, &second);
     // Dropping a replaced registration has no effect.
@@ -338,13 +338,13 @@ async fn a_registration_ends_when_it_is_dropped_and_is_replaced_by_a_later_one(
     let to = ReplicaId::new(1);
     let group = GroupId::State(6);
     let gone = call(brokers, 0, 1, request(6, RequestKind::Append, "b"), SOON).await;
-    assert_eq!(gone, Err(CallError::NoSuchGroup { to, group }));
+    assert_eq!(gone, Err(PeerCallError::NoSuchGroup { to, group }));
 }
 
 async fn a_group_that_answers_nothing_holds_back_no_other_and_takes_bounded_memory(
     brokers: &dyn ThreeBrokers,
 ) {
-    let (silent, echo) = (Inbox::silent(), Inbox::echo());
+    let (silent, echo) = (RecordingInbox::silent(), RecordingInbox::echo());
     let _hung = register(brokers, 1, 7, &silent);
     let _other = register(brokers, 1, 8, &echo);
     let _elsewhere = register(brokers, 2, 8, &echo);
@@ -393,7 +393,7 @@ async fn a_group_that_answers_nothing_holds_back_no_other_and_takes_bounded_memo
 }
 
 async fn a_stopped_peer_is_unreachable_until_it_restarts(brokers: &dyn ThreeBrokers) {
-    let inbox = Inbox::silent();
+    let inbox = RecordingInbox::silent();
     let _registration = register(brokers, 1, 9, &inbox);
     let asked = call(brokers, 0, 1, request(9, RequestKind::Append, "a"), SOON);
     let gone = async {
@@ -404,17 +404,17 @@ async fn a_stopped_peer_is_unreachable_until_it_restarts(brokers: &dyn ThreeBrok
     assert!(
         matches!(
             asked,
-            Err(CallError::Lost { .. } | CallError::Dropped { .. })
+            Err(PeerCallError::Lost { .. } | PeerCallError::Dropped { .. })
         ),
         "{asked:?}"
     );
     let unreachable = async {
         loop {
             let answer = call(brokers, 0, 1, request(9, RequestKind::Append, "b"), SHORT).await;
-            if matches!(answer, Err(CallError::Unreachable { .. })) {
+            if matches!(answer, Err(PeerCallError::Unreachable { .. })) {
                 return;
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
     let unreachable = tokio::time::timeout(SOON, unreachable).await;
@@ -423,7 +423,7 @@ async fn a_stopped_peer_is_unreachable_until_it_restarts(brokers: &dyn ThreeBrok
         "a stopped broker was never reported unreachable"
     );
     brokers.start(1).await;
-    let echo = Inbox::echo();
+    let echo = RecordingInbox::echo();
     let _registration = register(brokers, 1, 9, &echo);
     reach(brokers, 0, 1, 9).await;
     // The restarted broker also reaches the others.

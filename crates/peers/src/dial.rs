@@ -14,7 +14,7 @@ use tonic::transport::{Channel, Endpoint};
 use tower::ServiceExt;
 
 use crate::stream::Incoming;
-use crate::wire::{Message, write};
+use crate::wire::{PeerFrame, write};
 use crate::{Hello, PeerLimits};
 
 /// The gRPC method path.
@@ -44,7 +44,7 @@ pub(crate) enum DialError {
     #[error("{address} has not answered within {after:?}")]
     Timeout { address: String, after: Duration },
     #[error("{address} does not speak the peer protocol: {reason}")]
-    Speech { address: String, reason: String },
+    Protocol { address: String, reason: String },
 }
 
 pub(crate) async fn resolve(address: &str, limit: Duration) -> Result<Vec<SocketAddr>, DialError> {
@@ -64,7 +64,7 @@ pub(crate) async fn resolve(address: &str, limit: Duration) -> Result<Vec<Socket
 /// Encodes the first frame of a stream.
 pub(crate) fn hello(hello: Hello) -> Pieces {
     let mut writer = MessageWriter::default();
-    write(&mut writer, Message::Hello(hello));
+    write(&mut writer, PeerFrame::Hello(hello));
     writer.finish()
 }
 
@@ -105,7 +105,7 @@ async fn shake_hands(address: &str, body: Body, limits: &PeerLimits) -> Result<D
     let request = request(address, body).map_err(|error| connect(&error))?;
     let response = channel.clone().oneshot(request).await;
     let response = response.map_err(|error| connect(&error))?;
-    let speech = |reason: String| DialError::Speech {
+    let speech = |reason: String| DialError::Protocol {
         address: address.to_owned(),
         reason,
     };
@@ -118,12 +118,12 @@ async fn shake_hands(address: &str, body: Body, limits: &PeerLimits) -> Result<D
     }
     let mut incoming = Incoming::new(response.into_body(), limits.frame_bytes_max);
     match incoming.next().await {
-        Ok(Message::Hello(hello)) => Ok(Dialled {
+        Ok(PeerFrame::Hello(hello)) => Ok(Dialled {
             hello,
             incoming,
             channel,
         }),
-        Ok(Message::Refusal { reason }) => Err(DialError::Refused {
+        Ok(PeerFrame::Refusal { reason }) => Err(DialError::Refused {
             address: address.to_owned(),
             reason,
         }),

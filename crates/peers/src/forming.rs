@@ -21,9 +21,9 @@ use std::collections::BTreeMap;
 
 use model::{BrokerId, ClusterId, ReplicaId};
 
-use crate::{Membership, Promise, Standing};
+use crate::{ClusterMembership, MembershipStatus, Promise};
 
-pub use run::{FormError, Joining, announce, form};
+pub use run::{FormError, JoinCodec, announce, form};
 
 const FOUNDER: BrokerId = BrokerId::new(0);
 
@@ -32,33 +32,33 @@ const ROUNDS: u64 = 2;
 
 /// This broker's state at the start of bootstrap.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Myself {
+pub struct BootstrapIdentity {
     /// The broker id.
     pub broker: BrokerId,
     /// The number of initial brokers.
     pub initial_brokers: u32,
     /// The persisted membership status.
-    pub standing: Standing,
+    pub standing: MembershipStatus,
     /// The cluster id to use if this broker founds a cluster.
     pub fresh: ClusterId,
     /// The start counter, higher than that of any earlier process. Answers to earlier processes do not count.
-    pub sitting: u64,
+    pub start_counter: u64,
 }
 
 /// What another broker last reported about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerView {
     /// Its persisted membership status.
-    pub standing: Standing,
+    pub standing: MembershipStatus,
     /// The number of initial brokers in its settings.
     pub initial_brokers: u32,
     /// The newest round that it has answered.
-    pub answered: Option<Round>,
+    pub answered: Option<PromiseRound>,
 }
 
 /// One round of the founder's promise requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Round {
+pub struct PromiseRound {
     /// The founder's start counter, which identifies its process.
     pub sitting: u64,
     /// Counted from 1.
@@ -68,50 +68,50 @@ pub struct Round {
 /// An input of the state machine.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Event {
+pub enum BootstrapEvent {
     /// A timer tick; triggers retransmissions.
     Tick,
     /// A broker reported its state. The latest report wins.
-    Heard(BrokerId, PeerView),
+    PeerReported(BrokerId, PeerView),
     /// A broker requests a promise.
-    Asked {
+    PromiseRequested {
         from: BrokerId,
         promise: Promise,
-        round: Round,
+        round: PromiseRound,
     },
-    /// The answer to [`Action::AskReplica`].
-    Given(Result<ReplicaId, String>),
+    /// The answer to [`BootstrapAction::RequestReplicaId`].
+    ReplicaIdAssigned(Result<ReplicaId, String>),
 }
 
 /// An output of the state machine. Perform actions in order, and stop if persisting fails.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Action {
+pub enum BootstrapAction {
     /// Persist this status durably before any later action.
-    Keep(Standing),
+    Persist(MembershipStatus),
     /// Request a promise from a broker.
-    Ask {
+    RequestPromise {
         to: BrokerId,
         promise: Promise,
-        round: Round,
+        round: PromiseRound,
     },
     /// Answer a promise request with the persisted status.
-    Answer { to: BrokerId, round: Round },
+    Answer { to: BrokerId, round: PromiseRound },
     /// Broadcast the persisted status.
-    TellAll,
-    /// Request a replica id from `cluster` through one of its members. The result is [`Event::Given`].
-    AskReplica {
+    Broadcast,
+    /// Request a replica id from `cluster` through one of its members. The result is [`BootstrapEvent::ReplicaIdAssigned`].
+    RequestReplicaId {
         through: BrokerId,
         cluster: ClusterId,
     },
     /// This broker is durably a member. Bootstrap is complete.
-    Done(Membership),
+    Done(ClusterMembership),
 }
 
 /// One broker's bootstrap state machine.
 #[derive(Clone, Debug)]
-pub struct Forming {
-    me: Myself,
+pub struct ClusterBootstrap {
+    me: BootstrapIdentity,
     peers: BTreeMap<BrokerId, PeerView>,
     round: u64,
     /// The cluster to which a request for a replica id is in flight.
@@ -122,9 +122,9 @@ pub struct Forming {
     done: bool,
 }
 
-impl Forming {
-    /// Creates the state machine. The first event may be [`Event::Tick`].
-    pub fn new(me: Myself) -> Self {
+impl ClusterBootstrap {
+    /// Creates the state machine. The first event may be [`BootstrapEvent::Tick`].
+    pub fn new(me: BootstrapIdentity) -> Self {
         Self {
             me,
             peers: BTreeMap::new(),
@@ -137,51 +137,57 @@ impl Forming {
     }
 
     /// The persisted membership status.
-    pub fn standing(&self) -> Standing {
+    pub fn standing(&self) -> MembershipStatus {
         self.me.standing
     }
 
     /// Processes an event and returns the actions to perform.
-    pub fn step(&mut self, event: Event) -> Vec<Action> {
+    pub fn step(&mut self, event: BootstrapEvent) -> Vec<BootstrapAction> {
         let mut actions = Vec::new();
         match event {
-            Event::Tick => self.decide(true, &mut actions),
-            Event::Heard(broker, view) => {
+            BootstrapEvent::Tick => self.decide(true, &mut actions),
+            BootstrapEvent::PeerReported(broker, view) => {
                 if broker != self.me.broker {
                     self.peers.insert(broker, view);
                 }
                 self.decide(false, &mut actions);
             }
-            Event::Asked {
+            BootstrapEvent::PromiseRequested {
                 from,
                 promise,
                 round,
             } => self.asked(from, promise, round, &mut actions),
-            Event::Given(answer) => self.given(answer, &mut actions),
+            BootstrapEvent::ReplicaIdAssigned(answer) => self.given(answer, &mut actions),
         }
         actions
     }
 
-    fn asked(&mut self, from: BrokerId, promise: Promise, round: Round, actions: &mut Vec<Action>) {
+    fn asked(
+        &mut self,
+        from: BrokerId,
+        promise: Promise,
+        round: PromiseRound,
+        actions: &mut Vec<BootstrapAction>,
+    ) {
         let may_promise = from == FOUNDER
             && self.me.broker != FOUNDER
             && self.is_initial(self.me.broker)
             && promise.initial_brokers == self.me.initial_brokers
             && self.members().next().is_none();
-        if may_promise && self.me.standing == Standing::Empty {
-            self.keep(Standing::Promised(promise), actions);
+        if may_promise && self.me.standing == MembershipStatus::Empty {
+            self.persist(MembershipStatus::Promised(promise), actions);
         }
         // The answer is the current status, whether or not this broker promised.
-        actions.push(Action::Answer { to: from, round });
+        actions.push(BootstrapAction::Answer { to: from, round });
     }
 
-    fn given(&mut self, answer: Result<ReplicaId, String>, actions: &mut Vec<Action>) {
+    fn given(&mut self, answer: Result<ReplicaId, String>, actions: &mut Vec<BootstrapAction>) {
         let Some(cluster) = self.asking.take() else {
             return;
         };
         match answer {
             Ok(replica) if !self.done => {
-                let membership = Membership {
+                let membership = ClusterMembership {
                     cluster,
                     replica,
                     initial_brokers: None,
@@ -193,21 +199,21 @@ impl Forming {
         }
     }
 
-    fn decide(&mut self, tick: bool, actions: &mut Vec<Action>) {
+    fn decide(&mut self, tick: bool, actions: &mut Vec<BootstrapAction>) {
         if self.done {
             return;
         }
         match self.me.standing {
-            Standing::Member(membership) => {
+            MembershipStatus::Member(membership) => {
                 self.done = true;
-                actions.push(Action::Done(membership));
+                actions.push(BootstrapAction::Done(membership));
             }
-            Standing::Promised(promise) => self.decide_promised(promise, tick, actions),
-            Standing::Empty => self.decide_empty(tick, actions),
+            MembershipStatus::Promised(promise) => self.decide_promised(promise, tick, actions),
+            MembershipStatus::Empty => self.decide_empty(tick, actions),
         }
     }
 
-    fn decide_empty(&mut self, tick: bool, actions: &mut Vec<Action>) {
+    fn decide_empty(&mut self, tick: bool, actions: &mut Vec<BootstrapAction>) {
         if self.members().next().is_some() {
             return self.ask_replica(tick, actions);
         }
@@ -216,19 +222,24 @@ impl Forming {
         }
         let initial_brokers = self.me.initial_brokers;
         let is_empty = |view: &PeerView| {
-            view.standing == Standing::Empty && view.initial_brokers == initial_brokers
+            view.standing == MembershipStatus::Empty && view.initial_brokers == initial_brokers
         };
         if self.others().all(|(_, view)| view.is_some_and(is_empty)) {
             let promise = Promise {
                 cluster: self.me.fresh,
                 initial_brokers,
             };
-            self.keep(Standing::Promised(promise), actions);
+            self.persist(MembershipStatus::Promised(promise), actions);
             self.ask_promises(promise, true, actions);
         }
     }
 
-    fn decide_promised(&mut self, promise: Promise, tick: bool, actions: &mut Vec<Action>) {
+    fn decide_promised(
+        &mut self,
+        promise: Promise,
+        tick: bool,
+        actions: &mut Vec<BootstrapAction>,
+    ) {
         let is_founder = self.me.broker == FOUNDER;
         let is_founded = self.members().any(|(_, c)| c == promise.cluster);
         if is_founded && !is_founder && self.is_initial(self.me.broker) {
@@ -245,12 +256,12 @@ impl Forming {
     }
 
     /// Requests the promises missing in this round. If none is missing, starts the next round or founds the cluster.
-    fn ask_promises(&mut self, promise: Promise, send: bool, actions: &mut Vec<Action>) {
+    fn ask_promises(&mut self, promise: Promise, send: bool, actions: &mut Vec<BootstrapAction>) {
         let mut send = send;
         loop {
             let round = self.current_round();
             let has_promised = |view: &PeerView| {
-                view.standing == Standing::Promised(promise) && view.answered == Some(round)
+                view.standing == MembershipStatus::Promised(promise) && view.answered == Some(round)
             };
             let missing: Vec<_> = self
                 .others()
@@ -266,7 +277,7 @@ impl Forming {
                 continue;
             }
             if send {
-                let ask = |to| Action::Ask { to, promise, round };
+                let ask = |to| BootstrapAction::RequestPromise { to, promise, round };
                 actions.extend(missing.into_iter().map(ask));
             }
             return;
@@ -274,7 +285,7 @@ impl Forming {
     }
 
     /// Requests a replica id: immediately from the first member met, then round-robin on each tick.
-    fn ask_replica(&mut self, tick: bool, actions: &mut Vec<Action>) {
+    fn ask_replica(&mut self, tick: bool, actions: &mut Vec<BootstrapAction>) {
         if self.asking.is_some() || (self.asked_last.is_some() && !tick) {
             return;
         }
@@ -286,24 +297,24 @@ impl Forming {
         };
         self.asking = Some(cluster);
         self.asked_last = Some(through);
-        actions.push(Action::AskReplica { through, cluster });
+        actions.push(BootstrapAction::RequestReplicaId { through, cluster });
     }
 
-    fn keep(&mut self, standing: Standing, actions: &mut Vec<Action>) {
+    fn persist(&mut self, standing: MembershipStatus, actions: &mut Vec<BootstrapAction>) {
         self.me.standing = standing;
-        actions.push(Action::Keep(standing));
-        actions.push(Action::TellAll);
+        actions.push(BootstrapAction::Persist(standing));
+        actions.push(BootstrapAction::Broadcast);
     }
 
-    fn become_member(&mut self, membership: Membership, actions: &mut Vec<Action>) {
-        self.keep(Standing::Member(membership), actions);
+    fn become_member(&mut self, membership: ClusterMembership, actions: &mut Vec<BootstrapAction>) {
+        self.persist(MembershipStatus::Member(membership), actions);
         self.done = true;
-        actions.push(Action::Done(membership));
+        actions.push(BootstrapAction::Done(membership));
     }
 
-    fn current_round(&self) -> Round {
-        Round {
-            sitting: self.me.sitting,
+    fn current_round(&self) -> PromiseRound {
+        PromiseRound {
+            sitting: self.me.start_counter,
             number: self.round,
         }
     }
@@ -332,8 +343,8 @@ impl Forming {
 }
 
 /// The first disk of an initial broker gets the broker id as its replica id.
-fn first_membership(broker: BrokerId, promise: Promise) -> Membership {
-    Membership {
+fn first_membership(broker: BrokerId, promise: Promise) -> ClusterMembership {
+    ClusterMembership {
         cluster: promise.cluster,
         replica: ReplicaId::new(broker.get().into()),
         initial_brokers: Some(promise.initial_brokers),

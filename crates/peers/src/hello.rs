@@ -2,7 +2,7 @@
 
 use model::{BrokerId, DiskEpoch, DiskId};
 
-use crate::{PeerSettings, Standing};
+use crate::{MembershipStatus, PeerSettings};
 
 /// Version of the peer protocol.
 pub(crate) const PROTOCOL: u32 = 1;
@@ -31,7 +31,7 @@ pub struct Hello {
     /// Identifies this start among those that the cluster registers.
     pub epoch: DiskEpoch,
     /// The membership status.
-    pub standing: Standing,
+    pub standing: MembershipStatus,
     /// The configured number of initial brokers.
     pub initial_brokers: u32,
     /// `host:port` for brokers.
@@ -48,7 +48,7 @@ pub trait PeerPolicy: Send + Sync + 'static {
 }
 
 impl Hello {
-    pub(crate) fn of(settings: &PeerSettings, standing: Standing) -> Self {
+    pub(crate) fn of(settings: &PeerSettings, standing: MembershipStatus) -> Self {
         Self {
             protocol: PROTOCOL,
             peer_format: PEER_FORMAT,
@@ -74,7 +74,7 @@ impl Hello {
     }
 
     /// Checks that two brokers are compatible. The check is symmetric; an error names both brokers and the remedy.
-    pub(crate) fn agree(&self, peer: &Self) -> Result<(), String> {
+    pub(crate) fn check_compatible(&self, peer: &Self) -> Result<(), String> {
         let (a, b) = (self.name(), peer.name());
         if self.protocol != peer.protocol {
             return Err(format!(
@@ -129,7 +129,7 @@ mod tests {
     use model::{ClusterId, ReplicaId};
 
     use super::*;
-    use crate::Membership;
+    use crate::ClusterMembership;
 
     fn hello(broker: u32) -> Hello {
         Hello {
@@ -141,7 +141,7 @@ mod tests {
             disk: DiskId::from_bytes([broker as u8; 16]),
             start_counter: 1,
             epoch: DiskEpoch::default(),
-            standing: Standing::Empty,
+            standing: MembershipStatus::Empty,
             initial_brokers: 3,
             advertised_peer: format!("host-{broker}:7701"),
             advertised_grpc: String::new(),
@@ -150,7 +150,7 @@ mod tests {
 
     fn member(broker: u32, cluster: u8, replica: u64) -> Hello {
         Hello {
-            standing: Standing::Member(Membership {
+            standing: MembershipStatus::Member(ClusterMembership {
                 cluster: ClusterId::from_bytes([cluster; 16]),
                 replica: ReplicaId::new(replica),
                 initial_brokers: None,
@@ -161,9 +161,9 @@ mod tests {
 
     #[test]
     fn members_of_one_cluster_and_joining_brokers_are_compatible() {
-        assert_eq!(hello(0).agree(&hello(1)), Ok(()));
-        assert_eq!(member(0, 1, 0).agree(&hello(1)), Ok(()));
-        assert_eq!(member(0, 1, 0).agree(&member(1, 1, 1)), Ok(()));
+        assert_eq!(hello(0).check_compatible(&hello(1)), Ok(()));
+        assert_eq!(member(0, 1, 0).check_compatible(&hello(1)), Ok(()));
+        assert_eq!(member(0, 1, 0).check_compatible(&member(1, 1, 1)), Ok(()));
     }
 
     #[test]
@@ -190,8 +190,8 @@ mod tests {
         ];
         let me = member(0, 1, 0);
         for stranger in strangers {
-            let reason = me.agree(&stranger).unwrap_err();
-            assert!(stranger.agree(&me).is_err(), "{reason}");
+            let reason = me.check_compatible(&stranger).unwrap_err();
+            assert!(stranger.check_compatible(&me).is_err(), "{reason}");
             for name in ["broker 0 (host-0:7701)", &stranger.name()] {
                 assert!(reason.contains(name), "{reason}");
             }

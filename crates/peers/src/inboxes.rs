@@ -11,11 +11,11 @@ use crate::{GroupInbox, PeerRequest, Registration, ReplySlot, RequestKind};
 /// The inboxes of a broker's open groups. Public for in-process implementations of [`Peers`](crate::Peers).
 #[derive(Default)]
 pub struct Inboxes {
-    groups: RwLock<Groups>,
+    groups: RwLock<RegisteredInboxes>,
 }
 
 #[derive(Default)]
-struct Groups {
+struct RegisteredInboxes {
     open: HashMap<GroupId, (u64, Arc<dyn GroupInbox>)>,
     registered: u64,
 }

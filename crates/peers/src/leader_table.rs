@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 /// The leader and in-sync replicas of a group in one term.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Leadership {
+pub struct GroupLeadership {
     /// The Raft term.
     pub term: u64,
     /// `None` if the leader of this term has stepped down.
@@ -26,17 +26,17 @@ pub struct Leadership {
 /// A leadership and the source of the report.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ToldLeadership {
-    pub leadership: Leadership,
+pub struct ReportedLeadership {
+    pub leadership: GroupLeadership,
     /// The reporting broker.
     pub by: BrokerId,
     /// Time since that broker disconnected; `None` while it is connected.
-    pub gone_for: Option<Duration>,
+    pub disconnected_for: Option<Duration>,
 }
 
 /// A broker's self-reported load.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct BrokerNumbers {
+pub struct GossipedLoad {
     /// Bytes of its data directory in use.
     pub disk_bytes: u64,
     /// The number of replicas that it hosts.
@@ -54,31 +54,31 @@ pub struct BrokerNumbers {
 /// The latest reported leader of each group, and the load of each broker.
 pub struct LeaderTable {
     me: BrokerId,
-    state: Mutex<State>,
+    state: Mutex<LeaderTableState>,
     changed: watch::Sender<u64>,
 }
 
 #[derive(Default)]
-struct State {
-    groups: HashMap<GroupId, Told>,
+struct LeaderTableState {
+    groups: HashMap<GroupId, LeaderReport>,
     /// This broker's own reports.
-    own: BTreeMap<GroupId, Leadership>,
-    numbers: BTreeMap<BrokerId, BrokerNumbers>,
+    own: BTreeMap<GroupId, GroupLeadership>,
+    numbers: BTreeMap<BrokerId, GossipedLoad>,
     /// When each disconnected broker was lost.
-    gone: BTreeMap<BrokerId, Instant>,
+    disconnected_since: BTreeMap<BrokerId, Instant>,
     /// Updates not yet sent, by peer.
-    untold: BTreeMap<BrokerId, Untold>,
+    pending: BTreeMap<BrokerId, PendingGossip>,
 }
 
 #[derive(Clone, Debug)]
-struct Told {
-    leadership: Leadership,
+struct LeaderReport {
+    leadership: GroupLeadership,
     by: BrokerId,
     at: Instant,
 }
 
 #[derive(Default)]
-struct Untold {
+struct PendingGossip {
     begins: bool,
     groups: BTreeSet<GroupId>,
     numbers: bool,
@@ -86,11 +86,11 @@ struct Untold {
 
 /// The next gossip update for a peer.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Telling {
+pub(crate) struct GossipUpdate {
     /// Whether this is the first part of a full update.
     pub(crate) begins: bool,
-    pub(crate) leaders: Vec<(GroupId, Leadership)>,
-    pub(crate) numbers: Option<BrokerNumbers>,
+    pub(crate) leaders: Vec<(GroupId, GroupLeadership)>,
+    pub(crate) numbers: Option<GossipedLoad>,
 }
 
 impl LeaderTable {
@@ -104,7 +104,7 @@ impl LeaderTable {
     }
 
     /// Reports this broker's new or changed leadership of a group, or that it stepped down (`leader: None`).
-    pub fn publish(&self, group: GroupId, leadership: Leadership) {
+    pub fn publish(&self, group: GroupId, leadership: GroupLeadership) {
         let mut state = self.state.lock();
         if state.own.get(&group) == Some(&leadership) {
             return;
@@ -114,19 +114,19 @@ impl LeaderTable {
             return;
         }
         state.own.insert(group, leadership.clone());
-        for untold in state.untold.values_mut() {
+        for untold in state.pending.values_mut() {
             untold.groups.insert(group);
         }
         let changed = state.take(group, leadership, self.me);
         drop(state);
-        self.tell(changed);
+        self.notify_if(changed);
     }
 
     /// Removes this broker's own report, after the group was deleted or its replica moved away.
     pub fn forget(&self, group: GroupId) {
         let mut state = self.state.lock();
         state.own.remove(&group);
-        for untold in state.untold.values_mut() {
+        for untold in state.pending.values_mut() {
             untold.groups.remove(&group);
         }
         let was_own = state.groups.get(&group).is_some_and(|t| t.by == self.me);
@@ -134,14 +134,14 @@ impl LeaderTable {
             state.groups.remove(&group);
         }
         drop(state);
-        self.tell(was_own);
+        self.notify_if(was_own);
     }
 
     /// Removes the group of a deleted topic, regardless of which broker reported it.
     pub fn forget_everywhere(&self, group: GroupId) {
         self.forget(group);
         let removed = self.state.lock().groups.remove(&group).is_some();
-        self.tell(removed);
+        self.notify_if(removed);
     }
 
     /// Removes reports at least `age` old about groups that do not exist. A broker that has not yet seen a topic's
@@ -154,33 +154,33 @@ impl LeaderTable {
             .groups
             .retain(|group, told| told.at.elapsed() < age || exists(*group));
         let has_changed = state.groups.len() < before;
-        let State { groups, own, .. } = &mut *state;
+        let LeaderTableState { groups, own, .. } = &mut *state;
         own.retain(|group, _| groups.contains_key(group));
         drop(state);
-        self.tell(has_changed);
+        self.notify_if(has_changed);
     }
 
     /// Reports this broker's load.
-    pub fn publish_numbers(&self, numbers: BrokerNumbers) {
+    pub fn publish_load(&self, numbers: GossipedLoad) {
         let mut state = self.state.lock();
         if state.numbers.insert(self.me, numbers) == Some(numbers) {
             return;
         }
-        for untold in state.untold.values_mut() {
+        for untold in state.pending.values_mut() {
             untold.numbers = true;
         }
         drop(state);
-        self.tell(true);
+        self.notify_if(true);
     }
 
     /// The latest report about a group.
-    pub fn leader_of(&self, group: GroupId) -> Option<ToldLeadership> {
+    pub fn leader_of(&self, group: GroupId) -> Option<ReportedLeadership> {
         let state = self.state.lock();
         state.groups.get(&group).map(|told| state.show(told))
     }
 
     /// The latest report about every group.
-    pub fn leaders(&self) -> Vec<(GroupId, ToldLeadership)> {
+    pub fn leaders(&self) -> Vec<(GroupId, ReportedLeadership)> {
         let state = self.state.lock();
         let all = state.groups.iter();
         all.map(|(group, told)| (*group, state.show(told)))
@@ -188,10 +188,13 @@ impl LeaderTable {
     }
 
     /// A broker's load and, if it is disconnected, for how long.
-    pub fn numbers_of(&self, broker: BrokerId) -> Option<(BrokerNumbers, Option<Duration>)> {
+    pub fn load_of(&self, broker: BrokerId) -> Option<(GossipedLoad, Option<Duration>)> {
         let state = self.state.lock();
         let numbers = *state.numbers.get(&broker)?;
-        Some((numbers, state.gone.get(&broker).map(Instant::elapsed)))
+        Some((
+            numbers,
+            state.disconnected_since.get(&broker).map(Instant::elapsed),
+        ))
     }
 
     /// Subscribes to a counter of changes.
@@ -202,24 +205,24 @@ impl LeaderTable {
     /// Schedules a full update for a peer whose stream has just begun.
     pub(crate) fn begin(&self, peer: BrokerId) {
         let mut state = self.state.lock();
-        let untold = Untold {
+        let untold = PendingGossip {
             begins: true,
             groups: state.own.keys().copied().collect(),
             numbers: state.numbers.contains_key(&self.me),
         };
-        state.untold.insert(peer, untold);
+        state.pending.insert(peer, untold);
     }
 
     /// Discards the pending updates of a peer whose stream has ended.
     pub(crate) fn end(&self, peer: BrokerId) {
-        self.state.lock().untold.remove(&peer);
+        self.state.lock().pending.remove(&peer);
     }
 
     /// Takes a peer's next update, of at most `groups_max` groups.
-    pub(crate) fn next_for(&self, peer: BrokerId, groups_max: usize) -> Option<Telling> {
+    pub(crate) fn next_for(&self, peer: BrokerId, groups_max: usize) -> Option<GossipUpdate> {
         let mut state = self.state.lock();
-        let State {
-            untold,
+        let LeaderTableState {
+            pending: untold,
             own,
             numbers,
             ..
@@ -237,7 +240,7 @@ impl LeaderTable {
             }
         }
         let tells_numbers = std::mem::take(&mut untold.numbers);
-        Some(Telling {
+        Some(GossipUpdate {
             begins: std::mem::take(&mut untold.begins),
             leaders,
             numbers: numbers.get(&self.me).copied().filter(|_| tells_numbers),
@@ -245,11 +248,11 @@ impl LeaderTable {
     }
 
     /// Merges a peer's report of the groups that it leads.
-    pub(crate) fn hear(
+    pub(crate) fn merge_leaders(
         &self,
         from: BrokerId,
         begins: bool,
-        leaders: impl IntoIterator<Item = (GroupId, Leadership)>,
+        leaders: impl IntoIterator<Item = (GroupId, GroupLeadership)>,
     ) {
         let mut state = self.state.lock();
         let mut changed = begins;
@@ -264,47 +267,50 @@ impl LeaderTable {
             changed |= state.take(group, leadership, from);
         }
         drop(state);
-        self.tell(changed);
+        self.notify_if(changed);
     }
 
-    pub(crate) fn hear_numbers(&self, from: BrokerId, numbers: BrokerNumbers) {
+    pub(crate) fn merge_load(&self, from: BrokerId, numbers: GossipedLoad) {
         let old = self.state.lock().numbers.insert(from, numbers);
-        self.tell(old != Some(numbers));
+        self.notify_if(old != Some(numbers));
     }
 
     /// Removes everything that a peer has reported.
     pub(crate) fn forget_broker(&self, peer: BrokerId) {
         let mut state = self.state.lock();
         state.numbers.remove(&peer);
-        state.untold.remove(&peer);
-        state.gone.remove(&peer);
+        state.pending.remove(&peer);
+        state.disconnected_since.remove(&peer);
         state.groups.retain(|_, told| told.by != peer);
         drop(state);
-        self.tell(true);
+        self.notify_if(true);
     }
 
     /// Records that a peer has connected or disconnected.
-    pub(crate) fn is_here(&self, peer: BrokerId, here: bool) {
+    pub(crate) fn set_connected(&self, peer: BrokerId, here: bool) {
         let mut state = self.state.lock();
         let changed = if here {
-            state.gone.remove(&peer).is_some()
+            state.disconnected_since.remove(&peer).is_some()
         } else {
-            state.gone.insert(peer, Instant::now()).is_none()
+            state
+                .disconnected_since
+                .insert(peer, Instant::now())
+                .is_none()
         };
         drop(state);
-        self.tell(changed);
+        self.notify_if(changed);
     }
 
-    fn tell(&self, changed: bool) {
+    fn notify_if(&self, changed: bool) {
         if changed {
             self.changed.send_modify(|count| *count += 1);
         }
     }
 }
 
-impl State {
+impl LeaderTableState {
     /// Stores a report unless it is stale. Returns whether the table changed.
-    fn take(&mut self, group: GroupId, leadership: Leadership, by: BrokerId) -> bool {
+    fn take(&mut self, group: GroupId, leadership: GroupLeadership, by: BrokerId) -> bool {
         if let Some(known) = self.groups.get(&group) {
             let old = &known.leadership;
             let is_stale = leadership.term < old.term
@@ -315,15 +321,16 @@ impl State {
             }
         }
         let at = Instant::now();
-        self.groups.insert(group, Told { leadership, by, at });
+        self.groups
+            .insert(group, LeaderReport { leadership, by, at });
         true
     }
 
-    fn show(&self, told: &Told) -> ToldLeadership {
-        ToldLeadership {
+    fn show(&self, told: &LeaderReport) -> ReportedLeadership {
+        ReportedLeadership {
             leadership: told.leadership.clone(),
             by: told.by,
-            gone_for: self.gone.get(&told.by).map(Instant::elapsed),
+            disconnected_for: self.disconnected_since.get(&told.by).map(Instant::elapsed),
         }
     }
 }

@@ -7,7 +7,7 @@
 //!
 //! The crate does not know Raft's logic, the log or the metadata's format, and stores nothing on disk. Payloads are
 //! opaque bytes; a [`RequestKind`] only determines how a request is queued and which peers may send or receive it. The
-//! caller supplies the rest through [`GroupInbox`], [`PeerPolicy`], [`Joining`] and [`PromiseStore`].
+//! caller supplies the rest through [`GroupInbox`], [`PeerPolicy`], [`JoinCodec`] and [`PromiseStore`].
 //!
 //! ```text
 //! group ──call──▶ Peers ══ one queue per peer, bounded in bytes ══▶ Peers ──deliver──▶ GroupInbox
@@ -16,15 +16,18 @@
 
 mod accept;
 mod address_book;
+mod admission;
 mod call_error;
 #[doc(hidden)]
 pub mod conformance;
 mod dial;
+mod discovery;
 pub mod forming;
 mod hello;
 mod inboxes;
 mod leader_table;
 mod link;
+mod membership;
 mod network;
 mod no_peers;
 mod outbox;
@@ -33,27 +36,24 @@ mod replies;
 mod reply_slot;
 mod request;
 mod roster;
-mod scout;
-mod seam;
 mod settings;
-mod standing;
 mod stats;
-mod strangers;
 mod stream;
+mod transport;
 mod wire;
 
 pub use address_book::{AddressBook, RegisteredBroker};
-pub use call_error::CallError;
-pub use forming::{FormError, Joining, announce, form};
+pub use call_error::PeerCallError;
+pub use forming::{FormError, JoinCodec, announce, form};
 pub use hello::{Hello, PeerPolicy};
 pub use inboxes::Inboxes;
-pub use leader_table::{BrokerNumbers, LeaderTable, Leadership, ToldLeadership};
+pub use leader_table::{GossipedLoad, GroupLeadership, LeaderTable, ReportedLeadership};
+pub use membership::{ClusterMembership, MembershipStatus, Promise, PromiseStore};
 pub use network::PeerNetwork;
 pub use no_peers::NoPeers;
-pub use reply_slot::{Answered, ReplySlot};
+pub use reply_slot::{ReplyOutcome, ReplySlot};
 pub use request::{PeerReply, PeerRequest, RequestKind};
 pub use roster::KnownPeer;
-pub use seam::{Called, GroupInbox, Peers, Registration, Replied};
 pub use settings::{PeerLimits, PeerSettings, Seeds};
-pub use standing::{Membership, Promise, PromiseStore, Standing};
 pub use stats::PeerStats;
+pub use transport::{Called, GroupInbox, Peers, Registration, Replied};

@@ -14,18 +14,18 @@ use tonic::body::Body;
 
 use crate::Hello;
 use crate::dial::{self, DialError, Dialled, Jitter};
-use crate::network::Shared;
+use crate::network::PeerContext;
 use crate::outbox::Outbox;
 use crate::stats::Counters;
-use crate::stream::{Broken, Gather, Incoming, RequestStream};
-use crate::wire::Message;
+use crate::stream::{HeartbeatTimer, Incoming, PeerStreamError, RequestStream};
+use crate::wire::PeerFrame;
 
 /// An attempt or stream that lasts this long resets the backoff.
-const GOOD: Duration = Duration::from_secs(1);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(1);
 /// The reason given to remaining callers of a removed peer.
 const FORGOTTEN: &str = "its broker is disconnected and not a member of the cluster";
 
-pub(crate) struct Link {
+pub(crate) struct PeerLink {
     pub(crate) broker: BrokerId,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) counters: Arc<Counters>,
@@ -40,7 +40,7 @@ pub(crate) struct Link {
 }
 
 /// How a connection attempt or a stream ended.
-enum Ended {
+enum LinkEnd {
     Failed(String),
     /// Only an operator can remove the cause.
     Refused(String),
@@ -48,8 +48,8 @@ enum Ended {
     Forgotten,
 }
 
-impl Link {
-    pub(crate) fn new(broker: BrokerId, shared: &Shared) -> Arc<Self> {
+impl PeerLink {
+    pub(crate) fn new(broker: BrokerId, shared: &PeerContext) -> Arc<Self> {
         Arc::new(Self {
             broker,
             outbox: Arc::new(Outbox::new(&shared.settings.limits)),
@@ -62,7 +62,7 @@ impl Link {
     }
 
     /// Maintains a stream to the peer until the network stops or the peer is removed.
-    pub(crate) async fn run(self: Arc<Self>, shared: Arc<Shared>) {
+    pub(crate) async fn run(self: Arc<Self>, shared: Arc<PeerContext>) {
         let limits = &shared.settings.limits;
         let mut stopped = shared.stop.subscribe();
         let mut jitter = Jitter::new(shared.settings.jitter_seed ^ u64::from(self.broker.get()));
@@ -72,24 +72,24 @@ impl Link {
             let began = Instant::now();
             let ended = tokio::select! {
                 ended = self.attempt(&shared) => ended,
-                _ = stopped.wait_for(|stop| *stop) => Ended::Stopped,
-                () = self.forgotten.notified() => Ended::Forgotten,
+                _ = stopped.wait_for(|stop| *stop) => LinkEnd::Stopped,
+                () = self.forgotten.notified() => LinkEnd::Forgotten,
             };
             let (reason, next) = match ended {
-                Ended::Stopped => {
+                LinkEnd::Stopped => {
                     self.down(&shared, "this broker is shutting down");
                     return;
                 }
-                Ended::Forgotten => return self.outbox.down(&FORGOTTEN.into()),
-                Ended::Failed(reason) => {
-                    if began.elapsed() > GOOD {
+                LinkEnd::Forgotten => return self.outbox.down(&FORGOTTEN.into()),
+                LinkEnd::Failed(reason) => {
+                    if began.elapsed() > BACKOFF_RESET_AFTER {
                         wait = limits.backoff_min;
                     }
                     let next = jitter.of(wait);
                     wait = (wait * 2).min(limits.backoff_max);
                     (reason, next)
                 }
-                Ended::Refused(reason) => {
+                LinkEnd::Refused(reason) => {
                     *shared.last_refused.lock() = Some(reason.clone());
                     (reason, jitter.of(limits.refused_wait))
                 }
@@ -110,14 +110,14 @@ impl Link {
     }
 
     /// Tries each address in turn, and serves the first stream that opens until it ends.
-    async fn attempt(&self, shared: &Arc<Shared>) -> Ended {
+    async fn attempt(&self, shared: &Arc<PeerContext>) -> LinkEnd {
         let limits = &shared.settings.limits;
-        let mut last = Ended::Failed(format!("no address of broker {} is known", self.broker));
+        let mut last = LinkEnd::Failed(format!("no address of broker {} is known", self.broker));
         for address in shared.book.addresses_of(self.broker) {
             let resolved = match dial::resolve(&address, limits.connect_timeout).await {
                 Ok(resolved) => resolved,
                 Err(error) => {
-                    last = Ended::Failed(error.to_string());
+                    last = LinkEnd::Failed(error.to_string());
                     continue;
                 }
             };
@@ -126,28 +126,28 @@ impl Link {
                 self.outbox.dialling(stream);
                 let dialled = dial::dial(socket, self.body(shared, stream), limits).await;
                 last = match dialled {
-                    Ok(dialled) => match self.greet(shared, &dialled.hello) {
+                    Ok(dialled) => match self.check_hello(shared, &dialled.hello) {
                         Ok(()) => return self.serve(shared, stream, dialled).await,
                         Err(ended) => {
                             if dialled.hello.broker != self.broker {
-                                shared.book.lost(self.broker, &address);
+                                shared.book.remove_discovered(self.broker, &address);
                             }
                             ended
                         }
                     },
-                    Err(DialError::Refused { reason, .. }) => Ended::Refused(reason),
-                    Err(error) => Ended::Failed(error.to_string()),
+                    Err(DialError::Refused { reason, .. }) => LinkEnd::Refused(reason),
+                    Err(error) => LinkEnd::Failed(error.to_string()),
                 };
             }
         }
         last
     }
 
-    fn body(&self, shared: &Shared, stream: u64) -> Body {
+    fn body(&self, shared: &PeerContext, stream: u64) -> Body {
         let requests = RequestStream {
             outbox: self.outbox.clone(),
             stream,
-            gather: Gather::new(shared.settings.limits.heartbeat_gather),
+            gather: HeartbeatTimer::new(shared.settings.limits.heartbeat_gather),
             leaders: shared.leaders.clone(),
             peer: self.broker,
             counters: self.counters.clone(),
@@ -156,23 +156,23 @@ impl Link {
     }
 
     /// Checks that the expected broker answered and that it is acceptable.
-    fn greet(&self, shared: &Arc<Shared>, hello: &Hello) -> Result<(), Ended> {
+    fn check_hello(&self, shared: &Arc<PeerContext>, hello: &Hello) -> Result<(), LinkEnd> {
         if hello.broker != self.broker {
             // Record the other broker under its own advertised address.
-            if shared.judge(hello).is_ok() {
-                shared.heard(hello.clone());
+            if shared.check_peer(hello).is_ok() {
+                shared.record_hello(hello.clone());
             }
-            return Err(Ended::Failed(format!(
+            return Err(LinkEnd::Failed(format!(
                 "broker {} answers where broker {} was expected",
                 hello.broker, self.broker
             )));
         }
-        shared.judge(hello).map_err(Ended::Refused)?;
-        shared.heard(hello.clone());
+        shared.check_peer(hello).map_err(LinkEnd::Refused)?;
+        shared.record_hello(hello.clone());
         Ok(())
     }
 
-    async fn serve(&self, shared: &Arc<Shared>, stream: u64, dialled: Dialled) -> Ended {
+    async fn serve(&self, shared: &Arc<PeerContext>, stream: u64, dialled: Dialled) -> LinkEnd {
         let Dialled {
             hello,
             incoming,
@@ -181,12 +181,12 @@ impl Link {
         self.counters.connections.fetch_add(1, Ordering::Relaxed);
         *shared.last_refused.lock() = None;
         shared.leaders.begin(self.broker);
-        shared.leaders.is_here(self.broker, true);
+        shared.leaders.set_connected(self.broker, true);
         shared.roster.connected(self.broker, true);
         self.outbox.up(stream, hello.peer_format);
         tracing::info!(broker = %self.broker, at = hello.advertised_peer, "connected");
         // The membership status may have changed since the `Hello` was written.
-        self.outbox.note(Message::Standing {
+        self.outbox.send_control(PeerFrame::Standing {
             standing: shared.me().standing,
             round: None,
         });
@@ -200,13 +200,13 @@ impl Link {
         };
         let ended = tokio::select! {
             ended = self.read(shared, &hello, incoming) => ended,
-            () = telling => Ended::Stopped,
+            () = telling => LinkEnd::Stopped,
         };
         drop(channel);
         ended
     }
 
-    async fn read(&self, shared: &Shared, hello: &Hello, mut incoming: Incoming) -> Ended {
+    async fn read(&self, shared: &PeerContext, hello: &Hello, mut incoming: Incoming) -> LinkEnd {
         let mut recheck = shared.recheck.subscribe();
         loop {
             tokio::select! {
@@ -217,32 +217,32 @@ impl Link {
                             return ended;
                         }
                     }
-                    Err(Broken::Closed) => {
-                        return Ended::Failed("the peer closed the connection".to_owned());
+                    Err(PeerStreamError::Closed) => {
+                        return LinkEnd::Failed("the peer closed the connection".to_owned());
                     }
-                    Err(error) => return Ended::Failed(error.to_string()),
+                    Err(error) => return LinkEnd::Failed(error.to_string()),
                 },
                 _ = recheck.changed() => {
                     let known = shared.roster.hello_of(self.broker);
-                    if let Err(reason) = shared.judge(known.as_ref().unwrap_or(hello)) {
-                        return Ended::Refused(reason);
+                    if let Err(reason) = shared.check_peer(known.as_ref().unwrap_or(hello)) {
+                        return LinkEnd::Refused(reason);
                     }
                 }
             }
         }
     }
 
-    fn take(&self, message: Message) -> Result<(), Ended> {
+    fn take(&self, message: PeerFrame) -> Result<(), LinkEnd> {
         match message {
-            Message::Reply(number, answer) => self.outbox.answered(number, answer),
-            Message::HeartbeatReplies(replies) => {
+            PeerFrame::Reply(number, answer) => self.outbox.answered(number, answer),
+            PeerFrame::HeartbeatReplies(replies) => {
                 for (number, answer) in replies {
                     self.outbox.answered(number, answer);
                 }
             }
-            Message::Refusal { reason } => return Err(Ended::Refused(reason)),
+            PeerFrame::Refusal { reason } => return Err(LinkEnd::Refused(reason)),
             other => {
-                return Err(Ended::Failed(format!(
+                return Err(LinkEnd::Failed(format!(
                     "unexpected frame on a reply stream: {other:?}"
                 )));
             }
@@ -250,12 +250,12 @@ impl Link {
         Ok(())
     }
 
-    fn down(&self, shared: &Shared, reason: &str) {
+    fn down(&self, shared: &PeerContext, reason: &str) {
         let was_up = self.outbox.is_up();
         self.outbox.down(&reason.into());
         if was_up {
             shared.leaders.end(self.broker);
-            shared.leaders.is_here(self.broker, false);
+            shared.leaders.set_connected(self.broker, false);
             shared.roster.connected(self.broker, false);
         }
     }

@@ -23,17 +23,17 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use crate::accept::{self, Turns};
-use crate::forming::{Event, Round};
+use crate::accept::{self, StreamFences};
+use crate::admission::{self, DuplicateBrokers};
+use crate::discovery;
+use crate::forming::{BootstrapEvent, PromiseRound};
 use crate::inboxes::Inboxes;
-use crate::link::Link;
+use crate::link::PeerLink;
 use crate::roster::{KnownPeer, Roster};
-use crate::scout;
-use crate::strangers::{self, Doubles};
-use crate::wire::{Message, OVERHEAD_BYTES_MAX};
+use crate::wire::{OVERHEAD_BYTES_MAX, PeerFrame};
 use crate::{
-    AddressBook, CallError, Called, GroupInbox, Hello, LeaderTable, PeerPolicy, PeerRequest,
-    PeerSettings, PeerStats, Peers, Promise, Registration, Standing,
+    AddressBook, Called, GroupInbox, Hello, LeaderTable, MembershipStatus, PeerCallError,
+    PeerPolicy, PeerRequest, PeerSettings, PeerStats, Peers, Promise, Registration,
 };
 
 /// Limit on the refusals remembered in order to log each only once.
@@ -59,21 +59,21 @@ const SHUTDOWN_WAIT_MAX: Duration = Duration::from_secs(3);
 /// network.shutdown().await;                             // before the cores are stopped
 /// ```
 pub struct PeerNetwork {
-    shared: Arc<Shared>,
+    shared: Arc<PeerContext>,
 }
 
 /// State shared by the network's tasks.
-pub(crate) struct Shared {
+pub(crate) struct PeerContext {
     pub(crate) settings: PeerSettings,
     me: Mutex<Hello>,
     pub(crate) roster: Roster,
     pub(crate) book: AddressBook,
     pub(crate) leaders: Arc<LeaderTable>,
     pub(crate) inboxes: Arc<Inboxes>,
-    pub(crate) turns: Turns,
-    pub(crate) doubles: Doubles,
+    pub(crate) fences: StreamFences,
+    pub(crate) duplicates: DuplicateBrokers,
     /// The last discovery error of each seed address.
-    pub(crate) seed_trouble: Mutex<BTreeMap<String, String>>,
+    pub(crate) seed_errors: Mutex<BTreeMap<String, String>>,
     /// The last logged refusal of each broker.
     refusals: Mutex<BTreeMap<BrokerId, String>>,
     /// The reason for the last refused outbound connection; cleared by a successful one.
@@ -90,15 +90,15 @@ pub(crate) struct Shared {
 
 #[derive(Default)]
 struct Links {
-    by_broker: BTreeMap<BrokerId, Arc<Link>>,
-    by_replica: HashMap<ReplicaId, Arc<Link>>,
+    by_broker: BTreeMap<BrokerId, Arc<PeerLink>>,
+    by_replica: HashMap<ReplicaId, Arc<PeerLink>>,
 }
 
 /// The events that feed the bootstrap state machine.
-pub(crate) struct FormingEvents<'a>(&'a Roster);
+pub(crate) struct BootstrapEvents<'a>(&'a Roster);
 
-impl FormingEvents<'_> {
-    pub(crate) async fn next(&mut self) -> Option<Event> {
+impl BootstrapEvents<'_> {
+    pub(crate) async fn next(&mut self) -> Option<BootstrapEvent> {
         Some(self.0.next().await)
     }
 }
@@ -114,16 +114,16 @@ impl PeerNetwork {
         cores: &[Handle],
     ) -> io::Result<Arc<Self>> {
         let me = Hello::of(&settings, settings.standing);
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(PeerContext {
             leaders: Arc::new(LeaderTable::new(settings.broker)),
             settings,
             me: Mutex::new(me),
             roster: Roster::default(),
             book: AddressBook::default(),
             inboxes: Arc::default(),
-            turns: Turns::default(),
-            doubles: Doubles::default(),
-            seed_trouble: Mutex::default(),
+            fences: StreamFences::default(),
+            duplicates: DuplicateBrokers::default(),
+            seed_errors: Mutex::default(),
             refusals: Mutex::default(),
             last_refused: Mutex::default(),
             policy: RwLock::default(),
@@ -139,9 +139,9 @@ impl PeerNetwork {
             let serving = accept::serve(&shared, listener, &shared.cores);
             shared.tasks.lock().extend(serving);
         }
-        shared.spawn(0, scout::run(shared.clone()));
+        shared.spawn(0, discovery::run(shared.clone()));
         shared.spawn(0, follow_book(shared.clone()));
-        shared.spawn(0, strangers::forget_the_gone(shared.clone()));
+        shared.spawn(0, admission::remove_disconnected(shared.clone()));
         Ok(Arc::new(Self { shared }))
     }
 
@@ -184,7 +184,7 @@ impl PeerNetwork {
     /// Traffic counters by peer.
     pub fn stats(&self) -> Vec<PeerStats> {
         let links = self.shared.links.read();
-        let stats = |link: &Arc<Link>| {
+        let stats = |link: &Arc<PeerLink>| {
             let held = link.outbox.held_bytes() as u64;
             link.counters.show(link.broker, link.outbox.is_up(), held)
         };
@@ -205,8 +205,8 @@ impl PeerNetwork {
     }
 
     /// One error message for each seed address at which discovery fails.
-    pub fn trouble(&self) -> Vec<String> {
-        self.shared.seed_trouble.lock().values().cloned().collect()
+    pub fn seed_errors(&self) -> Vec<String> {
+        self.shared.seed_errors.lock().values().cloned().collect()
     }
 
     pub(crate) fn replica_of(&self, broker: BrokerId) -> Option<ReplicaId> {
@@ -214,15 +214,15 @@ impl PeerNetwork {
         Some(hello.standing.member()?.replica)
     }
 
-    pub(crate) fn forming_events(&self) -> FormingEvents<'_> {
+    pub(crate) fn forming_events(&self) -> BootstrapEvents<'_> {
         self.shared.roster.begin();
-        FormingEvents(&self.shared.roster)
+        BootstrapEvents(&self.shared.roster)
     }
 
     /// Sets and broadcasts this broker's membership status, which must already be durable.
-    pub(crate) fn tell_standing(&self, standing: Standing) {
+    pub(crate) fn broadcast_status(&self, standing: MembershipStatus) {
         self.shared.me.lock().standing = standing;
-        self.repeat_standing();
+        self.rebroadcast_status();
         for link in self.shared.links.read().by_broker.values() {
             // The peer may have refused this broker's previous status.
             link.wake.notify_one();
@@ -232,10 +232,10 @@ impl PeerNetwork {
 
     /// Broadcasts the status again: peers may have since met another process with this broker's id and taken it for
     /// this one.
-    pub(crate) fn repeat_standing(&self) {
+    pub(crate) fn rebroadcast_status(&self) {
         let standing = self.shared.standing();
         for link in self.shared.links.read().by_broker.values() {
-            link.outbox.note(Message::Standing {
+            link.outbox.send_control(PeerFrame::Standing {
                 standing,
                 round: None,
             });
@@ -243,13 +243,13 @@ impl PeerNetwork {
     }
 
     /// Requests a promise from a peer.
-    pub(crate) fn ask(&self, to: BrokerId, promise: Promise, round: Round) {
-        let note = Message::PromiseAsked { promise, round };
-        self.shared.note(to, note);
+    pub(crate) fn request_promise(&self, to: BrokerId, promise: Promise, round: PromiseRound) {
+        let note = PeerFrame::PromiseAsked { promise, round };
+        self.shared.send_control(to, note);
     }
 
     /// Answers a promise request with the persisted status.
-    pub(crate) fn answer(&self, to: BrokerId, round: Round) {
+    pub(crate) fn answer(&self, to: BrokerId, round: PromiseRound) {
         self.shared.answer(to, round);
     }
 }
@@ -260,13 +260,13 @@ impl Drop for PeerNetwork {
     }
 }
 
-impl Shared {
+impl PeerContext {
     /// This broker's current `Hello`.
     pub(crate) fn me(&self) -> Hello {
         self.me.lock().clone()
     }
 
-    pub(crate) fn standing(&self) -> Standing {
+    pub(crate) fn standing(&self) -> MembershipStatus {
         self.me.lock().standing
     }
 
@@ -288,9 +288,9 @@ impl Shared {
     }
 
     /// Runs all admission checks on a peer. An error is the reason for refusing it.
-    pub(crate) fn judge(&self, peer: &Hello) -> Result<(), String> {
-        self.me().agree(peer)?;
-        self.is_free(peer)?;
+    pub(crate) fn check_peer(&self, peer: &Hello) -> Result<(), String> {
+        self.me().check_compatible(peer)?;
+        self.check_id_unused(peer)?;
         self.admit(peer)?;
         let policy = self.policy.read().clone();
         match policy {
@@ -300,12 +300,12 @@ impl Shared {
     }
 
     /// Records the `Hello` of an accepted peer and returns its link.
-    pub(crate) fn heard(self: &Arc<Self>, hello: Hello) -> Arc<Link> {
+    pub(crate) fn record_hello(self: &Arc<Self>, hello: Hello) -> Arc<PeerLink> {
         let (broker, standing) = (hello.broker, hello.standing);
-        self.book.said(broker, &hello.advertised_peer);
-        let has_changed = self.roster.heard(hello);
+        self.book.set_advertised(broker, &hello.advertised_peer);
+        let has_changed = self.roster.record_hello(hello);
         let link = self.ensure_link(broker);
-        self.is_replica(&link, standing);
+        self.update_replica_index(&link, standing);
         if has_changed || !link.outbox.is_up() {
             link.wake.notify_one();
         }
@@ -313,23 +313,23 @@ impl Shared {
     }
 
     /// Records a membership status that a peer sent.
-    pub(crate) fn told(&self, hello: &Hello, round: Option<Round>) {
-        self.roster.told(hello, round);
+    pub(crate) fn record_status(&self, hello: &Hello, round: Option<PromiseRound>) {
+        self.roster.record_status(hello, round);
         let link = self.links.read().by_broker.get(&hello.broker).cloned();
         if let Some(link) = link {
-            self.is_replica(&link, hello.standing);
+            self.update_replica_index(&link, hello.standing);
         }
     }
 
     /// Answers a promise request.
-    pub(crate) fn answer(&self, to: BrokerId, round: Round) {
+    pub(crate) fn answer(&self, to: BrokerId, round: PromiseRound) {
         let standing = self.standing();
         let round = Some(round);
-        self.note(to, Message::Standing { standing, round });
+        self.send_control(to, PeerFrame::Standing { standing, round });
     }
 
     /// Whether all expected initial brokers and all other known brokers are connected.
-    pub(crate) fn is_everybody_here(&self) -> bool {
+    pub(crate) fn are_all_connected(&self) -> bool {
         let links = self.links.read();
         let is_here = |broker| {
             let link = links.by_broker.get(&broker);
@@ -348,7 +348,7 @@ impl Shared {
     }
 
     /// Whether there is a stream from or to a broker.
-    pub(crate) fn is_here(&self, broker: BrokerId) -> bool {
+    pub(crate) fn has_stream(&self, broker: BrokerId) -> bool {
         let link = self.links.read().by_broker.get(&broker).cloned();
         link.is_some_and(|link| link.outbox.is_up() || link.inbound.load(Ordering::Acquire) > 0)
     }
@@ -366,7 +366,7 @@ impl Shared {
         }
         self.book.forget(broker);
         self.roster.forget(broker);
-        self.turns.forget(broker);
+        self.fences.forget(broker);
         self.leaders.forget_broker(broker);
         self.refusals.lock().remove(&broker);
         *self.last_refused.lock() = None;
@@ -390,13 +390,13 @@ impl Shared {
         }
     }
 
-    fn note(&self, to: BrokerId, message: Message) {
+    fn send_control(&self, to: BrokerId, message: PeerFrame) {
         if let Some(link) = self.links.read().by_broker.get(&to) {
-            link.outbox.note(message);
+            link.outbox.send_control(message);
         }
     }
 
-    fn is_replica(&self, link: &Arc<Link>, standing: Standing) {
+    fn update_replica_index(&self, link: &Arc<PeerLink>, standing: MembershipStatus) {
         let replica = standing.member().map(|member| member.replica);
         let mut links = self.links.write();
         let old = std::mem::replace(&mut *link.replica.lock(), replica);
@@ -411,12 +411,12 @@ impl Shared {
         }
     }
 
-    fn ensure_link(self: &Arc<Self>, broker: BrokerId) -> Arc<Link> {
+    fn ensure_link(self: &Arc<Self>, broker: BrokerId) -> Arc<PeerLink> {
         let mut links = self.links.write();
         if let Some(link) = links.by_broker.get(&broker) {
             return link.clone();
         }
-        let link = Link::new(broker, self);
+        let link = PeerLink::new(broker, self);
         links.by_broker.insert(broker, link.clone());
         drop(links);
         let core = usize::try_from(broker.get()).unwrap_or(0);
@@ -426,7 +426,7 @@ impl Shared {
 }
 
 /// Maintains a link to every broker in the address book, and wakes disconnected links when an address changes.
-async fn follow_book(shared: Arc<Shared>) {
+async fn follow_book(shared: Arc<PeerContext>) {
     let (mut changes, mut stopped) = (shared.book.watch(), shared.stop.subscribe());
     loop {
         for broker in shared.book.brokers() {
@@ -449,7 +449,7 @@ impl Peers for PeerNetwork {
         let limit = self.shared.settings.limits.frame_bytes_max;
         let bytes = request.payload_bytes();
         if bytes + OVERHEAD_BYTES_MAX > limit {
-            return std::future::ready(Err(CallError::TooLarge { bytes, limit })).boxed();
+            return std::future::ready(Err(PeerCallError::TooLarge { bytes, limit })).boxed();
         }
         let link = self.shared.links.read().by_replica.get(&to).cloned();
         match link {
@@ -460,7 +460,7 @@ impl Peers for PeerNetwork {
                     None => "no known broker has this replica id".to_owned(),
                 };
                 let reason = reason.into();
-                std::future::ready(Err(CallError::Unreachable { to, reason })).boxed()
+                std::future::ready(Err(PeerCallError::Unreachable { to, reason })).boxed()
             }
         }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use model::{GroupId, ReplicaId};
 
-use crate::{CallError, Called, GroupInbox, PeerRequest, Peers, Registration};
+use crate::{Called, GroupInbox, PeerCallError, PeerRequest, Peers, Registration};
 
 /// A transport without peers: every call fails and no request arrives.
 #[derive(Clone, Copy, Debug, Default)]
@@ -16,7 +16,7 @@ pub struct NoPeers;
 impl Peers for NoPeers {
     fn call(&self, to: ReplicaId, _request: PeerRequest, _timeout: Duration) -> Called {
         let reason = "this broker has no peers".into();
-        ready(Err(CallError::Unreachable { to, reason })).boxed()
+        ready(Err(PeerCallError::Unreachable { to, reason })).boxed()
     }
 
     fn register(&self, _group: GroupId, _inbox: Arc<dyn GroupInbox>) -> Registration {

@@ -12,25 +12,25 @@ use rpc::framing::MessageWriter;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
-use crate::queue::Queue;
-use crate::wire::{Answer, Message, write};
-use crate::{CallError, Called, PeerLimits, PeerReply, PeerRequest};
+use crate::queue::PeerQueue;
+use crate::wire::{PeerFrame, WireOutcome, write};
+use crate::{Called, PeerCallError, PeerLimits, PeerReply, PeerRequest};
 
 /// Small frames are coalesced into writes of about this many bytes.
-const TOGETHER_BYTES: usize = 64 << 10;
+const COALESCE_BYTES: usize = 64 << 10;
 
 /// Bytes that a group may send per round-robin turn.
 const TURN_BYTES: usize = 256 << 10;
 
 pub(crate) struct Outbox {
-    state: Mutex<State>,
+    state: Mutex<OutboxState>,
     limits: PeerLimits,
 }
 
-struct State {
-    queue: Queue,
+struct OutboxState {
+    queue: PeerQueue,
     /// Control messages, which belong to no group and are sent first.
-    notes: VecDeque<Message>,
+    control: VecDeque<PeerFrame>,
     link: LinkState,
     /// From the connected peer's `Hello`.
     peer_format: u32,
@@ -47,7 +47,7 @@ enum LinkState {
 }
 
 /// What a request stream does next.
-pub(crate) enum Next {
+pub(crate) enum NextRequests {
     Send(MessageWriter),
     /// Only heartbeats are queued, and their batching delay has not expired.
     Gather,
@@ -59,9 +59,9 @@ pub(crate) enum Next {
 
 impl Outbox {
     pub(crate) fn new(limits: &PeerLimits) -> Self {
-        let state = State {
-            queue: Queue::new(limits.queue_bytes_max, limits.group_bytes_max),
-            notes: VecDeque::new(),
+        let state = OutboxState {
+            queue: PeerQueue::new(limits.queue_bytes_max, limits.group_bytes_max),
+            control: VecDeque::new(),
             link: LinkState::Down("no connection has been made yet".into(), None),
             peer_format: 0,
             waker: None,
@@ -93,7 +93,7 @@ impl Outbox {
     pub(crate) fn down(&self, reason: &Arc<str>) {
         let mut state = self.state.lock();
         state.link = LinkState::Down(reason.clone(), None);
-        state.notes.clear();
+        state.control.clear();
         state.queue.fail(reason);
         state.wake();
     }
@@ -108,15 +108,15 @@ impl Outbox {
     }
 
     /// Queues a control message. Drops it if there is no stream: its content is sent again on the next one.
-    pub(crate) fn note(&self, message: Message) {
+    pub(crate) fn send_control(&self, message: PeerFrame) {
         let mut state = self.state.lock();
         if matches!(state.link, LinkState::Up(_)) {
             // Only the newest status, the newest promise request and the newest answer matter.
             let is_answer =
-                |note: &Message| matches!(note, Message::Standing { round: Some(_), .. });
-            let kind = |note: &Message| (std::mem::discriminant(note), is_answer(note));
-            state.notes.retain(|note| kind(note) != kind(&message));
-            state.notes.push_back(message);
+                |note: &PeerFrame| matches!(note, PeerFrame::Standing { round: Some(_), .. });
+            let kind = |note: &PeerFrame| (std::mem::discriminant(note), is_answer(note));
+            state.control.retain(|note| kind(note) != kind(&message));
+            state.control.push_back(message);
             state.wake();
         }
     }
@@ -141,17 +141,17 @@ impl Outbox {
             let mut state = self.state.lock();
             if let LinkState::Down(reason, _) = &state.link {
                 let reason = reason.clone();
-                return std::future::ready(Err(CallError::Unreachable { to, reason })).boxed();
+                return std::future::ready(Err(PeerCallError::Unreachable { to, reason })).boxed();
             }
             if request.kind.peer_format() > state.peer_format {
                 let reason = "its version does not know this request; upgrade its broker".into();
-                return std::future::ready(Err(CallError::Refused { to, reason })).boxed();
+                return std::future::ready(Err(PeerCallError::Refused { to, reason })).boxed();
             }
             let pushed = state.queue.push(to, request, reply);
             state.wake();
             pushed
         };
-        let waiting = Waiting {
+        let waiting = PendingPeerCall {
             outbox: self.clone(),
             number,
             to,
@@ -170,7 +170,7 @@ impl Outbox {
     }
 
     /// Completes a request with the peer's answer.
-    pub(crate) fn answered(&self, number: u64, answer: Answer) {
+    pub(crate) fn answered(&self, number: u64, answer: WireOutcome) {
         let mut state = self.state.lock();
         let limit = self.limits.frame_bytes_max;
         state.queue.answered(number, answer, limit);
@@ -185,33 +185,33 @@ impl Outbox {
         &self,
         stream: u64,
         heartbeats_due: bool,
-        mut gossip: impl FnMut() -> Vec<Message>,
+        mut gossip: impl FnMut() -> Vec<PeerFrame>,
         context: &mut Context<'_>,
-    ) -> Next {
+    ) -> NextRequests {
         let mut state = self.state.lock();
         match state.link {
             LinkState::Up(current) if current == stream => {}
             LinkState::Down(_, Some(dialling)) if dialling == stream => {
                 state.waker = Some(context.waker().clone());
-                return Next::Nothing;
+                return NextRequests::Nothing;
             }
-            LinkState::Up(_) | LinkState::Down(..) => return Next::Ended,
+            LinkState::Up(_) | LinkState::Down(..) => return NextRequests::Ended,
         }
         let mut writer = MessageWriter::default();
-        while let Some(note) = state.notes.pop_front() {
+        while let Some(note) = state.control.pop_front() {
             write(&mut writer, note);
         }
-        while writer.bytes() < TOGETHER_BYTES
+        while writer.bytes() < COALESCE_BYTES
             && let Some((number, request)) = state.queue.next_urgent()
         {
-            write(&mut writer, Message::Request(number, request));
+            write(&mut writer, PeerFrame::Request(number, request));
         }
         // Heartbeats piggyback on any other write.
         let leaves = heartbeats_due || writer.messages() > 0 || state.queue.has_work();
         if leaves && state.queue.has_heartbeats() {
             write(
                 &mut writer,
-                Message::Heartbeats(state.queue.take_heartbeats()),
+                PeerFrame::Heartbeats(state.queue.take_heartbeats()),
             );
         }
         if state.has_gossip {
@@ -220,28 +220,28 @@ impl Outbox {
             told.into_iter()
                 .for_each(|message| write(&mut writer, message));
         }
-        while writer.bytes() < TOGETHER_BYTES {
+        while writer.bytes() < COALESCE_BYTES {
             let turn = state.queue.next_turn(TURN_BYTES);
             if turn.is_empty() {
                 break;
             }
             for (number, request) in turn {
-                write(&mut writer, Message::Request(number, request));
+                write(&mut writer, PeerFrame::Request(number, request));
             }
         }
         if writer.messages() > 0 {
-            return Next::Send(writer);
+            return NextRequests::Send(writer);
         }
         state.waker = Some(context.waker().clone());
         if state.queue.has_heartbeats() {
-            Next::Gather
+            NextRequests::Gather
         } else {
-            Next::Nothing
+            NextRequests::Nothing
         }
     }
 }
 
-impl State {
+impl OutboxState {
     fn wake(&mut self) {
         if let Some(waker) = self.waker.take() {
             waker.wake();
@@ -250,7 +250,7 @@ impl State {
 }
 
 /// A request whose caller is still waiting. Dropping it cancels an unsent request or discards the reply.
-struct Waiting {
+struct PendingPeerCall {
     outbox: Arc<Outbox>,
     number: u64,
     to: ReplicaId,
@@ -258,19 +258,19 @@ struct Waiting {
     is_over: bool,
 }
 
-impl Waiting {
+impl PendingPeerCall {
     async fn replied(
         mut self,
         deadline: Instant,
-        replied: oneshot::Receiver<Result<PeerReply, CallError>>,
-    ) -> Result<PeerReply, CallError> {
+        replied: oneshot::Receiver<Result<PeerReply, PeerCallError>>,
+    ) -> Result<PeerReply, PeerCallError> {
         match timeout_at(deadline, replied).await {
             Ok(Ok(result)) => {
                 self.is_over = true;
                 result
             }
             // Not expected: the queue completes every request that it drops.
-            Ok(Err(_)) => Err(CallError::Lost {
+            Ok(Err(_)) => Err(PeerCallError::Lost {
                 to: self.to,
                 reason: "the connection was closed".into(),
             }),
@@ -278,8 +278,8 @@ impl Waiting {
         }
     }
 
-    fn timed_out(mut self) -> CallError {
-        CallError::Timeout {
+    fn timed_out(mut self) -> PeerCallError {
+        PeerCallError::Timeout {
             to: self.to,
             after: self.timeout,
             sent: self.forget().unwrap_or(true),
@@ -298,7 +298,7 @@ impl Waiting {
     }
 }
 
-impl Drop for Waiting {
+impl Drop for PendingPeerCall {
     fn drop(&mut self) {
         if !self.is_over {
             self.forget();
@@ -309,8 +309,8 @@ impl Drop for Waiting {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::forming::Round;
-    use crate::{RequestKind, Standing};
+    use crate::forming::PromiseRound;
+    use crate::{MembershipStatus, RequestKind};
     use model::GroupId;
 
     #[tokio::test]
@@ -336,14 +336,14 @@ mod tests {
         let outbox = Outbox::new(&PeerLimits::default());
         outbox.up(1, 0);
         for number in 0..100 {
-            for round in [None, Some(Round { sitting: 1, number })] {
-                let standing = Standing::Empty;
-                outbox.note(Message::Standing { standing, round });
+            for round in [None, Some(PromiseRound { sitting: 1, number })] {
+                let standing = MembershipStatus::Empty;
+                outbox.send_control(PeerFrame::Standing { standing, round });
             }
         }
         let state = outbox.state.lock();
-        let rounds = state.notes.iter().map(|note| match note {
-            Message::Standing { round, .. } => round.map(|round| round.number),
+        let rounds = state.control.iter().map(|note| match note {
+            PeerFrame::Standing { round, .. } => round.map(|round| round.number),
             other => panic!("{other:?}"),
         });
         assert_eq!(rounds.collect::<Vec<_>>(), [None, Some(99)]);

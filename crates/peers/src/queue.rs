@@ -12,19 +12,19 @@ use std::sync::Arc;
 use model::{GroupId, ReplicaId};
 use tokio::sync::oneshot;
 
-use crate::wire::Answer;
-use crate::{CallError, PeerReply, PeerRequest, RequestKind};
+use crate::wire::WireOutcome;
+use crate::{PeerCallError, PeerReply, PeerRequest, RequestKind};
 
-pub(crate) type ReplySender = oneshot::Sender<Result<PeerReply, CallError>>;
+pub(crate) type ReplySender = oneshot::Sender<Result<PeerReply, PeerCallError>>;
 
-pub(crate) struct Queue {
+pub(crate) struct PeerQueue {
     queue_bytes_max: usize,
     group_bytes_max: usize,
     next: u64,
     items: HashMap<u64, Item>,
     urgent: VecDeque<u64>,
     heartbeats: Vec<u64>,
-    lanes: HashMap<GroupId, Lane>,
+    lanes: HashMap<GroupId, GroupLane>,
     /// Lanes with queued requests, in round-robin order.
     ready: VecDeque<GroupId>,
     /// Lanes whose next waiting request is a candidate for admission.
@@ -48,7 +48,7 @@ struct Item {
 
 /// The ids of one group's requests. Cancelled ones are skipped.
 #[derive(Default)]
-struct Lane {
+struct GroupLane {
     waiting: VecDeque<u64>,
     queued: VecDeque<u64>,
     held: usize,
@@ -56,7 +56,7 @@ struct Lane {
     is_wanting: bool,
 }
 
-impl Queue {
+impl PeerQueue {
     pub(crate) fn new(queue_bytes_max: usize, group_bytes_max: usize) -> Self {
         Self {
             queue_bytes_max,
@@ -176,7 +176,7 @@ impl Queue {
     }
 
     /// Completes a request. Ignores a late reply to a cancelled one.
-    pub(crate) fn answered(&mut self, number: u64, answer: Answer, frame_bytes_max: usize) {
+    pub(crate) fn answered(&mut self, number: u64, answer: WireOutcome, frame_bytes_max: usize) {
         // Ignore a reply to a request that has not been sent.
         if self.items.get(&number).is_none_or(|i| i.request.is_some()) {
             return;
@@ -187,11 +187,11 @@ impl Queue {
         self.release(item.group, item.bytes);
         let (to, group) = (item.to, item.group);
         let result = match answer {
-            Answer::Reply(reply) => Ok(reply),
-            Answer::Refused(reason) => Err(CallError::Refused { to, reason }),
-            Answer::NoSuchGroup => Err(CallError::NoSuchGroup { to, group }),
-            Answer::Dropped => Err(CallError::Dropped { to }),
-            Answer::TooLarge(bytes) => Err(CallError::TooLarge {
+            WireOutcome::Reply(reply) => Ok(reply),
+            WireOutcome::Refused(reason) => Err(PeerCallError::Refused { to, reason }),
+            WireOutcome::NoSuchGroup => Err(PeerCallError::NoSuchGroup { to, group }),
+            WireOutcome::Dropped => Err(PeerCallError::Dropped { to }),
+            WireOutcome::TooLarge(bytes) => Err(PeerCallError::TooLarge {
                 bytes,
                 limit: frame_bytes_max,
             }),
@@ -219,9 +219,9 @@ impl Queue {
         for (_, item) in self.items.drain() {
             let (to, reason) = (item.to, reason.clone());
             let error = if item.request.is_some() {
-                CallError::Unreachable { to, reason }
+                PeerCallError::Unreachable { to, reason }
             } else {
-                CallError::Lost { to, reason }
+                PeerCallError::Lost { to, reason }
             };
             let _ = item.reply.send(Err(error));
         }

@@ -10,11 +10,11 @@ use rpc::framing::MessageWriter;
 use tokio::sync::Notify;
 
 use crate::stats::Counters;
-use crate::wire::{Answer, Message, OVERHEAD_BYTES_MAX, write};
-use crate::{Answered, ReplySlot};
+use crate::wire::{OVERHEAD_BYTES_MAX, PeerFrame, WireOutcome, write};
+use crate::{ReplyOutcome, ReplySlot};
 
 /// Small replies are coalesced into writes of about this many bytes.
-const TOGETHER_BYTES: usize = 64 << 10;
+const COALESCE_BYTES: usize = 64 << 10;
 
 /// Overhead charged per request, so that a peer that sends empty requests and reads no replies cannot exhaust memory. A
 /// healthy peer never has enough requests open for this to matter.
@@ -22,9 +22,9 @@ const EACH_BYTES: usize = 256;
 
 /// The replies to one peer on one stream.
 pub(crate) struct Replies {
-    state: Mutex<State>,
+    state: Mutex<RepliesState>,
     /// Notified when capacity may have been freed.
-    room: Notify,
+    capacity_freed: Notify,
     held_bytes_max: usize,
     frame_bytes_max: usize,
     /// The peer's counters, set after its `Hello`.
@@ -32,10 +32,10 @@ pub(crate) struct Replies {
 }
 
 #[derive(Default)]
-struct State {
-    ready: VecDeque<(u64, Answer)>,
-    notes: VecDeque<Message>,
-    heartbeats: Vec<(u64, Answer)>,
+struct RepliesState {
+    ready: VecDeque<(u64, WireOutcome)>,
+    control: VecDeque<PeerFrame>,
+    heartbeats: Vec<(u64, WireOutcome)>,
     /// The number of unanswered heartbeats.
     heartbeats_open: usize,
     /// Bytes of unanswered requests and unsent replies, plus [`EACH_BYTES`] for each.
@@ -58,7 +58,7 @@ impl Replies {
     pub(crate) fn new(held_bytes_max: usize, frame_bytes_max: usize) -> Arc<Self> {
         Arc::new(Self {
             state: Mutex::default(),
-            room: Notify::new(),
+            capacity_freed: Notify::new(),
             held_bytes_max,
             frame_bytes_max,
             counters: OnceLock::new(),
@@ -102,7 +102,7 @@ impl Replies {
     fn answering(
         self: &Arc<Self>,
         request_bytes: usize,
-        queue: impl FnOnce(&mut State, Answer) + Send + 'static,
+        queue: impl FnOnce(&mut RepliesState, WireOutcome) + Send + 'static,
     ) -> ReplySlot {
         let replies = self.clone();
         ReplySlot::new(move |answered| {
@@ -112,21 +112,21 @@ impl Replies {
             queue(&mut state, answer);
             state.wake();
             drop(state);
-            replies.room.notify_one();
+            replies.capacity_freed.notify_one();
         })
     }
 
     pub(crate) fn no_such_group(&self, number: u64) {
         let mut state = self.state.lock();
         state.held += EACH_BYTES;
-        state.ready.push_back((number, Answer::NoSuchGroup));
+        state.ready.push_back((number, WireOutcome::NoSuchGroup));
         state.wake();
     }
 
     /// Queues a control message ahead of all replies.
-    pub(crate) fn note(&self, message: Message) {
+    pub(crate) fn send_control(&self, message: PeerFrame) {
         let mut state = self.state.lock();
-        state.notes.push_back(message);
+        state.control.push_back(message);
         state.wake();
     }
 
@@ -138,9 +138,9 @@ impl Replies {
     }
 
     /// Waits until there is capacity for another request.
-    pub(crate) async fn room(&self) {
+    pub(crate) async fn wait_for_capacity(&self) {
         loop {
-            let room = self.room.notified();
+            let room = self.capacity_freed.notified();
             if self.state.lock().held <= self.held_bytes_max {
                 return;
             }
@@ -151,24 +151,24 @@ impl Replies {
     pub(crate) fn next(&self, heartbeats_due: bool, context: &mut Context<'_>) -> NextReplies {
         let mut state = self.state.lock();
         let mut writer = MessageWriter::default();
-        while let Some(note) = state.notes.pop_front() {
+        while let Some(note) = state.control.pop_front() {
             write(&mut writer, note);
         }
         let leaves = heartbeats_due || state.heartbeats_open == 0 || !state.ready.is_empty();
         if leaves && !state.heartbeats.is_empty() {
             let heartbeats = std::mem::take(&mut state.heartbeats);
             heartbeats.iter().for_each(|(_, answer)| state.sent(answer));
-            write(&mut writer, Message::HeartbeatReplies(heartbeats));
+            write(&mut writer, PeerFrame::HeartbeatReplies(heartbeats));
         }
-        while writer.bytes() < TOGETHER_BYTES
+        while writer.bytes() < COALESCE_BYTES
             && let Some((number, answer)) = state.ready.pop_front()
         {
             state.sent(&answer);
-            write(&mut writer, Message::Reply(number, answer));
+            write(&mut writer, PeerFrame::Reply(number, answer));
         }
         if writer.messages() > 0 {
             drop(state);
-            self.room.notify_one();
+            self.capacity_freed.notify_one();
             return NextReplies::Send(writer);
         }
         if state.is_closing {
@@ -182,24 +182,24 @@ impl Replies {
         }
     }
 
-    fn bounded(&self, answered: Answered) -> Answer {
+    fn bounded(&self, answered: ReplyOutcome) -> WireOutcome {
         match answered {
-            Answered::Reply(reply) => {
+            ReplyOutcome::Reply(reply) => {
                 let bytes = reply.payload_bytes();
                 if bytes + OVERHEAD_BYTES_MAX > self.frame_bytes_max {
-                    Answer::TooLarge(bytes)
+                    WireOutcome::TooLarge(bytes)
                 } else {
-                    Answer::Reply(reply)
+                    WireOutcome::Reply(reply)
                 }
             }
-            Answered::Refused(reason) => Answer::Refused(reason),
-            Answered::Dropped => Answer::Dropped,
+            ReplyOutcome::Refused(reason) => WireOutcome::Refused(reason),
+            ReplyOutcome::Dropped => WireOutcome::Dropped,
         }
     }
 }
 
-impl State {
-    fn sent(&mut self, answer: &Answer) {
+impl RepliesState {
+    fn sent(&mut self, answer: &WireOutcome) {
         let held = answer.payload_bytes() + EACH_BYTES;
         self.held = self.held.saturating_sub(held);
     }
@@ -224,7 +224,7 @@ mod tests {
     fn taken(take: impl Fn(&Arc<Replies>, u64)) -> (Arc<Replies>, u64) {
         let replies = Replies::new(HELD_BYTES_MAX, HELD_BYTES_MAX);
         let full = (0..1 << 20).find(|number| {
-            let has_room = replies.room().now_or_never().is_some();
+            let has_room = replies.wait_for_capacity().now_or_never().is_some();
             if has_room {
                 take(&replies, *number);
             }
@@ -248,7 +248,7 @@ mod tests {
             let is_answered = way < 3;
             let mut context = Context::from_waker(Waker::noop());
             while let NextReplies::Send(_) = replies.next(true, &mut context) {}
-            let has_room = replies.room().now_or_never().is_some();
+            let has_room = replies.wait_for_capacity().now_or_never().is_some();
             assert_eq!(has_room, is_answered, "{way}");
             let held = replies.state.lock().held;
             assert_eq!(held == 0, is_answered, "{way}: {held}");

@@ -7,7 +7,7 @@ use crate::PeerReply;
 
 /// How a group has answered a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answered {
+pub enum ReplyOutcome {
     /// The group replied.
     Reply(PeerReply),
     /// The group refused the request, which had no effect.
@@ -17,23 +17,23 @@ pub enum Answered {
 }
 
 /// A one-shot reply handle, usable at any later time and from any thread. Dropping it fails the call with
-/// [`CallError::Dropped`](crate::CallError::Dropped).
-pub struct ReplySlot(Option<Box<dyn FnOnce(Answered) + Send>>);
+/// [`PeerCallError::Dropped`](crate::PeerCallError::Dropped).
+pub struct ReplySlot(Option<Box<dyn FnOnce(ReplyOutcome) + Send>>);
 
 impl ReplySlot {
     /// Creates a slot that calls `answer` exactly once. `answer` must not block.
-    pub fn new(answer: impl FnOnce(Answered) + Send + 'static) -> Self {
+    pub fn new(answer: impl FnOnce(ReplyOutcome) + Send + 'static) -> Self {
         Self(Some(Box::new(answer)))
     }
 
     /// Sends the reply.
     pub fn answer(mut self, reply: PeerReply) {
-        self.give(Answered::Reply(reply));
+        self.give(ReplyOutcome::Reply(reply));
     }
 
     /// Reports that the request had no effect, and why.
     pub fn refuse(mut self, reason: impl Into<Arc<str>>) {
-        self.give(Answered::Refused(reason.into()));
+        self.give(ReplyOutcome::Refused(reason.into()));
     }
 
     /// Replies with `Ok`, or refuses with `Err`.
@@ -44,7 +44,7 @@ impl ReplySlot {
         }
     }
 
-    fn give(&mut self, answered: Answered) {
+    fn give(&mut self, answered: ReplyOutcome) {
         if let Some(answer) = self.0.take() {
             answer(answered);
         }
@@ -53,7 +53,7 @@ impl ReplySlot {
 
 impl Drop for ReplySlot {
     fn drop(&mut self) {
-        self.give(Answered::Dropped);
+        self.give(ReplyOutcome::Dropped);
     }
 }
 
@@ -83,9 +83,9 @@ mod tests {
         assert_eq!(
             got,
             [
-                Answered::Reply(PeerReply::of_head("a")),
-                Answered::Refused("no".into()),
-                Answered::Dropped
+                ReplyOutcome::Reply(PeerReply::of_head("a")),
+                ReplyOutcome::Refused("no".into()),
+                ReplyOutcome::Dropped
             ]
         );
     }

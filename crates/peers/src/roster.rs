@@ -6,7 +6,7 @@ use model::BrokerId;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::forming::{Event, PeerView, Round};
+use crate::forming::{BootstrapEvent, PeerView, PromiseRound};
 use crate::{Hello, Promise};
 
 /// A peer, as this broker knows it.
@@ -20,13 +20,13 @@ pub struct KnownPeer {
 
 #[derive(Default)]
 pub(crate) struct Roster {
-    state: Mutex<State>,
+    state: Mutex<RosterState>,
     /// Notified when there is an event for bootstrap.
     news: Notify,
 }
 
 #[derive(Default)]
-struct State {
+struct RosterState {
     peers: BTreeMap<BrokerId, Peer>,
     /// Peers with events that bootstrap has not consumed yet.
     changed: VecDeque<BrokerId>,
@@ -35,20 +35,20 @@ struct State {
 struct Peer {
     hello: Hello,
     connected: bool,
-    answered: Option<Round>,
-    asked: Option<(Promise, Round)>,
+    answered: Option<PromiseRound>,
+    asked: Option<(Promise, PromiseRound)>,
     is_news: bool,
 }
 
 impl Roster {
     /// Records a peer's `Hello`. Returns whether it differs from the previous one.
-    pub(crate) fn heard(&self, hello: Hello) -> bool {
+    pub(crate) fn record_hello(&self, hello: Hello) -> bool {
         let mut state = self.state.lock();
         let broker = hello.broker;
         let changed = match state.peers.get_mut(&broker) {
             Some(peer) => {
                 let is_same = peer.hello == hello;
-                peer.says(hello);
+                peer.update_hello(hello);
                 !is_same
             }
             None => {
@@ -63,27 +63,32 @@ impl Roster {
                 true
             }
         };
-        self.is_news(&mut state, broker);
+        self.mark_changed(&mut state, broker);
         changed
     }
 
     /// Records a peer's membership status, which answers `round` if given. Another process may have used the same
     /// broker id since the handshake; the latest sender wins.
-    pub(crate) fn told(&self, hello: &Hello, round: Option<Round>) {
+    pub(crate) fn record_status(&self, hello: &Hello, round: Option<PromiseRound>) {
         let mut state = self.state.lock();
         if let Some(peer) = state.peers.get_mut(&hello.broker) {
-            peer.says(hello.clone());
+            peer.update_hello(hello.clone());
             peer.answered = round.or(peer.answered);
-            self.is_news(&mut state, hello.broker);
+            self.mark_changed(&mut state, hello.broker);
         }
     }
 
     /// Records a promise request, replacing any earlier one.
-    pub(crate) fn asked(&self, broker: BrokerId, promise: Promise, round: Round) {
+    pub(crate) fn record_promise_request(
+        &self,
+        broker: BrokerId,
+        promise: Promise,
+        round: PromiseRound,
+    ) {
         let mut state = self.state.lock();
         if let Some(peer) = state.peers.get_mut(&broker) {
             peer.asked = Some((promise, round));
-            self.is_news(&mut state, broker);
+            self.mark_changed(&mut state, broker);
         }
     }
 
@@ -117,12 +122,12 @@ impl Roster {
         let mut state = self.state.lock();
         let brokers: Vec<_> = state.peers.keys().copied().collect();
         for broker in brokers {
-            self.is_news(&mut state, broker);
+            self.mark_changed(&mut state, broker);
         }
     }
 
     /// Waits for the next bootstrap event.
-    pub(crate) async fn next(&self) -> Event {
+    pub(crate) async fn next(&self) -> BootstrapEvent {
         loop {
             let news = self.news.notified();
             if let Some(event) = self.state.lock().next() {
@@ -132,7 +137,7 @@ impl Roster {
         }
     }
 
-    fn is_news(&self, state: &mut State, broker: BrokerId) {
+    fn mark_changed(&self, state: &mut RosterState, broker: BrokerId) {
         if let Some(peer) = state.peers.get_mut(&broker)
             && !peer.is_news
         {
@@ -146,7 +151,7 @@ impl Roster {
 
 impl Peer {
     /// Stores a `Hello`. Discards the answers and requests of an earlier process or another disk.
-    fn says(&mut self, hello: Hello) {
+    fn update_hello(&mut self, hello: Hello) {
         if !self.hello.is_same_process(&hello) {
             self.answered = None;
             self.asked = None;
@@ -155,8 +160,8 @@ impl Peer {
     }
 }
 
-impl State {
-    fn next(&mut self) -> Option<Event> {
+impl RosterState {
+    fn next(&mut self) -> Option<BootstrapEvent> {
         let broker = *self.changed.front()?;
         let peer = self.peers.get_mut(&broker)?;
         // Report the peer's status before its promise request.
@@ -170,11 +175,11 @@ impl State {
                 initial_brokers: peer.hello.initial_brokers,
                 answered: peer.answered,
             };
-            return Some(Event::Heard(broker, view));
+            return Some(BootstrapEvent::PeerReported(broker, view));
         }
         self.changed.pop_front();
         let (promise, round) = peer.asked.take()?;
-        Some(Event::Asked {
+        Some(BootstrapEvent::PromiseRequested {
             from: broker,
             promise,
             round,

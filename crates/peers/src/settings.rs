@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use model::{BrokerId, DiskEpoch, DiskId};
 
-use crate::Standing;
+use crate::MembershipStatus;
 
 /// This broker's identity, its seeds and its connection limits.
 #[derive(Clone, Debug)]
@@ -22,7 +22,7 @@ pub struct PeerSettings {
     /// Identifies this start among those that the cluster registers.
     pub epoch: DiskEpoch,
     /// The membership status stored in the directory.
-    pub standing: Standing,
+    pub standing: MembershipStatus,
     /// Brokers `0..initial_brokers` form the cluster.
     pub initial_brokers: u32,
     /// `host:port` where other brokers reach this one.

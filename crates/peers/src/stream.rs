@@ -13,10 +13,10 @@ use tokio::time::{Sleep, sleep};
 use tonic::body::Body;
 
 use crate::leader_table::LeaderTable;
-use crate::outbox::{Next, Outbox};
+use crate::outbox::{NextRequests, Outbox};
 use crate::replies::{NextReplies, Replies};
 use crate::stats::Counters;
-use crate::wire::{Malformed, Message, decode};
+use crate::wire::{Malformed, PeerFrame, decode};
 
 const LEADERS_PER_FRAME: usize = 1_000;
 
@@ -24,7 +24,7 @@ const LEADERS_PER_FRAME: usize = 1_000;
 pub(crate) struct RequestStream {
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) stream: u64,
-    pub(crate) gather: Gather,
+    pub(crate) gather: HeartbeatTimer,
     pub(crate) leaders: Arc<LeaderTable>,
     pub(crate) peer: BrokerId,
     pub(crate) counters: Arc<Counters>,
@@ -32,16 +32,16 @@ pub(crate) struct RequestStream {
 
 pub(crate) struct ReplyStream {
     pub(crate) replies: Arc<Replies>,
-    pub(crate) gather: Gather,
+    pub(crate) gather: HeartbeatTimer,
 }
 
 /// The batching timer for heartbeats.
-pub(crate) struct Gather {
+pub(crate) struct HeartbeatTimer {
     duration: Duration,
     until: Option<Pin<Box<Sleep>>>,
 }
 
-impl Gather {
+impl HeartbeatTimer {
     pub(crate) fn new(duration: Duration) -> Self {
         Self {
             duration,
@@ -79,21 +79,21 @@ impl RequestStream {
                 Some(telling) => {
                     let mut told = Vec::new();
                     if telling.begins || !telling.leaders.is_empty() {
-                        told.push(Message::Leaders {
+                        told.push(PeerFrame::Leaders {
                             begins: telling.begins,
                             leaders: telling.leaders,
                         });
                     }
-                    told.extend(telling.numbers.map(Message::Numbers));
+                    told.extend(telling.numbers.map(PeerFrame::Numbers));
                     told
                 }
             };
             match self.outbox.next(self.stream, due, gossip, context) {
-                Next::Send(writer) => return Poll::Ready(Some(writer)),
-                Next::Ended => return Poll::Ready(None),
-                Next::Nothing => return Poll::Pending,
-                Next::Gather if self.gather.begin(context) => due = true,
-                Next::Gather => return Poll::Pending,
+                NextRequests::Send(writer) => return Poll::Ready(Some(writer)),
+                NextRequests::Ended => return Poll::Ready(None),
+                NextRequests::Nothing => return Poll::Pending,
+                NextRequests::Gather if self.gather.begin(context) => due = true,
+                NextRequests::Gather => return Poll::Pending,
             }
         }
     }
@@ -151,7 +151,7 @@ pub(crate) struct Incoming {
 
 /// Why a stream yields no more frames.
 #[derive(Debug, Error)]
-pub(crate) enum Broken {
+pub(crate) enum PeerStreamError {
     #[error(transparent)]
     Stream(#[from] ReceiveError),
     #[error(transparent)]
@@ -169,8 +169,12 @@ impl Incoming {
         }
     }
 
-    pub(crate) async fn next(&mut self) -> Result<Message, Broken> {
-        let frame = self.messages.next().await.ok_or(Broken::Closed)??;
+    pub(crate) async fn next(&mut self) -> Result<PeerFrame, PeerStreamError> {
+        let frame = self
+            .messages
+            .next()
+            .await
+            .ok_or(PeerStreamError::Closed)??;
         self.frame_bytes = frame.len();
         Ok(decode(frame)?)
     }

@@ -10,8 +10,10 @@ use std::sync::Arc;
 
 use model::GroupId;
 
-use crate::forming::Round;
-use crate::{BrokerNumbers, Hello, Leadership, PeerReply, PeerRequest, Promise, Standing};
+use crate::forming::PromiseRound;
+use crate::{
+    GossipedLoad, GroupLeadership, Hello, MembershipStatus, PeerReply, PeerRequest, Promise,
+};
 
 pub(crate) use decode::{Malformed, decode};
 pub(crate) use encode::write;
@@ -21,33 +23,33 @@ pub(crate) const OVERHEAD_BYTES_MAX: usize = 64 << 10;
 
 /// A decoded frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message {
+pub(crate) enum PeerFrame {
     Hello(Hello),
     Refusal {
         reason: String,
     },
     Request(u64, PeerRequest),
-    Reply(u64, Answer),
+    Reply(u64, WireOutcome),
     Heartbeats(Vec<(u64, PeerRequest)>),
-    HeartbeatReplies(Vec<(u64, Answer)>),
+    HeartbeatReplies(Vec<(u64, WireOutcome)>),
     Standing {
-        standing: Standing,
-        round: Option<Round>,
+        standing: MembershipStatus,
+        round: Option<PromiseRound>,
     },
     PromiseAsked {
         promise: Promise,
-        round: Round,
+        round: PromiseRound,
     },
     Leaders {
         begins: bool,
-        leaders: Vec<(GroupId, Leadership)>,
+        leaders: Vec<(GroupId, GroupLeadership)>,
     },
-    Numbers(BrokerNumbers),
+    Numbers(GossipedLoad),
 }
 
 /// The outcome of a request, as sent on the wire.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Answer {
+pub(crate) enum WireOutcome {
     Reply(PeerReply),
     Refused(Arc<str>),
     NoSuchGroup,
@@ -56,7 +58,7 @@ pub(crate) enum Answer {
     TooLarge(usize),
 }
 
-impl Answer {
+impl WireOutcome {
     pub(crate) fn payload_bytes(&self) -> usize {
         match self {
             Self::Reply(reply) => reply.payload_bytes(),

@@ -108,7 +108,7 @@ impl OpenGroupError {
     }
 
     /// Whether the error is transient, such as a full disk or exhausted file handles.
-    pub fn passes(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         match self {
             Self::NoSpace(_)
             | Self::UsedUp { .. }
@@ -133,7 +133,7 @@ impl OpenGroupError {
 pub(crate) fn is_damage(error: &OpenLogError) -> bool {
     match error {
         OpenLogError::Damaged { .. } => true,
-        OpenLogError::Io { source, .. } => !segment_log::passes(source),
+        OpenLogError::Io { source, .. } => !segment_log::is_transient(source),
         _ => false,
     }
 }
@@ -248,7 +248,7 @@ mod tests {
             path: path.clone(),
             source: io::Error::from_raw_os_error(24),
         };
-        assert!(OpenGroupError::from(no_handle).passes());
+        assert!(OpenGroupError::from(no_handle).is_transient());
         let damaged = OpenLogError::Damaged {
             file: path.clone(),
             byte: 7,
@@ -256,11 +256,11 @@ mod tests {
             first_missing: LogIndex::ZERO,
             noted_end: LogIndex::new(1),
         };
-        assert!(!OpenGroupError::from(damaged).passes());
+        assert!(!OpenGroupError::from(damaged).is_transient());
         let checkpoint = CheckpointError::Damaged {
             file: path,
             reason: "a wrong checksum".to_owned(),
         };
-        assert!(!OpenGroupError::from(checkpoint).passes());
+        assert!(!OpenGroupError::from(checkpoint).is_transient());
     }
 }

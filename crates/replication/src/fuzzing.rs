@@ -11,9 +11,9 @@ use crate::answer::{self, ProduceOutcome};
 use crate::producers::{Producers, Verdict};
 use crate::pulse::wire::Pulse;
 use crate::raft::apply::Applied;
-use crate::raft::checkpoint::Position;
+use crate::raft::checkpoint::AppliedPosition;
 use crate::raft::machine::Machine;
-use crate::raft::proposal::LogStart;
+use crate::raft::proposal::LogStartChange;
 use crate::raft::{check, entry, membership, votes, wire};
 use crate::state_group::StateMachine;
 
@@ -22,14 +22,14 @@ use crate::state_group::StateMachine;
 /// # Panics
 /// If a decoded value does not round-trip.
 pub fn decoders(bytes: &[u8]) -> usize {
-    let mut sound = usize::from(votes::is_sound(bytes)) + wire::sound(bytes);
-    sound += crate::recovery::repair::sound(bytes);
+    let mut sound = usize::from(votes::round_trips(bytes)) + wire::count_round_trips(bytes);
+    sound += crate::recovery::repair::count_round_trips(bytes);
     if let Some(pulse) = Pulse::decode(bytes) {
         assert_eq!(pulse.encode(), bytes);
         sound += 1;
     }
-    if let Some(start) = LogStart::decode(bytes) {
-        assert_eq!(LogStart::decode(&start.encode()), Some(start));
+    if let Some(start) = LogStartChange::decode(bytes) {
+        assert_eq!(LogStartChange::decode(&start.encode()), Some(start));
         sound += 1;
     }
     if let Some(outcome) = answer::decode(bytes) {
@@ -53,10 +53,10 @@ pub fn decoders(bytes: &[u8]) -> usize {
         assert_eq!(Producers::decode(&mut &again[..]), Some(producers));
         sound += 1;
     }
-    if let Some(position) = Position::decode(&mut &bytes[..]) {
+    if let Some(position) = AppliedPosition::decode(&mut &bytes[..]) {
         let mut again = BytesMut::new();
         position.encode(&mut again);
-        assert_eq!(Position::decode(&mut &again[..]), Some(position));
+        assert_eq!(AppliedPosition::decode(&mut &again[..]), Some(position));
         sound += 1;
     }
     sound
@@ -100,7 +100,7 @@ fn commands(machine: impl StateMachine) -> Machine {
 fn snapshot(bytes: &[u8], machine: impl Fn() -> Machine) -> bool {
     let mut restored = Applied::new(machine());
     if restored.restore(bytes).is_err() {
-        assert_eq!(restored.position, Position::default(), "as it was");
+        assert_eq!(restored.position, AppliedPosition::default(), "as it was");
         return false;
     }
     let stored = restored.encode();

@@ -39,18 +39,18 @@ use crate::process;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;
 use crate::raft::machine::Machine;
-use crate::raft::pace::Pace;
+use crate::raft::pace::CatchUpLimiter;
 use crate::raft::proposal::Proposal;
 use crate::raft::responder::{AckResponder, Proposer, WriteOutcome};
-use crate::raft::shared::Shared;
-use crate::raft::types::Committed;
+use crate::raft::shared::GroupShared;
+use crate::raft::types::CommittedTerm;
 use crate::raft::votes::Votes;
 use crate::settings::ReplicationSettings;
 use crate::status::GroupStatus;
 
-pub(crate) use dormant::{Dormant, Partner};
-pub(crate) use instance::{Current, Instance, Instances};
-pub(crate) use newcomer::{Newcomer, Settled, forget_newcomer, mark_newcomer};
+pub(crate) use dormant::{Dormant, DormantPeer};
+pub(crate) use instance::{Instance, InstanceState, Instances};
+pub(crate) use newcomer::{Newcomer, SettledReplicas, forget_newcomer, mark_newcomer};
 
 /// How long a batch waits for a newly elected leader to serve.
 const TAKE_OVER_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -59,13 +59,13 @@ const UNCOMMITTED_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// What all groups of a data directory have in common.
 #[derive(Clone)]
-pub(crate) struct Surroundings {
+pub(crate) struct GroupContext {
     pub(crate) directory: Arc<LogDirectory>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) votes: Arc<Votes>,
     pub(crate) settings: ReplicationSettings,
     pub(crate) configs: Configs,
-    pub(crate) pace: Arc<Pace>,
+    pub(crate) pace: Arc<CatchUpLimiter>,
     pub(crate) pulses: Arc<Pulses>,
     /// Limits concurrent elections after a broker is lost.
     pub(crate) campaigns: Arc<Semaphore>,
@@ -73,7 +73,7 @@ pub(crate) struct Surroundings {
 }
 
 /// Which group is opened, and how.
-pub(crate) struct Opening {
+pub(crate) struct OpenGroupSpec {
     pub(crate) id: GroupId,
     pub(crate) path: PathBuf,
     /// The group's key in the vote journal.
@@ -83,8 +83,8 @@ pub(crate) struct Opening {
 }
 
 /// A running group.
-pub(crate) struct Group {
-    pub(crate) shared: Arc<Shared>,
+pub(crate) struct RaftGroup {
+    pub(crate) shared: Arc<GroupShared>,
     pub(crate) instances: Arc<Instances>,
     pub(crate) home: Handle,
     pub(crate) replica: ReplicaId,
@@ -100,7 +100,7 @@ pub(crate) struct Group {
 }
 
 /// The occupant of a group's slot: a running group or a recovery task.
-pub(crate) trait Stop: Send + Sync {
+pub(crate) trait GroupOccupant: Send + Sync {
     /// Stops the group. Pending proposals complete with an unknown outcome.
     fn stop(&self) -> BoxFuture<'_, ()>;
 
@@ -127,12 +127,12 @@ pub(crate) struct InDoubt {
     pub(crate) state: String,
 }
 
-impl Group {
+impl RaftGroup {
     /// Opens the group's log, recovers it, and starts Raft on `home`.
     pub(crate) async fn open(
-        around: Surroundings,
+        around: GroupContext,
         home: Handle,
-        opening: Opening,
+        opening: OpenGroupSpec,
         machine: Machine,
     ) -> Result<Arc<Self>, OpenGroupError> {
         let peers = around.peers.clone();
@@ -172,7 +172,7 @@ impl Group {
         }
         let leadership = self.leadership.borrow();
         let leader = leadership.leader;
-        if leader == Some(self.replica) && self.knows_all(&leadership) {
+        if leader == Some(self.replica) && self.has_applied_own_term(&leadership) {
             return Ok(leadership.term);
         }
         Err(ProposeError::NotLeader {
@@ -181,7 +181,7 @@ impl Group {
     }
 
     /// Whether an entry of the newest term is applied here, and so all that was committed before it.
-    fn knows_all(&self, leadership: &Leadership) -> bool {
+    fn has_applied_own_term(&self, leadership: &Leadership) -> bool {
         self.shared.applied_term() == leadership.term || planted::has(Bug::ServeBeforeOwnTerm)
     }
 
@@ -204,7 +204,7 @@ impl Group {
         Ok((self.serving_term()?, share))
     }
 
-    /// Like [`Group::admit`], without waiting.
+    /// Like [`RaftGroup::admit`], without waiting.
     pub(crate) fn admit_now(&self, bytes: u64) -> Result<(u64, ByteShare), ProposeError> {
         let term = self.serving_term()?;
         let share = self.uncommitted.try_take(bytes);
@@ -231,7 +231,7 @@ impl Group {
         let place = self.shared.waiting.add(proposer, term);
         let write = raft
             .write(proposal)
-            .with_leader(Committed::new(term))
+            .with_leader(CommittedTerm::new(term))
             .responder(AckResponder::new(self.shared.waiting.clone(), place));
         if let Err(error) = write.await {
             // Dropping the responder has reported an unknown outcome.
@@ -268,7 +268,7 @@ impl Group {
         let voters = &leadership.members.voters;
         let is_sole_voter = voters.len() == 1 && voters.contains(&self.replica);
         leadership.leader == Some(self.replica)
-            && self.knows_all(leadership)
+            && self.has_applied_own_term(leadership)
             && (!is_stopped || is_sole_voter)
     }
 
@@ -323,7 +323,7 @@ impl Group {
     }
 }
 
-impl Stop for Group {
+impl GroupOccupant for RaftGroup {
     fn stop(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             drop(self.registration.lock().take());
@@ -336,7 +336,7 @@ impl Stop for Group {
             {
                 tracing::error!(log = %self.shared.log.path().display(), %error, "the group's maintenance task crashed");
             }
-            self.instances.let_go().await;
+            self.instances.wait_for_log_release().await;
             self.shared.waiting.give_all_up();
             let newcomer = self.shared.newcomer.clone();
             // Fails only at runtime shutdown, when nothing is deleted any more.
@@ -345,7 +345,7 @@ impl Stop for Group {
     }
 }
 
-impl Group {
+impl RaftGroup {
     /// Syncs a `page-cache` log, so that a power cut after a clean shutdown loses nothing.
     async fn sync_what_is_acknowledged(&self) {
         let log = self.shared.log.clone();

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use model::ReplicaId;
 
 use crate::error::{ReconfigureError, TransferError};
-use crate::group::Group;
+use crate::group::RaftGroup;
 use crate::members::{Follower, Members, Reconfigured};
 use crate::status::GroupStatus;
 
 /// A handle to a Raft group of either kind. [`LogGroup`](crate::LogGroup) and [`StateGroup`](crate::StateGroup) dereference to it.
 #[derive(Clone)]
 pub struct GroupHandle {
-    pub(crate) group: Arc<Group>,
+    pub(crate) group: Arc<RaftGroup>,
 }
 
 impl GroupHandle {

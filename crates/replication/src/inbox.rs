@@ -16,56 +16,56 @@ use parking_lot::Mutex;
 use peers::{GroupInbox, PeerReply, PeerRequest, ReplySlot, RequestKind};
 use tokio::sync::mpsc;
 
-use crate::group::{Group, Instances};
+use crate::group::{Instances, RaftGroup};
 use crate::process;
 use crate::recovery::repair::serve;
 use appends::Appends;
-use parts::Parts;
+use parts::SnapshotAssembler;
 
 /// Limit on a group's queued heartbeats. A leader sends them without waiting for responses, so they pile up on a
 /// stalled disk.
 const HEARTBEATS_MAX: usize = 64;
 
-struct Delivered {
+struct InboxRequest {
     from: Option<ReplicaId>,
     request: PeerRequest,
     reply: ReplySlot,
-    counted: Option<Counted>,
+    counted: Option<HeartbeatGuard>,
 }
 
 /// Counts a heartbeat while it lives.
-type Counted = Arc<()>;
+type HeartbeatGuard = Arc<()>;
 
 /// The sending end of a worker's queue; `None` while there is no worker.
-type WorkerQueue = Mutex<Option<mpsc::UnboundedSender<Delivered>>>;
+type WorkerQueue = Mutex<Option<mpsc::UnboundedSender<InboxRequest>>>;
 
 /// Queues a group's requests for its worker, a task that exists only while the group is awake and has received a
 /// request. Dropping the inbox ends the worker.
 pub(crate) struct Inbox {
-    group: Weak<Group>,
+    group: Weak<RaftGroup>,
     queue: Arc<WorkerQueue>,
-    heartbeats: Counted,
+    heartbeats: HeartbeatGuard,
 }
 
 impl Inbox {
     /// The queue is bounded by the senders' in-flight limits and by `HEARTBEATS_MAX`.
-    pub(crate) fn new(group: Weak<Group>) -> Self {
+    pub(crate) fn new(group: Weak<RaftGroup>) -> Self {
         Self {
             group,
             queue: Arc::default(),
-            heartbeats: Counted::default(),
+            heartbeats: HeartbeatGuard::default(),
         }
     }
 
     /// Starts a worker on the group's home core.
-    fn start_worker(&self) -> mpsc::UnboundedSender<Delivered> {
+    fn start_worker(&self) -> mpsc::UnboundedSender<InboxRequest> {
         let (queue, delivered) = mpsc::unbounded_channel();
         if let Some(group) = self.group.upgrade() {
             let worker = Worker {
                 group: self.group.clone(),
                 queue: Arc::downgrade(&self.queue),
                 appends: Appends::new(group.instances.clone()),
-                parts: Parts::default(),
+                parts: SnapshotAssembler::default(),
             };
             process::spawn_on(&group.home, worker.run(group.instances.clone(), delivered));
         }
@@ -79,13 +79,13 @@ impl GroupInbox for Inbox {
             request.kind,
             RequestKind::Heartbeat | RequestKind::Hibernate
         );
-        if is_heartbeat && Counted::strong_count(&self.heartbeats) > HEARTBEATS_MAX {
+        if is_heartbeat && HeartbeatGuard::strong_count(&self.heartbeats) > HEARTBEATS_MAX {
             return reply.refuse("too many unanswered heartbeats: the replica is stalled");
         }
         let mut queue = self.queue.lock();
         let queue = queue.get_or_insert_with(|| self.start_worker());
         // A closing group drops the slot, which notifies the sender.
-        let _ = queue.send(Delivered {
+        let _ = queue.send(InboxRequest {
             from,
             request,
             reply,
@@ -96,17 +96,17 @@ impl GroupInbox for Inbox {
 
 /// Handles a group's requests in order.
 struct Worker {
-    group: Weak<Group>,
+    group: Weak<RaftGroup>,
     queue: Weak<WorkerQueue>,
     appends: Appends,
-    parts: Parts,
+    parts: SnapshotAssembler,
 }
 
 impl Worker {
     async fn run(
         mut self,
         instances: Arc<Instances>,
-        mut delivered: mpsc::UnboundedReceiver<Delivered>,
+        mut delivered: mpsc::UnboundedReceiver<InboxRequest>,
     ) {
         let mut changed = pin!(instances.changed.notified());
         loop {
@@ -125,14 +125,14 @@ impl Worker {
     }
 
     /// Leaves later requests to a new worker, unless one is queued.
-    fn retires(&self, delivered: &mpsc::UnboundedReceiver<Delivered>) -> bool {
+    fn retires(&self, delivered: &mpsc::UnboundedReceiver<InboxRequest>) -> bool {
         let is_taken =
             |queue: Arc<WorkerQueue>| queue.lock().take_if(|_| delivered.is_empty()).is_some();
         self.queue.upgrade().is_some_and(is_taken)
     }
 
-    async fn take(&mut self, delivered: Delivered) {
-        let Delivered {
+    async fn take(&mut self, delivered: InboxRequest) {
+        let InboxRequest {
             from,
             request,
             reply,
@@ -195,7 +195,7 @@ mod tests {
 
     use super::*;
     use model::GroupId;
-    use peers::Answered;
+    use peers::ReplyOutcome;
 
     #[test]
     fn no_more_than_so_many_heartbeats_wait_and_nothing_else_is_refused() {
@@ -212,7 +212,7 @@ mod tests {
             };
             let count = refused.clone();
             let reply = ReplySlot::new(move |answered| {
-                let is_refused = matches!(answered, Answered::Refused(_));
+                let is_refused = matches!(answered, ReplyOutcome::Refused(_));
                 count.fetch_add(usize::from(is_refused), Ordering::Relaxed);
             });
             inbox.deliver(Some(ReplicaId::new(1)), request, reply);

@@ -15,11 +15,11 @@ use openraft::errors::Fatal;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::group::{Current, Instance, Instances};
+use crate::group::{Instance, InstanceState, Instances};
 use crate::members::Members;
 use crate::process;
 use crate::raft::handover::Handover;
-use crate::raft::shared::Shared;
+use crate::raft::shared::GroupShared;
 use crate::settings::ReplicationSettings;
 
 pub(crate) use succession::CAMPAIGNS_MAX;
@@ -33,7 +33,7 @@ const CHECKPOINTS_WAITING_MAX: usize = 16;
 const STAND_INTERVAL: Duration = Duration::from_millis(50);
 const STANDS_MAX: u32 = 6;
 /// Election timeouts that a proposer waits while leadership in its term is unconfirmed.
-const PROPOSER_PATIENCE: u32 = 2;
+const PROPOSAL_ELECTION_TIMEOUTS: u32 = 2;
 
 /// The leadership as known to this replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -58,7 +58,7 @@ impl Leadership {
 }
 
 pub(crate) struct Keeper {
-    shared: Arc<Shared>,
+    shared: Arc<GroupShared>,
     instances: Arc<Instances>,
     replica: ReplicaId,
     follower_patience: Duration,
@@ -79,7 +79,7 @@ impl Keeper {
             shared: instances.shared.clone(),
             instances,
             replica: settings.replica,
-            follower_patience: settings.follower_patience,
+            follower_patience: settings.slow_follower_timeout,
             hibernate_after: settings.hibernate_after,
             leadership: watch::Sender::new(leadership.unwrap_or_default()),
         }
@@ -104,7 +104,7 @@ impl Keeper {
             reason = failed => (reason.unwrap_or_else(|| "votes cannot be saved".into()), true),
             never = succession::watch_leaders(&self.instances, self.replica, self.leadership()) => match never {},
             () = self.keep() => return,
-            () = self.give_up_waiting() => return,
+            () = self.expire_proposals() => return,
             () = async {
                 Box::pin(self.stand()).await;
                 std::future::pending().await
@@ -115,8 +115,8 @@ impl Keeper {
 
     async fn end(&self, reason: Arc<str>, has_failed: bool) {
         if has_failed && !self.shared.is_stopping() {
-            self.tell_stopped(&reason);
-            self.hand_on().await;
+            self.publish_stopped(&reason);
+            self.transfer_after_failure().await;
             self.instances.stop().await;
         }
         let log = self.shared.log.path().display();
@@ -125,10 +125,10 @@ impl Keeper {
         } else {
             tracing::warn!(%log, %reason, "the group has stopped");
         }
-        self.tell_stopped(&reason);
+        self.publish_stopped(&reason);
     }
 
-    fn tell_stopped(&self, reason: &Arc<str>) {
+    fn publish_stopped(&self, reason: &Arc<str>) {
         let reason = Some(reason.clone());
         self.leadership.send_modify(|now| now.stopped = reason);
     }
@@ -138,10 +138,12 @@ impl Keeper {
         loop {
             let changed = self.instances.changed.notified();
             let raft = match self.instances.state() {
-                Current::Runs(raft) => raft,
-                Current::Hibernates(_) if self.instances.is_closed() => return self.reason(None),
+                InstanceState::Runs(raft) => raft,
+                InstanceState::Hibernates(_) if self.instances.is_closed() => {
+                    return self.reason(None);
+                }
                 // Its leadership stays as it is.
-                Current::Hibernates(dormant) => tokio::select! {
+                InstanceState::Hibernates(dormant) => tokio::select! {
                     biased;
                     () = changed => continue,
                     never = tickets::keep(&self.instances, &dormant) => match never {},
@@ -253,10 +255,10 @@ impl Keeper {
     }
 
     /// Transfers leadership after a disk failure.
-    async fn hand_on(&self) {
+    async fn transfer_after_failure(&self) {
         let handover = match self.instances.state() {
-            Current::Runs(raft) => Handover::of(&raft, self.replica),
-            Current::Hibernates(dormant) => Handover::of_dormant(&dormant),
+            InstanceState::Runs(raft) => Handover::of(&raft, self.replica),
+            InstanceState::Hibernates(dormant) => Handover::of_dormant(&dormant),
         };
         if let Some(handover) = handover {
             let (log, heir) = (self.shared.log.path().display(), handover.heir());
@@ -267,10 +269,10 @@ impl Keeper {
 
     /// Times out proposals with an unknown outcome. A partitioned leader neither commits them nor learns of its
     /// successor.
-    async fn give_up_waiting(&self) {
-        let patience = self.instances.election_timeout * PROPOSER_PATIENCE;
+    async fn expire_proposals(&self) {
+        let patience = self.instances.election_timeout * PROPOSAL_ELECTION_TIMEOUTS;
         loop {
-            self.shared.waiting.came().await;
+            self.shared.waiting.wait_non_empty().await;
             while let Some(since) = self.shared.waiting.since() {
                 let now = Instant::now();
                 // Proposals of a confirmed term keep waiting and are checked again.
@@ -322,7 +324,7 @@ impl Keeper {
             if moved {
                 held_up_since = None;
             } else if now.duration_since(since) >= self.follower_patience {
-                self.cut_off_the_slow();
+                self.stop_sending_purgeable();
             }
             let called = self.shared.keeper.notified();
             if stored && moved {
@@ -335,7 +337,7 @@ impl Keeper {
     }
 
     /// Stops sending entries that are due to be purged.
-    fn cut_off_the_slow(&self) {
+    fn stop_sending_purgeable(&self) {
         let snapshot = self.shared.snapshot.lock();
         let Some(last) = snapshot.as_ref().and_then(|stored| stored.position.last) else {
             return;

@@ -52,6 +52,6 @@ pub use status::{GroupEnds, GroupStatus};
 // Types in this crate's interface, re-exported so that callers need not depend on `segment-log`.
 pub use segment_log::disk::unmap_free_heap;
 pub use segment_log::{
-    Fetched, FilePart, Log, LogSettings, NoSpace, OpenLogError, ReadFromError, ReadLogError,
+    FetchedBatches, FilePart, Log, LogSettings, NoSpace, OpenLogError, ReadFromError, ReadLogError,
     SegmentDamage, SegmentInfo, SyncFailed, TermEnd, planted,
 };

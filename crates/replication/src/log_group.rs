@@ -6,16 +6,16 @@ use std::sync::Arc;
 use model::batch::Batch;
 use model::{Offset, ReplicaId, Term, Timestamp};
 use segment_log::planted::{self, Bug};
-use segment_log::{Fetched, Log, ReadFromError, ReadLogError, SegmentInfo};
+use segment_log::{FetchedBatches, Log, ReadFromError, ReadLogError, SegmentInfo};
 use tokio::runtime::Handle;
 use tokio::sync::{oneshot, watch};
 
 use crate::answer::AnswerSink;
 use crate::byte_budget::ByteShare;
 use crate::error::{ProposeError, ReadIndexError};
-use crate::group::{Group, unanswered};
+use crate::group::{RaftGroup, unanswered};
 use crate::group_handle::GroupHandle;
-use crate::raft::proposal::{Answer, LogStart, Proposal};
+use crate::raft::proposal::{ApplyResult, LogStartChange, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::status::GroupEnds;
 
@@ -38,7 +38,7 @@ impl Deref for LogGroup {
 
 /// A batch's share of a group's uncommitted bytes, and the term to propose it in.
 pub struct Admission<'a> {
-    group: &'a Group,
+    group: &'a RaftGroup,
     term: u64,
     share: ByteShare,
 }
@@ -71,7 +71,7 @@ impl Admission<'_> {
 }
 
 impl LogGroup {
-    pub(crate) fn new(group: Arc<Group>) -> Self {
+    pub(crate) fn new(group: Arc<RaftGroup>) -> Self {
         let handle = GroupHandle { group };
         Self { handle }
     }
@@ -114,7 +114,7 @@ impl LogGroup {
         producers_idle_since: Timestamp,
     ) -> Result<Offset, ProposeError> {
         let term = self.group.serving_term()?;
-        let start = LogStart {
+        let start = LogStartChange {
             to,
             producers_below: self.end_before(producers_idle_since),
         };
@@ -126,7 +126,7 @@ impl LogGroup {
         let proposal = Proposal::LogStart(start);
         self.group.write(term, proposal, proposer).await;
         match answered.await.map_err(unanswered)? {
-            WriteOutcome::Applied(Answer::LogStart(now)) => Ok(now),
+            WriteOutcome::Applied(ApplyResult::LogStart(now)) => Ok(now),
             WriteOutcome::NotLeader(leader) => Err(ProposeError::NotLeader { leader }),
             WriteOutcome::NoQuorum => Err(ProposeError::NoQuorum),
             WriteOutcome::Applied(_) | WriteOutcome::Unknown => Err(ProposeError::Unknown),
@@ -194,7 +194,7 @@ impl LogGroup {
     ///
     /// # Errors
     /// [`ReadFromError`]: below the group's log start, above the log end, or the disk.
-    pub fn read(&self, from: Offset, max_bytes: usize) -> Result<Fetched, ReadFromError> {
+    pub fn read(&self, from: Offset, max_bytes: usize) -> Result<FetchedBatches, ReadFromError> {
         let ends = self.ends();
         if from < ends.log_start {
             return Err(ReadFromError::BelowLogStart {
@@ -216,7 +216,7 @@ impl LogGroup {
 
     /// Like [`LogGroup::read`], for a caller that has the kernel send the bytes from the files. Succeeds only if it
     /// needs to read nothing but headers; see [`Log::read_to_send`]. Does not block.
-    pub fn read_to_send(&self, from: Offset, max_bytes: usize) -> Option<Fetched> {
+    pub fn read_to_send(&self, from: Offset, max_bytes: usize) -> Option<FetchedBatches> {
         let ends = self.ends();
         let log = self.log();
         if from < ends.log_start || log.failed().is_some() {

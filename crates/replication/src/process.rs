@@ -86,7 +86,7 @@ where
 }
 
 /// A random number for timeouts and jitter; not cryptographically secure.
-pub fn chance() -> u64 {
+pub fn random_u64() -> u64 {
     thread_local! {
         static STATE: Cell<u64> = Cell::new(RandomState::new().hash_one(0));
     }

@@ -27,21 +27,21 @@ pub(crate) enum Verdict {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Remembered {
+struct RecentBatch {
     first_sequence: i32,
     last_sequence: i32,
     base_offset: Offset,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Producer {
+struct TrackedProducer {
     epoch: i16,
     /// Oldest first; never empty. The recent batches are preceded by the producer's first one, at most `BEHIND_MAX`
     /// back: earlier sequences were never written.
-    batches: VecDeque<Remembered>,
+    batches: VecDeque<RecentBatch>,
 }
 
-impl Producer {
+impl TrackedProducer {
     /// Base offset of its last batch.
     fn last_offset(&self) -> Offset {
         self.batches
@@ -52,7 +52,7 @@ impl Producer {
 
 /// The producers of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Producers(BTreeMap<u64, Producer>);
+pub(crate) struct Producers(BTreeMap<u64, TrackedProducer>);
 
 impl Producers {
     /// Decides whether to append the batch. One without a producer id is always appended.
@@ -74,7 +74,7 @@ impl Producers {
             return expect_sequence(stamp, 0);
         }
         let last_sequence = last_sequence(stamp, header);
-        let same = |known: &&Remembered| {
+        let same = |known: &&RecentBatch| {
             known.first_sequence == stamp.base_sequence && known.last_sequence == last_sequence
         };
         // Skips the very first batch: after a wrap, a new batch has the same sequences.
@@ -109,15 +109,18 @@ impl Producers {
         let Some(stamp) = header.producer() else {
             return 0;
         };
-        let producer = self.0.entry(stamp.id.get()).or_insert_with(|| Producer {
-            epoch: stamp.epoch,
-            batches: VecDeque::new(),
-        });
+        let producer = self
+            .0
+            .entry(stamp.id.get())
+            .or_insert_with(|| TrackedProducer {
+                epoch: stamp.epoch,
+                batches: VecDeque::new(),
+            });
         if stamp.epoch != producer.epoch {
             producer.epoch = stamp.epoch;
             producer.batches.clear();
         }
-        producer.batches.push_back(Remembered {
+        producer.batches.push_back(RecentBatch {
             first_sequence: stamp.base_sequence,
             last_sequence: last_sequence(stamp, header),
             base_offset: header.base_offset(),
@@ -134,7 +137,7 @@ impl Producers {
         }
         let known = self.0.len();
         if known > PRODUCERS_MAX {
-            self.forget_the_silent();
+            self.evict_idle();
         }
         known - self.0.len()
     }
@@ -151,7 +154,7 @@ impl Producers {
             .any(|producer| producer.last_offset() < below)
     }
 
-    fn forget_the_silent(&mut self) {
+    fn evict_idle(&mut self) {
         let mut by_age: Vec<_> = self
             .0
             .iter()
@@ -186,7 +189,7 @@ impl Producers {
             let epoch = bytes.try_get_i16().ok()?;
             let mut batches = VecDeque::new();
             for _ in 0..bytes.try_get_u8().ok()? {
-                batches.push_back(Remembered {
+                batches.push_back(RecentBatch {
                     first_sequence: bytes.try_get_i32().ok()?,
                     last_sequence: bytes.try_get_i32().ok()?,
                     base_offset: Offset::new(bytes.try_get_u64().ok()?),
@@ -195,7 +198,7 @@ impl Producers {
             if batches.is_empty() {
                 return None;
             }
-            producers.insert(id, Producer { epoch, batches });
+            producers.insert(id, TrackedProducer { epoch, batches });
         }
         Some(Self(producers))
     }

@@ -6,7 +6,7 @@ pub(crate) mod checkpoint;
 pub(crate) mod config;
 pub(crate) mod decide;
 pub(crate) mod entry;
-mod forgotten;
+mod evictions;
 pub(crate) mod handover;
 pub(crate) mod light_watch;
 pub(crate) mod log_reader;

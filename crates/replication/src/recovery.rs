@@ -4,8 +4,8 @@
 //! requests and task handling, but not rules: each has its own proof of what it may truncate or copy.
 
 pub(crate) mod doubt;
+mod recovery_task;
 pub(crate) mod repair;
-mod stand_in;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,14 +14,14 @@ use model::GroupId;
 use segment_log::LogSettings;
 use tokio::runtime::Handle;
 
-use self::repair::ask::{OtherReplicas, Others};
-use crate::group::Surroundings;
+use self::repair::client::{OtherReplicas, RecoveryClient};
+use crate::group::GroupContext;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The replica that a repair or readmission task recovers, and the replicas it may copy from.
 pub(crate) struct RecoveringReplica {
-    pub(crate) around: Surroundings,
+    pub(crate) context: GroupContext,
     pub(crate) home: Handle,
     pub(crate) group: GroupId,
     pub(crate) path: PathBuf,
@@ -32,9 +32,9 @@ pub(crate) struct RecoveringReplica {
 }
 
 impl RecoveringReplica {
-    fn others(&self) -> Others {
-        Others {
-            peers: self.around.peers.clone(),
+    fn others(&self) -> RecoveryClient {
+        RecoveryClient {
+            peers: self.context.peers.clone(),
             group: self.group,
             replicas: self.others.clone(),
         }

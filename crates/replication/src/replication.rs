@@ -17,7 +17,9 @@ use tokio::sync::{Semaphore, watch};
 
 use crate::cores::Cores;
 use crate::error::{OpenGroupError, OpenReplicationError, RemoveGroupError};
-use crate::group::{Group, InDoubt, Opening, Stop, Surroundings, forget_newcomer, mark_newcomer};
+use crate::group::{
+    GroupContext, GroupOccupant, InDoubt, OpenGroupSpec, RaftGroup, forget_newcomer, mark_newcomer,
+};
 use crate::keeper::CAMPAIGNS_MAX;
 use crate::log_group::LogGroup;
 use crate::members::GroupStart;
@@ -25,7 +27,7 @@ use crate::process;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;
 use crate::raft::machine::Machine;
-use crate::raft::pace::Pace;
+use crate::raft::pace::CatchUpLimiter;
 use crate::raft::votes::Votes;
 use crate::recovery::RecoveringReplica;
 use crate::recovery::doubt::{DoubtEnded, DoubtTask};
@@ -35,19 +37,19 @@ use crate::state_group::{self, StateGroup, StateMachine};
 
 /// The groups of one data directory.
 pub struct Replication {
-    around: Surroundings,
+    around: GroupContext,
     cores: Arc<Cores>,
     next_core: AtomicUsize,
     /// openraft's configuration per slowdown factor.
     slow: Mutex<BTreeMap<u32, Configs>>,
-    groups: Arc<Mutex<Groups>>,
+    groups: Arc<Mutex<GroupSlots>>,
     freed: watch::Sender<u64>,
 }
 
 #[derive(Default)]
-struct Groups {
+struct GroupSlots {
     /// `None` while a group is being opened or removed.
-    open: BTreeMap<PathBuf, Option<Arc<dyn Stop>>>,
+    open: BTreeMap<PathBuf, Option<Arc<dyn GroupOccupant>>>,
     /// Those that were in doubt and are no more.
     readmitted: BTreeSet<PathBuf>,
     closed: bool,
@@ -67,8 +69,8 @@ impl Replication {
     ) -> Result<Arc<Self>, OpenReplicationError> {
         let votes = Arc::new(Votes::open(directory.disk().clone())?);
         let configs = Configs::new(&settings).map_err(OpenReplicationError::Settings)?;
-        let around = Surroundings {
-            pace: Arc::new(Pace::new(settings.catch_up_bytes_per_second)),
+        let around = GroupContext {
+            pace: Arc::new(CatchUpLimiter::new(settings.catch_up_bytes_per_second)),
             pulses: Pulses::open(peers.clone(), &settings),
             campaigns: Arc::new(Semaphore::new(CAMPAIGNS_MAX)),
             directory,
@@ -125,14 +127,14 @@ impl Replication {
         start: GroupStart,
         neighbours: u64,
     ) -> Result<LogGroup, OpenGroupError> {
-        let opening = Opening {
+        let opening = OpenGroupSpec {
             id: GroupId::Log { topic, partition },
             path: log_path(topic, partition),
             key: log_key(topic, partition),
             settings,
             start,
         };
-        let around = self.around_many(neighbours)?;
+        let around = self.context_for(neighbours)?;
         let group = self.open_group(around, opening, Machine::partition());
         Ok(LogGroup::new(group.await?))
     }
@@ -169,7 +171,7 @@ impl Replication {
     }
 
     /// Claims a group's slot and returns its occupant. `None` if another caller has claimed it, or after shutdown.
-    fn take_place(&self, path: &Path) -> Option<Option<Arc<dyn Stop>>> {
+    fn claim_slot(&self, path: &Path) -> Option<Option<Arc<dyn GroupOccupant>>> {
         let mut groups = self.groups.lock();
         if groups.closed {
             return None;
@@ -207,7 +209,7 @@ impl Replication {
         suspects: Vec<PathBuf>,
     ) {
         let what = RecoveringReplica {
-            around: self.around.clone(),
+            context: self.around.clone(),
             home: self.next_home(),
             group: GroupId::Log { topic, partition },
             path: log_path(topic, partition),
@@ -227,7 +229,7 @@ impl Replication {
         suspects: Vec<PathBuf>,
     ) {
         let what = RecoveringReplica {
-            around: self.around.clone(),
+            context: self.around.clone(),
             home: self.next_home(),
             group: GroupId::State(id),
             path: state_path(name),
@@ -241,7 +243,7 @@ impl Replication {
     async fn repair_group(&self, what: RecoveringReplica, suspects: Vec<PathBuf>) {
         let path = what.path.clone();
         // Nothing may open the log before the repair does: its recorded durable end may not be on disk yet.
-        let Some(open) = self.take_place(&path) else {
+        let Some(open) = self.claim_slot(&path) else {
             return;
         };
         if let Some(group) = open {
@@ -278,7 +280,7 @@ impl Replication {
         let path = log_path(topic, partition);
         let task = DoubtTask::new(since, accepted);
         let what = RecoveringReplica {
-            around: self.around.clone(),
+            context: self.around.clone(),
             home: self.next_home(),
             group: GroupId::Log { topic, partition },
             path: path.clone(),
@@ -349,7 +351,7 @@ impl Replication {
         machine: M,
         start: GroupStart,
     ) -> Result<StateGroup<M>, OpenGroupError> {
-        let opening = Opening {
+        let opening = OpenGroupSpec {
             id: GroupId::State(id),
             path: state_path(name),
             key: state_key(name),
@@ -375,9 +377,9 @@ impl Replication {
     }
 
     /// The group context, with intervals stretched for `neighbours` groups.
-    fn around_many(&self, neighbours: u64) -> Result<Surroundings, OpenGroupError> {
+    fn context_for(&self, neighbours: u64) -> Result<GroupContext, OpenGroupError> {
         let mut around = self.around.clone();
-        let slower = settings::slower(neighbours);
+        let slower = settings::slowdown_factor(neighbours);
         if slower > 1 {
             around.settings.heartbeat_interval *= slower;
             around.settings.election_timeout *= slower;
@@ -396,19 +398,19 @@ impl Replication {
     /// Boxed instead of `async`, so that openraft's code is compiled once in this crate and not in every caller's.
     fn open_group(
         &self,
-        around: Surroundings,
-        opening: Opening,
+        around: GroupContext,
+        opening: OpenGroupSpec,
         machine: Machine,
-    ) -> BoxFuture<'_, Result<Arc<Group>, OpenGroupError>> {
+    ) -> BoxFuture<'_, Result<Arc<RaftGroup>, OpenGroupError>> {
         self.open_and_register(around, opening, machine).boxed()
     }
 
     async fn open_and_register(
         &self,
-        around: Surroundings,
-        opening: Opening,
+        around: GroupContext,
+        opening: OpenGroupSpec,
         machine: Machine,
-    ) -> Result<Arc<Group>, OpenGroupError> {
+    ) -> Result<Arc<RaftGroup>, OpenGroupError> {
         let path = opening.path.clone();
         {
             let mut groups = self.groups.lock();
@@ -430,7 +432,7 @@ impl Replication {
                 }
             };
         }
-        let opened = Group::open(around, self.next_home(), opening, machine).await;
+        let opened = RaftGroup::open(around, self.next_home(), opening, machine).await;
         let mut groups = self.groups.lock();
         match &opened {
             Ok(group) => drop(groups.open.insert(path, Some(group.clone()))),
@@ -460,7 +462,7 @@ fn state_key(name: &str) -> Vec<u8> {
 }
 
 /// Deletes the vote last: a log without a vote looks like a replica that lost its vote. Blocks.
-fn remove_files(around: &Surroundings, path: &Path, key: &[u8]) -> Result<(), RemoveGroupError> {
+fn remove_files(around: &GroupContext, path: &Path, key: &[u8]) -> Result<(), RemoveGroupError> {
     let io = |source| OpenLogError::Io {
         path: path.to_owned(),
         source,

@@ -23,7 +23,7 @@ pub struct ReplicationSettings {
     /// A voter that has acknowledged no request sent within this time is out of sync.
     pub in_sync_silence_max: Duration,
     /// How long a slow follower may delay a purge before it is sent the snapshot instead.
-    pub follower_patience: Duration,
+    pub slow_follower_timeout: Duration,
     /// A group hibernates after one to two times this long without a proposal.
     pub hibernate_after: Duration,
 }
@@ -35,7 +35,7 @@ const GROUPS_AT_FULL_PACE: u64 = 256;
 const SLOWER_MAX: u32 = 8;
 
 /// The factor by which heartbeat and election intervals are stretched: a power of two.
-pub(crate) fn slower(groups: u64) -> u32 {
+pub(crate) fn slowdown_factor(groups: u64) -> u32 {
     let factor = groups.div_ceil(GROUPS_AT_FULL_PACE).max(1);
     let factor = u32::try_from(factor.next_power_of_two()).unwrap_or(SLOWER_MAX);
     factor.min(SLOWER_MAX)
@@ -52,7 +52,7 @@ impl ReplicationSettings {
             catch_up_bytes_per_second: 256 << 20,
             in_sync_lag_max: 4096,
             in_sync_silence_max: Duration::from_secs(3),
-            follower_patience: Duration::from_secs(30),
+            slow_follower_timeout: Duration::from_secs(30),
             // Waking costs about as much CPU time as some seconds of heartbeats.
             hibernate_after: Duration::from_secs(5),
         }
@@ -65,7 +65,7 @@ mod tests {
 
     #[test]
     fn the_more_groups_the_slower_up_to_a_bound() {
-        let found = [0, 1, 256, 257, 512, 1_000, 10_000].map(slower);
+        let found = [0, 1, 256, 257, 512, 1_000, 10_000].map(slowdown_factor);
         assert_eq!(found, [1, 1, 1, 2, 2, 4, 8]);
     }
 }

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use crate::error::{ProposeError, ReadIndexError};
-use crate::group::Group;
+use crate::group::RaftGroup;
 use crate::group_handle::GroupHandle;
 
 /// The state is stored, and the log before it deleted, each time this many bytes of commands were written.
@@ -48,7 +48,7 @@ pub struct StateGroup<M: StateMachine> {
 }
 
 impl<M: StateMachine> StateGroup<M> {
-    pub(crate) fn new(group: Arc<Group>, machine: Arc<RwLock<M>>) -> Self {
+    pub(crate) fn new(group: Arc<RaftGroup>, machine: Arc<RwLock<M>>) -> Self {
         let handle = GroupHandle { group };
         Self { handle, machine }
     }

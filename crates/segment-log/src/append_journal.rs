@@ -26,7 +26,7 @@ use crate::disk::Disk;
 use crate::error::SyncFailed;
 use crate::journal::JournalError;
 use crate::log::LogInner;
-use crate::noted_ends::{End, NotedEnds};
+use crate::recorded_ends::{EndPosition, RecordedEnds};
 use crate::runs::Runs;
 use crate::segment::SegmentName;
 use crate::space::{Ballast, SpaceBudget};
@@ -60,7 +60,7 @@ pub(crate) struct JournaledWrite<'a> {
     pub(crate) log: &'a Arc<LogInner>,
     pub(crate) segment: SegmentName,
     /// The log's end after these batches.
-    pub(crate) end: End,
+    pub(crate) end: EndPosition,
     pub(crate) position: u64,
     pub(crate) batches: Vec<&'a Batch>,
 }
@@ -81,7 +81,7 @@ impl AppendJournal {
         disk: Arc<dyn Disk>,
         settings: AppendJournalSettings,
         runs: &Runs,
-        noted: Arc<NotedEnds>,
+        noted: Arc<RecordedEnds>,
         ballast: Arc<Ballast>,
     ) -> Result<Self, JournalError> {
         let found = files::find(&*disk).map_err(io_error)?;
@@ -122,7 +122,7 @@ impl AppendJournal {
         let mut files = self.files.lock();
         let mut is_due = files.begin_if_full(disk, self.settings.file_bytes)?;
         for write in writes {
-            files.note(write.log);
+            files.add_log(write.log);
         }
         let appended = files.append(Some((disk, budget)), |frame| {
             for write in writes {
@@ -139,31 +139,31 @@ impl AppendJournal {
     }
 
     /// Whether the journal holds valid records of this log.
-    pub(crate) fn knows(&self, log: &Path) -> bool {
-        self.files.lock().knows(log)
+    pub(crate) fn has_records_of(&self, log: &Path) -> bool {
+        self.files.lock().has_records_of(log)
     }
 
     /// Durably invalidates the records of a log whose files are synced or no longer needed.
     ///
     /// On error the records stay valid, so the log must not be truncated.
-    pub(crate) fn forget(&self, log: &Path) -> Result<(), SyncFailed> {
-        if !self.knows(log) {
+    pub(crate) fn invalidate(&self, log: &Path) -> Result<(), SyncFailed> {
+        if !self.has_records_of(log) {
             return Ok(());
         }
         let _freeing = self.freeing.lock();
         let mut files = self.files.lock();
         // The file may have been freed in the meantime.
-        if !files.knows(log) {
+        if !files.has_records_of(log) {
             return Ok(());
         }
-        let forgotten = files.forget(&*self.segments.disk, log);
+        let forgotten = files.invalidate(&*self.segments.disk, log);
         forgotten.map_err(|error| SyncFailed::of_write(log, error))
     }
 
     /// Writes back and invalidates the records of a closed log before it is reopened. If the log failed, the page cache
     /// may hold data that the disk lacks.
-    pub(crate) fn settle(&self, log: &Path) -> Result<(), JournalError> {
-        if !self.knows(log) {
+    pub(crate) fn replay_and_invalidate(&self, log: &Path) -> Result<(), JournalError> {
+        if !self.has_records_of(log) {
             return Ok(());
         }
         {
@@ -171,7 +171,7 @@ impl AppendJournal {
             let stored = self.files.lock().stored();
             self.segments.write_back(&stored, |wanted| wanted == log)?;
         }
-        Ok(self.forget(log)?)
+        Ok(self.invalidate(log)?)
     }
 
     /// Thread body: frees full files until [`AppendJournal::stop`].

@@ -21,14 +21,14 @@ const DELETED: &str = "deleted";
 /// After each file the thread pauses as long as the deletion took, up to this limit, so that other threads can sync.
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
-enum Doomed {
+enum PendingDeletion {
     /// A purged segment. Holding it keeps its mapping from being dropped on a reader's thread.
     Segment(Arc<SegmentFile>),
     /// A deleted log's directory under `deleted`.
     Log(PathBuf),
 }
 
-impl Doomed {
+impl PendingDeletion {
     fn is_segment_of(&self, log: &Path) -> bool {
         match self {
             Self::Segment(segment) => segment.path.parent() == Some(log),
@@ -39,15 +39,15 @@ impl Doomed {
 
 pub(crate) struct Deletions {
     disk: Arc<dyn Disk>,
-    queue: Mutex<Queue>,
+    queue: Mutex<DeletionQueue>,
     work: Condvar,
     /// Held while a file is deleted.
     deleting: Mutex<()>,
 }
 
 #[derive(Default)]
-struct Queue {
-    doomed: VecDeque<Doomed>,
+struct DeletionQueue {
+    pending: VecDeque<PendingDeletion>,
     /// The log whose purged segment is being deleted.
     current: Option<PathBuf>,
     /// Numbers the logs in `deleted`.
@@ -58,13 +58,15 @@ struct Queue {
 impl Deletions {
     /// Queues the deletions that the previous process left unfinished.
     pub(crate) fn open(disk: Arc<dyn Disk>) -> io::Result<Self> {
-        let mut queue = Queue::default();
+        let mut queue = DeletionQueue::default();
         let root = Path::new(DELETED);
         if disk.exists(root)? {
             for entry in disk.list(root)? {
                 let number = entry.name.parse().unwrap_or(0);
                 queue.next_number = queue.next_number.max(number + 1);
-                queue.doomed.push_back(Doomed::Log(root.join(entry.name)));
+                queue
+                    .pending
+                    .push_back(PendingDeletion::Log(root.join(entry.name)));
             }
         }
         Ok(Self {
@@ -77,20 +79,23 @@ impl Deletions {
 
     /// Queues purged segments for deletion. The new log start must be durable.
     pub(crate) fn purged(&self, segments: Vec<Arc<SegmentFile>>) {
-        let segments = segments.into_iter().map(Doomed::Segment);
-        self.queue.lock().doomed.extend(segments);
+        let segments = segments.into_iter().map(PendingDeletion::Segment);
+        self.queue.lock().pending.extend(segments);
         self.work.notify_one();
     }
 
     /// Removes a log's directory. Its name is durably free on return; its files are deleted later.
     pub(crate) fn remove_log(&self, log: &Path) -> io::Result<()> {
-        self.forget(log);
+        self.cancel(log);
         if !self.disk.exists(log)? {
             return Ok(());
         }
         match self.move_away(log) {
             Ok(moved) => {
-                self.queue.lock().doomed.push_back(Doomed::Log(moved));
+                self.queue
+                    .lock()
+                    .pending
+                    .push_back(PendingDeletion::Log(moved));
                 self.work.notify_one();
             }
             Err(error) => {
@@ -118,9 +123,9 @@ impl Deletions {
 
     /// Cancels the pending segment deletions of a log that is being opened, repaired or removed, because the names may
     /// be reused. Opening the log finds the remaining files.
-    pub(crate) fn forget(&self, log: &Path) {
+    pub(crate) fn cancel(&self, log: &Path) {
         let mut queue = self.queue.lock();
-        queue.doomed.retain(|doomed| !doomed.is_segment_of(log));
+        queue.pending.retain(|doomed| !doomed.is_segment_of(log));
         drop(queue);
         self.wait_for_current(log);
     }
@@ -138,10 +143,10 @@ impl Deletions {
         self.wait_for_current(log);
         loop {
             let mut queue = self.queue.lock();
-            let next = queue.doomed.iter().position(|d| d.is_segment_of(log));
-            let next = next.and_then(|at| queue.doomed.remove(at));
+            let next = queue.pending.iter().position(|d| d.is_segment_of(log));
+            let next = next.and_then(|at| queue.pending.remove(at));
             drop(queue);
-            let Some(Doomed::Segment(segment)) = next else {
+            let Some(PendingDeletion::Segment(segment)) = next else {
                 return Ok(());
             };
             self.delete_segment(&segment)?;
@@ -174,7 +179,7 @@ impl Deletions {
     /// Waits for work. Returns false once stopped.
     fn wait(&self) -> bool {
         let mut queue = self.queue.lock();
-        while queue.doomed.is_empty() && !queue.stopped {
+        while queue.pending.is_empty() && !queue.stopped {
             self.work.wait(&mut queue);
         }
         !queue.stopped
@@ -185,23 +190,25 @@ impl Deletions {
         let _deleting = self.deleting.lock();
         let doomed = {
             let mut queue = self.queue.lock();
-            let Some(doomed) = queue.doomed.pop_front() else {
+            let Some(doomed) = queue.pending.pop_front() else {
                 return false;
             };
             queue.current = match &doomed {
-                Doomed::Segment(segment) => segment.path.parent().map(Path::to_owned),
-                Doomed::Log(_) => None,
+                PendingDeletion::Segment(segment) => segment.path.parent().map(Path::to_owned),
+                PendingDeletion::Log(_) => None,
             };
             doomed
         };
         let (path, deleted) = match &doomed {
-            Doomed::Segment(segment) => (&segment.path, self.delete_slowly(segment).map(|()| true)),
-            Doomed::Log(log) => (log, self.delete_from(log)),
+            PendingDeletion::Segment(segment) => {
+                (&segment.path, self.delete_slowly(segment).map(|()| true))
+            }
+            PendingDeletion::Log(log) => (log, self.delete_from(log)),
         };
         self.queue.lock().current = None;
         match deleted {
             Ok(true) => {}
-            Ok(false) => self.queue.lock().doomed.push_front(doomed),
+            Ok(false) => self.queue.lock().pending.push_front(doomed),
             Err(error) => {
                 tracing::warn!(path = %path.display(), %error, "deletion failed, the next start retries");
             }

@@ -18,8 +18,8 @@ use crate::error::{OpenError, OpenLogError, SyncFailed};
 use crate::flusher::{FlushQueue, OnFlushWork};
 use crate::journal::JournalError;
 use crate::log::{Log, LogInner, LogSettings};
-use crate::meters::Meters;
-use crate::noted_ends::NotedEnds;
+use crate::meters::DiskMeters;
+use crate::recorded_ends::RecordedEnds;
 use crate::repair::{LogRepair, RepairError};
 use crate::runs::Runs;
 use crate::segment::SegmentFile;
@@ -29,7 +29,7 @@ use crate::writable_files::WritableFiles;
 /// Limits of one data directory.
 #[derive(Clone, Copy, Debug)]
 pub struct LogDirectorySettings {
-    /// Threads that write and sync. With 0 (for simulations), only [`Log::sync`] and [`LogDirectory::run_round`] sync.
+    /// Threads that write and sync. With 0 (for simulations), only [`Log::sync`] and [`LogDirectory::run_flush`] sync.
     pub sync_threads: usize,
     /// Maximum number of segments open only for reading; each costs a file handle, a mapping and an index.
     pub open_segments_max: NonZeroUsize,
@@ -53,22 +53,22 @@ impl Default for LogDirectorySettings {
 
 /// One data directory's logs.
 pub struct LogDirectory {
-    shared: Arc<Shared>,
+    shared: Arc<DirectoryContext>,
     threads: Mutex<Vec<JoinHandle<()>>>,
     has_threads: bool,
 }
 
 /// State shared by all logs of a directory.
-pub(crate) struct Shared {
+pub(crate) struct DirectoryContext {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) appends: AppendJournal,
-    pub(crate) noted: Arc<NotedEnds>,
+    pub(crate) recorded_ends: Arc<RecordedEnds>,
     pub(crate) runs: Runs,
     pub(crate) queue: FlushQueue,
     pub(crate) deletions: Deletions,
     pub(crate) budget: Arc<SpaceBudget>,
-    pub(crate) meters: Meters,
+    pub(crate) meters: DiskMeters,
     pub(crate) writable: WritableFiles,
     ballast: Arc<Ballast>,
     /// The logs that have a preallocated next segment file, oldest first.
@@ -88,7 +88,7 @@ impl LogDirectory {
         clock: Arc<dyn Clock>,
         settings: LogDirectorySettings,
     ) -> Result<Arc<Self>, OpenError> {
-        let noted = Arc::new(NotedEnds::open(disk.clone())?);
+        let noted = Arc::new(RecordedEnds::open(disk.clone())?);
         let runs = Runs::open(disk.clone())?;
         let ballast = Arc::new(Ballast::open(&*disk));
         let appends = AppendJournal::open(
@@ -100,14 +100,14 @@ impl LogDirectory {
         )?;
         // Only after the replay: the append journal belongs to the previous run.
         runs.begin()?;
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(DirectoryContext {
             appends,
-            noted,
+            recorded_ends: noted,
             runs,
             deletions: Deletions::open(disk.clone())?,
             ballast,
             budget: Arc::new(SpaceBudget::of(&*disk)),
-            meters: Meters::new(),
+            meters: DiskMeters::new(),
             writable: WritableFiles::new(settings.writable_files_max),
             disk,
             clock,
@@ -129,7 +129,9 @@ impl LogDirectory {
         let has_threads = settings.sync_threads > 0;
         if has_threads {
             let (noting, deleting, freeing) = (shared.clone(), shared.clone(), shared.clone());
-            threads.push(spawn("log-note".to_owned(), move || noting.note_ends())?);
+            threads.push(spawn("log-note".to_owned(), move || {
+                noting.run_end_recorder()
+            })?);
             threads.push(spawn("log-delete".to_owned(), move || {
                 deleting.deletions.run()
             })?);
@@ -197,7 +199,7 @@ impl LogDirectory {
                 path: path.to_owned(),
             });
         }
-        self.shared.deletions.forget(path);
+        self.shared.deletions.cancel(path);
         LogRepair::open(self.shared.clone(), path, settings, suspects)
     }
 
@@ -207,10 +209,10 @@ impl LogDirectory {
         let open = self.shared.logs.lock().remove(path);
         if let Some(log) = open.and_then(|log| log.upgrade()) {
             log.retire("the log was closed");
-            log.note_unsynced();
+            log.record_unsynced();
             // The recorded end lags; update it before any check for damage.
-            log.note_durable();
-            self.shared.sync_notes();
+            log.record_synced_end();
+            self.shared.sync_journals();
         }
     }
 
@@ -224,9 +226,9 @@ impl LogDirectory {
         // First, so that a partly deleted log does not count as data loss.
         self.shared.runs.forget(path);
         self.shared
-            .forget_appends(path)
+            .invalidate_appends(path)
             .map_err(JournalError::from)?;
-        self.shared.noted.lower(path, None)?;
+        self.shared.recorded_ends.lower(path, None)?;
         let removed = self.shared.deletions.remove_log(path);
         removed.map_err(|source| OpenLogError::Io {
             path: path.to_owned(),
@@ -254,7 +256,7 @@ impl LogDirectory {
                 tracing::error!("a sync thread has panicked");
             }
         }
-        self.note_ends();
+        self.record_ends();
         if let Err(error) = self.shared.appends.finish() {
             tracing::warn!(%error, "the append journal is kept for the next start");
         }
@@ -267,19 +269,19 @@ impl LogDirectory {
 
     /// Syncs the recorded ends and retries writes that wait for space. Without sync threads, only this call does so,
     /// and it also deletes files.
-    pub fn note_ends(&self) {
+    pub fn record_ends(&self) {
         if !self.has_threads {
             self.shared.deletions.run_all();
             if let Err(error) = self.shared.appends.free_full() {
                 tracing::warn!(%error, "freeing an append journal file failed, keeping it");
             }
         }
-        self.shared.queue.begin_notes();
-        self.shared.sync_notes();
+        self.shared.queue.begin_interval();
+        self.shared.sync_journals();
     }
 
     /// Without sync threads: flushes each dirty log once.
-    pub fn run_round(&self) {
+    pub fn run_flush(&self) {
         self.shared.queue.run_dirty(&self.shared);
     }
 
@@ -303,7 +305,7 @@ impl Drop for LogDirectory {
     }
 }
 
-impl Shared {
+impl DirectoryContext {
     /// Claims a closed log for recovery or repair. Returns false if it is open or already claimed.
     fn claim(&self, path: &Path) -> bool {
         let mut opening = self.opening.lock();
@@ -319,8 +321,8 @@ impl Shared {
         self.opening.lock().remove(path);
     }
 
-    fn note_ends(&self) {
-        self.queue.run_notes(|| self.sync_notes());
+    fn run_end_recorder(&self) {
+        self.queue.run_recorder(|| self.sync_journals());
     }
 
     /// Stops the threads after they finish the queued work.
@@ -331,15 +333,17 @@ impl Shared {
     }
 
     /// Invalidates a log's append journal records before the log is truncated or deleted.
-    pub(crate) fn forget_appends(&self, log: &Path) -> Result<(), SyncFailed> {
-        match self.appends.forget(log) {
-            Err(failed) if !failed.is_final && self.release_ballast() => self.appends.forget(log),
+    pub(crate) fn invalidate_appends(&self, log: &Path) -> Result<(), SyncFailed> {
+        match self.appends.invalidate(log) {
+            Err(failed) if !failed.is_final && self.release_ballast() => {
+                self.appends.invalidate(log)
+            }
             forgotten => forgotten,
         }
     }
 
-    fn sync_notes(&self) {
-        if let Err(error) = self.noted.sync() {
+    fn sync_journals(&self) {
+        if let Err(error) = self.recorded_ends.sync() {
             // A lagging recorded end only makes recovery treat more of the log as its tail; truncation will fail.
             tracing::error!(%error, "sync of the durable-ends journal failed");
         }
@@ -350,7 +354,7 @@ impl Shared {
     }
 
     /// Queues purged segments for deletion.
-    pub(crate) fn doom(&self, segments: Vec<Arc<SegmentFile>>) {
+    pub(crate) fn delete_later(&self, segments: Vec<Arc<SegmentFile>>) {
         if !segments.is_empty() {
             self.deletions.purged(segments);
             // Without threads, the owner deletes files when it syncs the recorded ends.

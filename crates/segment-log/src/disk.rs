@@ -19,13 +19,13 @@ mod linux;
 mod mapped_ranges;
 mod mapping;
 mod real;
-mod seam;
 mod simulated;
+mod traits;
 
 pub use durable::{
     create_file_durably, read_small_file, remove_file_durably, replace_file_durably,
 };
 pub use mapping::{BUS_ERROR_EXIT_CODE, install_bus_error_handler, unmap_free_heap};
 pub use real::RealDisk;
-pub use seam::{CacheId, DirectoryEntry, Disk, DiskFile};
 pub use simulated::SimulatedDisk;
+pub use traits::{CacheId, DirectoryEntry, Disk, DiskFile};

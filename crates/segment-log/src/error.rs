@@ -25,7 +25,7 @@ pub struct SyncFailed {
 
 impl SyncFailed {
     /// A final failure: the state on disk is unknown.
-    pub(crate) fn for_good(file: &Path, error: io::Error) -> Self {
+    pub(crate) fn fatal(file: &Path, error: io::Error) -> Self {
         Self {
             file: file.to_owned(),
             reason: Arc::new(error),
@@ -36,16 +36,16 @@ impl SyncFailed {
     /// A failed write, retryable if the cause is transient. Never use it for a data sync.
     pub(crate) fn of_write(file: &Path, error: io::Error) -> Self {
         Self {
-            is_final: !passes(&error),
-            ..Self::for_good(file, error)
+            is_final: !is_transient(&error),
+            ..Self::fatal(file, error)
         }
     }
 
     /// A failed directory sync. Retryable only if no file handle was available, so that the sync never started.
-    pub(crate) fn of_names(directory: &Path, error: io::Error) -> Self {
+    pub(crate) fn of_directory_sync(directory: &Path, error: io::Error) -> Self {
         Self {
             is_final: !lacks_handle(&error),
-            ..Self::for_good(directory, error)
+            ..Self::fatal(directory, error)
         }
     }
 
@@ -59,7 +59,7 @@ impl SyncFailed {
 }
 
 /// Whether an error is transient: an interrupted call, or exhausted space, quota, file handles or memory.
-pub fn passes(error: &io::Error) -> bool {
+pub fn is_transient(error: &io::Error) -> bool {
     use io::ErrorKind::{Interrupted, OutOfMemory, QuotaExceeded, StorageFull};
     let kind = error.kind();
     lacks_handle(error)
@@ -157,10 +157,10 @@ pub enum ReadLogError {
 
 impl ReadLogError {
     /// Whether the error is transient, such as running out of file handles, so that the read can be retried.
-    pub fn passes(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         match self {
             Self::Damaged { .. } => false,
-            Self::Io { source, .. } => passes(source),
+            Self::Io { source, .. } => is_transient(source),
         }
     }
 }
@@ -232,7 +232,7 @@ impl CheckpointError {
     pub fn is_loss(&self) -> bool {
         match self {
             Self::Damaged { .. } => true,
-            Self::Io { source, .. } => !passes(source),
+            Self::Io { source, .. } => !is_transient(source),
             Self::NoSuchBase { .. } | Self::Stopped(_) => false,
         }
     }

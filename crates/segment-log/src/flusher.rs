@@ -12,11 +12,11 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
-use crate::directory::Shared;
-use crate::log::{LogInner, round_of_many};
+use crate::directory::DirectoryContext;
+use crate::log::{LogInner, flush_group};
 
 /// Maximum delay before durable ends are recorded.
-pub(crate) const NOTE_INTERVAL: Duration = Duration::from_millis(100);
+pub(crate) const RECORD_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Called when flush work is pending and there are no sync threads. Must not block or call the directory.
 pub type OnFlushWork = Box<dyn Fn(FlushWork) + Send + Sync>;
@@ -25,9 +25,9 @@ pub type OnFlushWork = Box<dyn Fn(FlushWork) + Send + Sync>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FlushWork {
     /// Write and sync the dirty logs.
-    Round,
+    Flush,
     /// After a delay, record the durable ends and retry writes that wait for space.
-    Notes,
+    RecordEnds,
 }
 
 #[derive(Default)]
@@ -43,11 +43,11 @@ struct QueueState {
     /// Logs that need their own flush.
     dirty: VecDeque<Arc<LogInner>>,
     /// Logs with small writes, for a group flush.
-    little: Vec<Arc<LogInner>>,
+    small_writes: Vec<Arc<LogInner>>,
     /// Whether a group flush is running.
     is_gathering: bool,
     /// Whether the last work taken was a group flush. If so, `dirty` goes next, to avoid starvation.
-    was_of_many: bool,
+    was_group_flush: bool,
     /// Logs waiting for space, retried when the recorded ends are next synced.
     later: Vec<Arc<LogInner>>,
     stopped: bool,
@@ -56,8 +56,8 @@ struct QueueState {
 }
 
 enum SyncWork {
-    Round(Arc<LogInner>),
-    RoundOfMany(Vec<Arc<LogInner>>),
+    Flush(Arc<LogInner>),
+    GroupFlush(Vec<Arc<LogInner>>),
 }
 
 impl FlushQueue {
@@ -69,7 +69,7 @@ impl FlushQueue {
                 return;
             }
             match writes_little {
-                true => state.little.push(log),
+                true => state.small_writes.push(log),
                 false => state.dirty.push_back(log),
             }
             writes_little && state.is_gathering
@@ -77,14 +77,14 @@ impl FlushQueue {
         if !is_taken {
             self.work.notify_one();
         }
-        self.call_owner(FlushWork::Round);
+        self.call_owner(FlushWork::Flush);
     }
 
     /// Queues a log for a delayed retry.
     pub(crate) fn push_later(&self, log: Arc<LogInner>) {
         self.state.lock().later.push(log);
         self.note.notify_one();
-        self.call_owner(FlushWork::Notes);
+        self.call_owner(FlushWork::RecordEnds);
     }
 
     /// Signals that a durable end has moved and must be recorded.
@@ -94,7 +94,7 @@ impl FlushQueue {
             state.ends_moved = true;
             self.note.notify_one();
             drop(state);
-            self.call_owner(FlushWork::Notes);
+            self.call_owner(FlushWork::RecordEnds);
         }
     }
 
@@ -121,7 +121,7 @@ impl FlushQueue {
         state.is_abandoned = true;
         let dirty = std::mem::take(&mut state.dirty);
         let waiting = (
-            std::mem::take(&mut state.little),
+            std::mem::take(&mut state.small_writes),
             std::mem::take(&mut state.later),
         );
         drop(state);
@@ -130,17 +130,17 @@ impl FlushQueue {
     }
 
     /// Body of a sync thread.
-    pub(crate) fn run(&self, shared: &Shared) {
+    pub(crate) fn run(&self, shared: &DirectoryContext) {
         while let Some(work) = self.next() {
             match work {
-                SyncWork::Round(log) => log.run_queued_round(),
-                SyncWork::RoundOfMany(logs) => {
-                    let mut others = round_of_many(shared, logs);
+                SyncWork::Flush(log) => log.run_queued_flush(),
+                SyncWork::GroupFlush(logs) => {
+                    let mut others = flush_group(shared, logs);
                     // Run a single short flush here, while more logs collect.
                     if let [log] = &*others
-                        && log.is_round_short()
+                        && log.is_flush_short()
                     {
-                        log.run_queued_round();
+                        log.run_queued_flush();
                         others.clear();
                     }
                     self.gathered(others);
@@ -158,7 +158,7 @@ impl FlushQueue {
     fn gathered(&self, others: Vec<Arc<LogInner>>) {
         let mut state = self.state.lock();
         state.is_gathering = false;
-        let waiting = others.len() + usize::from(!state.little.is_empty());
+        let waiting = others.len() + usize::from(!state.small_writes.is_empty());
         state.dirty.extend(others);
         drop(state);
         // This thread takes the first.
@@ -168,21 +168,21 @@ impl FlushQueue {
     }
 
     /// Flushes each dirty log once, in queue order.
-    pub(crate) fn run_dirty(&self, shared: &Shared) {
+    pub(crate) fn run_dirty(&self, shared: &DirectoryContext) {
         let (dirty, little) = {
             let mut state = self.state.lock();
-            let little = std::mem::take(&mut state.little);
+            let little = std::mem::take(&mut state.small_writes);
             (std::mem::take(&mut state.dirty), little)
         };
-        let others = round_of_many(shared, little);
+        let others = flush_group(shared, little);
         for log in dirty.into_iter().chain(others) {
-            log.run_queued_round();
+            log.run_queued_flush();
             shared.writable.close_excess();
         }
     }
 
     /// Starts an interval of the recording thread: requeues the logs that wait for space.
-    pub(crate) fn begin_notes(&self) {
+    pub(crate) fn begin_interval(&self) {
         let mut state = self.state.lock();
         state.ends_moved = false;
         let later = std::mem::take(&mut state.later);
@@ -191,21 +191,23 @@ impl FlushQueue {
         drop(state);
         if waiting {
             self.work.notify_all();
-            self.call_owner(FlushWork::Round);
+            self.call_owner(FlushWork::Flush);
         }
     }
 
     fn next(&self) -> Option<SyncWork> {
         let mut state = self.state.lock();
         loop {
-            let is_turn = !state.was_of_many || state.dirty.is_empty();
-            if is_turn && !state.is_gathering && !state.little.is_empty() {
-                (state.is_gathering, state.was_of_many) = (true, true);
-                return Some(SyncWork::RoundOfMany(std::mem::take(&mut state.little)));
+            let is_turn = !state.was_group_flush || state.dirty.is_empty();
+            if is_turn && !state.is_gathering && !state.small_writes.is_empty() {
+                (state.is_gathering, state.was_group_flush) = (true, true);
+                return Some(SyncWork::GroupFlush(std::mem::take(
+                    &mut state.small_writes,
+                )));
             }
-            state.was_of_many = false;
+            state.was_group_flush = false;
             if let Some(log) = state.dirty.pop_front() {
-                return Some(SyncWork::Round(log));
+                return Some(SyncWork::Flush(log));
             }
             if state.stopped {
                 return None;
@@ -215,7 +217,7 @@ impl FlushQueue {
     }
 
     /// Body of the recording thread: calls `sync` once per interval in which an end moved.
-    pub(crate) fn run_notes(&self, sync: impl Fn()) {
+    pub(crate) fn run_recorder(&self, sync: impl Fn()) {
         let mut state = self.state.lock();
         while !state.stopped {
             if !state.ends_moved && state.later.is_empty() {
@@ -223,9 +225,9 @@ impl FlushQueue {
                 continue;
             }
             // Shutdown or a delayed log may wake this early, which is harmless.
-            self.note.wait_for(&mut state, NOTE_INTERVAL);
+            self.note.wait_for(&mut state, RECORD_INTERVAL);
             drop(state);
-            self.begin_notes();
+            self.begin_interval();
             sync();
             state = self.state.lock();
         }

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::journal;
 use crate::segment::{SegmentName, SparseIndex};
 use crate::small_file;
-use crate::start_file::LogStart;
+use crate::start_file::StoredLogStart;
 use crate::term_table::TermTable;
 
 /// The magics of the small files and the journal.
@@ -19,8 +19,8 @@ pub fn framed(magic: [u8; 4], payload: &[u8]) -> Vec<u8> {
 /// Decodes the bytes as each kind of small file and returns how many succeeded. Panics if a round trip differs.
 pub fn small_files(bytes: &[u8]) -> usize {
     let mut sound = 0;
-    if let Ok(start) = LogStart::decode(bytes) {
-        assert_eq!(LogStart::decode(&start.encode()), Ok(start));
+    if let Ok(start) = StoredLogStart::decode(bytes) {
+        assert_eq!(StoredLogStart::decode(&start.encode()), Ok(start));
         sound += 1;
     }
     if let Ok(terms) = TermTable::decode(bytes) {

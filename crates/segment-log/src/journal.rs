@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use thiserror::Error;
 
 use crate::disk::{Disk, DiskFile, durable};
-use crate::error::{SyncFailed, passes};
+use crate::error::{SyncFailed, is_transient};
 use crate::small_file::{self, FRAME_BYTES};
 
 mod frame;
@@ -92,17 +92,17 @@ pub enum JournalError {
 pub struct KeyedJournal {
     disk: Arc<dyn Disk>,
     path: PathBuf,
-    staged: Mutex<Staged>,
-    writer: Mutex<Writer>,
+    staged: Mutex<StagedValues>,
+    writer: Mutex<JournalWriter>,
 }
 
 #[derive(Default)]
-struct Staged {
+struct StagedValues {
     pending: Values,
     appended: u64,
 }
 
-struct Writer {
+struct JournalWriter {
     file: Arc<dyn DiskFile>,
     /// The file replaced another and its name is not durable yet.
     is_new: bool,
@@ -123,12 +123,15 @@ impl KeyedJournal {
                 file: path.to_owned(),
             });
         }
-        Self::open_or_begin(disk, path)
+        Self::open_or_create(disk, path)
     }
 
     /// Like [`KeyedJournal::open`], but always creates a missing journal. For journals that earlier versions did not
     /// keep.
-    pub fn open_or_begin(disk: Arc<dyn Disk>, path: &Path) -> Result<(Self, Values), JournalError> {
+    pub fn open_or_create(
+        disk: Arc<dyn Disk>,
+        path: &Path,
+    ) -> Result<(Self, Values), JournalError> {
         let io = io_at(path);
         let stored = durable::read_small_file(&*disk, path, FILE_BYTES_MAX).map_err(&io)?;
         // The file is created with one frame, so an empty file has lost data.
@@ -142,7 +145,9 @@ impl KeyedJournal {
         let (latest, sound) = replay(path, &stored)?;
         let (file, end) = rewrite(&*disk, path, &latest)
             .or_else(|error| match stored.get(..sound) {
-                Some(sound) if passes(&error) && !sound.is_empty() => settle(&*disk, path, sound),
+                Some(sound) if is_transient(&error) && !sound.is_empty() => {
+                    rewrite_in_place(&*disk, path, sound)
+                }
                 _ => Err(error),
             })
             .map_err(&io)?;
@@ -151,7 +156,7 @@ impl KeyedJournal {
             disk,
             path: path.to_owned(),
             staged: Mutex::default(),
-            writer: Mutex::new(Writer {
+            writer: Mutex::new(JournalWriter {
                 file,
                 is_new: false,
                 end,
@@ -210,7 +215,7 @@ impl KeyedJournal {
         Ok(written?)
     }
 
-    fn write(&self, writer: &mut Writer, pending: &Values) -> Result<(), SyncFailed> {
+    fn write(&self, writer: &mut JournalWriter, pending: &Values) -> Result<(), SyncFailed> {
         let frame = small_file::encode(MAGIC, &encode_records(pending));
         apply(&mut writer.latest, pending.clone());
         let end = writer.end + frame.len() as u64;
@@ -222,8 +227,8 @@ impl KeyedJournal {
                     return self.sync_name(writer);
                 }
                 // Keep appending to the old file while space lasts.
-                Err(error) if passes(&error) => {}
-                Err(error) => return Err(SyncFailed::for_good(&self.path, error)),
+                Err(error) if is_transient(&error) => {}
+                Err(error) => return Err(SyncFailed::fatal(&self.path, error)),
             }
         }
         reserve_ahead(&*writer.file, end);
@@ -231,16 +236,16 @@ impl KeyedJournal {
         let written = writer.file.write_at(at, &[IoSlice::new(&frame)]);
         written.map_err(|error| SyncFailed::of_write(&self.path, error))?;
         let synced = writer.file.sync();
-        synced.map_err(|error| SyncFailed::for_good(&self.path, error))?;
+        synced.map_err(|error| SyncFailed::fatal(&self.path, error))?;
         writer.end = end;
         self.sync_name(writer)
     }
 
     /// Syncs the directory entry of a new file. Until then nothing in it is durable.
-    fn sync_name(&self, writer: &mut Writer) -> Result<(), SyncFailed> {
+    fn sync_name(&self, writer: &mut JournalWriter) -> Result<(), SyncFailed> {
         if writer.is_new {
             let synced = self.disk.sync_directory(durable::parent(&self.path));
-            synced.map_err(|error| SyncFailed::of_names(&self.path, error))?;
+            synced.map_err(|error| SyncFailed::of_directory_sync(&self.path, error))?;
             writer.is_new = false;
         }
         Ok(())
@@ -291,7 +296,11 @@ fn rewrite(disk: &dyn Disk, path: &Path, latest: &Values) -> io::Result<(Arc<dyn
 }
 
 /// Fallback without space for a new file: rewrites the valid frames in place, zeroes the rest, and syncs.
-fn settle(disk: &dyn Disk, path: &Path, sound: &[u8]) -> io::Result<(Arc<dyn DiskFile>, u64)> {
+fn rewrite_in_place(
+    disk: &dyn Disk,
+    path: &Path,
+    sound: &[u8],
+) -> io::Result<(Arc<dyn DiskFile>, u64)> {
     let file = disk.open(path)?;
     let end = sound.len() as u64;
     let behind = vec![0; file.length().saturating_sub(end) as usize];
@@ -310,7 +319,7 @@ pub(crate) fn replay(path: &Path, bytes: &[u8]) -> Result<(Values, usize), Journ
     while let Some(rest) = bytes.get(at..)
         && (rest.iter().any(|byte| *byte != 0) || (at == 0 && !rest.is_empty()))
     {
-        let Some((records, length)) = sound_frame(rest) else {
+        let Some((records, length)) = valid_frame(rest) else {
             // Each frame is synced before the next is written, so a bad frame followed by another is not a torn tail.
             let behind = rest.get(1..).unwrap_or_default();
             let begins_behind = behind.windows(MAGIC.len()).any(|bytes| bytes == MAGIC);
@@ -330,7 +339,7 @@ pub(crate) fn replay(path: &Path, bytes: &[u8]) -> Result<(Values, usize), Journ
 }
 
 /// The records and length of the frame at the start of `bytes`, if it is valid.
-fn sound_frame(bytes: &[u8]) -> Option<(Values, usize)> {
+fn valid_frame(bytes: &[u8]) -> Option<(Values, usize)> {
     let length = bytes.get(4..8)?.first_chunk::<4>()?;
     let length = (u32::from_be_bytes(*length) as usize).checked_add(FRAME_BYTES)?;
     let payload = small_file::decode(MAGIC, bytes.get(..length)?).ok()?;

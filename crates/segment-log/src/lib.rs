@@ -23,9 +23,9 @@ pub mod fuzzing;
 pub mod journal;
 pub mod log;
 mod meters;
-mod noted_ends;
 #[doc(hidden)]
 pub mod planted;
+mod recorded_ends;
 mod repair;
 mod runs;
 mod segment;
@@ -41,13 +41,14 @@ pub use directory::{LogDirectory, LogDirectorySettings};
 pub use dump::{DumpError, DumpedBatch, dump};
 pub use error::{
     AppendError, CheckpointError, OpenError, OpenLogError, PurgeError, ReadFromError, ReadLogError,
-    SyncFailed, TruncateError, passes,
+    SyncFailed, TruncateError, is_transient,
 };
 pub use file_part::FilePart;
 pub use flusher::{FlushWork, OnFlushWork};
 pub use journal::{JournalDamaged, JournalError, KeyedJournal};
 pub use log::{
-    Appended, Fetched, HeaderAt, Log, LogEnds, LogSettings, OnDurable, SegmentDamage, SegmentInfo,
+    AppendedEnd, FetchedBatches, HeaderAt, Log, LogEnds, LogSettings, OnDurable, SegmentDamage,
+    SegmentInfo,
 };
 pub use repair::{AdoptError, FillError, Filled, LogRepair, MissingRange, RepairError};
 pub use space::{NoSpace, SpaceReservation};

@@ -9,6 +9,8 @@
 mod append;
 mod checkpoint;
 mod close_file;
+mod flush;
+mod group_flush;
 mod locate;
 mod purge;
 mod read_by_index;
@@ -17,8 +19,6 @@ mod read_by_time;
 mod read_to_send;
 mod recover;
 mod roll;
-mod round;
-mod round_of_many;
 mod seal;
 mod spare;
 mod state;
@@ -36,18 +36,18 @@ use model::batch::BatchHeader;
 use model::{Durability, LogId, LogIndex, Offset, Term, Timestamp};
 use parking_lot::Mutex;
 
-use crate::directory::Shared;
+use crate::directory::DirectoryContext;
 use crate::error::SyncFailed;
 use crate::file_part::FilePart;
 use crate::journal::JournalError;
 use crate::term_table::TermEnd;
-use state::State;
-use write::Writer;
+use state::LogMemoryState;
+use write::LogWriter;
 
 pub(crate) use checkpoint::{
     SNAPSHOT_FILE, file_name as checkpoint_file, read_state_file, write_state_file,
 };
-pub(crate) use round_of_many::round_of_many;
+pub(crate) use group_flush::flush_group;
 pub(crate) use truncate::{remove_if_there, remove_segment_files};
 pub use verify::SegmentDamage;
 
@@ -91,7 +91,7 @@ impl Default for LogSettings {
 /// Where the log ends after an append; both are exclusive.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Appended {
+pub struct AppendedEnd {
     pub end_index: LogIndex,
     pub end_offset: Offset,
 }
@@ -129,7 +129,7 @@ pub struct HeaderAt {
 /// Record batches as stored, internal entries left out.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Fetched {
+pub struct FetchedBatches {
     /// Runs of whole, contiguous batches.
     pub batches: Vec<Bytes>,
     /// The file location of each run; `None` if it is only in memory.
@@ -168,14 +168,14 @@ pub struct Log {
 }
 
 pub(crate) struct LogInner {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<DirectoryContext>,
     pub(crate) path: PathBuf,
     this: Weak<Self>,
     was_left_unsynced: bool,
     cutting: Mutex<()>,
-    round: Mutex<()>,
-    writer: Mutex<Writer>,
-    state: Mutex<State>,
+    flushing: Mutex<()>,
+    writer: Mutex<LogWriter>,
+    state: Mutex<LogMemoryState>,
 }
 
 impl Drop for LogInner {
@@ -183,7 +183,7 @@ impl Drop for LogInner {
         self.drop_spare(&mut self.writer.lock());
         // If the log was stopped, this is already recorded, and the log may have been reopened since.
         if self.state.get_mut().failed.is_none() {
-            self.note_unsynced();
+            self.record_unsynced();
         }
         self.shared.budget.log_closed();
     }
@@ -266,7 +266,10 @@ impl Log {
     pub fn end_doubt(&self) -> Result<(), JournalError> {
         self.sync()?;
         let is_lax = self.settings().durability == Durability::PageCache;
-        self.inner.shared.runs.settle(&self.inner.path, is_lax)
+        self.inner
+            .shared
+            .runs
+            .mark_complete(&self.inner.path, is_lax)
     }
 
     /// Changes the settings for later appends.

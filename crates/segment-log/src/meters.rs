@@ -2,7 +2,7 @@
 
 use metrics::{Counter, Histogram, counter, histogram};
 
-pub(crate) struct Meters {
+pub(crate) struct DiskMeters {
     /// Writing one run of entries to a segment, without syncing it.
     pub(crate) append_seconds: Histogram,
     /// Syncing a segment or the append journal.
@@ -11,7 +11,7 @@ pub(crate) struct Meters {
     pub(crate) failed_syncs: Counter,
 }
 
-impl Meters {
+impl DiskMeters {
     /// Registers the metrics with the current recorder.
     pub(crate) fn new() -> Self {
         Self {

@@ -3,7 +3,7 @@
 //! A replica stays responsible for entries that damage made unreadable. So only [`LogRepair::cut_from`] and
 //! [`LogRepair::start_behind`], which follow a leader's *committed* log, may lower the durable end.
 //!
-//! - A partly unreadable segment may hide entries that were acknowledged but not yet recorded. [`LogRepair::reach`]
+//! - A partly unreadable segment may hide entries that were acknowledged but not yet recorded. [`LogRepair::require_up_to`]
 //!   sets how far copies are required.
 //! - A segment above the recorded end that the copies do not connect to is a leftover of an interrupted truncation, and
 //!   is deleted.
@@ -24,26 +24,26 @@
 
 mod ends;
 mod error;
-mod patient;
 mod rebuild;
 mod resync;
 mod runs;
 mod serve;
 mod snapshot;
 mod survey;
+mod tolerant_file;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use model::{LogIndex, Offset, Term};
 
-use crate::directory::Shared;
+use crate::directory::DirectoryContext;
 use crate::log::LogSettings;
-use crate::noted_ends::End;
+use crate::recorded_ends::EndPosition;
 use crate::segment::SparseIndex;
-use crate::start_file::LogStart;
+use crate::start_file::StoredLogStart;
 use crate::term_table::TermTable;
-use survey::Piece;
+use survey::SurveyedSegment;
 
 pub use ends::AdoptError;
 pub use error::{FillError, RepairError};
@@ -68,19 +68,19 @@ pub struct MissingRange {
 
 /// A damaged log under repair. The log cannot be opened while this exists.
 pub struct LogRepair {
-    shared: Arc<Shared>,
+    shared: Arc<DirectoryContext>,
     path: PathBuf,
     settings: LogSettings,
-    start: Option<LogStart>,
+    start: Option<StoredLogStart>,
     terms: TermTable,
-    noted: Option<End>,
+    noted: Option<EndPosition>,
     /// Why the start file or the term table cannot be read.
     lost_start: Option<String>,
     lost_terms: Option<String>,
     /// Why the snapshot is unusable, if a caller reported it.
     lost_snapshot: Option<String>,
     /// The segments, ascending, including missing ones.
-    pieces: Vec<Piece>,
+    segments: Vec<SurveyedSegment>,
     /// End index of the entries that may have been acknowledged. Supplied by the caller when the files cannot show it.
     reached: Option<LogIndex>,
     /// The most recently read sparse index, cached for reads.
@@ -91,7 +91,7 @@ impl LogRepair {
     /// Surveys the log at `path`. Segments that appear intact are read only if listed in `suspects` (paths relative to
     /// the data directory, as in errors). Blocks.
     pub(crate) fn open(
-        shared: Arc<Shared>,
+        shared: Arc<DirectoryContext>,
         path: &Path,
         settings: LogSettings,
         suspects: &[PathBuf],
@@ -106,13 +106,13 @@ impl LogRepair {
             lost_start: None,
             lost_terms: None,
             lost_snapshot: None,
-            pieces: Vec::new(),
+            segments: Vec::new(),
             reached: None,
             index: None,
         };
         // For a failed log, the append journal may hold data that the disk lacks.
-        repair.shared.appends.settle(path)?;
-        repair.noted = repair.shared.noted.of(path);
+        repair.shared.appends.replay_and_invalidate(path)?;
+        repair.noted = repair.shared.recorded_ends.of(path);
         repair.read_small_files()?;
         repair.doubt_snapshot(suspects);
         repair.survey(suspects)?;
@@ -129,12 +129,12 @@ impl LogRepair {
         self.lost_start.is_none()
             && self.lost_terms.is_none()
             && self.lost_snapshot.is_none()
-            && self.pieces.iter().all(Piece::is_sound)
+            && self.segments.iter().all(SurveyedSegment::is_intact)
     }
 
     /// The missing ranges, ascending. Empty while the term table is lost.
     pub fn missing(&self) -> Vec<MissingRange> {
-        let ranges = self.pieces.iter().flat_map(|piece| piece.missing(self));
+        let ranges = self.segments.iter().flat_map(|piece| piece.missing(self));
         ranges.collect()
     }
 
@@ -154,17 +154,17 @@ impl LogRepair {
     }
 
     /// Whether unreadable parts of the last segment may hide durable entries above the recorded end.
-    /// [`LogRepair::reach`] supplies the bound.
+    /// [`LogRepair::require_up_to`] supplies the bound.
     pub fn hides_tail(&self) -> bool {
-        self.reached.is_none() && self.pieces.iter().any(Piece::hides_tail)
+        self.reached.is_none() && self.segments.iter().any(SurveyedSegment::hides_tail)
     }
 
     /// Requires copies of all entries below `end` when the tail is hidden. `end` is the log end of a leader that a
     /// quorum has since confirmed; entries it lacks were never committed and never will be. Blocks; can be retried
     /// after an error.
-    pub fn reach(&mut self, end: LogIndex) -> Result<(), RepairError> {
+    pub fn require_up_to(&mut self, end: LogIndex) -> Result<(), RepairError> {
         self.reached = Some(end);
-        self.mend_what_needs_no_copies()
+        self.rebuild_without_copies()
     }
 
     /// The index of the first entry, present or missing.
@@ -181,7 +181,7 @@ impl LogRepair {
 
     /// End index of all entries, present or missing.
     pub fn end_index(&self) -> LogIndex {
-        let last = self.pieces.last().map(|piece| piece.end_index(self));
+        let last = self.segments.last().map(|piece| piece.end_index(self));
         last.unwrap_or(LogIndex::ZERO).max(self.durable_index())
     }
 
@@ -200,8 +200,8 @@ impl LogRepair {
         starts.map(|s| (s.term, s.index, s.offset)).collect()
     }
 
-    fn first(&self) -> Option<End> {
-        self.start.map(|start| End {
+    fn first(&self) -> Option<EndPosition> {
+        self.start.map(|start| EndPosition {
             index: start.purged.index.next(),
             offset: start.offset,
         })

@@ -15,7 +15,7 @@
 //! **A log has a key from before its first unsynced acknowledgement** until it is opened with only synced
 //! acknowledgements, regardless of its current setting. It is *in doubt* if a power cut was detected after the run in
 //! its key. Doubt is therefore derived, and needs no write to begin or persist: every start finds it until
-//! [`Runs::settle`] records that the log is complete again or the loss is accepted. Logs that always synced before
+//! [`Runs::mark_complete`] records that the log is complete again or the loss is accepted. Logs that always synced before
 //! acknowledging have no key and are never in doubt; nor are logs created after the power cut.
 //!
 //! A run ends cleanly only if all such logs are synced, including those that a killed earlier run left unsynced and
@@ -30,8 +30,8 @@ use parking_lot::Mutex;
 use crate::disk::{CacheId, Disk};
 use crate::error::OpenError;
 use crate::journal::{JournalError, KeyedJournal, Values};
-use crate::noted_ends::key;
-use crate::small_file::Fields;
+use crate::recorded_ends::key;
+use crate::small_file::PayloadReader;
 
 const RUNS_FILE: &str = "runs";
 /// No path begins with a zero byte.
@@ -40,10 +40,10 @@ const VERSION: u8 = 1;
 
 /// The stored record of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Run {
+struct RunRecord {
     number: u64,
     /// The run that found the last power cut; 0 where none has.
-    forgot_at: u64,
+    power_cut_at: u64,
     ended_cleanly: bool,
     cache: Option<CacheId>,
 }
@@ -51,18 +51,18 @@ struct Run {
 /// The runs of a data directory, and the logs that acknowledge before syncing.
 pub(crate) struct Runs {
     journal: KeyedJournal,
-    run: Run,
+    run: RunRecord,
     /// The number of the previous run.
     last: Option<u64>,
     /// Logs that may hold acknowledged, unsynced bytes, each with the last run in which it was known to be complete.
-    lax: Mutex<BTreeMap<Vec<u8>, u64>>,
+    acks_before_sync: Mutex<BTreeMap<Vec<u8>, u64>>,
     /// Those of them that are closed and unsynced. Any entry prevents a clean shutdown.
-    owing: Mutex<BTreeMap<Vec<u8>, Owing>>,
+    unsynced: Mutex<BTreeMap<Vec<u8>, UnsyncedReason>>,
 }
 
 /// Why a closed log may hold acknowledged bytes that are not on the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Owing {
+enum UnsyncedReason {
     /// A killed run or a close left them unsynced. The next open syncs them.
     Sync,
     /// A sync failed. The page cache may mark unwritten data as clean, so later syncs prove nothing.
@@ -73,13 +73,19 @@ impl Runs {
     /// Reads the records of earlier runs.
     pub(crate) fn open(disk: Arc<dyn Disk>) -> Result<Self, OpenError> {
         let cache = disk.cache_id()?;
-        let (journal, mut stored) = KeyedJournal::open_or_begin(disk, Path::new(RUNS_FILE))?;
-        let last = stored.remove(RUN_KEY).map(|bytes| Run::decode(&bytes));
-        let lax = lax_logs(&stored);
-        let run = Run::after(last, cache);
+        let (journal, mut stored) = KeyedJournal::open_or_create(disk, Path::new(RUNS_FILE))?;
+        let last = stored
+            .remove(RUN_KEY)
+            .map(|bytes| RunRecord::decode(&bytes));
+        let lax = logs_acking_before_sync(&stored);
+        let run = RunRecord::after(last, cache);
         let was_left = last.is_some_and(|last| !last.is_some_and(|last| last.ended_cleanly));
-        let owing = was_left.then(|| lax.keys().map(|log| (log.clone(), Owing::Sync)).collect());
-        if run.forgot_at == run.number {
+        let owing = was_left.then(|| {
+            lax.keys()
+                .map(|log| (log.clone(), UnsyncedReason::Sync))
+                .collect()
+        });
+        if run.power_cut_at == run.number {
             tracing::warn!(
                 run = run.number,
                 logs = lax.len(),
@@ -90,8 +96,8 @@ impl Runs {
             journal,
             run,
             last: last.flatten().map(|last| last.number),
-            lax: Mutex::new(lax),
-            owing: Mutex::new(owing.unwrap_or_default()),
+            acks_before_sync: Mutex::new(lax),
+            unsynced: Mutex::new(owing.unwrap_or_default()),
         })
     }
 
@@ -112,22 +118,22 @@ impl Runs {
 
     /// The run since which a log is in doubt, if it is.
     pub(crate) fn doubt_of(&self, log: &Path) -> Option<u64> {
-        let whole_at = *self.lax.lock().get(&key(log))?;
-        let forgot_at = self.run.forgot_at;
+        let whole_at = *self.acks_before_sync.lock().get(&key(log))?;
+        let forgot_at = self.run.power_cut_at;
         (forgot_at > whole_at).then_some(forgot_at)
     }
 
     /// Whether a log may hold acknowledged bytes that were never synced.
-    pub(crate) fn is_lax(&self, log: &Path) -> bool {
-        self.lax.lock().contains_key(&key(log))
+    pub(crate) fn acks_before_sync(&self, log: &Path) -> bool {
+        self.acks_before_sync.lock().contains_key(&key(log))
     }
 
     /// Marks a log as open: its unsynced data is synced now or on close. Returns whether it had any.
     pub(crate) fn opened(&self, log: &Path) -> bool {
         let key = key(log);
-        let mut owing = self.owing.lock();
+        let mut owing = self.unsynced.lock();
         let owed = owing.get(&key).copied();
-        if owed == Some(Owing::Sync) {
+        if owed == Some(UnsyncedReason::Sync) {
             owing.remove(&key);
         }
         owed.is_some()
@@ -135,8 +141,8 @@ impl Runs {
 
     /// Durably records that a log holds all acknowledged entries, and whether it may acknowledge before syncing from
     /// now on (`stays_lax`). On error the old state remains. Blocks.
-    pub(crate) fn settle(&self, log: &Path, stays_lax: bool) -> Result<(), JournalError> {
-        let before = self.lax.lock().get(&key(log)).copied();
+    pub(crate) fn mark_complete(&self, log: &Path, stays_lax: bool) -> Result<(), JournalError> {
+        let before = self.acks_before_sync.lock().get(&key(log)).copied();
         self.put(log, stays_lax.then_some(self.run.number))?;
         self.journal.sync().inspect_err(|_| {
             // An existing key is never too long.
@@ -147,7 +153,7 @@ impl Runs {
     /// Removes the key of a fully synced or deleted log. Until the next [`Runs::sync`], a power cut puts it in doubt
     /// needlessly.
     pub(crate) fn forget(&self, log: &Path) {
-        let is_known = self.is_lax(log);
+        let is_known = self.acks_before_sync(log);
         if is_known && let Err(error) = self.put(log, None) {
             tracing::debug!(log = %log.display(), %error, "removing a log from the runs journal failed");
         }
@@ -155,24 +161,29 @@ impl Runs {
 
     /// Marks a log as closed with unsynced bytes, which prevents a clean shutdown until it is reopened.
     pub(crate) fn leave_unsynced(&self, log: &Path) {
-        if self.is_lax(log) {
-            self.owing.lock().entry(key(log)).or_insert(Owing::Sync);
+        if self.acks_before_sync(log) {
+            self.unsynced
+                .lock()
+                .entry(key(log))
+                .or_insert(UnsyncedReason::Sync);
         }
     }
 
     /// Marks a log's sync as failed, which prevents a clean shutdown even if it is reopened.
     pub(crate) fn sync_failed(&self, log: &Path) {
-        if self.is_lax(log) {
-            self.owing.lock().insert(key(log), Owing::FailedSync);
+        if self.acks_before_sync(log) {
+            self.unsynced
+                .lock()
+                .insert(key(log), UnsyncedReason::FailedSync);
         }
     }
 
     /// Durably records a clean shutdown, unless a closed log is unsynced. All open logs must be synced.
     pub(crate) fn end(&self) -> Result<(), JournalError> {
-        if !self.owing.lock().is_empty() {
+        if !self.unsynced.lock().is_empty() {
             return Ok(());
         }
-        let ended = Run {
+        let ended = RunRecord {
             ended_cleanly: true,
             ..self.run
         };
@@ -188,7 +199,7 @@ impl Runs {
     fn put(&self, log: &Path, whole_at: Option<u64>) -> Result<(), JournalError> {
         let key = key(log);
         // Held across both updates, to keep the journal and the map consistent.
-        let mut lax = self.lax.lock();
+        let mut lax = self.acks_before_sync.lock();
         match whole_at {
             Some(run) => {
                 self.journal.append(&key, &run.to_be_bytes())?;
@@ -197,28 +208,28 @@ impl Runs {
             None => {
                 self.journal.append(&key, &[])?;
                 lax.remove(&key);
-                self.owing.lock().remove(&key);
+                self.unsynced.lock().remove(&key);
             }
         }
         Ok(())
     }
 }
 
-fn lax_logs(stored: &Values) -> BTreeMap<Vec<u8>, u64> {
+fn logs_acking_before_sync(stored: &Values) -> BTreeMap<Vec<u8>, u64> {
     let logs = stored.iter().map(|(log, bytes)| {
         // An unreadable value does not prove that the log is complete.
-        let whole_at = Fields(bytes).u64().unwrap_or(0);
+        let whole_at = PayloadReader(bytes).u64().unwrap_or(0);
         (log.clone(), whole_at)
     });
     logs.collect()
 }
 
-impl Run {
+impl RunRecord {
     /// The run after `last`. `Some(None)` means that this version cannot decode the last record.
     fn after(last: Option<Option<Self>>, cache: Option<CacheId>) -> Self {
         let first = Self {
             number: 1,
-            forgot_at: 0,
+            power_cut_at: 0,
             ended_cleanly: false,
             cache,
         };
@@ -229,12 +240,12 @@ impl Run {
         let number = last.map_or(u64::MAX, |last| last.number.saturating_add(1));
         let lives_on = |last: Self| last.cache.is_some() && last.cache == cache;
         let forgot_at = match last {
-            Some(last) if last.ended_cleanly || lives_on(last) => last.forgot_at,
+            Some(last) if last.ended_cleanly || lives_on(last) => last.power_cut_at,
             _ => number,
         };
         Self {
             number,
-            forgot_at,
+            power_cut_at: forgot_at,
             ..first
         }
     }
@@ -242,7 +253,7 @@ impl Run {
     fn encode(self) -> Vec<u8> {
         let mut bytes = vec![VERSION];
         bytes.extend_from_slice(&self.number.to_be_bytes());
-        bytes.extend_from_slice(&self.forgot_at.to_be_bytes());
+        bytes.extend_from_slice(&self.power_cut_at.to_be_bytes());
         bytes.push(u8::from(self.ended_cleanly));
         bytes.push(u8::from(self.cache.is_some()));
         let cache = self.cache.map(|cache| *cache.as_bytes());
@@ -251,7 +262,7 @@ impl Run {
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut fields = Fields(bytes);
+        let mut fields = PayloadReader(bytes);
         if fields.u8()? != VERSION {
             return None;
         }
@@ -262,7 +273,7 @@ impl Run {
         let cache = *fields.0.first_chunk::<{ CacheId::BYTES }>()?;
         Some(Self {
             number,
-            forgot_at,
+            power_cut_at: forgot_at,
             ended_cleanly,
             cache: is_known.then(|| CacheId::from_bytes(cache)),
         })
@@ -276,29 +287,30 @@ mod tests {
     const HERE: Option<CacheId> = Some(CacheId::from_bytes([1; CacheId::BYTES]));
     const ELSEWHERE: Option<CacheId> = Some(CacheId::from_bytes([2; CacheId::BYTES]));
 
-    const RUN: Run = Run {
+    const RUN: RunRecord = RunRecord {
         number: 7,
-        forgot_at: 3,
+        power_cut_at: 3,
         ended_cleanly: false,
         cache: HERE,
     };
 
     #[test]
     fn only_a_run_that_was_cut_off_elsewhere_has_forgotten() {
-        let forgot_at = |last: Run, cache| Run::after(Some(Some(last)), cache).forgot_at;
+        let forgot_at =
+            |last: RunRecord, cache| RunRecord::after(Some(Some(last)), cache).power_cut_at;
         assert_eq!(forgot_at(RUN, HERE), 3);
         assert_eq!(forgot_at(RUN, ELSEWHERE), 8);
-        let clean = Run {
+        let clean = RunRecord {
             ended_cleanly: true,
             ..RUN
         };
         assert_eq!(forgot_at(clean, ELSEWHERE), 3);
         // Without a cache id, any unclean shutdown may have been a power cut.
-        assert_eq!(forgot_at(Run { cache: None, ..RUN }, None), 8);
+        assert_eq!(forgot_at(RunRecord { cache: None, ..RUN }, None), 8);
         assert_eq!(forgot_at(RUN, None), 8);
-        assert_eq!(Run::after(None, HERE).forgot_at, 0);
-        let senseless = Run::after(Some(None), HERE);
-        assert_eq!(senseless.forgot_at, senseless.number);
+        assert_eq!(RunRecord::after(None, HERE).power_cut_at, 0);
+        let senseless = RunRecord::after(Some(None), HERE);
+        assert_eq!(senseless.power_cut_at, senseless.number);
     }
 
     #[test]
@@ -309,7 +321,7 @@ mod tests {
             [1, 0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 3, 0, 1]
         );
         assert_eq!(bytes[19..], [1; CacheId::BYTES]);
-        assert_eq!(Run::decode(&bytes), Some(RUN));
-        assert!((0..bytes.len()).all(|cut| Run::decode(&bytes[..cut]).is_none()));
+        assert_eq!(RunRecord::decode(&bytes), Some(RUN));
+        assert!((0..bytes.len()).all(|cut| RunRecord::decode(&bytes[..cut]).is_none()));
     }
 }

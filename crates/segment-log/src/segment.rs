@@ -1,25 +1,25 @@
 //! One segment: a file of contiguous batches, and its metadata. Independent of the log and its readers.
 
-pub(crate) mod facts;
 pub(crate) mod file;
 pub(crate) mod name;
 pub(crate) mod scan;
 pub(crate) mod sparse_index;
+pub(crate) mod summary;
 pub(crate) mod verified;
 
 use std::sync::Arc;
 
 use model::{Timestamp, batch::BatchHeader};
 
-pub(crate) use facts::SegmentFacts;
 pub(crate) use file::SegmentFile;
 pub(crate) use name::SegmentName;
 pub(crate) use sparse_index::{IndexEntry, SparseIndex};
+pub(crate) use summary::SegmentSummary;
 
 /// The segment being appended to. Only truncation reverses [`ActiveSegment::seal`].
 #[derive(Debug)]
 pub(crate) struct ActiveSegment {
-    pub(crate) facts: SegmentFacts,
+    pub(crate) facts: SegmentSummary,
     pub(crate) index: SparseIndex,
     pub(crate) file: Arc<SegmentFile>,
 }
@@ -27,7 +27,7 @@ pub(crate) struct ActiveSegment {
 /// A full segment: nothing is ever added to it.
 #[derive(Clone, Debug)]
 pub(crate) struct SealedSegment {
-    pub(crate) facts: SegmentFacts,
+    pub(crate) facts: SegmentSummary,
     pub(crate) file: Arc<SegmentFile>,
 }
 
@@ -35,7 +35,7 @@ impl ActiveSegment {
     /// Accounts for a batch appended at the end, and returns its position.
     pub(crate) fn place(&mut self, header: &BatchHeader, now: Timestamp, interval: u64) -> u64 {
         let position = self.facts.bytes;
-        self.index.note(
+        self.index.add_if_due(
             IndexEntry {
                 index: self.facts.end_index,
                 offset: header.base_offset(),

@@ -15,7 +15,7 @@ pub(crate) const FRAME_BYTES: usize = 12;
 
 /// Why a small file is invalid.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub(crate) enum Unsound {
+pub(crate) enum SmallFileError {
     /// Another kind of file, or a newer version of it.
     #[error("it starts with {found:?}, expected {expected:?}")]
     WrongMagic { expected: [u8; 4], found: Vec<u8> },
@@ -52,9 +52,9 @@ pub(crate) fn fill_head(magic: [u8; 4], frame: &mut [u8]) {
 }
 
 /// Validates a frame and returns its payload.
-pub(crate) fn decode(magic: [u8; 4], bytes: &[u8]) -> Result<&[u8], Unsound> {
+pub(crate) fn decode(magic: [u8; 4], bytes: &[u8]) -> Result<&[u8], SmallFileError> {
     let Some((head, payload)) = bytes.split_first_chunk::<FRAME_BYTES>() else {
-        return Err(Unsound::WrongLength {
+        return Err(SmallFileError::WrongLength {
             expected: FRAME_BYTES,
             found: bytes.len(),
         });
@@ -62,14 +62,14 @@ pub(crate) fn decode(magic: [u8; 4], bytes: &[u8]) -> Result<&[u8], Unsound> {
     let [m0, m1, m2, m3, l0, l1, l2, l3, c0, c1, c2, c3] = *head;
     let (found, length) = ([m0, m1, m2, m3], [l0, l1, l2, l3]);
     if found != magic {
-        return Err(Unsound::WrongMagic {
+        return Err(SmallFileError::WrongMagic {
             expected: magic,
             found: found.to_vec(),
         });
     }
     let expected = u32::from_be_bytes(length) as usize;
     if payload.len() != expected {
-        return Err(Unsound::WrongLength {
+        return Err(SmallFileError::WrongLength {
             expected: expected.saturating_add(FRAME_BYTES),
             found: bytes.len(),
         });
@@ -77,7 +77,7 @@ pub(crate) fn decode(magic: [u8; 4], bytes: &[u8]) -> Result<&[u8], Unsound> {
     let stored = u32::from_be_bytes([c0, c1, c2, c3]);
     let computed = checksum(magic, length, payload);
     if stored != computed {
-        return Err(Unsound::WrongChecksum { stored, computed });
+        return Err(SmallFileError::WrongChecksum { stored, computed });
     }
     Ok(payload)
 }
@@ -91,9 +91,9 @@ fn checksum(magic: [u8; 4], length: [u8; 4], payload: &[u8]) -> u32 {
 }
 
 /// Reads numbers off the front of a payload; `None` where it ends too early.
-pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
+pub(crate) struct PayloadReader<'a>(pub(crate) &'a [u8]);
 
-impl Fields<'_> {
+impl PayloadReader<'_> {
     pub(crate) fn u64(&mut self) -> Option<u64> {
         let (head, rest) = self.0.split_first_chunk::<8>()?;
         self.0 = rest;

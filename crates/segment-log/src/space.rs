@@ -24,7 +24,7 @@ const SLACK_BYTES: u64 = 1 << 20;
 /// One block for an entry and one for a small file.
 const SLACK_BYTES_PER_LOG: u64 = 8 << 10;
 /// The most bytes claimed between two queries of the filesystem.
-const ANSWER_BYTES_MAX: u64 = 1 << 20;
+const REFRESH_BYTES_MAX: u64 = 1 << 20;
 
 /// There is not enough space.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl SpaceReservation {
 impl Drop for SpaceReservation {
     fn drop(&mut self) {
         let mut state = self.budget.state.lock();
-        state.promised = state.promised.saturating_sub(self.bytes);
+        state.reserved = state.reserved.saturating_sub(self.bytes);
     }
 }
 
@@ -93,9 +93,9 @@ struct BudgetState {
     /// Free bytes at the last query.
     free: u64,
     /// Bytes claimed since that query, used or not.
-    since_answer: u64,
+    claimed: u64,
     /// Bytes in outstanding reservations.
-    promised: u64,
+    reserved: u64,
 }
 
 impl SpaceBudget {
@@ -119,16 +119,16 @@ impl SpaceBudget {
         bytes: u64,
     ) -> Result<SpaceReservation, NoSpace> {
         let mut state = self.state.lock();
-        self.ask_if_due(&mut state, disk, bytes);
+        self.refresh_if_due(&mut state, disk, bytes);
         let kept_back = self.slack();
         if !state.has(bytes, kept_back) {
             // Space may have been freed since the last query.
-            self.ask(&mut state, disk);
+            self.refresh(&mut state, disk);
         }
         // The retry of a pending write detects when space is back. Without one, the next batch must probe.
         let is_refused = state.refused.contains(log) && self.unwritten.load(Ordering::Relaxed) > 0;
         if is_refused || !state.has(bytes, kept_back) {
-            let free = state.free.saturating_sub(state.since_answer);
+            let free = state.free.saturating_sub(state.claimed);
             return Err(NoSpace {
                 needed: bytes,
                 free: if is_refused { 0 } else { free },
@@ -136,8 +136,8 @@ impl SpaceBudget {
                 path: log.to_owned(),
             });
         }
-        state.since_answer += bytes;
-        state.promised += bytes;
+        state.claimed += bytes;
+        state.reserved += bytes;
         Ok(SpaceReservation {
             budget: self.clone(),
             bytes,
@@ -145,7 +145,7 @@ impl SpaceBudget {
     }
 
     /// Records whether a write failed for lack of space.
-    pub(crate) fn note_write(&self, log: &Path, written: &io::Result<()>) {
+    pub(crate) fn record_write(&self, log: &Path, written: &io::Result<()>) {
         let is_refused = written.as_ref().is_err_and(is_full);
         if !is_refused && !self.has_refused.load(Ordering::Relaxed) {
             return;
@@ -162,10 +162,10 @@ impl SpaceBudget {
     /// Claims space for preallocation. Returns false if too little is unreserved.
     pub(crate) fn take_ahead(&self, disk: &dyn Disk, bytes: u64) -> bool {
         let mut state = self.state.lock();
-        self.ask_if_due(&mut state, disk, bytes);
+        self.refresh_if_due(&mut state, disk, bytes);
         let fits = state.has(bytes, self.slack());
         if fits {
-            state.since_answer += bytes;
+            state.claimed += bytes;
         }
         fits
     }
@@ -201,23 +201,23 @@ impl SpaceBudget {
     }
 
     /// Queries the filesystem again if enough was claimed since the last query.
-    fn ask_if_due(&self, state: &mut BudgetState, disk: &dyn Disk, bytes: u64) {
-        let most = (state.free / 8).min(ANSWER_BYTES_MAX);
-        if state.since_answer.saturating_add(bytes) > most {
-            self.ask(state, disk);
+    fn refresh_if_due(&self, state: &mut BudgetState, disk: &dyn Disk, bytes: u64) {
+        let most = (state.free / 8).min(REFRESH_BYTES_MAX);
+        if state.claimed.saturating_add(bytes) > most {
+            self.refresh(state, disk);
         }
     }
 
-    fn ask(&self, state: &mut BudgetState, disk: &dyn Disk) {
+    fn refresh(&self, state: &mut BudgetState, disk: &dyn Disk) {
         // Treat a failed query as a full disk, so that nothing is admitted that could then fail.
         state.free = free_bytes(disk).unwrap_or(0);
-        state.since_answer = state.promised + self.unwritten.load(Ordering::Relaxed);
+        state.claimed = state.reserved + self.unwritten.load(Ordering::Relaxed);
     }
 }
 
 impl BudgetState {
     fn has(&self, bytes: u64, kept_back: u64) -> bool {
-        let needed = self.since_answer.saturating_add(bytes);
+        let needed = self.claimed.saturating_add(bytes);
         needed.saturating_add(kept_back) <= self.free
     }
 }
@@ -243,12 +243,12 @@ mod tests {
         let budget = Arc::new(SpaceBudget::of(&*disk));
         let reserve = || budget.reserve(&*disk, "log".as_ref(), 100).map(drop);
         let waiting = budget.unwritten(100);
-        budget.note_write("log".as_ref(), &Err(io::ErrorKind::QuotaExceeded.into()));
+        budget.record_write("log".as_ref(), &Err(io::ErrorKind::QuotaExceeded.into()));
         assert_eq!(reserve().unwrap_err().free, 0);
         assert!(budget.reserve(&*disk, "metadata".as_ref(), 100).is_ok());
-        budget.note_write("log".as_ref(), &Ok(()));
+        budget.record_write("log".as_ref(), &Ok(()));
         assert_eq!(reserve(), Ok(()));
-        budget.note_write("log".as_ref(), &Err(io::ErrorKind::QuotaExceeded.into()));
+        budget.record_write("log".as_ref(), &Err(io::ErrorKind::QuotaExceeded.into()));
         drop(waiting);
         assert_eq!(reserve(), Ok(()), "its log was deleted");
     }

@@ -14,19 +14,19 @@ use model::{LogId, LogIndex, Offset, Term};
 
 use crate::disk::Disk;
 use crate::disk::durable;
-use crate::small_file::{self, Fields, Unsound};
+use crate::small_file::{self, PayloadReader, SmallFileError};
 
 pub(crate) const START_FILE: &str = "start";
 const MAGIC: [u8; 4] = *b"SLs1";
 
 /// The last purged entry and its end offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct LogStart {
+pub(crate) struct StoredLogStart {
     pub(crate) purged: LogId,
     pub(crate) offset: Offset,
 }
 
-impl LogStart {
+impl StoredLogStart {
     pub(crate) fn encode(self) -> Vec<u8> {
         let fields = [
             self.purged.term.get(),
@@ -36,9 +36,9 @@ impl LogStart {
         small_file::encode(MAGIC, &fields.map(u64::to_be_bytes).concat())
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Unsound> {
-        let mut fields = Fields(small_file::decode(MAGIC, bytes)?);
-        let parse = |fields: &mut Fields<'_>| {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, SmallFileError> {
+        let mut fields = PayloadReader(small_file::decode(MAGIC, bytes)?);
+        let parse = |fields: &mut PayloadReader<'_>| {
             Some(Self {
                 purged: LogId {
                     term: Term::new(fields.u64()?)?,
@@ -47,14 +47,14 @@ impl LogStart {
                 offset: Offset::new(fields.u64()?),
             })
         };
-        parse(&mut fields).ok_or(Unsound::Malformed)
+        parse(&mut fields).ok_or(SmallFileError::Malformed)
     }
 
     /// The start of the log in `directory`, if it was ever purged.
     pub(crate) fn read(
         disk: &dyn Disk,
         directory: &Path,
-    ) -> io::Result<Option<Result<Self, Unsound>>> {
+    ) -> io::Result<Option<Result<Self, SmallFileError>>> {
         let bytes = durable::read_small_file(disk, &directory.join(START_FILE), 4096)?;
         Ok(bytes.map(|bytes| Self::decode(&bytes)))
     }
@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn golden_bytes_and_round_trip() {
-        let start = LogStart {
+        let start = StoredLogStart {
             purged: LogId {
                 term: Term::new(3).unwrap(),
                 index: LogIndex::new(0x0102),
@@ -85,9 +85,9 @@ mod tests {
                 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 1, 2, 0, 0, 0, 0, 0, 0, 10, 11
             ]
         );
-        assert_eq!(LogStart::decode(&bytes), Ok(start));
+        assert_eq!(StoredLogStart::decode(&bytes), Ok(start));
         for cut in 0..bytes.len() {
-            assert!(LogStart::decode(&bytes[..cut]).is_err());
+            assert!(StoredLogStart::decode(&bytes[..cut]).is_err());
         }
     }
 }

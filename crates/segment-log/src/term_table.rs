@@ -15,7 +15,7 @@ use model::{LogIndex, Offset, Term};
 
 use crate::disk::Disk;
 use crate::disk::durable;
-use crate::small_file::{self, Fields, Unsound};
+use crate::small_file::{self, PayloadReader, SmallFileError};
 
 pub(crate) const TERM_FILE: &str = "terms";
 const MAGIC: [u8; 4] = *b"SLt1";
@@ -119,16 +119,16 @@ impl TermTable {
         small_file::encode(MAGIC, &payload)
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Unsound> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, SmallFileError> {
         let payload = small_file::decode(MAGIC, bytes)?;
         let (entries, rest) = payload.as_chunks::<ENTRY_BYTES>();
         if !rest.is_empty() {
-            return Err(Unsound::Malformed);
+            return Err(SmallFileError::Malformed);
         }
         let starts: Option<Vec<TermStart>> = entries
             .iter()
             .map(|entry| {
-                let mut fields = Fields(entry);
+                let mut fields = PayloadReader(entry);
                 Some(TermStart {
                     term: Term::new(fields.u64()?)?,
                     index: LogIndex::new(fields.u64()?),
@@ -136,19 +136,19 @@ impl TermTable {
                 })
             })
             .collect();
-        let starts = starts.ok_or(Unsound::Malformed)?;
+        let starts = starts.ok_or(SmallFileError::Malformed)?;
         let ascending = starts.is_sorted_by(|a, b| a.term < b.term && a.index < b.index);
         if ascending {
             Ok(Self { starts })
         } else {
-            Err(Unsound::Malformed)
+            Err(SmallFileError::Malformed)
         }
     }
 
     pub(crate) fn read(
         disk: &dyn Disk,
         directory: &Path,
-    ) -> io::Result<Option<Result<Self, Unsound>>> {
+    ) -> io::Result<Option<Result<Self, SmallFileError>>> {
         let bytes = durable::read_small_file(disk, &directory.join(TERM_FILE), FILE_BYTES_MAX)?;
         Ok(bytes.map(|bytes| Self::decode(&bytes)))
     }

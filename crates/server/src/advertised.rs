@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::Broker;
-use kafka_listener::Listener;
+use kafka_listener::KafkaProtocolListener;
 use rpc::v1;
 use rpc::v1::cluster_client::ClusterClient;
 use tokio::time::{sleep, timeout};
@@ -15,7 +15,7 @@ use crate::settings::table;
 
 /// Attempts per address, and the pause between them: a DNS name may appear shortly after its broker starts.
 const ATTEMPTS: u32 = 10;
-const REST: Duration = Duration::from_secs(3);
+const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Timeout for connecting and receiving the response.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -24,7 +24,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(5);
 /// this broker.
 pub(crate) async fn check(
     broker: Arc<Broker>,
-    kafka: Arc<Listener>,
+    kafka: Arc<KafkaProtocolListener>,
     listened_at: (SocketAddr, SocketAddr),
 ) {
     broker.registered().await;
@@ -32,18 +32,18 @@ pub(crate) async fn check(
     let (grpc, told) = (identity.grpc_address, identity.kafka_address);
     let told = told.unwrap_or_default();
     tokio::join!(
-        warn(Port::Grpc(broker), grpc, listened_at.0),
-        warn(Port::Kafka(kafka), told, listened_at.1),
+        warn_if_unreachable(AdvertisedListener::Grpc(broker), grpc, listened_at.0),
+        warn_if_unreachable(AdvertisedListener::Kafka(kafka), told, listened_at.1),
     );
 }
 
 /// The listener that an address must reach.
-enum Port {
+enum AdvertisedListener {
     Grpc(Arc<Broker>),
-    Kafka(Arc<Listener>),
+    Kafka(Arc<KafkaProtocolListener>),
 }
 
-impl Port {
+impl AdvertisedListener {
     const fn setting(&self) -> &'static str {
         match self {
             Self::Grpc(_) => table::ADVERTISE_GRPC.name,
@@ -53,16 +53,16 @@ impl Port {
 
     async fn is_reached_at(&self, address: &str) -> Result<(), String> {
         match self {
-            Self::Grpc(broker) => at_grpc(broker, address).await,
+            Self::Grpc(broker) => probe_grpc(broker, address).await,
             Self::Kafka(kafka) => {
-                let led = kafka.leads_back(address).await;
+                let led = kafka.probe_address(address).await;
                 led.map_err(|error| error.to_string())
             }
         }
     }
 }
 
-async fn at_grpc(broker: &Broker, address: &str) -> Result<(), String> {
+async fn probe_grpc(broker: &Broker, address: &str) -> Result<(), String> {
     let ask = async {
         let mut api = ClusterClient::connect(format!("http://{address}")).await?;
         let answer = api.describe_cluster(v1::DescribeClusterRequest {}).await?;
@@ -93,7 +93,7 @@ fn not_reached(error: &(dyn std::error::Error + 'static)) -> String {
     format!("it is not reached from this broker: {cause}")
 }
 
-async fn warn(port: Port, address: String, listened_at: SocketAddr) {
+async fn warn_if_unreachable(port: AdvertisedListener, address: String, listened_at: SocketAddr) {
     if address == listened_at.to_string() {
         return;
     }
@@ -103,7 +103,7 @@ async fn warn(port: Port, address: String, listened_at: SocketAddr) {
             Ok(()) => return,
             Err(error) => reason = error,
         }
-        sleep(REST).await;
+        sleep(RETRY_INTERVAL).await;
     }
     tracing::warn!(
         setting,

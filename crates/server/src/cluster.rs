@@ -10,22 +10,22 @@ use std::sync::Arc;
 
 use broker::{Broker, BrokerIdentity, Formation};
 use model::{BrokerId, ClusterId, ReplicaId};
-use peers::{Membership, PeerLimits, PeerNetwork, PeerSettings, Seeds, form};
+use peers::{ClusterMembership, PeerLimits, PeerNetwork, PeerSettings, Seeds, form};
 use replication::Cores;
 
 use crate::RunError;
 use crate::data_directory::DataDirectory;
 use crate::health::{Health, RECOVERING};
-use crate::listen::Bound;
+use crate::listen::BoundListener;
 use crate::membership;
 use crate::settings::Settings;
 use crate::wiring::{advertised, broker_identity};
 
 pub(crate) use neighbours::PeerNeighbours;
 
-use joining::AskForReplica;
+use joining::ReplicaIdRequest;
 pub(crate) use joining::announce_until_registered;
-use policy::KnownBrokers;
+use policy::MetadataPeerPolicy;
 use promises::IdentityFile;
 
 /// Not-ready reason of a broker that waits for its cluster.
@@ -33,17 +33,17 @@ const NOT_IN_A_CLUSTER: &str = "the broker is not in a cluster yet: it waits for
                                 member of the cluster; its log says for which";
 
 /// Allowance for the envelope around a client message on the peer network, in bytes.
-const AROUND_MESSAGE_BYTES: usize = 4 << 20;
+const ENVELOPE_BYTES: usize = 4 << 20;
 
 /// Starts the peer listener and peer discovery.
 pub(crate) fn start(
     settings: &Settings,
     directory: &DataDirectory,
     grpc: SocketAddr,
-    peer: Bound,
+    peer: BoundListener,
     cores: &Arc<Cores>,
 ) -> Result<Arc<PeerNetwork>, RunError> {
-    membership::among_others(directory)?;
+    membership::check_can_join(directory)?;
     let seeds: Vec<_> = settings
         .cluster_peers
         .iter()
@@ -85,7 +85,7 @@ pub(crate) fn start(
 fn limits(settings: &Settings) -> PeerLimits {
     let defaults = PeerLimits::default();
     let message = usize::try_from(settings.message_bytes_max).unwrap_or(usize::MAX);
-    let frame = message.saturating_add(AROUND_MESSAGE_BYTES);
+    let frame = message.saturating_add(ENVELOPE_BYTES);
     PeerLimits {
         frame_bytes_max: frame.max(defaults.frame_bytes_max),
         queue_bytes_max: frame.max(defaults.queue_bytes_max),
@@ -95,16 +95,16 @@ fn limits(settings: &Settings) -> PeerLimits {
 }
 
 /// The broker's identity and membership, needed before its Raft groups open.
-pub(crate) struct Place {
+pub(crate) struct LocalMembership {
     pub(crate) identity: BrokerIdentity,
     pub(crate) formation: Formation,
     pub(crate) replica: ReplicaId,
 }
 
-impl Place {
+impl LocalMembership {
     /// Forms the cluster with the other initial brokers or joins the existing one, without a timeout. A standalone
     /// broker returns at once.
-    pub(crate) async fn find(
+    pub(crate) async fn form_or_join(
         settings: &Settings,
         directory: &DataDirectory,
         bound: (SocketAddr, SocketAddr),
@@ -114,7 +114,7 @@ impl Place {
         let identity = |peer: &str| broker_identity(settings, directory, bound, peer.to_owned());
         let Some(network) = network else {
             return Ok(Self {
-                replica: membership::alone(settings, directory)?,
+                replica: membership::standalone_replica_id(settings, directory)?,
                 identity: identity(&settings.peer.to_string()),
                 formation: Formation::Alone,
             });
@@ -122,10 +122,10 @@ impl Place {
         let identity = identity(&network.settings().advertised_peer);
         let mut promises = IdentityFile::new(directory.stored().clone());
         let fresh = ClusterId::from_bytes(*uuid::Uuid::new_v4().as_bytes());
-        let asking = AskForReplica::new(identity.clone());
-        health.at(NOT_IN_A_CLUSTER);
+        let asking = ReplicaIdRequest::new(identity.clone());
+        health.set_stage(NOT_IN_A_CLUSTER);
         let member = form(network, &mut promises, fresh, &asking).await?;
-        health.at(RECOVERING);
+        health.set_stage(RECOVERING);
         tracing::info!(cluster = %member.cluster, replica = %member.replica, "joined the cluster");
         Ok(Self {
             replica: member.replica,
@@ -136,7 +136,7 @@ impl Place {
 }
 
 /// Whether this broker founded the cluster or joined later.
-fn formation(member: &Membership) -> Formation {
+fn formation(member: &ClusterMembership) -> Formation {
     let cluster = member.cluster;
     match member.initial_brokers {
         Some(initial_brokers) => Formation::Founded {
@@ -148,8 +148,8 @@ fn formation(member: &Membership) -> Formation {
 }
 
 /// Starts validating peers against the cluster metadata.
-pub(crate) fn judge_peers(network: &PeerNetwork, broker: &Arc<Broker>) {
-    network.set_policy(Arc::new(KnownBrokers::new(broker)));
+pub(crate) fn install_peer_policy(network: &PeerNetwork, broker: &Arc<Broker>) {
+    network.set_policy(Arc::new(MetadataPeerPolicy::new(broker)));
 }
 
 fn random() -> u64 {

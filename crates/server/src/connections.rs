@@ -16,7 +16,7 @@ use tokio::net::TcpListener;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 /// Backoff after `accept` fails for lack of file descriptors or memory.
-const PAUSE: Duration = Duration::from_millis(50);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Interval of [`Connections::sweep`].
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
@@ -25,27 +25,27 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ConnectionLimits {
     /// Maximum number of open connections.
-    pub(crate) most: usize,
+    pub(crate) open_max: usize,
     /// Timeout for the first request or the protocol preface.
-    pub(crate) greeting_within: Duration,
+    pub(crate) handshake_timeout: Duration,
     /// Idle time after which a full port may evict a connection that has completed its handshake.
-    pub(crate) silent_after: Duration,
+    pub(crate) idle_after: Duration,
 }
 
 /// The open connections of one port, by client address. Clones share the state.
 #[derive(Clone)]
 pub(crate) struct Connections {
-    open: Arc<Mutex<HashMap<SocketAddr, Arc<Activity>>>>,
+    open: Arc<Mutex<HashMap<SocketAddr, Arc<ConnectionActivity>>>>,
     limits: ConnectionLimits,
 }
 
 /// Activity counters of one connection.
 #[derive(Debug)]
-pub(crate) struct Activity {
+pub(crate) struct ConnectionActivity {
     opened: Instant,
     /// Time of the last read or write, in milliseconds since `opened`.
     last_millis: AtomicU64,
-    has_greeted: AtomicBool,
+    has_handshake: AtomicBool,
     is_closed: AtomicBool,
     task: AtomicWaker,
     /// Open gRPC calls.
@@ -58,19 +58,19 @@ pub(crate) struct Activity {
 
 /// A connection's slot in its port, released on drop.
 pub(crate) struct ConnectionSlot {
-    pub(crate) activity: Arc<Activity>,
+    pub(crate) activity: Arc<ConnectionActivity>,
     pub(crate) client: SocketAddr,
     connections: Connections,
 }
 
 impl ConnectionLimits {
     /// Limits for a client-facing port.
-    pub(crate) fn of_clients(connections_max: u64) -> Self {
+    pub(crate) fn for_clients(connections_max: u64) -> Self {
         Self {
-            most: usize::try_from(connections_max).unwrap_or(usize::MAX),
-            greeting_within: Duration::from_secs(10),
+            open_max: usize::try_from(connections_max).unwrap_or(usize::MAX),
+            handshake_timeout: Duration::from_secs(10),
             // Longer than a consumer's heartbeat interval.
-            silent_after: Duration::from_secs(6),
+            idle_after: Duration::from_secs(6),
         }
     }
 }
@@ -91,10 +91,10 @@ impl Connections {
         loop {
             let (stream, client) = match listener.accept().await {
                 Ok(accepted) => accepted,
-                Err(error) if is_of_one_connection(&error) => continue,
+                Err(error) if is_connection_error(&error) => continue,
                 Err(error) => {
                     tracing::error!(%error, "cannot accept connections");
-                    sleep(PAUSE).await;
+                    sleep(ACCEPT_BACKOFF).await;
                     continue;
                 }
             };
@@ -110,19 +110,19 @@ impl Connections {
         }
     }
 
-    pub(crate) fn of(&self, client: SocketAddr) -> Option<Arc<Activity>> {
+    pub(crate) fn of(&self, client: SocketAddr) -> Option<Arc<ConnectionActivity>> {
         self.open.lock().get(&client).cloned()
     }
 
     /// Periodically closes connections that miss the handshake timeout or match `is_in_the_way`. Never returns.
-    pub(crate) async fn sweep(&self, is_in_the_way: impl Fn(&Activity) -> bool) {
+    pub(crate) async fn sweep(&self, is_in_the_way: impl Fn(&ConnectionActivity) -> bool) {
         let mut ticks = interval(SWEEP_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
             self.open.lock().retain(|client, activity| {
-                let is_late = !activity.has_greeted.load(Relaxed)
-                    && activity.opened.elapsed() > self.limits.greeting_within;
+                let is_late = !activity.has_handshake.load(Relaxed)
+                    && activity.opened.elapsed() > self.limits.handshake_timeout;
                 let goes = is_late || is_in_the_way(activity);
                 if goes {
                     activity.close(*client);
@@ -134,11 +134,11 @@ impl Connections {
 
     fn admit(&self, client: SocketAddr) -> Option<ConnectionSlot> {
         let mut open = self.open.lock();
-        if open.len() >= self.limits.most {
+        if open.len() >= self.limits.open_max {
             let victim = self.victim(&open, client.ip())?;
             open.remove(&victim)?.close(victim);
         }
-        let activity = Arc::new(Activity::new());
+        let activity = Arc::new(ConnectionActivity::new());
         open.insert(client, activity.clone());
         Some(ConnectionSlot {
             activity,
@@ -152,7 +152,7 @@ impl Connections {
     /// mute one, then the longest idle. An active connection is evicted only for a newcomer from a small host.
     fn victim(
         &self,
-        open: &HashMap<SocketAddr, Arc<Activity>>,
+        open: &HashMap<SocketAddr, Arc<ConnectionActivity>>,
         newcomer: IpAddr,
     ) -> Option<SocketAddr> {
         let mut hosts: HashMap<IpAddr, usize> = HashMap::new();
@@ -162,15 +162,14 @@ impl Connections {
         let is_large = |host| {
             hosts
                 .get(&host)
-                .is_some_and(|count| *count > self.limits.most / 4)
+                .is_some_and(|count| *count > self.limits.open_max / 4)
         };
         let (now, is_newcomer_small) = (Instant::now(), !is_large(newcomer));
         let candidates = open.iter().filter_map(|(client, activity)| {
-            let (is_large, silent) = (is_large(client.ip()), activity.silent_for(now));
-            let is_mute = !activity.has_greeted.load(Relaxed);
+            let (is_large, silent) = (is_large(client.ip()), activity.idle_for(now));
+            let is_mute = !activity.has_handshake.load(Relaxed);
             // A new connection gets time for its handshake.
-            let is_idle =
-                silent >= self.limits.silent_after || (is_mute && silent >= SWEEP_INTERVAL);
+            let is_idle = silent >= self.limits.idle_after || (is_mute && silent >= SWEEP_INTERVAL);
             let may_go = is_idle || is_mute || (is_large && is_newcomer_small);
             let floods = is_large && (is_idle || is_mute);
             may_go.then_some((floods, is_idle, is_large, is_mute, silent, *client))
@@ -179,12 +178,12 @@ impl Connections {
     }
 }
 
-impl Activity {
+impl ConnectionActivity {
     pub(crate) fn new() -> Self {
         Self {
             opened: Instant::now(),
             last_millis: AtomicU64::new(0),
-            has_greeted: AtomicBool::new(false),
+            has_handshake: AtomicBool::new(false),
             is_closed: AtomicBool::new(false),
             task: AtomicWaker::new(),
             calls: AtomicUsize::new(0),
@@ -201,8 +200,8 @@ impl Activity {
     }
 
     /// Records that the client has completed the handshake.
-    pub(crate) fn greet(&self) {
-        self.has_greeted.store(true, Relaxed);
+    pub(crate) fn complete_handshake(&self) {
+        self.has_handshake.store(true, Relaxed);
     }
 
     /// Ready once the connection is evicted; its task must then close it.
@@ -214,7 +213,7 @@ impl Activity {
         }
     }
 
-    fn silent_for(&self, now: Instant) -> Duration {
+    fn idle_for(&self, now: Instant) -> Duration {
         let last = self.opened + Duration::from_millis(self.last_millis.load(Relaxed));
         now.saturating_duration_since(last)
     }
@@ -231,7 +230,7 @@ impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let mut open = self.connections.open.lock();
         // After an eviction, a new connection may have the same address.
-        let is_own = |known: &Arc<Activity>| Arc::ptr_eq(known, &self.activity);
+        let is_own = |known: &Arc<ConnectionActivity>| Arc::ptr_eq(known, &self.activity);
         if open.get(&self.client).is_some_and(is_own) {
             open.remove(&self.client);
         }
@@ -239,7 +238,7 @@ impl Drop for ConnectionSlot {
 }
 
 /// Whether the error affects only one connection, such as a disconnect before `accept`.
-fn is_of_one_connection(error: &io::Error) -> bool {
+fn is_connection_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::ConnectionAborted
@@ -269,13 +268,15 @@ mod tests {
     /// A full port with eight connections from one host, opened 0.1 s apart. All but the last have completed the
     /// handshake.
     async fn full() -> (Connections, Vec<ConnectionSlot>) {
-        let connections = Connections::new(ConnectionLimits::of_clients(8));
+        let connections = Connections::new(ConnectionLimits::for_clients(8));
         let mut slots = Vec::new();
         for port in 0..8 {
             slots.extend(connections.admit(client(1, port)));
             sleep(Duration::from_millis(100)).await;
         }
-        slots[..7].iter().for_each(|slot| slot.activity.greet());
+        slots[..7]
+            .iter()
+            .for_each(|slot| slot.activity.complete_handshake());
         (connections, slots)
     }
 
@@ -283,7 +284,7 @@ mod tests {
     async fn a_full_port_closes_the_mute_first_then_the_longest_silent_and_none_in_use() {
         let (connections, slots) = full().await;
         let newcomer = connections.admit(client(1, 8)).unwrap();
-        newcomer.activity.greet();
+        newcomer.activity.complete_handshake();
         assert_eq!(closed(&slots), [7]);
         assert!(connections.admit(client(1, 9)).is_none());
         sleep(Duration::from_secs(10)).await;
@@ -303,7 +304,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_host_with_more_than_a_quarter_makes_room_for_another() {
         let (connections, slots) = full().await;
-        slots[7].activity.greet();
+        slots[7].activity.complete_handshake();
         assert!(connections.admit(client(2, 0)).is_some());
         assert_eq!(closed(&slots), [0]);
     }

@@ -21,10 +21,10 @@ use model::{Clock, DiskEpoch, DiskId};
 use segment_log::disk::{Disk, RealDisk, read_small_file};
 
 pub use error::DirectoryError;
-pub(crate) use identity::Bond;
-use identity::{Epoch, Identity, Unsound};
+pub(crate) use identity::ClusterBinding;
+use identity::{Epoch, Identity, IdentityDecodeError};
 use lock::DirectoryLock;
-pub(crate) use stored::Stored;
+pub(crate) use stored::StoredIdentity;
 
 const IDENTITY_FILE: &str = "strandline";
 const LOCK_FILE: &str = "strandline.lock";
@@ -33,7 +33,7 @@ const LOCK_FILE: &str = "strandline.lock";
 pub(crate) struct DataDirectory {
     path: PathBuf,
     disk: Arc<RealDisk>,
-    stored: Arc<Stored>,
+    stored: Arc<StoredIdentity>,
     stopped_cleanly_before: bool,
     // Declared last: the fields above must drop before another process can take the lock.
     _lock: DirectoryLock,
@@ -57,12 +57,12 @@ impl DataDirectory {
         let stored = read.map_err(io("read its identity file"))?;
         let stored = stored.map(|bytes| Identity::decode(&bytes)).transpose();
         let stored = stored.map_err(|unsound| match unsound {
-            Unsound::Newer { format } => DirectoryError::Newer {
+            IdentityDecodeError::Newer { format } => DirectoryError::Newer {
                 path: path.to_owned(),
                 format,
                 known: identity::FORMAT,
             },
-            Unsound::Damaged { reason } => DirectoryError::Damaged {
+            IdentityDecodeError::Damaged { reason } => DirectoryError::Damaged {
                 file: path.join(IDENTITY_FILE),
                 reason,
             },
@@ -81,10 +81,10 @@ impl DataDirectory {
             starts: 0,
             stopped_cleanly: true,
             created: clock.now(),
-            bond: Bond::None,
+            bond: ClusterBinding::None,
             epoch: Epoch::NONE,
         });
-        let stored = Stored::new(disk.clone(), Path::new(IDENTITY_FILE), identity);
+        let stored = StoredIdentity::new(disk.clone(), Path::new(IDENTITY_FILE), identity);
         let (nonce, _) = uuid::Uuid::new_v4().as_u64_pair();
         stored.count_start(nonce).map_err(io("count this start"))?;
         Ok(Self {
@@ -106,16 +106,16 @@ impl DataDirectory {
     }
 
     /// The directory's cluster membership.
-    pub(crate) fn bond(&self) -> Bond {
+    pub(crate) fn bond(&self) -> ClusterBinding {
         self.stored.bond()
     }
 
-    pub(crate) fn stored(&self) -> &Arc<Stored> {
+    pub(crate) fn stored(&self) -> &Arc<StoredIdentity> {
         &self.stored
     }
 
     /// Durably records the cluster membership. Fails if the directory belongs to another cluster.
-    pub(crate) fn join(&self, bond: Bond) -> Result<(), DirectoryError> {
+    pub(crate) fn join(&self, bond: ClusterBinding) -> Result<(), DirectoryError> {
         if let (Some(stored), Some(wanted)) = (self.bond().cluster(), bond.cluster())
             && stored != wanted
         {
@@ -149,7 +149,7 @@ impl DataDirectory {
     /// unclean, which loses no data.
     pub(crate) fn close(self) -> Result<(), DirectoryError> {
         self.stored
-            .stopped_cleanly()
+            .record_clean_shutdown()
             .map_err(DirectoryError::io(&self.path, "record the clean shutdown"))
     }
 }

@@ -10,8 +10,8 @@
 
 mod accept;
 mod admission;
-mod arriving;
 mod calls;
+mod request_body;
 mod windows;
 
 use std::io;
@@ -30,24 +30,24 @@ use tonic::transport::Server;
 use tower::layer::util::{Identity, Stack};
 
 use self::accept::accept;
-use self::admission::Admission;
-use self::windows::{WIDTHS, Window, Windows};
+use self::admission::AdmissionLayer;
+use self::windows::{WINDOW_SIZES, WindowBudget, WindowGrant};
 use crate::connections::{ConnectionLimits, ConnectionSlot, Connections};
-use crate::held::Held;
 use crate::settings::Settings;
+use crate::tracked_stream::TrackedStream;
 
 /// Capacity of each queue of accepted connections.
-const HANDED_OVER_MAX: usize = 256;
+const CORE_QUEUE_CAPACITY: usize = 256;
 
 /// An accepted connection, queued for its core.
-struct Accepted {
+struct AcceptedGrpcConnection {
     stream: std::net::TcpStream,
     slot: ConnectionSlot,
-    window: Window,
+    window: WindowGrant,
 }
 
 /// One core's connection queues, indexed by window size.
-type CoreQueues = Vec<mpsc::Sender<Accepted>>;
+type CoreQueues = Vec<mpsc::Sender<AcceptedGrpcConnection>>;
 
 /// A running gRPC port. Dropping it closes every connection.
 pub(crate) struct GrpcServer {
@@ -68,13 +68,13 @@ impl GrpcServer {
         let (stop, stopped) = watch::channel(false);
         // Half for messages, half for HTTP/2 flow-control windows.
         let half = settings.request_bytes_max / 2;
-        let connections = Connections::new(ConnectionLimits::of_clients(settings.connections_max));
-        let admission = Admission::new(settings, half, connections.clone());
+        let connections = Connections::new(ConnectionLimits::for_clients(settings.connections_max));
+        let admission = AdmissionLayer::new(settings, half, connections.clone());
         let (mut tasks, mut queues) = (JoinSet::new(), Vec::new());
         for core in 0..cores.len() {
             let mut core_queues = CoreQueues::new();
-            for width in WIDTHS {
-                let (queue, accepted) = mpsc::channel(HANDED_OVER_MAX);
+            for width in WINDOW_SIZES {
+                let (queue, accepted) = mpsc::channel(CORE_QUEUE_CAPACITY);
                 let server =
                     grpc_api::tuned(Server::builder(), settings.streams_per_connection_max);
                 let server = width.of(server).layer(admission.clone());
@@ -88,7 +88,7 @@ impl GrpcServer {
             listener,
             queues,
             connections,
-            Windows::new(half),
+            WindowBudget::new(half),
             broker,
             stopped,
         )?;
@@ -124,14 +124,14 @@ impl GrpcServer {
 }
 
 async fn serve(
-    mut server: Server<Stack<Admission, Identity>>,
+    mut server: Server<Stack<AdmissionLayer, Identity>>,
     routes: Routes,
-    accepted: mpsc::Receiver<Accepted>,
+    accepted: mpsc::Receiver<AcceptedGrpcConnection>,
     mut stopped: watch::Receiver<bool>,
 ) -> Result<(), tonic::transport::Error> {
     let connections = ReceiverStream::new(accepted).map(|accepted| {
         let stream = TcpStream::from_std(accepted.stream)?;
-        Ok::<_, io::Error>(Held::new(stream, accepted.slot, accepted.window))
+        Ok::<_, io::Error>(TrackedStream::new(stream, accepted.slot, accepted.window))
     });
     let stop = async move {
         // A dropped sender also means stop.

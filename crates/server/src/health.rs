@@ -12,11 +12,11 @@ use serde::Serialize;
 use tonic_health::server::HealthReporter;
 
 /// Poll intervals while the broker is unready and ready.
-const ASK_UNREADY: Duration = Duration::from_millis(50);
-const ASK_READY: Duration = Duration::from_secs(1);
+const POLL_UNREADY: Duration = Duration::from_millis(50);
+const POLL_READY: Duration = Duration::from_secs(1);
 
 /// Poll interval during startup.
-const ASK_STARTING: Duration = Duration::from_millis(2);
+const POLL_STARTING: Duration = Duration::from_millis(2);
 
 /// How long a metrics scrape waits for other brokers.
 const LAGS_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -41,16 +41,16 @@ pub(crate) struct Health {
 
 /// The body of `/readyz`.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Report {
+pub(crate) struct ReadinessReport {
     pub(crate) ready: bool,
     /// Number of partitions on this broker.
     pub(crate) partitions: usize,
-    pub(crate) not_ready: Vec<Missing>,
+    pub(crate) not_ready: Vec<NotReadyItem>,
 }
 
 /// An unavailable partition or component, with the reason.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Missing {
+pub(crate) struct NotReadyItem {
     /// `None` unless a partition is affected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) topic: Option<String>,
@@ -61,7 +61,7 @@ pub(crate) struct Missing {
 
 impl Health {
     /// Sets the not-ready reason shown during startup.
-    pub(crate) fn at(&self, stage: impl Into<String>) {
+    pub(crate) fn set_stage(&self, stage: impl Into<String>) {
         *self.stage.lock() = Some(stage.into());
     }
 
@@ -72,13 +72,13 @@ impl Health {
     }
 
     /// Makes the peer network available to metrics.
-    pub(crate) fn listens(&self, network: Arc<PeerNetwork>) {
+    pub(crate) fn set_network(&self, network: Arc<PeerNetwork>) {
         // Only startup sets this, once.
         let _ = self.network.set(network);
     }
 
     /// Makes consumer group lag available to metrics.
-    pub(crate) fn knows_groups(&self, lags: GroupLags) {
+    pub(crate) fn set_group_lags(&self, lags: GroupLags) {
         // Only startup sets this, once.
         let _ = self.lags.set(lags);
     }
@@ -106,25 +106,25 @@ impl Health {
         self.stopping.store(true, Ordering::Relaxed);
     }
 
-    pub(crate) fn report(&self) -> Report {
+    pub(crate) fn report(&self) -> ReadinessReport {
         let Some(broker) = self.broker.get() else {
             let stage = self.stage.lock().clone();
-            return Report::unready(stage.as_deref().unwrap_or(RECOVERING));
+            return ReadinessReport::unready(stage.as_deref().unwrap_or(RECOVERING));
         };
         if self.stopping.load(Ordering::Relaxed) {
-            return Report::unready("the broker is stopping");
+            return ReadinessReport::unready("the broker is stopping");
         }
         let readiness = broker.readiness();
         let metadata = readiness
             .metadata
             .iter()
-            .map(|reason| Missing::whole(reason));
-        let partitions = readiness.not_ready.iter().map(|missing| Missing {
+            .map(|reason| NotReadyItem::whole(reason));
+        let partitions = readiness.not_ready.iter().map(|missing| NotReadyItem {
             topic: Some(missing.topic.to_string()),
             partition: Some(missing.partition.get()),
             reason: missing.reason.to_string(),
         });
-        Report {
+        ReadinessReport {
             ready: readiness.is_ready(),
             partitions: readiness.partitions,
             not_ready: metadata.chain(partitions).collect(),
@@ -132,14 +132,14 @@ impl Health {
     }
 
     /// Waits up to `at_most` for readiness: a damaged partition never becomes ready.
-    pub(crate) async fn wait_until_ready(&self, at_most: Duration) -> Report {
+    pub(crate) async fn wait_until_ready(&self, at_most: Duration) -> ReadinessReport {
         let ready = async {
             loop {
                 let asked = Instant::now();
                 if self.report().ready {
                     return;
                 }
-                tokio::time::sleep(pause_behind(asked.elapsed(), ASK_STARTING)).await;
+                tokio::time::sleep(pause_after(asked.elapsed(), POLL_STARTING)).await;
             }
         };
         // The report below covers a timeout too.
@@ -148,7 +148,7 @@ impl Health {
     }
 
     /// Publishes readiness changes to the gRPC health service. Never returns.
-    pub(crate) async fn tell(&self, reporter: HealthReporter) {
+    pub(crate) async fn publish_changes(&self, reporter: HealthReporter) {
         let mut told = None;
         loop {
             let asked = Instant::now();
@@ -161,28 +161,32 @@ impl Health {
                 }
                 told = Some(report.ready);
             }
-            let pause = if report.ready { ASK_READY } else { ASK_UNREADY };
-            tokio::time::sleep(pause_behind(took, pause)).await;
+            let pause = if report.ready {
+                POLL_READY
+            } else {
+                POLL_UNREADY
+            };
+            tokio::time::sleep(pause_after(took, pause)).await;
         }
     }
 }
 
 /// The pause after a readiness check that lasted `took`.
-fn pause_behind(took: Duration, at_least: Duration) -> Duration {
-    at_least.max(took * PAUSE_FACTOR).min(ASK_READY)
+fn pause_after(took: Duration, at_least: Duration) -> Duration {
+    at_least.max(took * PAUSE_FACTOR).min(POLL_READY)
 }
 
-impl Report {
+impl ReadinessReport {
     fn unready(reason: &str) -> Self {
         Self {
             ready: false,
             partitions: 0,
-            not_ready: vec![Missing::whole(reason)],
+            not_ready: vec![NotReadyItem::whole(reason)],
         }
     }
 }
 
-impl Missing {
+impl NotReadyItem {
     fn whole(reason: &str) -> Self {
         Self {
             topic: None,
@@ -192,7 +196,7 @@ impl Missing {
     }
 }
 
-fn log_change(report: &Report) {
+fn log_change(report: &ReadinessReport) {
     if report.ready {
         tracing::info!(partitions = report.partitions, "ready");
         return;
@@ -224,9 +228,9 @@ mod tests {
 
     #[test]
     fn a_slower_check_runs_less_often() {
-        let of = |took| pause_behind(Duration::from_millis(took), ASK_UNREADY);
-        assert_eq!(of(0), ASK_UNREADY);
+        let of = |took| pause_after(Duration::from_millis(took), POLL_UNREADY);
+        assert_eq!(of(0), POLL_UNREADY);
         assert_eq!(of(4), Duration::from_millis(200));
-        assert_eq!(of(1_000), ASK_READY);
+        assert_eq!(of(1_000), POLL_READY);
     }
 }

@@ -17,19 +17,19 @@ use tokio::net::TcpListener;
 
 use crate::connections::{ConnectionLimits, Connections};
 use crate::health::Health;
-use crate::held::Held;
 use crate::metrics::{self, Metrics};
+use crate::tracked_stream::TrackedStream;
 
 /// Always admits a new connection: a failed liveness probe gets the broker killed.
 const LIMITS: ConnectionLimits = ConnectionLimits {
-    most: 64,
-    greeting_within: Duration::from_secs(5),
-    silent_after: Duration::ZERO,
+    open_max: 64,
+    handshake_timeout: Duration::from_secs(5),
+    idle_after: Duration::ZERO,
 };
 
 /// State shared by the handlers.
 #[derive(Clone)]
-pub(crate) struct Shown {
+pub(crate) struct HttpState {
     pub(crate) health: Arc<Health>,
     pub(crate) metrics: Metrics,
     /// The data directory.
@@ -37,9 +37,9 @@ pub(crate) struct Shown {
 }
 
 /// Serves until dropped.
-pub(crate) async fn serve(listener: std::net::TcpListener, shown: Shown) -> io::Result<()> {
+pub(crate) async fn serve(listener: std::net::TcpListener, shown: HttpState) -> io::Result<()> {
     let connections = Connections::new(LIMITS);
-    let listener = Limited {
+    let listener = LimitedListener {
         listener: TcpListener::from_std(listener)?,
         connections: connections.clone(),
     };
@@ -49,9 +49,9 @@ pub(crate) async fn serve(listener: std::net::TcpListener, shown: Shown) -> io::
     }
 }
 
-fn router(shown: Shown) -> Router {
+fn router(shown: HttpState) -> Router {
     Router::new()
-        .route("/metrics", get(whole))
+        .route("/metrics", get(broker_metrics))
         .route("/metrics/partitions", get(partitions))
         .route("/healthz", get(|| async { "ok\n" }))
         .route("/readyz", get(ready))
@@ -59,11 +59,11 @@ fn router(shown: Shown) -> Router {
         .with_state(shown)
 }
 
-async fn whole(State(shown): State<Shown>) -> Response {
+async fn broker_metrics(State(shown): State<HttpState>) -> Response {
     let lags = shown.health.group_lags().await;
     text(move || {
         let (broker, network) = (shown.health.broker(), shown.health.network());
-        shown.metrics.render(&metrics::Shown {
+        shown.metrics.render(&metrics::MetricsSources {
             broker: broker.as_deref(),
             peers: network.map_or_else(Vec::new, |network| network.stats()),
             lags,
@@ -74,7 +74,7 @@ async fn whole(State(shown): State<Shown>) -> Response {
     .await
 }
 
-async fn partitions(State(shown): State<Shown>) -> Response {
+async fn partitions(State(shown): State<HttpState>) -> Response {
     let lags = shown.health.group_lags().await;
     text(move || {
         let broker = shown.health.broker();
@@ -95,7 +95,7 @@ async fn text(render: impl FnOnce() -> String + Send + 'static) -> Response {
     }
 }
 
-async fn ready(State(shown): State<Shown>) -> Response {
+async fn ready(State(shown): State<HttpState>) -> Response {
     let report = shown.health.report();
     let status = match report.ready {
         true => StatusCode::OK,
@@ -115,13 +115,13 @@ async fn not_found(uri: Uri) -> Response {
 }
 
 /// Accepts connections within the limits.
-struct Limited {
+struct LimitedListener {
     listener: TcpListener,
     connections: Connections,
 }
 
-impl Listener for Limited {
-    type Io = Held<()>;
+impl Listener for LimitedListener {
+    type Io = TrackedStream<()>;
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Self::Io, SocketAddr) {
@@ -129,7 +129,7 @@ impl Listener for Limited {
         tokio::task::yield_now().await;
         let (stream, slot) = self.connections.accept(&self.listener).await;
         let client = slot.client;
-        (Held::new(stream, slot, ()), client)
+        (TrackedStream::new(stream, slot, ()), client)
     }
 
     fn local_addr(&self) -> io::Result<SocketAddr> {

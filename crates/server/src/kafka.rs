@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use broker::Broker;
 use futures_util::future::select_all;
-use kafka_listener::Listener;
+use kafka_listener::KafkaProtocolListener;
 use replication::Cores;
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
@@ -20,7 +20,7 @@ use crate::settings::Settings;
 /// A running Kafka port.
 pub(crate) struct KafkaServer {
     stop: watch::Sender<bool>,
-    kafka: Arc<Listener>,
+    kafka: Arc<KafkaProtocolListener>,
     /// The accept task, which owns the connection tasks.
     serving: JoinSet<()>,
 }
@@ -36,10 +36,10 @@ impl KafkaServer {
         let (stop, stopped) = watch::channel(false);
         let watched = |(name, port)| Ok((name, tokio::net::TcpListener::from_std(port)?));
         let ports = ports.into_iter().map(watched).collect::<io::Result<_>>()?;
-        let kafka = Listener::new(broker, listener_settings(settings));
+        let kafka = KafkaProtocolListener::new(broker, listener_settings(settings));
         let acceptor = Acceptor {
             ports,
-            connections: Connections::new(ConnectionLimits::of_clients(settings.connections_max)),
+            connections: Connections::new(ConnectionLimits::for_clients(settings.connections_max)),
             cores: (0..cores.len())
                 .map(|core| cores.handle(core).clone())
                 .collect(),
@@ -62,7 +62,7 @@ impl KafkaServer {
         }
     }
 
-    pub(crate) fn listener(&self) -> &Arc<Listener> {
+    pub(crate) fn listener(&self) -> &Arc<KafkaProtocolListener> {
         &self.kafka
     }
 
@@ -83,7 +83,7 @@ struct Acceptor {
     ports: Vec<(Option<Arc<str>>, tokio::net::TcpListener)>,
     connections: Connections,
     cores: Vec<Handle>,
-    kafka: Arc<Listener>,
+    kafka: Arc<KafkaProtocolListener>,
 }
 
 impl Acceptor {
@@ -119,7 +119,7 @@ impl Acceptor {
 }
 
 async fn serve(
-    kafka: Arc<Listener>,
+    kafka: Arc<KafkaProtocolListener>,
     stream: std::net::TcpStream,
     listener: Option<Arc<str>>,
     slot: ConnectionSlot,
@@ -131,7 +131,7 @@ async fn serve(
     };
     let activity = slot.activity.clone();
     let on_request = move || {
-        activity.greet();
+        activity.complete_handshake();
         activity.touch();
     };
     tokio::select! {
@@ -140,12 +140,12 @@ async fn serve(
     }
 }
 
-fn listener_settings(settings: &Settings) -> kafka_listener::Settings {
+fn listener_settings(settings: &Settings) -> kafka_listener::KafkaListenerSettings {
     let bytes = usize::try_from(settings.kafka_request_bytes_max).unwrap_or(usize::MAX);
     let memory = usize::try_from(settings.request_bytes_max).unwrap_or(usize::MAX);
     let directory = std::path::absolute(&settings.data).unwrap_or_else(|_| settings.data.clone());
-    kafka_listener::Settings {
+    kafka_listener::KafkaListenerSettings {
         data_directory: directory.display().to_string(),
-        ..kafka_listener::Settings::new(bytes, memory)
+        ..kafka_listener::KafkaListenerSettings::new(bytes, memory)
     }
 }

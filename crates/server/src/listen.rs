@@ -17,7 +17,7 @@ const QUICK_START: Duration = Duration::from_secs(3);
 
 /// A bound listener.
 #[derive(Debug)]
-pub(crate) struct Bound {
+pub(crate) struct BoundListener {
     /// Non-blocking.
     pub(crate) listener: TcpListener,
     /// The local address, with the port that the system chose.
@@ -40,14 +40,17 @@ pub struct BindError {
 }
 
 /// Binds the address of a setting. Warns if it is not loopback.
-pub(crate) fn bind(setting: &'static str, address: &ListenAddress) -> Result<Bound, BindError> {
+pub(crate) fn bind(
+    setting: &'static str,
+    address: &ListenAddress,
+) -> Result<BoundListener, BindError> {
     let bind = || {
         let listener = TcpListener::bind((address.host.as_str(), address.port))?;
         // Listen again: std's backlog of 128 is too small when many clients reconnect at once.
         rustix::net::listen(&listener, BACKLOG)?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
-        Ok(Bound { listener, address })
+        Ok(BoundListener { listener, address })
     };
     let bound = bind().map_err(|source| BindError {
         setting,
@@ -70,8 +73,8 @@ pub(crate) fn bind(setting: &'static str, address: &ListenAddress) -> Result<Bou
 ///
 /// # Errors
 /// The process is out of file descriptors.
-pub(crate) fn turn_away_clients<'a>(
-    ports: impl Iterator<Item = &'a Bound>,
+pub(crate) fn reject_clients_during_startup<'a>(
+    ports: impl Iterator<Item = &'a BoundListener>,
 ) -> io::Result<JoinSet<()>> {
     let mut tasks = JoinSet::new();
     for port in ports {

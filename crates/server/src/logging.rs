@@ -12,7 +12,10 @@ const MOVED_TARGETS: [(&str, &str); 4] = [
     ("replication::peer", "peers"),
     ("replication::repair", "replication::recovery::repair"),
     ("replication::doubt", "replication::recovery::doubt"),
-    ("replication::stand_in", "replication::recovery::stand_in"),
+    (
+        "replication::stand_in",
+        "replication::recovery::recovery_task",
+    ),
 ];
 
 /// Starts logging. A second call in one process (a test) keeps the first configuration.

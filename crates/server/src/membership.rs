@@ -3,11 +3,11 @@
 use model::{ClusterId, ReplicaId};
 use thiserror::Error;
 
-use crate::data_directory::{Bond, DataDirectory, DirectoryError};
+use crate::data_directory::{ClusterBinding, DataDirectory, DirectoryError};
 use crate::settings::Settings;
 
 /// Number of initial brokers of a standalone broker's cluster.
-const ALONE: u32 = 1;
+const STANDALONE_BROKERS: u32 = 1;
 
 /// The settings conflict with the data directory's membership.
 #[allow(missing_docs)]
@@ -28,38 +28,42 @@ pub enum MembershipError {
 }
 
 /// Rejects a directory that may already hold an unrecorded cluster.
-pub(crate) fn among_others(directory: &DataDirectory) -> Result<(), MembershipError> {
+pub(crate) fn check_can_join(directory: &DataDirectory) -> Result<(), MembershipError> {
     match directory.bond() {
-        Bond::Unnoted => Err(MembershipError::Unnoted),
-        Bond::None | Bond::Promised { .. } | Bond::Member { .. } => Ok(()),
+        ClusterBinding::Unnoted => Err(MembershipError::Unnoted),
+        ClusterBinding::None | ClusterBinding::Promised { .. } | ClusterBinding::Member { .. } => {
+            Ok(())
+        }
     }
 }
 
 /// The replica id of a standalone broker. It matches the id that its cluster issues later: broker 0 is the initial
 /// broker and gets 0, any other is the first to join and gets 1.
-pub(crate) fn alone(
+pub(crate) fn standalone_replica_id(
     settings: &Settings,
     directory: &DataDirectory,
 ) -> Result<ReplicaId, MembershipError> {
     match directory.bond() {
-        Bond::Member {
+        ClusterBinding::Member {
             cluster,
             initial_brokers,
             ..
-        } if initial_brokers != Some(ALONE) => Err(MembershipError::NeedsPeers { cluster }),
-        Bond::Promised {
+        } if initial_brokers != Some(STANDALONE_BROKERS) => {
+            Err(MembershipError::NeedsPeers { cluster })
+        }
+        ClusterBinding::Promised {
             cluster,
             initial_brokers,
-        } if initial_brokers != ALONE => Err(MembershipError::NeedsPeers { cluster }),
-        Bond::Member { replica, .. } => Ok(replica),
-        Bond::None | Bond::Unnoted | Bond::Promised { .. } => {
-            Ok(ReplicaId::new(u64::from(settings.id.min(ALONE))))
-        }
+        } if initial_brokers != STANDALONE_BROKERS => Err(MembershipError::NeedsPeers { cluster }),
+        ClusterBinding::Member { replica, .. } => Ok(replica),
+        ClusterBinding::None | ClusterBinding::Unnoted | ClusterBinding::Promised { .. } => Ok(
+            ReplicaId::new(u64::from(settings.id.min(STANDALONE_BROKERS))),
+        ),
     }
 }
 
 /// Records the cluster that a standalone broker has formed.
-pub(crate) fn note_alone(
+pub(crate) fn record_standalone_cluster(
     directory: &DataDirectory,
     cluster: Option<ClusterId>,
     replica: ReplicaId,
@@ -67,9 +71,9 @@ pub(crate) fn note_alone(
     let Some(cluster) = cluster else {
         return Ok(());
     };
-    directory.join(Bond::Member {
+    directory.join(ClusterBinding::Member {
         cluster,
         replica,
-        initial_brokers: Some(ALONE),
+        initial_brokers: Some(STANDALONE_BROKERS),
     })
 }

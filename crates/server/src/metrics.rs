@@ -17,8 +17,8 @@ use ::peers::PeerStats;
 use grpc_api::GroupLag;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 
-use histograms::{Histograms, Recording};
-use text::Series;
+use histograms::{HistogramRecorder, Histograms};
+use text::MetricWriter;
 
 /// The metrics of this process. Clones share them.
 #[derive(Clone)]
@@ -28,7 +28,7 @@ pub(crate) struct Metrics {
 }
 
 /// The state that is rendered along with the counters.
-pub(crate) struct Shown<'a> {
+pub(crate) struct MetricsSources<'a> {
     /// The broker, once it has started.
     pub(crate) broker: Option<&'a Broker>,
     pub(crate) peers: Vec<PeerStats>,
@@ -47,7 +47,7 @@ impl Metrics {
     }
 
     /// Renders all but the per-partition series. Blocks briefly on the file system.
-    pub(crate) fn render(&self, shown: &Shown<'_>) -> String {
+    pub(crate) fn render(&self, shown: &MetricsSources<'_>) -> String {
         let mut text = String::new();
         if let Some(broker) = shown.broker {
             // First, because it updates counters that are rendered below.
@@ -55,7 +55,7 @@ impl Metrics {
         }
         let help = "1 once everything is served and all replicas have caught up.";
         let ready = u64::from(shown.is_ready);
-        Series::begin(&mut text, "strandline_ready", "gauge", help).add("", ready);
+        MetricWriter::begin(&mut text, "strandline_ready", "gauge", help).add("", ready);
         groups::render(&mut text, &shown.lags);
         peers::render(&mut text, &shown.peers);
         text += &self.counters.render();
@@ -80,7 +80,7 @@ fn install() -> Result<Metrics, String> {
         counters: recorder.handle(),
         histograms: Histograms::default(),
     };
-    let recording = Recording {
+    let recording = HistogramRecorder {
         histograms: metrics.histograms.clone(),
         others: recorder,
     };

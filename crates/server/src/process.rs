@@ -23,13 +23,13 @@ use tonic_health::server::HealthReporter;
 
 use crate::RunError;
 use crate::advertised;
-use crate::cluster::{self, PeerNeighbours, Place};
-use crate::data_directory::{DataDirectory, Stored};
+use crate::cluster::{self, LocalMembership, PeerNeighbours};
+use crate::data_directory::{DataDirectory, StoredIdentity};
 use crate::grpc::GrpcServer;
 use crate::health::Health;
-use crate::http::{self, Shown};
+use crate::http::{self, HttpState};
 use crate::kafka::KafkaServer;
-use crate::listen::{Bound, bind, turn_away_clients};
+use crate::listen::{BoundListener, bind, reject_clients_during_startup};
 use crate::membership;
 use crate::metrics::Metrics;
 use crate::settings::{Settings, table};
@@ -42,7 +42,7 @@ const READY_WAIT_MAX: Duration = Duration::from_secs(30);
 /// The id, bound addresses and data directory of a running broker.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ready {
+pub struct ReadyBroker {
     pub id: u32,
     pub grpc: SocketAddr,
     pub kafka: SocketAddr,
@@ -50,8 +50,13 @@ pub struct Ready {
     pub data: PathBuf,
 }
 
-impl Ready {
-    fn new(settings: &Settings, grpc: &Bound, kafka: &Bound, http: &Bound) -> Self {
+impl ReadyBroker {
+    fn new(
+        settings: &Settings,
+        grpc: &BoundListener,
+        kafka: &BoundListener,
+        http: &BoundListener,
+    ) -> Self {
         Self {
             id: settings.id,
             grpc: grpc.address,
@@ -67,7 +72,7 @@ impl Ready {
 pub async fn serve(
     settings: Settings,
     stop: impl Future<Output = ()>,
-    ready: impl FnOnce(&Ready),
+    ready: impl FnOnce(&ReadyBroker),
 ) -> Result<(), RunError> {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let metrics = Metrics::start().map_err(RunError::Metrics)?;
@@ -80,20 +85,22 @@ pub async fn serve(
         peer,
     } = Sockets::bind(&settings)?;
     log_start(&settings, &directory);
-    let turning_away = turn_away_clients([&grpc, &kafka].into_iter().chain(further.values()))?;
-    let addresses = Ready::new(&settings, &grpc, &kafka, &http);
+    let turning_away =
+        reject_clients_during_startup([&grpc, &kafka].into_iter().chain(further.values()))?;
+    let addresses = ReadyBroker::new(&settings, &grpc, &kafka, &http);
     let health = Arc::new(Health::default());
-    let _aside = serve_aside(http, health.clone(), metrics, &settings.data);
+    let _aside = spawn_http(http, health.clone(), metrics, &settings.data);
     let mut stop = std::pin::pin!(stop);
     let cores = Arc::new(Cores::start(count(settings.cores))?);
     let network = peer
         .map(|peer| cluster::start(&settings, &directory, grpc.address, peer, &cores))
         .transpose()?;
     if let Some(network) = &network {
-        health.listens(network.clone());
+        health.set_network(network.clone());
     }
     let bound = (grpc.address, kafka.address);
-    let place = Place::find(&settings, &directory, bound, network.as_ref(), &health);
+    let place =
+        LocalMembership::form_or_join(&settings, &directory, bound, network.as_ref(), &health);
     let place = tokio::select! {
         place = place => place?,
         () = &mut stop => {
@@ -128,13 +135,13 @@ pub async fn serve(
 
 /// The broker's listening sockets.
 struct Sockets {
-    grpc: Bound,
-    http: Bound,
-    kafka: Bound,
+    grpc: BoundListener,
+    http: BoundListener,
+    kafka: BoundListener,
     /// Additional Kafka listeners, by name.
-    further: BTreeMap<String, Bound>,
+    further: BTreeMap<String, BoundListener>,
     /// `None` for a standalone broker.
-    peer: Option<Bound>,
+    peer: Option<BoundListener>,
 }
 
 impl Sockets {
@@ -146,7 +153,7 @@ impl Sockets {
         for (name, address) in &settings.kafka_listeners {
             further.insert(name.clone(), bind(table::KAFKA_LISTENERS.name, address)?);
         }
-        let peer = match settings.is_alone() {
+        let peer = match settings.is_standalone() {
             true => None,
             false => Some(bind(table::PEER.name, &settings.peer)?),
         };
@@ -167,18 +174,22 @@ struct Running {
     kafka: KafkaServer,
     health: Arc<Health>,
     reporter: HealthReporter,
-    streams: grpc_api::Stop,
-    _telling: JoinSet<()>,
+    streams: grpc_api::StreamStopper,
+    _background: JoinSet<()>,
 }
 
 async fn start(
     settings: &Settings,
     directory: &DataDirectory,
     storage: &Storage,
-    place: Place,
+    place: LocalMembership,
     clock: &Arc<dyn Clock>,
     health: &Arc<Health>,
-    (grpc, kafka, further): (Bound, Bound, BTreeMap<String, Bound>),
+    (grpc, kafka, further): (
+        BoundListener,
+        BoundListener,
+        BTreeMap<String, BoundListener>,
+    ),
 ) -> Result<Running, RunError> {
     let broker_settings = broker_settings(settings, place.identity, place.formation, &further);
     let replication = storage.replication().clone();
@@ -186,15 +197,15 @@ async fn start(
         None => {
             let broker = Broker::start(replication, clock.clone(), broker_settings).await?;
             let formed = broker.describe_cluster().cluster;
-            membership::note_alone(directory, formed, place.replica)?;
+            membership::record_standalone_cluster(directory, formed, place.replica)?;
             broker
         }
         Some(network) => {
             let neighbours = Arc::new(PeerNeighbours::new(network.clone()));
             let clock = clock.clone();
-            let start = Broker::start_among(replication, neighbours, clock, broker_settings);
+            let start = Broker::start_with_peers(replication, neighbours, clock, broker_settings);
             let broker = start.await?;
-            cluster::judge_peers(network, &broker);
+            cluster::install_peer_policy(network, &broker);
             broker
         }
     };
@@ -202,7 +213,7 @@ async fn start(
     let api = grpc_api::routes(broker.clone(), clock.clone(), api_settings(settings));
     let api = api.await.map_err(RunError::Descriptors)?;
     // Recovery is complete here; readiness also waits for replicas to catch up.
-    health.knows_groups(api.lags.clone());
+    health.set_group_lags(api.lags.clone());
     grpc_api::set_started(&api.health).await;
     let cores = storage.cores();
     let listened_at = (grpc.address, kafka.address);
@@ -221,8 +232,11 @@ async fn start(
         kafka.listener().clone(),
         listened_at,
     ));
-    telling.spawn(tell(health.clone(), api.health.clone()));
-    telling.spawn(note_registered(broker.clone(), directory.stored().clone()));
+    telling.spawn(publish_health(health.clone(), api.health.clone()));
+    telling.spawn(record_registration(
+        broker.clone(),
+        directory.stored().clone(),
+    ));
     if let Some(network) = storage.network() {
         let announced =
             cluster::announce_until_registered(network.clone(), broker.clone(), place.replica);
@@ -235,7 +249,7 @@ async fn start(
         health: health.clone(),
         reporter: api.health,
         streams: api.stop,
-        _telling: telling,
+        _background: telling,
     })
 }
 
@@ -244,8 +258,8 @@ impl Running {
     async fn serve_until(
         &mut self,
         stop: impl Future<Output = ()>,
-        addresses: &Ready,
-        ready: impl FnOnce(&Ready),
+        addresses: &ReadyBroker,
+        ready: impl FnOnce(&ReadyBroker),
     ) -> Result<(), RunError> {
         let (health, reporter) = (self.health.clone(), self.reporter.clone());
         let announced = async {
@@ -264,7 +278,7 @@ impl Running {
         tokio::select! {
             reason = self.grpc.failed() => RunError::Ended { reason },
             reason = self.kafka.failed() => RunError::Ended { reason },
-            refused = self.broker.cast_out() => RunError::CastOut(refused),
+            refused = self.broker.wait_until_rejected() => RunError::CastOut(refused),
         }
     }
 
@@ -297,9 +311,14 @@ impl Running {
 }
 
 /// Serves HTTP in a background task until the result is dropped.
-fn serve_aside(http: Bound, health: Arc<Health>, metrics: Metrics, data: &Path) -> JoinSet<()> {
+fn spawn_http(
+    http: BoundListener,
+    health: Arc<Health>,
+    metrics: Metrics,
+    data: &Path,
+) -> JoinSet<()> {
     let mut aside = JoinSet::new();
-    let shown = Shown {
+    let shown = HttpState {
         health,
         metrics,
         data: data.into(),
@@ -312,14 +331,14 @@ fn serve_aside(http: Bound, health: Arc<Health>, metrics: Metrics, data: &Path) 
     aside
 }
 
-async fn tell(health: Arc<Health>, reporter: HealthReporter) {
-    health.tell(reporter).await;
+async fn publish_health(health: Arc<Health>, reporter: HealthReporter) {
+    health.publish_changes(reporter).await;
 }
 
 /// Records that the cluster has registered this start, so that the next one begins a new epoch.
-async fn note_registered(broker: Arc<Broker>, stored: Arc<Stored>) {
+async fn record_registration(broker: Arc<Broker>, stored: Arc<StoredIdentity>) {
     broker.registered().await;
-    let noted = tokio::task::spawn_blocking(move || stored.registered()).await;
+    let noted = tokio::task::spawn_blocking(move || stored.record_registered()).await;
     if let Err(error) = noted.map_err(io::Error::other).flatten() {
         tracing::warn!(
             %error,
@@ -333,8 +352,8 @@ async fn note_registered(broker: Arc<Broker>, stored: Arc<Stored>) {
 async fn announce(
     health: &Health,
     reporter: &HealthReporter,
-    addresses: &Ready,
-    ready: impl FnOnce(&Ready),
+    addresses: &ReadyBroker,
+    ready: impl FnOnce(&ReadyBroker),
 ) {
     let report = health.wait_until_ready(READY_WAIT_MAX).await;
     // First, so that a health check that follows the ready line agrees with it.

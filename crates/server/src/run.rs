@@ -6,7 +6,7 @@ use segment_log::disk::install_bus_error_handler;
 use tokio::runtime::Builder;
 
 use crate::open_files::raise_open_files_limit;
-use crate::process::{Ready, serve};
+use crate::process::{ReadyBroker, serve};
 use crate::settings::print::print_config;
 use crate::settings::sources::Sources;
 use crate::settings::{Settings, variables};
@@ -44,7 +44,7 @@ pub fn run(args: BrokerArgs) -> Result<(), RunError> {
     })
 }
 
-fn print_ready(ready: &Ready) {
+fn print_ready(ready: &ReadyBroker) {
     let mut stdout = std::io::stdout();
     let printed = writeln!(
         stdout,

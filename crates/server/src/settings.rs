@@ -21,11 +21,11 @@ use std::time::Duration;
 
 pub use error::SettingsError;
 pub use kind::ListenAddress;
-pub use sources::Source;
+pub use sources::SettingSource;
 
 pub(crate) use host_name::host_name;
 
-use cluster::Own;
+use cluster::TemplateContext;
 use model::limits::GRPC_MESSAGE_BYTES_DEFAULT;
 use sources::Sources;
 
@@ -114,7 +114,7 @@ impl Settings {
 
     /// Reads and validates all settings. Stops at the first invalid one.
     pub(crate) fn resolve(sources: &Sources<'_>) -> Result<Self, SettingsError> {
-        let own = Own::of(sources)?;
+        let own = TemplateContext::of(sources)?;
         let cluster_peers = sources.optional(&table::CLUSTER_PEERS)?.unwrap_or_default();
         let initial_brokers = sources.optional(&table::INITIAL_BROKERS)?.map(narrow);
         let message_bytes_max = sources.value(&table::MESSAGE_BYTES_MAX)?;
@@ -175,7 +175,7 @@ impl Settings {
     }
 
     /// Whether the broker is standalone: it opens no peer port and waits for no other broker.
-    pub fn is_alone(&self) -> bool {
+    pub fn is_standalone(&self) -> bool {
         self.cluster_peers.is_empty()
     }
 
@@ -246,7 +246,7 @@ fn narrow(value: u64) -> u32 {
 fn request_bytes_max(sources: &Sources<'_>) -> Result<u64, SettingsError> {
     let bytes = sources.value(&table::REQUEST_BYTES_MAX)?;
     let given = sources.given(&table::REQUEST_BYTES_MAX)?;
-    if given.is_none_or(|given| given.source != Source::Default) {
+    if given.is_none_or(|given| given.source != SettingSource::Default) {
         return Ok(bytes);
     }
     let of_kafka = sources.optional(&table::KAFKA_REQUEST_BYTES_MAX)?;

@@ -7,7 +7,7 @@ use broker::{BrokerIdentity, BrokerSettings, Formation};
 use model::BrokerId;
 
 use crate::data_directory::DataDirectory;
-use crate::listen::Bound;
+use crate::listen::BoundListener;
 use crate::settings::{ListenAddress, Settings, host_name};
 
 /// This broker's identity; `peer_address` is its advertised peer address.
@@ -36,7 +36,7 @@ pub(crate) fn broker_settings(
     settings: &Settings,
     identity: BrokerIdentity,
     formation: Formation,
-    kafka_listeners: &BTreeMap<String, Bound>,
+    kafka_listeners: &BTreeMap<String, BoundListener>,
 ) -> BrokerSettings {
     let kafka_listeners = kafka_listeners.iter().filter_map(|(name, bound)| {
         let (set, listener) = (
@@ -67,10 +67,10 @@ pub(crate) fn broker_settings(
     }
 }
 
-pub(crate) fn api_settings(settings: &Settings) -> grpc_api::Settings {
-    grpc_api::Settings {
+pub(crate) fn api_settings(settings: &Settings) -> grpc_api::GrpcApiSettings {
+    grpc_api::GrpcApiSettings {
         message_bytes_max: usize::try_from(settings.message_bytes_max).unwrap_or(usize::MAX),
-        ..grpc_api::Settings::new(env!("CARGO_PKG_VERSION"))
+        ..grpc_api::GrpcApiSettings::new(env!("CARGO_PKG_VERSION"))
     }
 }
 

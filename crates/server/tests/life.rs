@@ -7,7 +7,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use server::{BrokerArgs, DirectoryError, Ready, RunError, Settings};
+use server::{BrokerArgs, DirectoryError, ReadyBroker, RunError, Settings};
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 use tonic::transport::Endpoint;
@@ -40,7 +40,7 @@ fn settings(data: &Path, flags: &[&str]) -> Settings {
 
 /// A broker on its own thread.
 struct Running {
-    ready: Ready,
+    ready: ReadyBroker,
     stop: oneshot::Sender<()>,
     thread: std::thread::JoinHandle<Result<(), RunError>>,
 }
@@ -71,7 +71,7 @@ impl Running {
 fn serve(
     settings: Settings,
     stop: impl Future<Output = ()>,
-    ready: impl FnOnce(&Ready),
+    ready: impl FnOnce(&ReadyBroker),
 ) -> Result<(), RunError> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

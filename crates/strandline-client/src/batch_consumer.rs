@@ -5,9 +5,9 @@
 //! their number grows, those with too large a share are reopened.
 
 mod chunk;
+mod cursor;
 mod error;
 mod leaders;
-mod place;
 mod stream;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -29,8 +29,8 @@ use crate::call_error::CallError;
 use crate::client::Client;
 use crate::refusal::Refusal;
 use crate::topic_partition::TopicPartition;
-use leaders::FindLeaders;
-use place::Place;
+use cursor::PartitionCursor;
+use leaders::LeaderAddressLookup;
 use stream::SubscribeStream;
 
 /// Settings of a [`BatchConsumer`].
@@ -61,7 +61,7 @@ pub struct Trouble {
 }
 
 /// A stream's broker: the leader's address, or `None` for any broker.
-type Source = Option<String>;
+type StreamSource = Option<String>;
 
 /// Reads partitions continuously, preserving the order within each partition.
 #[derive(Debug)]
@@ -69,15 +69,15 @@ pub struct BatchConsumer {
     client: Client,
     settings: BatchConsumerSettings,
     /// The subscribed partitions.
-    places: BTreeMap<TopicPartition, Place>,
-    streams: BTreeMap<Source, SubscribeStream>,
+    places: BTreeMap<TopicPartition, PartitionCursor>,
+    streams: BTreeMap<StreamSource, SubscribeStream>,
     /// Round-robin cursor: the stream after this one is polled first.
-    turn: Source,
+    turn: StreamSource,
     /// Results received but not yet returned.
-    ready: VecDeque<(Source, v1::FetchResult)>,
+    ready: VecDeque<(StreamSource, v1::FetchResult)>,
     trouble: watch::Sender<Option<Trouble>>,
     /// The leader lookup in progress. It survives cancellation of `next`.
-    finding: Option<FindLeaders>,
+    finding: Option<LeaderAddressLookup>,
 }
 
 impl BatchConsumer {
@@ -89,7 +89,7 @@ impl BatchConsumer {
     ) -> Self {
         let places = starts
             .into_iter()
-            .map(|(partition, position)| (partition, Place::new(position)));
+            .map(|(partition, position)| (partition, PartitionCursor::new(position)));
         Self {
             client: client.clone(),
             settings,
@@ -115,7 +115,8 @@ impl BatchConsumer {
     /// Subscribes to another partition, or moves a subscribed one to `position`.
     pub fn read_from(&mut self, partition: TopicPartition, position: Offset) {
         self.unsubscribe(&partition);
-        self.places.insert(partition, Place::new(position));
+        self.places
+            .insert(partition, PartitionCursor::new(position));
     }
 
     /// Like `read_from`, but starts after a delay. Other partitions continue meanwhile.
@@ -126,7 +127,8 @@ impl BatchConsumer {
         after: Duration,
     ) {
         self.unsubscribe(&partition);
-        self.places.insert(partition, Place::later(position, after));
+        self.places
+            .insert(partition, PartitionCursor::delayed(position, after));
     }
 
     /// Stops reading a partition.
@@ -148,11 +150,11 @@ impl BatchConsumer {
     pub async fn next(&mut self) -> Result<Option<Chunk>, ConsumeError> {
         while !self.places.is_empty() {
             if let Some((source, result)) = self.ready.pop_front() {
-                if let Some(chunk) = self.take(&source, result)? {
+                if let Some(chunk) = self.take_chunk(&source, result)? {
                     return Ok(Some(chunk));
                 }
             } else {
-                self.open_what_is_missing().await;
+                self.open_due_streams().await;
                 self.receive().await?;
             }
         }
@@ -160,9 +162,9 @@ impl BatchConsumer {
     }
 
     /// Opens streams for the partitions that have none and whose backoff has elapsed.
-    async fn open_what_is_missing(&mut self) {
+    async fn open_due_streams(&mut self) {
         let now = Instant::now();
-        let is_due = |place: &Place| !place.is_read && place.not_before <= now;
+        let is_due = |place: &PartitionCursor| !place.is_read && place.not_before <= now;
         let due: Vec<TopicPartition> = self
             .places
             .iter()
@@ -173,18 +175,18 @@ impl BatchConsumer {
             return;
         }
         self.find_leaders(&due).await;
-        let mut sources: BTreeSet<Source> = BTreeSet::new();
+        let mut sources: BTreeSet<StreamSource> = BTreeSet::new();
         for partition in &due {
             sources.extend(self.places.get(partition).map(|place| place.leader.clone()));
         }
-        let all: BTreeSet<&Source> = self.streams.keys().chain(&sources).collect();
+        let all: BTreeSet<&StreamSource> = self.streams.keys().chain(&sources).collect();
         let brokers = i64::try_from(all.len()).unwrap_or(i64::MAX).max(1);
         let credit = i64::try_from(self.settings.credit_bytes).unwrap_or(i64::MAX);
         let share = (credit / brokers).max(1);
-        let is_in_the_way = |(source, stream): &(&Source, &SubscribeStream)| {
+        let is_in_the_way = |(source, stream): &(&StreamSource, &SubscribeStream)| {
             stream.share() > share || sources.contains(*source)
         };
-        let replaced: Vec<Source> = self
+        let replaced: Vec<StreamSource> = self
             .streams
             .iter()
             .filter(is_in_the_way)
@@ -200,7 +202,7 @@ impl BatchConsumer {
     }
 
     /// Opens a stream for the partitions that are due on one broker.
-    fn open(&mut self, source: Source, share: i64) {
+    fn open(&mut self, source: StreamSource, share: i64) {
         let now = Instant::now();
         let address = source.clone().unwrap_or_else(|| self.client.address());
         let api = self.client.consumer_api_at(&address);
@@ -233,12 +235,13 @@ impl BatchConsumer {
         let client = &self.client;
         let finding = self
             .finding
-            .get_or_insert_with(|| FindLeaders::begin(client, topics));
+            .get_or_insert_with(|| LeaderAddressLookup::begin(client, topics));
         let leaders = finding.leaders().await;
         self.finding = None;
         for partition in unknown {
             let leader = leaders.get(partition);
-            let leader = leader.filter(|address| !self.client.detours().lead_around(address));
+            let leader =
+                leader.filter(|address| !self.client.unreachable_addresses().contains(address));
             if let Some(place) = self.places.get_mut(partition) {
                 place.leader = leader.cloned();
             }
@@ -250,13 +253,13 @@ impl BatchConsumer {
         // The caller wants more, so it has consumed everything received so far.
         self.streams
             .values_mut()
-            .for_each(SubscribeStream::grant_what_was_used);
+            .for_each(SubscribeStream::replenish_credit);
         let waiting = self.places.values().filter(|place| !place.is_read);
         let opens_at = waiting.map(|place| place.not_before).min();
         let streams = &mut self.streams;
         let turn = &mut self.turn;
         let received = poll_fn(|context| {
-            let behind = |(source, _): &(&Source, &mut SubscribeStream)| *source > &*turn;
+            let behind = |(source, _): &(&StreamSource, &mut SubscribeStream)| *source > &*turn;
             let (later, sooner): (Vec<_>, Vec<_>) = streams.iter_mut().partition(behind);
             for (source, stream) in later.into_iter().chain(sooner) {
                 if let Poll::Ready(response) = stream.poll_response(context) {
@@ -275,24 +278,24 @@ impl BatchConsumer {
         };
         match response {
             Some(Ok(response)) => {
-                self.hear(&source, response);
+                self.handle_response(&source, response);
                 Ok(())
             }
-            Some(Err(status)) => self.lose(&source, Some(&status)),
-            None => self.lose(&source, None),
+            Some(Err(status)) => self.handle_stream_end(&source, Some(&status)),
+            None => self.handle_stream_end(&source, None),
         }
     }
 
     /// Queues a response's results. Any response without errors, even an idle topic's heartbeat, clears the failure.
-    fn hear(&mut self, source: &Source, response: v1::SubscribeResponse) {
+    fn handle_response(&mut self, source: &StreamSource, response: v1::SubscribeResponse) {
         let has_errors = response.results.iter().any(|result| result.error.is_some());
         if !has_errors && let Some(stream) = self.streams.get(source) {
             for partition in &stream.partitions {
                 if let Some(place) = self.places.get_mut(partition) {
-                    place.is_well();
+                    place.mark_healthy();
                 }
             }
-            self.end_trouble();
+            self.clear_failure();
         }
         let results = response.results.into_iter();
         self.ready
@@ -300,9 +303,9 @@ impl BatchConsumer {
     }
 
     /// Returns the new records in a result, if any.
-    fn take(
+    fn take_chunk(
         &mut self,
-        source: &Source,
+        source: &StreamSource,
         result: v1::FetchResult,
     ) -> Result<Option<Chunk>, ConsumeError> {
         let Some(stream) = self.streams.get_mut(source) else {
@@ -317,7 +320,9 @@ impl BatchConsumer {
             return Ok(None);
         };
         if let Some(error) = result.error {
-            return self.refuse(source, partition, error.into()).map(|()| None);
+            return self
+                .handle_refusal(source, partition, error.into())
+                .map(|()| None);
         }
         let Some(place) = self.places.get_mut(&partition) else {
             return Ok(None);
@@ -326,15 +331,15 @@ impl BatchConsumer {
             .map_err(|problem| self.client.malformed(problem))?;
         let is_new = chunk.next_offset > place.position;
         place.position = chunk.next_offset;
-        place.is_well();
-        self.end_trouble();
+        place.mark_healthy();
+        self.clear_failure();
         Ok(is_new.then_some(chunk))
     }
 
     /// Handles a broker's refusal of one partition, which removes it from that stream.
-    fn refuse(
+    fn handle_refusal(
         &mut self,
-        source: &Source,
+        source: &StreamSource,
         partition: TopicPartition,
         refusal: Refusal,
     ) -> Result<(), ConsumeError> {
@@ -348,23 +353,27 @@ impl BatchConsumer {
         }
         if !refusal.is_passing() {
             self.places.remove(&partition);
-            self.end_trouble();
+            self.clear_failure();
             return Err(ConsumeError::Partition { partition, refusal });
         }
         let leader = refusal.metadata.get("leader_address");
         let leader = leader.filter(|leader| **leader != from).cloned();
-        if leader.is_none() && refusal.is_for_another() {
+        if leader.is_none() && refusal.should_fail_over() {
             // The broker knows no leader, so it may be cut off from the others.
-            self.client.turn_away_from(&from);
+            self.client.fail_over_from(&from);
         }
         let place = self.places.get_mut(&partition);
-        let since = place.map(|place| place.fails(leader));
+        let since = place.map(|place| place.record_failure(leader));
         let error = ConsumeError::Partition { partition, refusal };
         self.retry_or_give_up(since, error)
     }
 
     /// Handles the end of a stream.
-    fn lose(&mut self, source: &Source, status: Option<&Status>) -> Result<(), ConsumeError> {
+    fn handle_stream_end(
+        &mut self,
+        source: &StreamSource,
+        status: Option<&Status>,
+    ) -> Result<(), ConsumeError> {
         let Some(stream) = self.streams.remove(source) else {
             return Ok(());
         };
@@ -376,16 +385,16 @@ impl BatchConsumer {
                 cause: "the broker ended the stream".to_owned(),
             },
         };
-        if error.is_for_another() {
-            self.client.turn_away_from(&address);
+        if error.should_fail_over() {
+            self.client.fail_over_from(&address);
         }
         if matches!(error, CallError::Unreachable { .. }) {
-            self.client.detours().begin(&address);
+            self.client.unreachable_addresses().mark(&address);
         }
         let mut since = None;
         for partition in &stream.partitions {
             if let Some(place) = self.places.get_mut(partition) {
-                since = since.into_iter().chain([place.fails(None)]).min();
+                since = since.into_iter().chain([place.record_failure(None)]).min();
             }
         }
         if !error.is_passing() {
@@ -404,8 +413,10 @@ impl BatchConsumer {
             return Ok(());
         };
         if since.elapsed() >= self.settings.retry_for {
-            self.places.values_mut().for_each(Place::is_well);
-            self.end_trouble();
+            self.places
+                .values_mut()
+                .for_each(PartitionCursor::mark_healthy);
+            self.clear_failure();
             return Err(error);
         }
         self.trouble.send_modify(|trouble| match trouble {
@@ -415,18 +426,19 @@ impl BatchConsumer {
         Ok(())
     }
 
-    fn end_trouble(&mut self) {
-        if self.trouble.borrow().is_some() && !self.places.values().any(Place::is_in_trouble) {
+    fn clear_failure(&mut self) {
+        if self.trouble.borrow().is_some() && !self.places.values().any(PartitionCursor::is_failing)
+        {
             self.trouble.send_replace(None);
         }
     }
 
     /// Closes a stream and makes its partitions due at once.
-    fn drop_stream(&mut self, source: &Source) {
+    fn drop_stream(&mut self, source: &StreamSource) {
         if let Some(stream) = self.streams.remove(source) {
             for partition in &stream.partitions {
                 if let Some(place) = self.places.get_mut(partition) {
-                    place.moves();
+                    place.mark_due();
                 }
             }
         }

@@ -30,10 +30,10 @@ pub use delivery::{Acknowledgement, BatchDelivery, Delivered};
 pub use error::ProduceError;
 
 use crate::client::Client;
-use driver::Driver;
+use driver::NonIdempotentDriver;
 use idempotent::IdempotentDriver;
 use in_flight::InFlight;
-use window::Window;
+use window::InFlightWindow;
 
 /// Settings of a [`BatchProducer`].
 #[derive(Clone, Debug)]
@@ -77,7 +77,7 @@ pub struct BatchProducer {
     queue: mpsc::UnboundedSender<InFlight>,
     /// The idempotent driver's queue.
     numbered: Option<mpsc::UnboundedSender<InFlight>>,
-    window: Window,
+    window: InFlightWindow,
     settings: BatchProducerSettings,
     drivers: Vec<JoinHandle<Result<(), ProduceError>>>,
 }
@@ -87,8 +87,9 @@ impl BatchProducer {
     pub fn open(client: &Client, settings: BatchProducerSettings) -> Self {
         // Bounded by the window, which every batch passes before it is queued.
         let (queue, batches) = mpsc::unbounded_channel();
-        let window = Window::new(settings.in_flight_batches_max, settings.in_flight_bytes_max);
-        let driver = Driver::new(client.clone(), settings.clone(), batches);
+        let window =
+            InFlightWindow::new(settings.in_flight_batches_max, settings.in_flight_bytes_max);
+        let driver = NonIdempotentDriver::new(client.clone(), settings.clone(), batches);
         let mut drivers = vec![tokio::spawn(driver.run())];
         let is_idempotent = settings.idempotent && settings.acks == Acks::Quorum;
         let numbered = is_idempotent.then(|| {
@@ -108,7 +109,7 @@ impl BatchProducer {
 
     /// Queues a batch, waiting while the in-flight limits are reached. The [`BatchDelivery`] resolves to its result.
     pub async fn send(&self, batch: OutgoingBatch) -> Result<BatchDelivery, ProducerClosed> {
-        self.hand_on(batch, None).await
+        self.enqueue(batch, None).await
     }
 
     /// Like [`BatchProducer::send`], with an explicit delivery deadline.
@@ -117,15 +118,15 @@ impl BatchProducer {
         batch: OutgoingBatch,
         deadline: Instant,
     ) -> Result<BatchDelivery, ProducerClosed> {
-        self.hand_on(batch, Some(deadline)).await
+        self.enqueue(batch, Some(deadline)).await
     }
 
-    async fn hand_on(
+    async fn enqueue(
         &self,
         batch: OutgoingBatch,
         deadline: Option<Instant>,
     ) -> Result<BatchDelivery, ProducerClosed> {
-        let room = self.window.enter(batch.bytes()).await;
+        let room = self.window.acquire(batch.bytes()).await;
         let timeout = self.settings.delivery_timeout;
         let (mut in_flight, delivery) = InFlight::new(batch, room, timeout);
         in_flight.deadline = deadline.unwrap_or(in_flight.deadline);

@@ -69,7 +69,7 @@ impl CallError {
         if causes.iter().any(|cause| cause.is::<TimeoutExpired>()) {
             return Self::TimedOut { address, timeout };
         }
-        let cause = in_few_words(*innermost);
+        let cause = short_cause(*innermost);
         if causes.iter().any(|cause| cause.is::<ConnectError>()) {
             Self::Unreachable { address, cause }
         } else {
@@ -86,9 +86,9 @@ impl CallError {
     }
 
     /// Whether another broker may succeed: this one is down, unreachable or cut off from the leaders.
-    pub(crate) fn is_for_another(&self) -> bool {
+    pub(crate) fn should_fail_over(&self) -> bool {
         match self {
-            Self::Refused(refusal) => refusal.is_for_another(),
+            Self::Refused(refusal) => refusal.should_fail_over(),
             _ => self.is_no_answer(),
         }
     }
@@ -139,7 +139,7 @@ fn causes(status: &Status) -> Vec<&(dyn StdError + 'static)> {
     causes
 }
 
-fn in_few_words(cause: &(dyn StdError + 'static)) -> String {
+fn short_cause(cause: &(dyn StdError + 'static)) -> String {
     match cause.downcast_ref::<io::Error>().map(io::Error::kind) {
         Some(io::ErrorKind::ConnectionRefused) => "connection refused".to_owned(),
         Some(io::ErrorKind::ConnectionReset) => "connection reset".to_owned(),

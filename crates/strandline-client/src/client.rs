@@ -9,12 +9,12 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use crate::admin::{Admin, BrokerDescription};
-use crate::brokers::{Brokers, Use};
+use crate::brokers::{BrokerPool, ConnectionPurpose};
 use crate::call_error::CallError;
-use crate::calling::{Api, Clusters, Consumers, Producers};
-use crate::detours::Detours;
+use crate::close_guard::ConnectionCloseGuard;
 use crate::settings::ClientSettings;
-use crate::severing::Severing;
+use crate::unary::{Clusters, Consumers, Producers, ServiceClient};
+use crate::unreachable::UnreachableAddresses;
 
 /// An invalid broker address.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct AddressError {
 /// and fails over to them.
 #[derive(Clone, Debug)]
 pub struct Client {
-    brokers: Arc<Brokers>,
+    brokers: Arc<BrokerPool>,
     settings: Arc<ClientSettings>,
 }
 
@@ -56,7 +56,7 @@ impl Client {
     ) -> Result<Self, AddressError> {
         let settings = Arc::new(settings);
         Ok(Self {
-            brokers: Arc::new(Brokers::new(addresses, settings.clone())?),
+            brokers: Arc::new(BrokerPool::new(addresses, settings.clone())?),
             settings,
         })
     }
@@ -76,7 +76,7 @@ impl Client {
 
     /// Asks the only known broker for the others, which this client may reach even if that broker cannot.
     pub(crate) async fn learn_others(&self) {
-        let mut api = Clusters::over(self.broker_to_ask().1, self.message_bytes_max());
+        let mut api = Clusters::over(self.current_broker().1, self.message_bytes_max());
         let listed = api.list_brokers(v1::ListBrokersRequest::default());
         if let Ok(Ok(listed)) = tokio::time::timeout(self.settings.connect_timeout, listed).await {
             let brokers = listed.into_inner().brokers.into_iter();
@@ -86,12 +86,12 @@ impl Client {
     }
 
     /// Switches to another broker if `address` is the current one.
-    pub(crate) fn turn_away_from(&self, address: &str) {
-        self.brokers.turn_away_from(address);
+    pub(crate) fn fail_over_from(&self, address: &str) {
+        self.brokers.fail_over_from(address);
     }
 
-    pub(crate) fn detours(&self) -> &Detours {
-        self.brokers.detours()
+    pub(crate) fn unreachable_addresses(&self) -> &UnreachableAddresses {
+        self.brokers.unreachable_addresses()
     }
 
     /// Returns the admin API for topics, consumer groups and the cluster.
@@ -101,18 +101,25 @@ impl Client {
 
     /// Opens a dedicated connection for producing. Under backpressure the broker stops reading the connection, which
     /// would also block consumers that shared it.
-    pub(crate) fn producer_api_at(&self, address: &str, used_for: Use) -> (Producers, Severing) {
+    pub(crate) fn producer_api_at(
+        &self,
+        address: &str,
+        used_for: ConnectionPurpose,
+    ) -> (Producers, ConnectionCloseGuard) {
         let (channel, severing) = self.brokers.own_channel(address, used_for);
-        (Api::over(channel, self.message_bytes_max()), severing)
+        (
+            ServiceClient::over(channel, self.message_bytes_max()),
+            severing,
+        )
     }
 
     pub(crate) fn consumer_api_at(&self, address: &str) -> Consumers {
-        let channel = self.brokers.channel(address, Use::Streams);
-        Api::over(channel, self.message_bytes_max())
+        let channel = self.brokers.channel(address, ConnectionPurpose::Streams);
+        ServiceClient::over(channel, self.message_bytes_max())
     }
 
     /// The address and channel of the broker for the next call.
-    pub(crate) fn broker_to_ask(&self) -> (String, Channel) {
+    pub(crate) fn current_broker(&self) -> (String, Channel) {
         self.brokers.current()
     }
 
@@ -132,8 +139,8 @@ impl Client {
     pub(crate) fn call_error(&self, status: &Status) -> CallError {
         let address = self.address();
         let error = self.call_error_at(status, &address);
-        if error.is_for_another() {
-            self.turn_away_from(&address);
+        if error.should_fail_over() {
+            self.fail_over_from(&address);
         }
         error
     }

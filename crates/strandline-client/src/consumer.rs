@@ -3,8 +3,8 @@
 //! A [`BatchConsumer`](crate::BatchConsumer) fetches the records and follows leader changes. A background task sends
 //! the group heartbeats, so slow processing does not end the membership.
 
+mod assignment;
 mod commits;
-mod follow;
 mod group;
 mod lookup;
 mod membership;
@@ -21,7 +21,7 @@ use rpc::Reason;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-pub(crate) use group::{place, read_partitions};
+pub(crate) use group::{read_partitions, read_topic_partition};
 pub use record::ConsumedRecord;
 pub use settings::{Assignor, ConsumerSettings, StartAt, Subscription};
 
@@ -30,11 +30,11 @@ use crate::batch_consumer::{
 };
 use crate::client::Client;
 use crate::topic_partition::TopicPartition;
-use commits::Commits;
-use group::Group;
-use lookup::{Lookup, REFUSED_RETRY_AFTER, is_told_by_group};
-use membership::Membership;
-use progress::Progress;
+use commits::OffsetCommitter;
+use group::CoordinatorClient;
+use lookup::{REFUSED_RETRY_AFTER, StartOffsetLookup, is_resolved_by_assignment};
+use membership::MembershipHandle;
+use progress::OffsetTracker;
 
 /// Reads records, preserving the order within each partition.
 ///
@@ -59,14 +59,14 @@ pub struct Consumer {
     settings: ConsumerSettings,
     batches: BatchConsumer,
     /// All partitions being read, including paused ones.
-    progress: Progress,
+    progress: OffsetTracker,
     paused: BTreeSet<TopicPartition>,
     /// Records received but not yet returned.
     ready: Option<ChunkRecords>,
     /// The partition of the last returned record, which counts as processed on the next call to `next`.
     last: Option<TopicPartition>,
     /// `None` outside a group.
-    member: Option<Membership>,
+    member: Option<MembershipHandle>,
     /// Number of membership losses handled so far.
     losses: u64,
     /// The group's current assignment.
@@ -74,10 +74,10 @@ pub struct Consumer {
     /// Revoked partitions that await their final commit and are no longer read.
     leaving: BTreeSet<TopicPartition>,
     /// Looks up the start offsets of newly assigned partitions.
-    lookup: Option<Lookup>,
+    lookup: Option<StartOffsetLookup>,
     /// After this time the group may have reassigned the partitions.
     certain_until: Option<Instant>,
-    commits: Commits,
+    commits: OffsetCommitter,
 }
 
 impl Consumer {
@@ -89,11 +89,11 @@ impl Consumer {
         topics: Subscription,
         settings: ConsumerSettings,
     ) -> Self {
-        let group = Group {
+        let group = CoordinatorClient {
             client: client.clone(),
             name: group.into(),
         };
-        let member = Membership::begin(group, topics, settings.clone());
+        let member = MembershipHandle::begin(group, topics, settings.clone());
         Self::new(client, settings, Some(member))
     }
 
@@ -110,16 +110,16 @@ impl Consumer {
         consumer
     }
 
-    fn new(client: &Client, settings: ConsumerSettings, member: Option<Membership>) -> Self {
+    fn new(client: &Client, settings: ConsumerSettings, member: Option<MembershipHandle>) -> Self {
         let reading = BatchConsumerSettings {
             credit_bytes: settings.prefetch_bytes,
             retry_for: settings.retry_for,
         };
         Self {
             batches: BatchConsumer::subscribe(client, [], reading),
-            commits: Commits::every(settings.commit_interval.filter(|_| member.is_some())),
+            commits: OffsetCommitter::every(settings.commit_interval.filter(|_| member.is_some())),
             settings,
-            progress: Progress::default(),
+            progress: OffsetTracker::default(),
             paused: BTreeSet::new(),
             ready: None,
             last: None,
@@ -142,7 +142,7 @@ impl Consumer {
     pub async fn next(&mut self) -> Result<Option<ConsumedRecord>, ConsumeError> {
         self.finish_last();
         loop {
-            self.follow()?;
+            self.apply_assignment()?;
             self.commit_when_due();
             if let Some(record) = self.take_ready()? {
                 return Ok(Some(record));
@@ -261,7 +261,7 @@ impl Consumer {
         let partition = ready.chunk.partition.clone();
         match ready.next() {
             Some(Ok(record)) => {
-                self.progress.hand_out(&partition, record.offset);
+                self.progress.mark_returned(&partition, record.offset);
                 self.last = Some(partition.clone());
                 Ok(Some(ConsumedRecord::new(partition, record)))
             }
@@ -276,7 +276,7 @@ impl Consumer {
                 Err(damaged.into())
             }
             None => {
-                self.progress.pass_over(&partition, ready.chunk.next_offset);
+                self.progress.skip_to(&partition, ready.chunk.next_offset);
                 self.ready = None;
                 Ok(None)
             }
@@ -294,7 +294,7 @@ impl Consumer {
         // Each stays pending if its source is `None`.
         let news = async {
             match member {
-                Some(member) => member.news().await,
+                Some(member) => member.changed().await,
                 None => std::future::pending().await,
             }
         };
@@ -309,7 +309,7 @@ impl Consumer {
         let received = tokio::select! {
             biased;
             () = news => return Ok(true),
-            found = found => return self.take_up(found).map(|()| true),
+            found = found => return self.start_from_lookup(found).map(|()| true),
             ended = self.commits.ended() => {
                 if let Err(error) = self.end_commit(ended) {
                     tracing::warn!(%error, "offset commit failed, some records may be read again");
@@ -324,12 +324,12 @@ impl Consumer {
                 self.ready = chunk.map(|chunk| chunk.into_records());
                 Ok(true)
             }
-            Err(error) => self.get_over(error).map(|()| true),
+            Err(error) => self.recover_from(error).map(|()| true),
         }
     }
 
     /// Recovers from a read error. In a group, skips deleted records and retries refused partitions.
-    fn get_over(&mut self, error: ConsumeError) -> Result<(), ConsumeError> {
+    fn recover_from(&mut self, error: ConsumeError) -> Result<(), ConsumeError> {
         let ConsumeError::Partition { partition, refusal } = &error else {
             return Err(error);
         };
@@ -355,8 +355,8 @@ impl Consumer {
         }
         // The next assignment drops a deleted partition; otherwise its offset is looked up again.
         self.end(partition);
-        self.look_up_what_is_new(REFUSED_RETRY_AFTER);
-        if is_told_by_group(refusal) {
+        self.look_up_new_partitions(REFUSED_RETRY_AFTER);
+        if is_resolved_by_assignment(refusal) {
             Ok(())
         } else {
             Err(error)

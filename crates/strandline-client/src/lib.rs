@@ -22,16 +22,16 @@ mod batch_consumer;
 mod batch_producer;
 mod brokers;
 mod call_error;
-mod calling;
 mod client;
+mod close_guard;
 mod connector;
 mod consumer;
-mod detours;
 mod producer;
 mod refusal;
 mod settings;
-mod severing;
 mod topic_partition;
+mod unary;
+mod unreachable;
 mod wire;
 
 pub use admin::{

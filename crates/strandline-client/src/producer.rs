@@ -30,8 +30,8 @@ use crate::batch_producer::{BatchProducerSettings, ProduceError, ProducerClosed}
 use crate::client::Client;
 use accumulator::AcceptedRecord;
 use delivery::Undelivered;
-use driver::{Driver, Input};
-use memory::Memory;
+use driver::{ProducerDriver, ProducerInput};
+use memory::ProducerMemory;
 
 /// Settings of a [`Producer`].
 #[derive(Clone, Debug)]
@@ -116,8 +116,8 @@ impl ProducerSettings {
 /// ```
 #[derive(Clone, Debug)]
 pub struct Producer {
-    queue: mpsc::UnboundedSender<Input>,
-    memory: Arc<Memory>,
+    queue: mpsc::UnboundedSender<ProducerInput>,
+    memory: Arc<ProducerMemory>,
     delivery_timeout: Duration,
     /// The driver's result, once it has finished.
     ended: watch::Receiver<Option<Result<(), ProduceError>>>,
@@ -131,11 +131,11 @@ impl Producer {
         let (tell, ended) = watch::channel(None);
         let producer = Self {
             queue,
-            memory: Arc::new(Memory::new(settings.memory_bytes)),
+            memory: Arc::new(ProducerMemory::new(settings.memory_bytes)),
             delivery_timeout: settings.delivery_timeout,
             ended,
         };
-        let driver = Driver::new(client.clone(), settings, inputs);
+        let driver = ProducerDriver::new(client.clone(), settings, inputs);
         tokio::spawn(async move { tell.send_replace(Some(driver.run().await)) });
         producer
     }
@@ -152,14 +152,14 @@ impl Producer {
             deadline: Instant::now() + self.delivery_timeout,
             undelivered,
         };
-        let sent = self.queue.send(Input::Record(accepted));
+        let sent = self.queue.send(ProducerInput::Record(accepted));
         sent.map(|()| delivery).map_err(|_| ProducerClosed)
     }
 
     /// Waits until every record sent so far has succeeded or failed. Partial batches do not linger meanwhile.
     pub async fn flush(&self) {
         let (done, flushed) = oneshot::channel();
-        if self.queue.send(Input::Flush(done)).is_ok() {
+        if self.queue.send(ProducerInput::Flush(done)).is_ok() {
             // An error means that the producer has ended, and with it every record.
             let _ = flushed.await;
         } else {
@@ -174,7 +174,7 @@ impl Producer {
     /// first. Each record's own error comes from its delivery.
     pub async fn close(self) -> Result<(), ProduceError> {
         // A clone may already have closed the queue.
-        let _ = self.queue.send(Input::Close);
+        let _ = self.queue.send(ProducerInput::Close);
         self.end().await
     }
 

@@ -41,7 +41,7 @@ impl Refusal {
     }
 
     /// Whether another broker may succeed.
-    pub(crate) fn is_for_another(&self) -> bool {
+    pub(crate) fn should_fail_over(&self) -> bool {
         let reasons = [
             Reason::NotLeader,
             Reason::NotCoordinator,

@@ -1,12 +1,12 @@
 //! Round-trips Kafka messages. Two bytes select the API and version; the rest is the message.
 
 use bytes::Bytes;
-use kafka_wire::{Api, Form, Reader, Request, RequestHeader, Visitor, Wire, Writer};
+use kafka_wire::{Api, Form, WireReader, ApiRequest, RequestHeader, Visitor, Wire, WireWriter};
 
 /// One input.
 pub fn run(data: &[u8]) {
     let bytes = Bytes::copy_from_slice(data);
-    let _ = RequestHeader::read(&mut Reader::new(bytes.clone()));
+    let _ = RequestHeader::read(&mut WireReader::new(bytes.clone()));
     let [api, version, ..] = data else { return };
     let Some(api) = Api::ALL.get(usize::from(*api)) else {
         return;
@@ -21,7 +21,7 @@ struct Messages(Bytes, Form);
 impl Visitor for Messages {
     type Output = ();
 
-    fn visit<R: Request>(self) {
+    fn visit<R: ApiRequest>(self) {
         again::<R>(&self.0, self.1);
         again::<R::Response>(&self.0, self.1);
     }
@@ -32,7 +32,7 @@ fn again<M: Wire>(bytes: &Bytes, form: Form) {
         return;
     };
     let write = |message: &M| {
-        let mut writer = Writer::default();
+        let mut writer = WireWriter::default();
         message.write(&mut writer, form).expect("it was read");
         Bytes::from(writer.into_pieces().concat())
     };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use broker::{
-    At, FetchError, FetchPartition, FetchRequest, OffsetAt, OffsetQuery, ProduceError,
+    At, FetchError, FetchParams, OffsetAt, OffsetQuery, PartitionFetch, ProduceBatchError,
     ProduceRefusal,
 };
 use checker::history::{Action, End, Kind, Seen};
@@ -37,7 +37,7 @@ pub(super) struct Client {
 enum Attempt {
     Done(u64),
     /// It was certainly not written.
-    NotWritten(At<ProduceError>),
+    NotWritten(At<ProduceBatchError>),
     Unknown,
 }
 
@@ -95,7 +95,7 @@ impl Client {
                     Attempt::NotWritten(
                         error @ At {
                             error:
-                                ProduceError::Refused(
+                                ProduceBatchError::Refused(
                                     ProduceRefusal::OutOfOrderSequence { .. }
                                     | ProduceRefusal::DuplicateSequence { .. }
                                     | ProduceRefusal::Fenced { .. },
@@ -214,8 +214,8 @@ impl Client {
             if is_confirmed {
                 latest(&broker, partition).await?;
             }
-            let request = FetchRequest {
-                partitions: vec![FetchPartition {
+            let request = FetchParams {
+                partitions: vec![PartitionFetch {
                     topic: topic(),
                     id: None,
                     partition: PartitionIndex::new(partition),
@@ -332,7 +332,7 @@ async fn write(
         Ok(Ok(Some(outcome))) => match outcome {
             Ok(produced) => Attempt::Done(produced.base_offset.get()),
             Err(At {
-                error: ProduceError::OutcomeUnknown,
+                error: ProduceBatchError::OutcomeUnknown,
                 ..
             }) => Attempt::Unknown,
             Err(error) => Attempt::NotWritten(error),

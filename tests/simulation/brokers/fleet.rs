@@ -214,7 +214,8 @@ impl Fleet {
                 Err(reason) => Err(reason),
                 Ok((directory, groups, clock)) => {
                     flush(&directory, within);
-                    let started = Broker::start_among(groups, neighbours, clock, settings).await;
+                    let started =
+                        Broker::start_with_peers(groups, neighbours, clock, settings).await;
                     started.map_err(|error| error.to_string())
                 }
             };
@@ -233,7 +234,7 @@ impl Fleet {
             };
             *state_of_it.lock().unwrap() = Boot::Up(broker.clone());
             // No broker here runs under another's id, so none may be evicted.
-            let why = broker.cast_out().await;
+            let why = broker.wait_until_rejected().await;
             fleet.violation(format!("broker {id} was cast out: {why}"));
         });
         member.running = Some(Running { process, boot });

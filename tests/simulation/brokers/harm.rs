@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use broker::{Broker, ChangeError, CreateTopic, PartitionWish};
+use broker::{Broker, ChangeError, CreateTopic, ReassignmentRequest};
 use model::{BrokerId, Offset, PartitionIndex, ReplicaId, TopicName};
 use strandline_tests::chance::Chance;
 use tokio::time::{Instant, sleep, timeout};
@@ -278,7 +278,7 @@ impl Task {
         let other = |error: &dyn std::fmt::Display| Told::Other(error.to_string());
         match self {
             Self::Reassign(partition, brokers) => {
-                let wish = PartitionWish {
+                let wish = ReassignmentRequest {
                     topic: topic(),
                     partition,
                     brokers,

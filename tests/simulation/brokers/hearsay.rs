@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use broker::{BrokerAddress, BrokerLoad, LeaderView, Neighbours};
+use broker::{BrokerAddress, BrokerLoad, ClusterGossip, LeaderView};
 use model::{BrokerId, GroupId, ReplicaId};
 
 use crate::network::Network;
@@ -32,7 +32,7 @@ impl Hearsay {
     }
 
     /// Registers a broker, with no gossip yet.
-    pub(super) fn join(&self, broker: BrokerId, replica: ReplicaId) -> Arc<dyn Neighbours> {
+    pub(super) fn join(&self, broker: BrokerId, replica: ReplicaId) -> Arc<dyn ClusterGossip> {
         let told = Told {
             replica,
             leads: Vec::new(),
@@ -80,7 +80,7 @@ impl Ear {
     }
 }
 
-impl Neighbours for Ear {
+impl ClusterGossip for Ear {
     fn leader(&self, group: GroupId) -> Option<LeaderView> {
         let views = self.heard().into_iter().flat_map(|(_, told)| told.leads);
         let views = views.filter(|(of, _)| *of == group).map(|(_, view)| view);

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{
-    Assigned, Broker, CommitOffsets, Committer, FetchOffsets, GroupError, GroupHeartbeat,
-    JoinGroup, LeaveGroup, MemberSettings, NewOffset, Place, Subscription,
+    Broker, CommitOffsets, Committer, FetchOffsets, GroupError, GroupHeartbeat, JoinGroup,
+    LeaveGroup, MemberAssignment, MemberSettings, NamedPartition, NewOffset, TopicSubscription,
 };
 use checker::history::{Action, Kind, Member};
 use model::{BrokerId, GroupName, MemberId, Offset, PartitionIndex};
@@ -165,7 +165,7 @@ impl Door for Simulated {
     }
 }
 
-fn told(told: Assigned) -> Told {
+fn told(told: MemberAssignment) -> Told {
     let partitions = told.partitions.iter().map(|(_, one)| one.get());
     Told {
         generation: told.epoch,
@@ -181,13 +181,13 @@ fn member(name: &str) -> MemberId {
     MemberId::new(name).unwrap()
 }
 
-fn place(partition: u32) -> Place {
+fn place(partition: u32) -> NamedPartition {
     (topic(), PartitionIndex::new(partition))
 }
 
 fn settings() -> MemberSettings {
     MemberSettings {
-        subscription: Subscription {
+        subscription: TopicSubscription {
             topics: [topic()].into(),
             pattern: None,
         },

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use broker::{At, ProduceError, ProduceRefusal, Produced};
+use broker::{At, CommittedBatch, ProduceBatchError, ProduceRefusal};
 use checker::history::Kind;
 use model::batch::{Batch, ProducerStamp};
 use model::{Acks, PartitionIndex};
@@ -98,7 +98,7 @@ pub(super) async fn produce(mut client: Client, like: Library, link: Link, pause
                     continue;
                 }
                 Some(Err(At {
-                    error: ProduceError::Refused(ProduceRefusal::OutOfOrderSequence { .. }),
+                    error: ProduceBatchError::Refused(ProduceRefusal::OutOfOrderSequence { .. }),
                     ..
                 })) => {
                     raises_epoch |= like == Library::Librdkafka || unacknowledged.is_empty();
@@ -128,7 +128,7 @@ fn send(
     partition: u32,
     batches: Vec<Batch>,
     apart: Option<Duration>,
-) -> mpsc::UnboundedReceiver<Result<Produced, At<ProduceError>>> {
+) -> mpsc::UnboundedReceiver<Result<CommittedBatch, At<ProduceBatchError>>> {
     let (broker, (answer, answers)) = (found.broker.clone(), mpsc::unbounded_channel());
     found.process.spawn(async move {
         let (mut session, mut results) = broker.produce_session();

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
 use model::ReplicaId;
-use peers::{CallError, PeerReply};
+use peers::{PeerCallError, PeerReply};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
@@ -32,7 +32,7 @@ enum Item {
     Reply {
         arrives: Instant,
         connection: u64,
-        reply: Result<PeerReply, CallError>,
+        reply: Result<PeerReply, PeerCallError>,
         answer: Answer,
     },
 }
@@ -63,7 +63,7 @@ impl Lane {
         &self,
         arrives: Instant,
         connection: u64,
-        reply: Result<PeerReply, CallError>,
+        reply: Result<PeerReply, PeerCallError>,
         answer: Answer,
     ) {
         self.0.queue.lock().unwrap().push_back(Item::Reply {

@@ -68,7 +68,7 @@ impl Opener {
             return Boot::InDoubt(replication, directory, since);
         }
         if !error.is_damage() {
-            return Boot::Failed(match error.passes() {
+            return Boot::Failed(match error.is_transient() {
                 true => Failed::Passing(error.to_string()),
                 false => failed(&error),
             });
@@ -102,8 +102,8 @@ pub(crate) fn flush(directory: &Arc<LogDirectory>, process: SimulatedProcess) {
     let (round, notes) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
     let (call_round, call_notes) = (round.clone(), notes.clone());
     directory.on_flush_work(Box::new(move |work| match work {
-        FlushWork::Round => call_round.notify_one(),
-        FlushWork::Notes => call_notes.notify_one(),
+        FlushWork::Flush => call_round.notify_one(),
+        FlushWork::RecordEnds => call_notes.notify_one(),
     }));
     let weak = Arc::downgrade(directory);
     let device = process.clone();
@@ -114,7 +114,7 @@ pub(crate) fn flush(directory: &Arc<LogDirectory>, process: SimulatedProcess) {
             let Some(directory) = weak.upgrade() else {
                 return;
             };
-            directory.run_round();
+            directory.run_flush();
         }
     });
     let weak = Arc::downgrade(directory);
@@ -126,7 +126,7 @@ pub(crate) fn flush(directory: &Arc<LogDirectory>, process: SimulatedProcess) {
             let Some(directory) = weak.upgrade() else {
                 return;
             };
-            directory.note_ends();
+            directory.record_ends();
         }
     });
 }

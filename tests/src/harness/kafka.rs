@@ -5,20 +5,20 @@ use std::net::TcpStream;
 
 use kafka_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use kafka_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use kafka_wire::{Reader, Request, Wire, request_frame};
+use kafka_wire::{ApiRequest, Wire, WireReader, request_frame};
 use model::batch::{BatchBuilder, Codec};
 use model::{Clock, SystemClock};
 
 use super::TIMEOUT;
 
 /// The bytes of a request.
-pub fn frame<R: Request>(request: &R, version: i16) -> Vec<u8> {
+pub fn frame<R: ApiRequest>(request: &R, version: i16) -> Vec<u8> {
     let frame = request_frame(request, version, 7, "test");
     frame.expect("it can be written").concat()
 }
 
 /// Sends a request over a new connection and returns the response.
-pub fn ask<R: Request>(address: &str, request: &R, version: i16) -> R::Response {
+pub fn ask<R: ApiRequest>(address: &str, request: &R, version: i16) -> R::Response {
     let mut stream = TcpStream::connect(address).expect("the port is open");
     let limited = stream.set_read_timeout(Some(TIMEOUT));
     limited.expect("a timeout can be set");
@@ -29,7 +29,7 @@ pub fn ask<R: Request>(address: &str, request: &R, version: i16) -> R::Response 
     stream.read_exact(&mut length).expect("it is answered");
     let mut answer = vec![0; u32::from_be_bytes(length) as usize];
     stream.read_exact(&mut answer).expect("it is answered");
-    let mut reader = Reader::new(answer.into());
+    let mut reader = WireReader::new(answer.into());
     let said = R::API.read_response_header(version, &mut reader);
     assert_eq!(said.expect("a header"), 7);
     R::Response::read(&mut reader, R::API.form(version)).expect("an answer")

@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::command::{DrainBroker, ReassignPartitions, Reassignment};
-use metadata::{Answer, Command, Placement, Refusal};
+use metadata::command::{DrainBroker, PartitionReassignment, ReassignPartitions};
+use metadata::{Command, CommandReply, MetadataRefusal, ReplicaPlacement};
 use model::{BrokerId, PartitionIndex, TopicName};
 
-use super::{LeaderMove, Move};
+use super::{LeadershipMove, ReplicaMove};
 use crate::{Broker, ChangeError};
 
 /// How many partitions one command moves.
@@ -16,7 +16,7 @@ const MOVES_AT_A_TIME: usize = 1_000;
 /// The requested replicas of a partition.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PartitionWish {
+pub struct ReassignmentRequest {
     pub topic: TopicName,
     pub partition: PartitionIndex,
     /// The complete replica list; the first is the preferred leader.
@@ -26,25 +26,25 @@ pub struct PartitionWish {
 /// The moves of a rebalance or its dry run.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Rebalanced {
-    pub moves: Vec<Move>,
-    pub leader_moves: Vec<LeaderMove>,
+pub struct RebalanceSummary {
+    pub moves: Vec<ReplicaMove>,
+    pub leader_moves: Vec<LeadershipMove>,
 }
 
 impl Broker {
     /// Reassigns partitions: one result each, in request order. Each topic is proposed separately.
     pub async fn reassign(
         &self,
-        wishes: Vec<PartitionWish>,
+        wishes: Vec<ReassignmentRequest>,
         validate_only: bool,
-    ) -> Vec<Result<Move, ChangeError>> {
+    ) -> Vec<Result<ReplicaMove, ChangeError>> {
         let mut by_topic: BTreeMap<&TopicName, Vec<usize>> = BTreeMap::new();
         for (at, wish) in wishes.iter().enumerate() {
             by_topic.entry(&wish.topic).or_default().push(at);
         }
-        let mut answers: Vec<Option<Result<Move, ChangeError>>> = vec![None; wishes.len()];
+        let mut answers: Vec<Option<Result<ReplicaMove, ChangeError>>> = vec![None; wishes.len()];
         for places in by_topic.values() {
-            let of_topic: Vec<&PartitionWish> =
+            let of_topic: Vec<&ReassignmentRequest> =
                 places.iter().filter_map(|at| wishes.get(*at)).collect();
             let decided = self.reassign_topic(&of_topic, validate_only).await;
             for (at, answer) in places.iter().zip(decided) {
@@ -59,10 +59,10 @@ impl Broker {
 
     async fn reassign_topic(
         &self,
-        wishes: &[&PartitionWish],
+        wishes: &[&ReassignmentRequest],
         validate_only: bool,
-    ) -> Vec<Result<Move, ChangeError>> {
-        let planned: Vec<Result<(Reassignment, Move), Refusal>> = wishes
+    ) -> Vec<Result<ReplicaMove, ChangeError>> {
+        let planned: Vec<Result<(PartitionReassignment, ReplicaMove), MetadataRefusal>> = wishes
             .iter()
             .map(|wish| {
                 let wanted = self.state(|state| {
@@ -85,7 +85,7 @@ impl Broker {
                 refused => refused,
             }
         };
-        let answer = |planned: Result<(Reassignment, Move), Refusal>| {
+        let answer = |planned: Result<(PartitionReassignment, ReplicaMove), MetadataRefusal>| {
             let (_, shown) = planned?;
             proposed.clone().map(|()| shown)
         };
@@ -96,17 +96,17 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError`]; some of the moves may be under way.
-    pub async fn rebalance(&self, dry_run: bool) -> Result<Rebalanced, ChangeError> {
+    pub async fn rebalance(&self, dry_run: bool) -> Result<RebalanceSummary, ChangeError> {
         let avoid = self.unreachable();
         let plan = self.state(|state| state.plan_rebalance(&avoid))?;
-        let mut shown = Rebalanced::default();
+        let mut shown = RebalanceSummary::default();
         for wanted in &plan {
             let a_move = self.show_reassignment(wanted)?;
             let leader = self.leader_of(&a_move.topic, a_move.partition);
             if let Some(to) = a_move.to.first()
                 && leader != Some(*to)
             {
-                shown.leader_moves.push(LeaderMove {
+                shown.leader_moves.push(LeadershipMove {
                     topic: a_move.topic.clone(),
                     partition: a_move.partition,
                     from: leader,
@@ -130,7 +130,7 @@ impl Broker {
     pub async fn drain(&self, broker: BrokerId) -> Result<u64, ChangeError> {
         let start_counter = self.state(|state| {
             let known = state.broker(broker);
-            let unknown = Refusal::UnknownBroker { broker };
+            let unknown = MetadataRefusal::UnknownBroker { broker };
             known.map(|known| known.start_counter).ok_or(unknown)
         })?;
         let drain = DrainBroker {
@@ -153,7 +153,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError::Refused`] if too few brokers would remain.
-    pub async fn decommission(&self, broker: BrokerId) -> Result<Vec<Move>, ChangeError> {
+    pub async fn decommission(&self, broker: BrokerId) -> Result<Vec<ReplicaMove>, ChangeError> {
         self.change(Command::DecommissionBroker(broker)).await?;
         let avoid = self.unreachable();
         let plan = self.state(|state| {
@@ -173,13 +173,13 @@ impl Broker {
     }
 
     /// The replicas that the moves add.
-    fn added_by(&self, moves: &[Reassignment]) -> Vec<Placement> {
-        let added = |wanted: &Reassignment| {
+    fn added_by(&self, moves: &[PartitionReassignment]) -> Vec<ReplicaPlacement> {
+        let added = |wanted: &PartitionReassignment| {
             let mut replicas = wanted.replicas.clone();
             self.state(|state| {
                 let now = state.topic(wanted.topic)?.partition(wanted.partition)?;
                 replicas.retain(|replica| !now.replicas.contains(replica));
-                Some(Placement { replicas })
+                Some(ReplicaPlacement { replicas })
             })
         };
         moves.iter().filter_map(added).collect()
@@ -188,7 +188,7 @@ impl Broker {
     /// Proposes moves, or only validates them.
     pub(crate) async fn propose_moves(
         &self,
-        moves: Vec<Reassignment>,
+        moves: Vec<PartitionReassignment>,
         validate_only: bool,
     ) -> Result<(), ChangeError> {
         let command = Command::ReassignPartitions(ReassignPartitions { moves });
@@ -198,18 +198,21 @@ impl Broker {
             return Ok(());
         }
         match self.change(command).await? {
-            Answer::PartitionsReassigned { .. } => Ok(()),
+            CommandReply::PartitionsReassigned { .. } => Ok(()),
             _ => Err(ChangeError::OutcomeUnknown),
         }
     }
 
-    fn show_reassignment(&self, wanted: &Reassignment) -> Result<Move, Refusal> {
-        let unknown = Refusal::UnknownTopicId { id: wanted.topic };
+    fn show_reassignment(
+        &self,
+        wanted: &PartitionReassignment,
+    ) -> Result<ReplicaMove, MetadataRefusal> {
+        let unknown = MetadataRefusal::UnknownTopicId { id: wanted.topic };
         let topic = self.state(|state| state.topic(wanted.topic).cloned());
         let topic = topic.ok_or(unknown.clone())?;
         let partition = topic.partition(wanted.partition).ok_or(unknown)?;
         let (from, to) = (&partition.replicas, &wanted.replicas);
-        Ok(Move {
+        Ok(ReplicaMove {
             // A reassignment that changes nothing keeps the epoch.
             epoch: wanted.epoch.saturating_add(u64::from(from != to)),
             ..self.planned_move(&topic, wanted.partition, from, to)

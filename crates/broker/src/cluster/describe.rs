@@ -3,25 +3,25 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::Ordering;
 
-use metadata::{BrokerState, Doubt, DoubtState, Partition, Refusal};
+use metadata::{BrokerAdminState, Doubt, DoubtStatus, MetadataRefusal, Partition};
 use model::{BrokerId, ClusterId, DiskEpoch, DiskId, GroupId, PartitionIndex, ReplicaId};
 
 use super::needed::needed;
 use crate::Broker;
+use crate::cluster_gossip::BrokerLoad;
 use crate::leader_epochs::hears_leader;
-use crate::neighbours::BrokerLoad;
 use crate::partitions::LocalPartition;
 
 /// The cluster as this broker knows it.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClusterDescription {
+pub struct ClusterOverview {
     /// The cluster's id; `None` before it has formed.
     pub cluster: Option<ClusterId>,
     /// The broker that answers.
     pub broker: BrokerId,
     /// Every broker, sorted by id.
-    pub brokers: Vec<BrokerDescription>,
+    pub brokers: Vec<BrokerOverview>,
     pub topics: u64,
     pub partitions: u64,
     /// How many partitions have fewer replicas in sync than they should have, as far as this broker knows.
@@ -37,7 +37,7 @@ pub struct ClusterDescription {
 /// A broker as this broker knows it.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BrokerDescription {
+pub struct BrokerOverview {
     pub id: BrokerId,
     /// Where clients reach its gRPC API: `host:port`.
     pub grpc_address: String,
@@ -46,7 +46,7 @@ pub struct BrokerDescription {
     /// Its failure domain, where the operator names one.
     pub rack: Option<String>,
     /// The administrative state. `Decommissioned` means that it may be stopped.
-    pub state: BrokerState,
+    pub state: BrokerAdminState,
     /// Whether the responding broker reaches it. If not, its numbers are stale or unknown.
     pub is_reachable: bool,
     /// How many partitions it leads.
@@ -65,7 +65,7 @@ pub struct BrokerDescription {
 
 /// Counted over all partitions.
 #[derive(Debug, Default)]
-struct Counts {
+struct PartitionCounts {
     leaders: HashMap<ReplicaId, u64>,
     lead_alone: HashMap<ReplicaId, u64>,
     replicas: HashMap<ReplicaId, u64>,
@@ -79,7 +79,7 @@ struct Counts {
 /// The expected number of in-sync replicas: the target count, but during a move at most the previous count. As in
 /// Kafka, replicas that a reassignment adds do not make a partition under-replicated; a replacement counts as the
 /// replica that it replaces.
-pub(crate) fn should_be_in_sync(partition: &Partition) -> usize {
+pub(crate) fn expected_in_sync(partition: &Partition) -> usize {
     let wanted = partition.replicas.len();
     match partition.is_moving() {
         true => wanted.min(partition.moved_from.len()),
@@ -91,22 +91,22 @@ impl Broker {
     /// Checks a peer's replica id, disk and start against the local metadata.
     ///
     /// # Errors
-    /// [`Refusal`]: the disk was replaced, is another broker's, is an older copy of itself, or its broker has left.
+    /// [`MetadataRefusal`]: the disk was replaced, is another broker's, is an older copy of itself, or its broker has left.
     pub fn judge_peer(
         &self,
         broker: BrokerId,
         disk: DiskId,
         start: (u64, DiskEpoch),
         replica: ReplicaId,
-    ) -> Result<(), Refusal> {
-        self.state(|state| state.judge_peer(broker, disk, start, replica))
+    ) -> Result<(), MetadataRefusal> {
+        self.state(|state| state.validate_peer(broker, disk, start, replica))
     }
 
     /// The cluster as this broker knows it.
-    pub fn describe_cluster(&self) -> ClusterDescription {
+    pub fn describe_cluster(&self) -> ClusterOverview {
         let counts = self.count_partitions();
         let own = self.load();
-        self.state(|state| ClusterDescription {
+        self.state(|state| ClusterOverview {
             cluster: state.cluster(),
             broker: self.settings.identity.broker,
             brokers: state
@@ -144,10 +144,10 @@ impl Broker {
 
     fn describe_broker(
         &self,
-        broker: &metadata::Broker,
-        counts: &Counts,
+        broker: &metadata::BrokerRecord,
+        counts: &PartitionCounts,
         own: BrokerLoad,
-    ) -> BrokerDescription {
+    ) -> BrokerOverview {
         let is_this = broker.id == self.settings.identity.broker;
         let load = if is_this {
             Some(own)
@@ -155,7 +155,7 @@ impl Broker {
             self.neighbours.load(broker.id)
         };
         let count = |of: &HashMap<ReplicaId, u64>| of.get(&broker.replica).copied();
-        BrokerDescription {
+        BrokerOverview {
             id: broker.id,
             grpc_address: broker.grpc_address.clone(),
             peer_address: broker.peer_address.clone(),
@@ -172,34 +172,35 @@ impl Broker {
     }
 
     /// An emptied broker may still vote in a state group, and stopping it could lose that quorum.
-    fn shown_state(&self, broker: &metadata::Broker) -> BrokerState {
+    fn shown_state(&self, broker: &metadata::BrokerRecord) -> BrokerAdminState {
         let votes = || {
             let mut all = self.state_voters().into_iter();
             all.any(|voters| voters.contains(&broker.replica))
         };
         match broker.state {
-            BrokerState::Decommissioned if votes() => BrokerState::Decommissioning,
+            BrokerAdminState::Decommissioned if votes() => BrokerAdminState::Decommissioning,
             state => state,
         }
     }
 
-    fn count_partitions(&self) -> Counts {
+    fn count_partitions(&self) -> PartitionCounts {
         let (topics, does_any_stay, draining) = self.state(|state| {
-            let does_any_stay = state.brokers().any(|b| b.state == BrokerState::Active);
-            let drains = |b: &&metadata::Broker| matches!(b.state, BrokerState::Draining { .. });
+            let does_any_stay = state.brokers().any(|b| b.state == BrokerAdminState::Active);
+            let drains =
+                |b: &&metadata::BrokerRecord| matches!(b.state, BrokerAdminState::Draining { .. });
             let draining = state.brokers().filter(drains).map(|b| b.replica);
             let topics: Vec<_> = state.topics().cloned().collect();
             (topics, does_any_stay, draining.collect::<Vec<_>>())
         });
-        let mut counts = Counts::default();
-        counts.needed(self.who_the_state_needs(&draining));
+        let mut counts = PartitionCounts::default();
+        counts.needed(self.needed_by_state_groups(&draining));
         for topic in topics {
             for (index, partition) in (0..).zip(topic.partitions()) {
                 let index = PartitionIndex::new(index);
                 for replica in &partition.replicas {
                     *counts.replicas.entry(*replica).or_default() += 1;
                 }
-                let is_lost = |doubt: &Doubt| doubt.state == DoubtState::Lost;
+                let is_lost = |doubt: &Doubt| doubt.state == DoubtStatus::Lost;
                 let doubts = &partition.doubts;
                 counts.in_doubt += u64::from(doubts.iter().any(|doubt| !is_lost(doubt)));
                 counts.lossy += u64::from(doubts.iter().any(is_lost));
@@ -211,7 +212,8 @@ impl Broker {
                 let local = self.partitions.find(topic.name(), index).ok();
                 let is_heard =
                     |term| local.is_none_or(|local| hears_leader(&local.partition, term));
-                let view = view.filter(|view| self.hears(view.leader) && is_heard(view.term));
+                let view = view
+                    .filter(|view| self.is_replica_reachable(view.leader) && is_heard(view.term));
                 match &view {
                     Some(view) => {
                         let is_alone = partition.replicas == [view.leader];
@@ -221,11 +223,11 @@ impl Broker {
                     None => counts.leaderless += 1,
                 }
                 let mut in_sync = view.map_or_else(Vec::new, |view| view.in_sync);
-                let size = should_be_in_sync(partition);
+                let size = expected_in_sync(partition);
                 counts.under_replicated += u64::from(in_sync.len() < size);
                 if self.lost(&topic, index, partition).is_none() {
                     // A replica stays in sync for a while after its broker dies.
-                    in_sync.retain(|replica| self.hears(*replica));
+                    in_sync.retain(|replica| self.is_replica_reachable(*replica));
                     let holders = partition.replicas.iter().chain(&partition.removing);
                     counts.needed(needed(holders, size, &in_sync, &draining));
                 }
@@ -239,10 +241,13 @@ impl Broker {
     }
 
     /// The replicas without which a state group has no quorum. All state groups count as one partition.
-    fn who_the_state_needs(&self, draining: &[ReplicaId]) -> Vec<ReplicaId> {
+    fn needed_by_state_groups(&self, draining: &[ReplicaId]) -> Vec<ReplicaId> {
         let mut all = BTreeSet::new();
         for voters in self.state_voters() {
-            let there = voters.iter().copied().filter(|voter| self.hears(*voter));
+            let there = voters
+                .iter()
+                .copied()
+                .filter(|voter| self.is_replica_reachable(*voter));
             let there: Vec<_> = there.collect();
             all.extend(needed(&voters, voters.len(), &there, draining));
         }
@@ -258,7 +263,7 @@ impl Broker {
     }
 }
 
-impl Counts {
+impl PartitionCounts {
     fn needed(&mut self, replicas: Vec<ReplicaId>) {
         for replica in replicas {
             *self.needed_by.entry(replica).or_default() += 1;
@@ -282,14 +287,14 @@ mod tests {
             epoch: 1,
             ..Partition::default()
         };
-        assert_eq!(should_be_in_sync(&moving(&[0, 1, 2], &[3, 1, 2])), 3);
-        assert_eq!(should_be_in_sync(&moving(&[0], &[0, 1, 2])), 1);
-        assert_eq!(should_be_in_sync(&moving(&[0, 1, 2], &[0])), 1);
+        assert_eq!(expected_in_sync(&moving(&[0, 1, 2], &[3, 1, 2])), 3);
+        assert_eq!(expected_in_sync(&moving(&[0], &[0, 1, 2])), 1);
+        assert_eq!(expected_in_sync(&moving(&[0, 1, 2], &[0])), 1);
         let settled = Partition {
             settled_epoch: 1,
             moved_from: Vec::new(),
             ..moving(&[0], &[0, 1, 2])
         };
-        assert_eq!(should_be_in_sync(&settled), 3);
+        assert_eq!(expected_in_sync(&settled), 3);
     }
 }

@@ -4,7 +4,7 @@ use model::{BrokerId, GroupId, PartitionIndex, ReplicaId, TopicName};
 use replication::GroupStatus;
 
 use crate::Broker;
-use crate::neighbours::LeaderView;
+use crate::cluster_gossip::LeaderView;
 
 impl Broker {
     /// The broker that leads a partition, as far as this one knows.
@@ -13,7 +13,7 @@ impl Broker {
     }
 
     /// Whether a partition has a quorum without any one of its replicas.
-    pub fn survives_a_replica(&self, topic: &TopicName, partition: PartitionIndex) -> bool {
+    pub fn tolerates_replica_loss(&self, topic: &TopicName, partition: PartitionIndex) -> bool {
         let replicas = self.state(|state| {
             Some(
                 state
@@ -27,7 +27,7 @@ impl Broker {
     }
 
     /// Whether a replica's broker is reachable. Followers without a quorum keep naming a dead leader.
-    pub(crate) fn hears(&self, leader: ReplicaId) -> bool {
+    pub(crate) fn is_replica_reachable(&self, leader: ReplicaId) -> bool {
         let broker = self.broker_of(leader);
         leader == self.replica()
             || broker.is_some_and(|broker| self.neighbours.is_reachable(broker))

@@ -12,7 +12,9 @@ impl Broker {
         topic: &TopicName,
         partition: PartitionIndex,
     ) -> Option<At<PartitionError>> {
-        if self.leader_of(topic, partition).is_some() && !self.leads_in_vain(topic, partition) {
+        if self.leader_of(topic, partition).is_some()
+            && !self.leads_without_quorum(topic, partition)
+        {
             return None;
         }
         let found = self.state(|state| state.topic_named(topic).cloned())?;
@@ -20,7 +22,7 @@ impl Broker {
     }
 
     /// Whether the local replica believes that it leads but no quorum confirms it.
-    fn leads_in_vain(&self, topic: &TopicName, partition: PartitionIndex) -> bool {
+    fn leads_without_quorum(&self, topic: &TopicName, partition: PartitionIndex) -> bool {
         let local = self.partitions.find(topic, partition);
         local.is_ok_and(|found| {
             let group = &found.partition.group;

@@ -11,14 +11,14 @@ use crate::partitions::LocalPartition;
 /// A partition's move from some brokers to others.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Move {
+pub struct ReplicaMove {
     pub topic: TopicName,
     pub partition: PartitionIndex,
     /// The previous replicas' brokers that are still registered.
     pub from: Vec<BrokerId>,
     /// The target brokers; the first is the preferred leader.
     pub to: Vec<BrokerId>,
-    pub state: MoveState,
+    pub state: ReplicaMoveState,
     /// The lag of the slowest new replica, in entries; known to the leader only.
     pub lag: Option<u64>,
     /// The approximate bytes that a new replica must copy; known to the leader only.
@@ -32,7 +32,7 @@ pub struct Move {
 /// The progress of a move.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MoveState {
+pub enum ReplicaMoveState {
     /// Computed but not committed.
     Planned,
     /// Committed but not started, as far as this broker knows.
@@ -47,7 +47,7 @@ pub enum MoveState {
 /// A leadership transfer.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LeaderMove {
+pub struct LeadershipMove {
     pub topic: TopicName,
     pub partition: PartitionIndex,
     /// The current leader, if any.
@@ -59,7 +59,7 @@ pub struct LeaderMove {
 
 impl Broker {
     /// The moves that are under way, by topic and partition; only those from or to `broker`, where it is given.
-    pub fn moves(&self, broker: Option<BrokerId>) -> Vec<Move> {
+    pub fn moves(&self, broker: Option<BrokerId>) -> Vec<ReplicaMove> {
         let topics: Vec<_> = self.state(|state| state.topics().cloned().collect());
         let moving = topics.iter().flat_map(|topic| {
             (0..)
@@ -67,7 +67,7 @@ impl Broker {
                 .filter(|(_, partition)| partition.is_moving())
                 .map(move |(index, partition)| (topic, PartitionIndex::new(index), partition))
         });
-        let wanted = |a_move: &Move| {
+        let wanted = |a_move: &ReplicaMove| {
             broker.is_none_or(|id| a_move.from.contains(&id) || a_move.to.contains(&id))
         };
         moving
@@ -81,9 +81,9 @@ impl Broker {
         topic: &Topic,
         index: PartitionIndex,
         partition: &Partition,
-    ) -> Move {
+    ) -> ReplicaMove {
         let mut shown = self.planned_move(topic, index, &partition.moved_from, &partition.replicas);
-        shown.state = MoveState::Waiting;
+        shown.state = ReplicaMoveState::Waiting;
         shown.epoch = partition.epoch;
         let found = self.partitions.find(topic.name(), index).ok();
         match found.map(|found| found.partition) {
@@ -104,19 +104,19 @@ impl Broker {
         index: PartitionIndex,
         from: &[ReplicaId],
         to: &[ReplicaId],
-    ) -> Move {
+    ) -> ReplicaMove {
         let brokers = |replicas: &[ReplicaId]| {
             let brokers = replicas
                 .iter()
                 .filter_map(|replica| self.broker_of(*replica));
             brokers.collect()
         };
-        Move {
+        ReplicaMove {
             topic: topic.name().clone(),
             partition: index,
             from: brokers(from),
             to: brokers(to),
-            state: MoveState::Planned,
+            state: ReplicaMoveState::Planned,
             lag: None,
             bytes: None,
             problem: None,
@@ -125,7 +125,12 @@ impl Broker {
     }
 
     /// Adds the progress that only the leader knows.
-    fn show_progress(&self, shown: &mut Move, local: &LocalPartition, partition: &Partition) {
+    fn show_progress(
+        &self,
+        shown: &mut ReplicaMove,
+        local: &LocalPartition,
+        partition: &Partition,
+    ) {
         let members = local.group.members();
         let comes = |replica: &ReplicaId| !members.voters.contains(replica);
         let coming: BTreeSet<ReplicaId> =
@@ -138,18 +143,20 @@ impl Broker {
         shown.lag = lags.max();
         shown.bytes = (!coming.is_empty()).then(|| local.bytes());
         shown.state = if !coming.is_empty() {
-            MoveState::CatchingUp
+            ReplicaMoveState::CatchingUp
         } else {
-            MoveState::Leaving
+            ReplicaMoveState::Leaving
         };
         shown.problem = local
             .moving_problem()
-            .or_else(|| self.who_does_not_come(&coming));
+            .or_else(|| self.unreachable_targets(&coming));
     }
 
     /// Names the unreachable brokers among the new replicas.
-    fn who_does_not_come(&self, coming: &BTreeSet<ReplicaId>) -> Option<String> {
-        let gone = coming.iter().filter(|replica| !self.hears(**replica));
+    fn unreachable_targets(&self, coming: &BTreeSet<ReplicaId>) -> Option<String> {
+        let gone = coming
+            .iter()
+            .filter(|replica| !self.is_replica_reachable(**replica));
         let gone: Vec<String> = gone
             .filter_map(|replica| self.broker_of(*replica))
             .map(|broker| format!("broker {broker} is not there to take its replica"))

@@ -1,6 +1,6 @@
 //! The broker list for Kafka clients.
 
-use metadata::{BrokerState, ClusterState};
+use metadata::{BrokerAdminState, ClusterState};
 use model::{BrokerId, ClusterId, TopicId, TopicName};
 
 use crate::Broker;
@@ -24,7 +24,7 @@ impl Broker {
     /// `listener` selects the addresses; `None` means the first listener.
     pub fn kafka_nodes(&self, listener: Option<&str>) -> Vec<KafkaNode> {
         let here = self.settings.identity.broker;
-        let node = |known: &metadata::Broker, state: &ClusterState| {
+        let node = |known: &metadata::BrokerRecord, state: &ClusterState| {
             Some(KafkaNode {
                 id: known.id,
                 address: match listener {
@@ -38,7 +38,8 @@ impl Broker {
             })
         };
         // A decommissioned broker stays registered.
-        let stays = |known: &&metadata::Broker| known.state != BrokerState::Decommissioned;
+        let stays =
+            |known: &&metadata::BrokerRecord| known.state != BrokerAdminState::Decommissioned;
         let nodes: Vec<_> = self.state(|state| {
             state
                 .brokers()

@@ -36,7 +36,7 @@ impl Broker {
                 let placed = located.topic.topic.partition(partition);
                 let replicas = placed.map_or(&[][..], |placed| &placed.replicas);
                 let next = self.next_leader(replicas, &status.in_sync);
-                next.ok_or_else(|| self.nobody_else(replicas))?
+                next.ok_or_else(|| self.no_candidate_error(replicas))?
             }
         };
         let transferred = local.group.transfer_leadership(chosen).await;
@@ -46,7 +46,7 @@ impl Broker {
     }
 
     /// The error when no replica is eligible.
-    fn nobody_else(&self, replicas: &[ReplicaId]) -> TransferLeadershipError {
+    fn no_candidate_error(&self, replicas: &[ReplicaId]) -> TransferLeadershipError {
         match replicas == [self.replica()] {
             true => TransferLeadershipError::OnlyReplica,
             false => TransferLeadershipError::NobodyElse,

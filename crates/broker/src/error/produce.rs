@@ -6,10 +6,10 @@ use replication::ProduceRefusal;
 
 use super::{ChangeError, Explain, MissingTopicError, PartitionError};
 
-/// Why a batch was not acknowledged. Nothing was written, except possibly with [`ProduceError::OutcomeUnknown`].
+/// Why a batch was not acknowledged. Nothing was written, except possibly with [`ProduceBatchError::OutcomeUnknown`].
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ProduceError {
+pub enum ProduceBatchError {
     /// The partition does not serve.
     Partition(PartitionError),
     Invalid {
@@ -30,7 +30,7 @@ pub enum ProduceError {
     OutcomeUnknown,
 }
 
-impl Explain for ProduceError {
+impl Explain for ProduceBatchError {
     fn explain(&self, topic: &TopicName, partition: PartitionIndex) -> String {
         match self {
             Self::Partition(error) => error.explain(topic, partition),
@@ -58,7 +58,7 @@ impl Explain for ProduceError {
     }
 }
 
-impl From<PartitionError> for ProduceError {
+impl From<PartitionError> for ProduceBatchError {
     fn from(error: PartitionError) -> Self {
         Self::Partition(error)
     }

@@ -1,6 +1,6 @@
 //! Why a broker does not start.
 
-use metadata::Refusal;
+use metadata::MetadataRefusal;
 use model::ClusterId;
 use thiserror::Error;
 
@@ -12,7 +12,7 @@ use super::ChangeError;
 pub enum RegistrationError {
     /// The cluster refuses the broker, or has not formed yet.
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] MetadataRefusal),
     /// The response is malformed.
     #[error("the cluster's answer cannot be read: {reason}; run the same version on all brokers")]
     Unreadable { reason: String },

@@ -1,6 +1,6 @@
 //! Errors of metadata changes.
 
-use metadata::Refusal;
+use metadata::MetadataRefusal;
 use model::BrokerId;
 use thiserror::Error;
 
@@ -10,7 +10,7 @@ use thiserror::Error;
 pub enum ChangeError {
     /// The change breaks a rule; nothing has changed.
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] MetadataRefusal),
     /// Another broker leads the cluster's metadata, or none.
     #[error("this broker does not lead the cluster's metadata; {}", match .leader { Some(leader) => format!("broker {leader} does"), None => "no leader is known now; try again".to_owned() })]
     NotLeader { leader: Option<BrokerId> },

@@ -14,8 +14,8 @@ use futures_util::future::join_all;
 use tokio::time::timeout;
 
 use super::handles::FoundPartition;
-use super::read::ReadOnce;
-use super::{FetchPartition, FetchedPartition};
+use super::read::ReadPass;
+use super::{FetchedPartition, PartitionFetch};
 use crate::partitions::LocalPartition;
 use crate::{At, FetchError, PartitionError};
 
@@ -25,9 +25,9 @@ const QUORUM_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Asks a quorum for each partition whose lease has expired or whose offset is above the log end. Unconfirmed results
 /// become errors.
 pub(super) async fn confirm(
-    wanted: &[FetchPartition],
+    wanted: &[PartitionFetch],
     found: &[FoundPartition],
-    read: &mut ReadOnce,
+    read: &mut ReadPass,
 ) {
     let answers = wanted.iter().zip(found).zip(&mut read.partitions);
     let answers = answers.filter_map(|((wanted, found), answer)| match found {
@@ -60,7 +60,7 @@ fn is_confirmed(
 
 async fn confirm_one(
     partition: &LocalPartition,
-    wanted: &FetchPartition,
+    wanted: &PartitionFetch,
     answer: &mut Result<FetchedPartition, At<FetchError>>,
 ) {
     let error = match timeout(QUORUM_WAIT_MAX, partition.group.latest()).await {

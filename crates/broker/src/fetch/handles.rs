@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use model::{PartitionIndex, TopicName};
 use tokio::sync::watch;
 
-use super::FetchPartition;
+use super::PartitionFetch;
 use crate::partitions::{LocalPartition, Located, OpenTopic};
 use crate::{Broker, FetchError};
 
@@ -49,7 +49,7 @@ impl TopicHandles {
     pub(super) async fn find(
         &mut self,
         broker: &Broker,
-        wanted: &[FetchPartition],
+        wanted: &[PartitionFetch],
     ) -> Vec<FoundPartition> {
         if self.tables.has_changed().unwrap_or(true) {
             // Mark before the lookup, so that the next call notices later changes.

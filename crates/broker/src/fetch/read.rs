@@ -4,21 +4,21 @@ use std::sync::Arc;
 
 use model::Offset;
 use replication::process::blocking;
-use replication::{Fetched, GroupEnds, ReadFromError, ReadLogError};
+use replication::{FetchedBatches, GroupEnds, ReadFromError, ReadLogError};
 
 use super::handles::FoundPartition;
-use super::{FetchPartition, FetchedPartition};
+use super::{FetchedPartition, PartitionFetch};
 use crate::partitions::LocalPartition;
 use crate::{At, FetchError, PartitionError};
 
 /// What was read of all partitions.
 #[derive(Debug, Default)]
-pub(super) struct ReadOnce {
+pub(super) struct ReadPass {
     pub(super) partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
     pub(super) bytes: u64,
 }
 
-impl ReadOnce {
+impl ReadPass {
     pub(super) fn has_errors(&self) -> bool {
         self.partitions.iter().any(Result::is_err)
     }
@@ -34,7 +34,7 @@ impl ReadOnce {
 
 /// How the caller sends the bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Delivery {
+pub(super) enum FetchDelivery {
     /// The caller reads them from memory.
     InMemory,
     /// The kernel sends them from their files.
@@ -44,14 +44,14 @@ pub(super) enum Delivery {
 /// Reads in the order given, at most `bytes_max` but for the first batch. What may have to come from the disk is read on a
 /// blocking thread.
 pub(super) async fn read_all(
-    wanted: &[FetchPartition],
+    wanted: &[PartitionFetch],
     found: &[FoundPartition],
     bytes_max: u64,
-    delivery: Delivery,
-) -> ReadOnce {
-    let mut all = ReadOnce::default();
+    delivery: FetchDelivery,
+) -> ReadPass {
+    let mut all = ReadPass::default();
     for (wanted, found) in wanted.iter().zip(found) {
-        let limits = Limits {
+        let limits = PartitionReadLimits {
             left: bytes_max.saturating_sub(all.bytes),
             is_first: all.bytes == 0,
         };
@@ -68,7 +68,7 @@ pub(super) async fn read_all(
 
 /// The request's remaining byte limit.
 #[derive(Clone, Copy)]
-struct Limits {
+struct PartitionReadLimits {
     left: u64,
     /// Only the very first batch may exceed it.
     is_first: bool,
@@ -76,9 +76,9 @@ struct Limits {
 
 async fn read_one(
     partition: &Arc<LocalPartition>,
-    wanted: &FetchPartition,
-    limits: Limits,
-    delivery: Delivery,
+    wanted: &PartitionFetch,
+    limits: PartitionReadLimits,
+    delivery: FetchDelivery,
 ) -> Result<FetchedPartition, FetchError> {
     partition.check_serves()?;
     // Taken before the read: a fetch that waits for more continues as soon as the ends differ from these.
@@ -92,8 +92,8 @@ async fn read_one(
     // At the end there is nothing to read.
     let is_at_end = from >= ends.high_watermark;
     let sent = match delivery {
-        Delivery::FromFiles => group.read_to_send(from, bytes_max),
-        Delivery::InMemory => None,
+        FetchDelivery::FromFiles => group.read_to_send(from, bytes_max),
+        FetchDelivery::InMemory => None,
     };
     let read = match sent {
         Some(sent) => Ok(sent),
@@ -110,11 +110,11 @@ async fn read_one(
 }
 
 /// The answer for a partition. Its ends cover what was read, which may have been committed after they were taken.
-fn served(ends: GroupEnds, from: Offset, read: Option<Fetched>) -> FetchedPartition {
+fn served(ends: GroupEnds, from: Offset, read: Option<FetchedBatches>) -> FetchedPartition {
     let mut high_watermark = ends.high_watermark;
-    let read = read.unwrap_or(Fetched {
+    let read = read.unwrap_or(FetchedBatches {
         next_offset: from,
-        ..Fetched::default()
+        ..FetchedBatches::default()
     });
     if read.bytes > 0 {
         high_watermark = high_watermark.max(read.next_offset);

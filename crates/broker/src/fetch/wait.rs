@@ -12,15 +12,15 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::confirm::confirm;
 use super::handles::{FoundPartition, TopicHandles};
-use super::read::{Delivery, ReadOnce, read_all};
-use super::{FetchAnswer, FetchPartition, FetchRequest};
+use super::read::{FetchDelivery, ReadPass, read_all};
+use super::{FetchOutput, FetchParams, PartitionFetch};
 use crate::Broker;
 
 /// How often a waiting fetch checks that its leaders still have a quorum.
-const LOOKS_EVERY: Duration = Duration::from_secs(1);
+const QUORUM_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Resolves when a partition's offsets change or it stops serving.
-type Change = Pin<Box<dyn Future<Output = ()> + Send>>;
+type PartitionWakeup = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Reads for one client, and keeps handles of the partitions that it reads.
 pub struct PartitionReader {
@@ -38,7 +38,7 @@ impl Broker {
     }
 
     /// As [`PartitionReader::fetch`], once.
-    pub async fn fetch(self: &Arc<Self>, request: FetchRequest) -> FetchAnswer {
+    pub async fn fetch(self: &Arc<Self>, request: FetchParams) -> FetchOutput {
         self.partition_reader().fetch(&request).await
     }
 }
@@ -46,14 +46,14 @@ impl Broker {
 impl PartitionReader {
     /// Reads records by offset; waits up to `wait_max` until there are `bytes_min` of them. An error of any
     /// partition is answered at once. Between the high watermark and the log end there is nothing yet: no error.
-    pub async fn fetch(&mut self, request: &FetchRequest) -> FetchAnswer {
-        self.fetch_for(request, Delivery::InMemory).await
+    pub async fn fetch(&mut self, request: &FetchParams) -> FetchOutput {
+        self.fetch_for(request, FetchDelivery::InMemory).await
     }
 
     /// Like [`PartitionReader::fetch`], for zero-copy sends. Runs with a file range may not be paged in: use only the
     /// lengths of their slices.
-    pub async fn fetch_to_send(&mut self, request: &FetchRequest) -> FetchAnswer {
-        self.fetch_for(request, Delivery::FromFiles).await
+    pub async fn fetch_to_send(&mut self, request: &FetchParams) -> FetchOutput {
+        self.fetch_for(request, FetchDelivery::FromFiles).await
     }
 
     /// As [`Broker::leadership`], without a look-up where a partition that was read before is led here.
@@ -67,11 +67,11 @@ impl PartitionReader {
         own.or_else(|| self.broker.leadership(topic, partition))
     }
 
-    async fn fetch_for(&mut self, request: &FetchRequest, delivery: Delivery) -> FetchAnswer {
+    async fn fetch_for(&mut self, request: &FetchParams, delivery: FetchDelivery) -> FetchOutput {
         let broker = &self.broker;
         let wanted = &request.partitions[..];
         if wanted.is_empty() {
-            return broker.answer(&[], &[], ReadOnce::default(), delivery).await;
+            return broker.answer(&[], &[], ReadPass::default(), delivery).await;
         }
         let wait_max = request.wait_max.min(broker.settings.fetch_wait_max);
         let deadline = Instant::now() + wait_max;
@@ -92,7 +92,7 @@ impl PartitionReader {
                 tokio::select! {
                     _ = select_all(changes) => {}
                     () = self.handles.outdated() => {}
-                    () = broker.stops() => {}
+                    () = broker.wait_for_shutdown() => {}
                     () = cut_off(&found) => {}
                 }
             };
@@ -104,7 +104,7 @@ impl PartitionReader {
         for partition in &mut read.partitions {
             if let Err(error) = partition {
                 error.error =
-                    broker.once_repaired(&error.topic, error.partition, error.error.clone());
+                    broker.repair_on_damage(&error.topic, error.partition, error.error.clone());
             }
         }
         let answer = broker.answer(wanted, &found, read, delivery).await;
@@ -117,23 +117,23 @@ impl Broker {
     /// Builds the response once the fetch memory budget allows.
     async fn answer(
         &self,
-        wanted: &[FetchPartition],
+        wanted: &[PartitionFetch],
         found: &[FoundPartition],
-        read: ReadOnce,
-        delivery: Delivery,
-    ) -> FetchAnswer {
+        read: ReadPass,
+        delivery: FetchDelivery,
+    ) -> FetchOutput {
         self.count(wanted, found, &read);
         let bytes = match delivery {
-            Delivery::InMemory => read.bytes,
-            Delivery::FromFiles => read.bytes_without_file(),
+            FetchDelivery::InMemory => read.bytes,
+            FetchDelivery::FromFiles => read.bytes_without_file(),
         };
-        FetchAnswer {
+        FetchOutput {
             partitions: read.partitions,
             permit: self.fetch_budget.take(bytes).await,
         }
     }
 
-    fn count(&self, wanted: &[FetchPartition], found: &[FoundPartition], read: &ReadOnce) {
+    fn count(&self, wanted: &[PartitionFetch], found: &[FoundPartition], read: &ReadPass) {
         self.meters.fetches.increment(1);
         self.meters.fetched_bytes.increment(read.bytes);
         for ((wanted, found), read) in wanted.iter().zip(found).zip(&read.partitions) {
@@ -152,7 +152,7 @@ impl Broker {
 /// Resolves when a leader loses its quorum: no records will arrive, and another broker may lead.
 async fn cut_off(found: &[FoundPartition]) {
     while !are_cut_off(found) {
-        sleep(LOOKS_EVERY).await;
+        sleep(QUORUM_CHECK_INTERVAL).await;
     }
 }
 
@@ -164,7 +164,7 @@ fn are_cut_off(found: &[FoundPartition]) -> bool {
 
 /// One future for each partition, ready as soon as there may be more than `read`: at once, where that came between the
 /// read and this call.
-fn changes(found: &[FoundPartition], read: &ReadOnce) -> Vec<Change> {
+fn changes(found: &[FoundPartition], read: &ReadPass) -> Vec<PartitionWakeup> {
     let partitions = found.iter().flatten().zip(read.partitions.iter().flatten());
     partitions
         .map(|(partition, read)| {
@@ -174,7 +174,7 @@ fn changes(found: &[FoundPartition], read: &ReadOnce) -> Vec<Change> {
             };
             let ends = partition.group.watch();
             let stops_serving = partition.group.stops_serving();
-            let change: Change = Box::pin(async move {
+            let change: PartitionWakeup = Box::pin(async move {
                 tokio::select! {
                     () = moved_from(known, ends) => {}
                     () = stops_serving => {}

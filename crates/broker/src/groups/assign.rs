@@ -13,7 +13,7 @@ use super::PartitionId;
 
 /// A server-side partition assignor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Assignor {
+pub enum ServerAssignor {
     /// Balances partition counts to within one and moves as few partitions as possible.
     #[default]
     Uniform,
@@ -22,7 +22,7 @@ pub enum Assignor {
     Range,
 }
 
-impl Assignor {
+impl ServerAssignor {
     /// The name in the API.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -39,7 +39,7 @@ impl Assignor {
     }
 
     /// Assigns each partition of each subscribed topic to one subscriber.
-    pub(super) fn assign(self, wishes: &Wishes<'_>) -> Assignment {
+    pub(super) fn assign(self, wishes: &AssignmentSpec<'_>) -> TargetAssignment {
         match self {
             Self::Uniform => uniform::assign(wishes),
             Self::Range => range::assign(wishes),
@@ -47,26 +47,26 @@ impl Assignor {
     }
 }
 
-impl fmt::Display for Assignor {
+impl fmt::Display for ServerAssignor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
 }
 
 /// The target assignment, by member.
-pub(super) type Assignment = BTreeMap<MemberId, BTreeSet<PartitionId>>;
+pub(super) type TargetAssignment = BTreeMap<MemberId, BTreeSet<PartitionId>>;
 
 /// The assignor's input.
 #[derive(Debug)]
-pub(super) struct Wishes<'a> {
+pub(super) struct AssignmentSpec<'a> {
     /// How many partitions each topic has.
     pub(super) topics: &'a BTreeMap<TopicId, u32>,
     /// In the order in which ranges are given out.
-    pub(super) members: Vec<Wish<'a>>,
+    pub(super) members: Vec<MemberSpec<'a>>,
 }
 
 #[derive(Debug)]
-pub(super) struct Wish<'a> {
+pub(super) struct MemberSpec<'a> {
     pub(super) member: &'a MemberId,
     /// Subscribed topics; those that do not exist are ignored.
     pub(super) topics: BTreeSet<TopicId>,

@@ -25,15 +25,15 @@ use serde::{Deserialize, Serialize};
 use super::group::GroupState;
 
 pub use member::JoinProtocol;
-pub(crate) use member::{ClassicMember, bytes_told};
-pub use progress::Progress;
+pub(crate) use member::{ClassicMember, protocol_metadata_bytes};
+pub use progress::RequestProgress;
 
 /// The state of a classic group. Its generation is the group epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClassicGroup {
     /// For example `consumer` or `connect`.
     pub(crate) protocol_type: String,
-    pub(crate) phase: Phase,
+    pub(crate) phase: ClassicPhase,
     /// The protocol selected for this generation. In an empty group: the server-side assignor, if that assigned last.
     pub(crate) protocol: Option<String>,
     /// The member that computes the assignment.
@@ -45,7 +45,7 @@ pub(crate) struct ClassicGroup {
 
 /// The rebalance phase of a classic group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Phase {
+pub(crate) enum ClassicPhase {
     /// Members join.
     #[default]
     Preparing,
@@ -59,9 +59,9 @@ impl ClassicGroup {
     /// The state of a non-empty group.
     pub(crate) fn state(&self) -> GroupState {
         match self.phase {
-            Phase::Preparing => GroupState::PreparingRebalance,
-            Phase::Completing => GroupState::CompletingRebalance,
-            Phase::Stable => GroupState::Stable,
+            ClassicPhase::Preparing => GroupState::PreparingRebalance,
+            ClassicPhase::Completing => GroupState::CompletingRebalance,
+            ClassicPhase::Stable => GroupState::Stable,
         }
     }
 
@@ -74,8 +74,8 @@ impl ClassicGroup {
 
     /// Starts a rebalance: every member must rejoin.
     pub(crate) fn rebalance(&mut self) {
-        if self.phase != Phase::Preparing {
-            self.phase = Phase::Preparing;
+        if self.phase != ClassicPhase::Preparing {
+            self.phase = ClassicPhase::Preparing;
             self.each_member(|member| member.has_joined = false);
         }
     }
@@ -100,7 +100,7 @@ impl ClassicGroup {
             self.leader = any.map(|(id, _)| id.clone());
         }
         self.protocol = self.elect_protocol();
-        self.phase = Phase::Completing;
+        self.phase = ClassicPhase::Completing;
     }
 
     /// The protocol that most members prefer among those that all support.
@@ -127,7 +127,7 @@ impl ClassicGroup {
     }
 
     /// Whether these protocols are compatible with the other members'.
-    pub(crate) fn agrees_with(
+    pub(crate) fn supports_protocols(
         &self,
         id: Option<&MemberId>,
         protocol_type: &str,
@@ -148,7 +148,7 @@ impl ClassicGroup {
             let assignment = assignments.remove(id).unwrap_or_default();
             Arc::make_mut(member).assignment = assignment;
         }
-        self.phase = Phase::Stable;
+        self.phase = ClassicPhase::Stable;
     }
 
     /// Removes members and pending ids. Removing a member starts a rebalance.
@@ -178,9 +178,11 @@ impl ClassicGroup {
     }
 
     /// The size of the other members' protocol metadata.
-    pub(crate) fn bytes_told_by_others(&self, id: &MemberId) -> usize {
+    pub(crate) fn metadata_bytes_of_others(&self, id: &MemberId) -> usize {
         let others = self.members.iter().filter(|(other, _)| *other != id);
-        others.map(|(_, other)| bytes_told(&other.protocols)).sum()
+        others
+            .map(|(_, other)| protocol_metadata_bytes(&other.protocols))
+            .sum()
     }
 
     pub(crate) fn without_members(&self) -> Self {

@@ -2,13 +2,13 @@
 
 use model::{GroupName, MemberId, Offset};
 
-use super::classic::Phase;
+use super::classic::ClassicPhase;
 use super::classic::join::check_instance;
-use super::group::{Group, GroupProtocol};
+use super::group::{GroupProtocol, GroupRecord};
 use super::membership::unknown_member;
-use super::offsets::{COMMIT_METADATA_BYTES_MAX, Committed};
-use super::request::{Desk, Request};
-use super::round::{Place, Round};
+use super::offsets::{COMMIT_METADATA_BYTES_MAX, OffsetAndMetadata};
+use super::request::{CoordinatorRequest, DecisionContext};
+use super::round::{CoordinatorRound, NamedPartition};
 use crate::{CommitError, GroupError};
 
 /// Commits offsets; each partition succeeds or fails independently.
@@ -19,7 +19,7 @@ pub struct CommitOffsets {
     /// `None` for a commit from outside the group, which must then be empty.
     pub by: Option<Committer>,
     /// At least one.
-    pub offsets: Vec<(Place, NewOffset)>,
+    pub offsets: Vec<(NamedPartition, NewOffset)>,
 }
 
 /// A member that commits.
@@ -46,7 +46,7 @@ pub struct NewOffset {
     pub metadata: String,
 }
 
-impl Request for CommitOffsets {
+impl CoordinatorRequest for CommitOffsets {
     /// In the order of the offsets.
     type Answer = Vec<Result<(), CommitError>>;
 
@@ -54,20 +54,26 @@ impl Request for CommitOffsets {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Self::Answer, GroupError>> {
+    fn decide(
+        &mut self,
+        desk: &mut DecisionContext<'_, '_>,
+    ) -> Option<Result<Self::Answer, GroupError>> {
         Some(self.commit(desk.round))
     }
 }
 
 impl CommitOffsets {
-    fn commit(&self, round: &mut Round<'_>) -> Result<Vec<Result<(), CommitError>>, GroupError> {
+    fn commit(
+        &self,
+        round: &mut CoordinatorRound<'_>,
+    ) -> Result<Vec<Result<(), CommitError>>, GroupError> {
         self.check_committer(round.group(&self.group))?;
-        round.check_room(&self.group, 0)?;
+        round.check_capacity(&self.group, 0)?;
         let (mut results, mut committed) = (Vec::new(), Vec::new());
         for (place, new) in &self.offsets {
             let checked = self.check(round, place, new);
             results.push(checked.map(|partition| {
-                let kept = Committed {
+                let kept = OffsetAndMetadata {
                     offset: new.offset,
                     leader_epoch: new.leader_epoch,
                     metadata: new.metadata.clone(),
@@ -82,7 +88,7 @@ impl CommitOffsets {
         Ok(results)
     }
 
-    fn check_committer(&self, group: Option<&Group>) -> Result<(), GroupError> {
+    fn check_committer(&self, group: Option<&GroupRecord>) -> Result<(), GroupError> {
         let name = || self.group.clone();
         let Some(by) = &self.by else {
             return match group {
@@ -104,7 +110,7 @@ impl CommitOffsets {
         };
         let current = current.ok_or_else(unknown)?;
         let is_classic = group.classic.members.contains_key(&by.member);
-        if is_classic && group.classic.phase == Phase::Completing && by.epoch == current {
+        if is_classic && group.classic.phase == ClassicPhase::Completing && by.epoch == current {
             return Err(GroupError::RebalanceInProgress { group: name() });
         }
         // With `must_own` an older member epoch is valid: ownership is checked per partition.
@@ -129,8 +135,8 @@ impl CommitOffsets {
 
     fn check(
         &self,
-        round: &Round<'_>,
-        place: &Place,
+        round: &CoordinatorRound<'_>,
+        place: &NamedPartition,
         new: &NewOffset,
     ) -> Result<super::PartitionId, CommitError> {
         let (topic, partition) = place.clone();
@@ -149,7 +155,7 @@ impl CommitOffsets {
             return Ok(id);
         };
         let group = round.group(&self.group);
-        if group.and_then(Group::protocol) != Some(GroupProtocol::Consumer) {
+        if group.and_then(GroupRecord::protocol) != Some(GroupProtocol::Consumer) {
             return Ok(id);
         }
         let member = group.and_then(|group| group.consumer.members.get(&by.member));

@@ -2,9 +2,9 @@
 
 use model::GroupName;
 
-use super::offsets::Committed;
-use super::request::{Desk, Request};
-use super::round::Place;
+use super::offsets::OffsetAndMetadata;
+use super::request::{CoordinatorRequest, DecisionContext};
+use super::round::NamedPartition;
 use crate::GroupError;
 
 /// Requests a group's committed offsets. An unknown group has none.
@@ -13,13 +13,13 @@ pub struct FetchOffsets {
     /// The group.
     pub group: GroupName,
     /// `None`: all partitions with a committed offset.
-    pub partitions: Option<Vec<Place>>,
+    pub partitions: Option<Vec<NamedPartition>>,
 }
 
 /// A partition and its committed offset, if any.
-pub type CommittedOffset = (Place, Option<Committed>);
+pub type CommittedOffset = (NamedPartition, Option<OffsetAndMetadata>);
 
-impl Request for FetchOffsets {
+impl CoordinatorRequest for FetchOffsets {
     type Answer = Vec<CommittedOffset>;
     const IS_READ: bool = true;
 
@@ -27,14 +27,17 @@ impl Request for FetchOffsets {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Self::Answer, GroupError>> {
+    fn decide(
+        &mut self,
+        desk: &mut DecisionContext<'_, '_>,
+    ) -> Option<Result<Self::Answer, GroupError>> {
         let round = &desk.round;
-        let kept = round.kept(&self.group);
-        let find = |place: &Place| kept?.offsets.get(&round.partition(place)?).cloned();
+        let kept = round.stored(&self.group);
+        let find = |place: &NamedPartition| kept?.offsets.get(&round.partition(place)?).cloned();
         let all = || {
             let offsets = kept.into_iter().flat_map(|kept| &kept.offsets);
-            let offsets =
-                offsets.filter_map(|(of, one)| Some((round.place(of)?, Some(one.clone()))));
+            let offsets = offsets
+                .filter_map(|(of, one)| Some((round.named_partition(of)?, Some(one.clone()))));
             let mut offsets: Vec<_> = offsets.collect();
             offsets.sort_by(|(left, _), (right, _)| left.cmp(right));
             offsets

@@ -22,30 +22,30 @@ use model::{MemberId, TopicId};
 use serde::{Deserialize, Serialize};
 
 use super::PartitionId;
-use super::assign::{Assignor, Wish, Wishes};
+use super::assign::{AssignmentSpec, MemberSpec, ServerAssignor};
 
-pub(crate) use member::Member;
+pub(crate) use member::ConsumerMember;
 pub use member::MemberSettings;
-use subscription::Subscribed;
-pub use subscription::{PatternError, Subscription};
+use subscription::ResolvedSubscriptions;
+pub use subscription::{PatternError, TopicSubscription};
 
 /// The state of a group that uses the consumer protocol.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ConsumerGroup {
     /// Chosen by the last member that joined and named one.
-    pub(crate) assignor: Assignor,
+    pub(crate) assignor: ServerAssignor,
     /// The partition count of each subscribed topic when the target assignment was computed.
     pub(crate) topics: BTreeMap<TopicId, u32>,
     /// Whether the target assignment is stale because members or topics changed.
     pub(crate) is_to_aim: bool,
     /// In `Arc`s, so that changing one member does not copy the others.
-    pub(crate) members: BTreeMap<MemberId, Arc<Member>>,
+    pub(crate) members: BTreeMap<MemberId, Arc<ConsumerMember>>,
 }
 
 impl ConsumerGroup {
     /// Whether the target assignment is current and every member has reconciled to it.
-    pub(crate) fn is_settled(&self) -> bool {
-        !self.is_to_aim && self.members.values().all(|member| member.is_settled())
+    pub(crate) fn is_reconciled(&self) -> bool {
+        !self.is_to_aim && self.members.values().all(|member| member.is_reconciled())
     }
 
     /// The current member id of a static instance.
@@ -57,17 +57,17 @@ impl ConsumerGroup {
 
     /// Whether the target assignment reflects the current topics.
     pub(crate) fn knows_topics(&self, cluster: &ClusterState) -> bool {
-        Subscribed::resolve(&self.members, cluster).topics(cluster) == self.topics
+        ResolvedSubscriptions::resolve(&self.members, cluster).topics(cluster) == self.topics
     }
 
     /// Computes the target assignment.
-    pub(crate) fn aim(&mut self, cluster: &ClusterState) {
-        let subscribed = Subscribed::resolve(&self.members, cluster);
+    pub(crate) fn compute_target_assignment(&mut self, cluster: &ClusterState) {
+        let subscribed = ResolvedSubscriptions::resolve(&self.members, cluster);
         self.topics = subscribed.topics(cluster);
         self.is_to_aim = false;
         let wish = |(member, topics)| {
             let before = self.members.get(member);
-            before.map(|known| Wish {
+            before.map(|known| MemberSpec {
                 member,
                 topics,
                 before: &known.target,
@@ -80,7 +80,7 @@ impl ConsumerGroup {
                 .get(wish.member)
                 .map(|known| known.rank(wish.member))
         });
-        let targets = self.assignor.assign(&Wishes {
+        let targets = self.assignor.assign(&AssignmentSpec {
             topics: &self.topics,
             members,
         });
@@ -101,30 +101,30 @@ impl ConsumerGroup {
 
     /// Starts revoking a member's partitions outside its target, and assigns none. Returns whether it has partitions to
     /// release or free ones to receive.
-    pub(super) fn has_news_for(&mut self, id: &MemberId) -> bool {
+    pub(super) fn needs_rejoin(&mut self, id: &MemberId) -> bool {
         let owned = self.owned();
         let Some(member) = self.members.get_mut(id).map(Arc::make_mut) else {
             return false;
         };
         let held = member.owned().copied().collect();
-        member.give_up(&held, member.epoch);
+        member.revoke(&held, member.epoch);
         !member.revoking.is_empty() || member.missing().any(|of| !owned.contains(of))
     }
 
     /// Reconciles a member that held `held` at `epoch`. Assigns the free partitions of its target at `next_epoch` and
     /// returns whether there were any. Keeps `owned` equal to [`ConsumerGroup::owned`].
-    pub(super) fn advance(
+    pub(super) fn reconcile_member(
         &mut self,
         id: &MemberId,
         (held, epoch): (&BTreeSet<PartitionId>, u32),
         next_epoch: u32,
         owned: &mut HashSet<PartitionId>,
     ) -> bool {
-        let Some(known) = self.members.get(id).filter(|known| !known.is_settled()) else {
+        let Some(known) = self.members.get(id).filter(|known| !known.is_reconciled()) else {
             return false;
         };
-        let mut member = Member::clone(known);
-        member.give_up(held, epoch);
+        let mut member = ConsumerMember::clone(known);
+        member.revoke(held, epoch);
         for partition in known.owned() {
             if member.owned_since(partition).is_none() {
                 owned.remove(partition);

@@ -14,17 +14,17 @@ use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::delete::forget_the_old;
-use super::machine::{GroupsMachine, TAKEN, encode};
-use super::request::Desk;
-use super::round::{Decided, Round};
-use super::sessions::{Sessions, TICK};
-use super::state::Entry;
-use super::work::Work;
+use super::delete::expire_offsets;
+use super::machine::{APPLIED, GroupsMachine, encode};
+use super::request::DecisionContext;
+use super::round::{CoordinatorRound, RoundOutcome};
+use super::sessions::{MemberSessions, TICK};
+use super::state::CoordinatorEntry;
+use super::work::CoordinatorWork;
 use crate::{Broker, ChangeError};
 
 /// How often old offsets and unused groups are expired.
-const FORGET_INTERVAL: Duration = Duration::from_secs(60);
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// How many requests one round takes.
 const ROUND_REQUESTS_MAX: usize = 4_096;
@@ -41,14 +41,18 @@ const QUORUM_WAIT_MAX: Duration = Duration::from_secs(1);
 /// The poll interval of `catch_up`.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(20);
 
-type Queue = mpsc::Receiver<Box<dyn Work>>;
+type CoordinatorQueue = mpsc::Receiver<Box<dyn CoordinatorWork>>;
 
 /// Coordinates whenever this broker leads, until it stops.
-pub(super) async fn run(broker: Arc<Broker>, group: StateGroup<GroupsMachine>, mut queue: Queue) {
+pub(super) async fn run(
+    broker: Arc<Broker>,
+    group: StateGroup<GroupsMachine>,
+    mut queue: CoordinatorQueue,
+) {
     loop {
         tokio::select! {
             biased;
-            () = broker.stops() => break,
+            () = broker.wait_for_shutdown() => break,
             status = group.serving() => if let Some(reason) = status.stopped {
                 tracing::error!(%reason, "groups are not coordinated here any more");
                 refuse_all(&broker, &group, &mut queue).await;
@@ -60,12 +64,12 @@ pub(super) async fn run(broker: Arc<Broker>, group: StateGroup<GroupsMachine>, m
                 continue;
             }
         }
-        let mut tenure = Tenure::begin(&broker, &group);
+        let mut tenure = ActiveCoordinator::begin(&broker, &group);
         tokio::select! {
             biased;
-            () = broker.stops() => {}
+            () = broker.wait_for_shutdown() => {}
             () = group.stops_serving() => {}
-            reason = tenure.go_on(&mut queue) => tracing::debug!(%reason, "coordinator restarts"),
+            reason = tenure.run_rounds(&mut queue) => tracing::debug!(%reason, "coordinator restarts"),
         }
         tenure.end();
     }
@@ -75,11 +79,15 @@ pub(super) async fn run(broker: Arc<Broker>, group: StateGroup<GroupsMachine>, m
     }
 }
 
-async fn refuse_all(broker: &Broker, group: &StateGroup<GroupsMachine>, queue: &mut Queue) {
+async fn refuse_all(
+    broker: &Broker,
+    group: &StateGroup<GroupsMachine>,
+    queue: &mut CoordinatorQueue,
+) {
     loop {
         let asked = tokio::select! {
             asked = queue.recv() => asked,
-            () = broker.stops() => None,
+            () = broker.wait_for_shutdown() => None,
         };
         let Some(work) = asked else { return };
         let reason = match group.status().stopped {
@@ -99,45 +107,45 @@ fn not_leading(broker: &Broker, group: &StateGroup<GroupsMachine>) -> ChangeErro
 }
 
 /// The in-memory state of one uninterrupted period as coordinator.
-struct Tenure<'a> {
+struct ActiveCoordinator<'a> {
     broker: &'a Broker,
     group: &'a StateGroup<GroupsMachine>,
-    sessions: Sessions,
+    sessions: MemberSessions,
     /// Requests parked until their group changes.
-    held: BTreeMap<GroupName, Vec<Box<dyn Work>>>,
+    parked: BTreeMap<GroupName, Vec<Box<dyn CoordinatorWork>>>,
     /// Requests decided but not yet committed or confirmed.
-    decided: Vec<Box<dyn Work>>,
+    decided: Vec<Box<dyn CoordinatorWork>>,
     /// Groups that have changed in the last round.
     changed: BTreeSet<GroupName>,
     /// Taken from the queue, and not yet decided.
-    waiting: Vec<Box<dyn Work>>,
+    waiting: Vec<Box<dyn CoordinatorWork>>,
     /// Groups to check for topic changes.
-    unaware: BTreeSet<GroupName>,
+    topics_to_check: BTreeSet<GroupName>,
     /// Groups whose target assignment is stale.
-    to_aim: BTreeSet<GroupName>,
+    pending_targets: BTreeSet<GroupName>,
     /// The version of the state whose members all have sessions.
     known_version: Option<u64>,
     /// When parked requests are next checked.
-    next_look: Instant,
-    next_forgetting: Instant,
+    next_check: Instant,
+    next_expiry: Instant,
 }
 
-impl<'a> Tenure<'a> {
+impl<'a> ActiveCoordinator<'a> {
     fn begin(broker: &'a Broker, group: &'a StateGroup<GroupsMachine>) -> Self {
         let now = Instant::now();
         Self {
             broker,
             group,
-            sessions: Sessions::default(),
-            held: BTreeMap::new(),
+            sessions: MemberSessions::default(),
+            parked: BTreeMap::new(),
             decided: Vec::new(),
             changed: BTreeSet::new(),
             waiting: Vec::new(),
-            unaware: BTreeSet::new(),
-            to_aim: BTreeSet::new(),
+            topics_to_check: BTreeSet::new(),
+            pending_targets: BTreeSet::new(),
             known_version: None,
-            next_look: now,
-            next_forgetting: now + FORGET_INTERVAL,
+            next_check: now,
+            next_expiry: now + EXPIRY_INTERVAL,
         }
     }
 
@@ -147,7 +155,7 @@ impl<'a> Tenure<'a> {
             true => ChangeError::ShuttingDown,
             false => not_leading(self.broker, self.group),
         };
-        let held = self.held.into_values().flatten();
+        let held = self.parked.into_values().flatten();
         for work in held.chain(self.waiting) {
             work.refuse(&reason);
         }
@@ -158,7 +166,7 @@ impl<'a> Tenure<'a> {
     }
 
     /// Runs rounds until an error leaves the state or the leadership uncertain; returns that error.
-    async fn go_on(&mut self, queue: &mut Queue) -> ChangeError {
+    async fn run_rounds(&mut self, queue: &mut CoordinatorQueue) -> ChangeError {
         catch_up(self.broker, self.group, queue).await;
         let mut topics = self.broker.metadata.applied();
         topics.mark_changed();
@@ -169,17 +177,17 @@ impl<'a> Tenure<'a> {
             {
                 self.waiting.push(work);
             }
-            if self.unaware.is_empty() && topics.has_changed().unwrap_or(false) {
+            if self.topics_to_check.is_empty() && topics.has_changed().unwrap_or(false) {
                 topics.mark_unchanged();
-                self.unaware = self
+                self.topics_to_check = self
                     .group
                     .read(|machine| machine.groups().groups.keys().cloned().collect());
             }
             let decided = self.decide();
             let began = Instant::now();
-            let outcome = self.make_certain(decided).await;
+            let outcome = self.commit_round(decided).await;
             // No heartbeat was processed meanwhile.
-            self.sessions.wait(began.elapsed());
+            self.sessions.extend_all(began.elapsed());
             match outcome {
                 Ok(()) => self.decided.drain(..).for_each(|work| work.answer()),
                 Err(reason) => {
@@ -192,19 +200,19 @@ impl<'a> Tenure<'a> {
                     tracing::warn!(%reason, "changes of consumer groups are refused");
                     // The round had no effect: decide everything again after a tick.
                     self.known_version = None;
-                    let held = std::mem::take(&mut self.held);
+                    let held = std::mem::take(&mut self.parked);
                     self.waiting.extend(held.into_values().flatten());
                     topics.mark_changed();
                     sleep(TICK).await;
                 }
             }
-            let has_more = !self.unaware.is_empty() || !self.to_aim.is_empty();
+            let has_more = !self.topics_to_check.is_empty() || !self.pending_targets.is_empty();
             if has_more || !self.changed.is_empty() || !self.waiting.is_empty() {
                 // A round that wrote nothing has not yielded yet.
                 yield_now().await;
                 continue;
             }
-            let is_anybody_there = self.sessions.are_any() || !self.held.is_empty();
+            let is_anybody_there = self.sessions.has_timers() || !self.parked.is_empty();
             tokio::select! {
                 biased;
                 taken = queue.recv_many(&mut self.waiting, ROUND_REQUESTS_MAX) => if taken == 0 {
@@ -212,13 +220,13 @@ impl<'a> Tenure<'a> {
                 },
                 _ = topics.changed() => topics.mark_changed(),
                 () = sleep(TICK), if is_anybody_there => {}
-                () = tokio::time::sleep_until(self.next_forgetting) => {}
+                () = tokio::time::sleep_until(self.next_expiry) => {}
             }
         }
     }
 
     /// Decides all that can be decided now.
-    fn decide(&mut self) -> Decided {
+    fn decide(&mut self) -> RoundOutcome {
         let (broker, group) = (self.broker, self.group);
         let time = broker.clock.now();
         let is_first_release = |id| broker.neighbours.was_of_first_release(id);
@@ -226,7 +234,7 @@ impl<'a> Tenure<'a> {
             broker.state(|cluster| {
                 let now = Instant::now();
                 let state = machine.groups();
-                let mut round = Round::new(state, cluster, (now, time));
+                let mut round = CoordinatorRound::new(state, cluster, (now, time));
                 round.is_first_release = &is_first_release;
                 if self.known_version != Some(state.version) {
                     // A member may have joined in an entry whose outcome was unknown.
@@ -234,11 +242,11 @@ impl<'a> Tenure<'a> {
                     self.known_version = Some(state.version);
                     let groups = state.groups.iter();
                     let to_aim = groups.filter(|(_, kept)| kept.group.consumer.is_to_aim);
-                    self.to_aim = to_aim.map(|(name, _)| name.clone()).collect();
+                    self.pending_targets = to_aim.map(|(name, _)| name.clone()).collect();
                 }
-                if now >= self.next_forgetting {
-                    self.next_forgetting = now + FORGET_INTERVAL;
-                    forget_the_old(&mut round, broker.settings.offsets_retention);
+                if now >= self.next_expiry {
+                    self.next_expiry = now + EXPIRY_INTERVAL;
+                    expire_offsets(&mut round, broker.settings.offsets_retention);
                 }
                 self.sessions.expire(&mut round);
                 let mut work = self.wake(now);
@@ -248,18 +256,19 @@ impl<'a> Tenure<'a> {
                     && now.elapsed() < ROUND_TIME_MAX
                     && let Some(one) = work.next()
                 {
-                    self.decide_upon(one, &mut round);
+                    self.decide_request(one, &mut round);
                 }
                 self.waiting = work.collect();
                 self.notice_topics(&mut round);
                 // Compute targets in this round, so that parked joins and heartbeats get their new assignments at once.
-                self.to_aim.append(&mut round.take_to_aim());
-                while round.has_room_to_aim()
-                    && let Some(name) = self.to_aim.pop_first()
+                self.pending_targets
+                    .append(&mut round.take_pending_targets());
+                while round.can_compute_target()
+                    && let Some(name) = self.pending_targets.pop_first()
                 {
-                    round.aim(&name);
-                    for one in self.held.remove(&name).unwrap_or_default() {
-                        self.decide_upon(one, &mut round);
+                    round.compute_target_assignment(&name);
+                    for one in self.parked.remove(&name).unwrap_or_default() {
+                        self.decide_request(one, &mut round);
                     }
                 }
                 round.decided()
@@ -268,48 +277,52 @@ impl<'a> Tenure<'a> {
     }
 
     /// Skips a request whose caller has disconnected.
-    fn decide_upon(&mut self, mut work: Box<dyn Work>, round: &mut Round<'_>) {
+    fn decide_request(
+        &mut self,
+        mut work: Box<dyn CoordinatorWork>,
+        round: &mut CoordinatorRound<'_>,
+    ) {
         if work.is_abandoned() {
             return work.lose(&mut self.sessions, round.now);
         }
-        let mut desk = Desk {
+        let mut desk = DecisionContext {
             round,
             sessions: &mut self.sessions,
         };
         if work.decide(&mut desk) {
             self.decided.push(work);
         } else {
-            let held = self.held.entry(work.group().clone());
+            let held = self.parked.entry(work.group().clone());
             held.or_default().push(work);
         }
     }
 
     /// Invalidates the target assignment of groups whose topics were created, deleted or extended.
-    fn notice_topics(&mut self, round: &mut Round<'_>) {
+    fn notice_topics(&mut self, round: &mut CoordinatorRound<'_>) {
         let began = Instant::now();
         while !round.is_full()
             && began.elapsed() < ROUND_TIME_MAX
-            && let Some(name) = self.unaware.pop_first()
+            && let Some(name) = self.topics_to_check.pop_first()
         {
             let consumer = round.group(&name).map(|group| &group.consumer);
             let is_unaware = consumer.is_some_and(|consumer| {
                 !consumer.members.is_empty() && !consumer.knows_topics(round.cluster)
             });
             if is_unaware {
-                round.aim_later(&name);
+                round.invalidate_target(&name);
             }
         }
     }
 
     /// Takes the parked requests whose group changed, whose deadline passed or whose caller disconnected.
-    fn wake(&mut self, now: Instant) -> Vec<Box<dyn Work>> {
+    fn wake(&mut self, now: Instant) -> Vec<Box<dyn CoordinatorWork>> {
         let changed = std::mem::take(&mut self.changed);
-        let held = &mut self.held;
+        let held = &mut self.parked;
         let of_changed = changed.iter().filter_map(|name| held.remove(name));
         let mut woken: Vec<_> = of_changed.flatten().collect();
-        if now >= self.next_look {
-            self.next_look = now + TICK;
-            let is_due = |work: &mut Box<dyn Work>| {
+        if now >= self.next_check {
+            self.next_check = now + TICK;
+            let is_due = |work: &mut Box<dyn CoordinatorWork>| {
                 work.is_abandoned() || work.ask_again_at().is_some_and(|at| at <= now)
             };
             for held in held.values_mut() {
@@ -321,7 +334,7 @@ impl<'a> Tenure<'a> {
     }
 
     /// Replicates the round's changes; without changes, confirms the leadership.
-    async fn make_certain(&mut self, decided: Decided) -> Result<(), ChangeError> {
+    async fn commit_round(&mut self, decided: RoundOutcome) -> Result<(), ChangeError> {
         if decided.changes.is_empty() {
             let is_read = self.decided.iter().any(|work| work.is_read());
             if self.decided.is_empty() || (!is_read && self.group.is_confirmed()) {
@@ -329,7 +342,7 @@ impl<'a> Tenure<'a> {
             }
             return confirm(self.broker, self.group).await;
         }
-        let entry = Entry {
+        let entry = CoordinatorEntry {
             version: decided.version,
             metadata: self.broker.metadata.applied_index().get(),
             changes: decided.changes,
@@ -345,7 +358,7 @@ impl<'a> Tenure<'a> {
         // Never forward the entry: another coordinator may have decided differently.
         let proposed = self.group.propose_here(bytes).await;
         match proposed.map_err(|error| self.broker.change_error(error))? {
-            taken if taken == TAKEN => {
+            taken if taken == APPLIED => {
                 self.changed = decided.changed;
                 self.known_version = Some(decided.version + 1);
                 Ok(())
@@ -358,7 +371,11 @@ impl<'a> Tenure<'a> {
 
 /// Waits until the local metadata is as new as that of the last decision: stale topics would briefly revoke partitions.
 /// Refuses requests after `QUORUM_WAIT_MAX`.
-async fn catch_up(broker: &Broker, group: &StateGroup<GroupsMachine>, queue: &mut Queue) {
+async fn catch_up(
+    broker: &Broker,
+    group: &StateGroup<GroupsMachine>,
+    queue: &mut CoordinatorQueue,
+) {
     let known = group.read(|machine| machine.groups().metadata);
     let patience = Instant::now() + QUORUM_WAIT_MAX;
     while broker.metadata.applied_index().get() < known {

@@ -6,9 +6,9 @@ use std::time::Duration;
 use model::GroupName;
 
 use super::PartitionId;
-use super::request::{Desk, Request};
-use super::round::Round;
-use super::state::Kept;
+use super::request::{CoordinatorRequest, DecisionContext};
+use super::round::CoordinatorRound;
+use super::state::StoredGroup;
 use crate::GroupError;
 
 /// Deletes a group that has no members, with all that it has committed.
@@ -17,14 +17,14 @@ pub(crate) struct DeleteGroup {
     pub(crate) group: GroupName,
 }
 
-impl Request for DeleteGroup {
+impl CoordinatorRequest for DeleteGroup {
     type Answer = ();
 
     fn group(&self) -> &GroupName {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<(), GroupError>> {
+    fn decide(&mut self, desk: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
         let group = self.group.clone();
         Some(match desk.round.group(&self.group) {
             None => Err(GroupError::UnknownGroup { group }),
@@ -40,7 +40,7 @@ impl Request for DeleteGroup {
 /// Deletes expired offsets and those of deleted topics. An offset does not expire while members subscribe to its topic;
 /// otherwise it expires `retention` after its commit, or after the group became empty if that is later. A group that
 /// has been empty for `retention` is deleted with its last offset.
-pub(crate) fn forget_the_old(round: &mut Round<'_>, retention: Duration) {
+pub(crate) fn expire_offsets(round: &mut CoordinatorRound<'_>, retention: Duration) {
     for (name, kept) in &round.state.groups {
         if round.is_full() {
             // The rest can wait for the next pass.
@@ -57,13 +57,17 @@ pub(crate) fn forget_the_old(round: &mut Round<'_>, retention: Duration) {
     }
 }
 
-fn old_offsets(round: &Round<'_>, kept: &Kept, retention: Duration) -> BTreeSet<PartitionId> {
+fn old_offsets(
+    round: &CoordinatorRound<'_>,
+    kept: &StoredGroup,
+    retention: Duration,
+) -> BTreeSet<PartitionId> {
     let group = &kept.group;
     let is_wanted = |of: &PartitionId| {
         // Classic subscriptions are treated as opaque.
         !group.classic.members.is_empty() || group.consumer.topics.contains_key(&of.topic)
     };
-    let is_old = |(of, one): &(&PartitionId, &super::offsets::Committed)| {
+    let is_old = |(of, one): &(&PartitionId, &super::offsets::OffsetAndMetadata)| {
         let used = if group.is_empty() {
             one.at.max(group.empty_since)
         } else {

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use model::GroupName;
 
 use super::classic::embedded::CONSUMER_TYPE;
-use super::request::{Desk, Request};
-use super::round::Place;
+use super::request::{CoordinatorRequest, DecisionContext};
+use super::round::NamedPartition;
 use crate::{DeleteOffsetError, GroupError};
 
 /// Deletes committed offsets; each partition succeeds or fails independently.
@@ -14,10 +14,10 @@ use crate::{DeleteOffsetError, GroupError};
 #[derive(Clone, Debug)]
 pub struct DeleteOffsets {
     pub group: GroupName,
-    pub partitions: Vec<Place>,
+    pub partitions: Vec<NamedPartition>,
 }
 
-impl Request for DeleteOffsets {
+impl CoordinatorRequest for DeleteOffsets {
     /// In the order of the partitions.
     type Answer = Vec<Result<(), DeleteOffsetError>>;
 
@@ -25,7 +25,10 @@ impl Request for DeleteOffsets {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Self::Answer, GroupError>> {
+    fn decide(
+        &mut self,
+        desk: &mut DecisionContext<'_, '_>,
+    ) -> Option<Result<Self::Answer, GroupError>> {
         let round = &mut *desk.round;
         let Some(group) = round.group(&self.group) else {
             let group = self.group.clone();
@@ -45,7 +48,7 @@ impl Request for DeleteOffsets {
                 .is_none_or(|all| all.iter().any(|one| one.topics.contains(&topic)))
         };
         let mut gone = BTreeSet::new();
-        let decide = |place: &Place| {
+        let decide = |place: &NamedPartition| {
             let (topic, partition) = place.clone();
             let Some(id) = round.partition(place) else {
                 return Err(DeleteOffsetError::UnknownPartition { topic, partition });

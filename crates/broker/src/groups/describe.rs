@@ -6,16 +6,16 @@ use bytes::Bytes;
 use model::{GroupName, MemberId};
 
 use super::consumer::MemberSettings;
-use super::group::{Group, GroupProtocol, GroupState};
-use super::offsets::Committed;
-use super::request::{Desk, Request};
-use super::round::{Place, Round};
+use super::group::{GroupProtocol, GroupRecord, GroupState};
+use super::offsets::OffsetAndMetadata;
+use super::request::{CoordinatorRequest, DecisionContext};
+use super::round::{CoordinatorRound, NamedPartition};
 use crate::GroupError;
 
 /// A group's summary.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GroupListing {
+pub struct GroupOverview {
     pub group: GroupName,
     pub state: GroupState,
     /// `None` for an empty group.
@@ -30,8 +30,8 @@ pub struct GroupListing {
 /// A group with its members and committed offsets.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GroupDescription {
-    pub listing: GroupListing,
+pub struct GroupDetails {
+    pub listing: GroupOverview,
     /// The group epoch, or a classic group's generation.
     pub epoch: u32,
     /// The server-side assignor, or a classic group's selected protocol.
@@ -39,7 +39,7 @@ pub struct GroupDescription {
     /// The coordinator's assignor, as it was set last.
     pub last_assignor: &'static str,
     pub members: BTreeMap<MemberId, MemberDescription>,
-    pub committed: BTreeMap<Place, Committed>,
+    pub committed: BTreeMap<NamedPartition, OffsetAndMetadata>,
 }
 
 /// A member of a group.
@@ -51,14 +51,14 @@ pub struct MemberDescription {
     /// The member epoch, or a classic group's generation.
     pub epoch: u32,
     /// The owned partitions, including those being revoked. Empty in a classic group, whose assignments are opaque.
-    pub assigned: BTreeSet<Place>,
+    pub assigned: BTreeSet<NamedPartition>,
     /// The target assignment.
-    pub target: BTreeSet<Place>,
+    pub target: BTreeSet<NamedPartition>,
     pub is_classic: bool,
     /// A classic member's metadata for the selected protocol.
-    pub told: Bytes,
+    pub classic_metadata: Bytes,
     /// A classic member's assignment from the leader.
-    pub given: Bytes,
+    pub classic_assignment: Bytes,
 }
 
 #[derive(Clone, Debug)]
@@ -66,25 +66,29 @@ pub(crate) struct DescribeGroup {
     pub(crate) group: GroupName,
 }
 
-impl Request for DescribeGroup {
-    type Answer = GroupDescription;
+impl CoordinatorRequest for DescribeGroup {
+    type Answer = GroupDetails;
     const IS_READ: bool = true;
 
     fn group(&self) -> &GroupName {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Self::Answer, GroupError>> {
+    fn decide(
+        &mut self,
+        desk: &mut DecisionContext<'_, '_>,
+    ) -> Option<Result<Self::Answer, GroupError>> {
         let name = &self.group;
-        let Some(kept) = desk.round.kept(name) else {
+        let Some(kept) = desk.round.stored(name) else {
             return Some(Err(GroupError::UnknownGroup {
                 group: name.clone(),
             }));
         };
         let group = &kept.group;
         let offsets = kept.offsets.iter();
-        let committed = offsets.filter_map(|(of, one)| Some((desk.round.place(of)?, one.clone())));
-        Some(Ok(GroupDescription {
+        let committed =
+            offsets.filter_map(|(of, one)| Some((desk.round.named_partition(of)?, one.clone())));
+        Some(Ok(GroupDetails {
             listing: listing(name, group),
             epoch: group.epoch,
             assignor: assignor(group),
@@ -95,8 +99,8 @@ impl Request for DescribeGroup {
     }
 }
 
-pub(super) fn listing(name: &GroupName, group: &Group) -> GroupListing {
-    GroupListing {
+pub(super) fn listing(name: &GroupName, group: &GroupRecord) -> GroupOverview {
+    GroupOverview {
         group: name.clone(),
         state: group.state(),
         protocol: group.protocol(),
@@ -109,16 +113,19 @@ pub(super) fn listing(name: &GroupName, group: &Group) -> GroupListing {
     }
 }
 
-fn assignor(group: &Group) -> Option<String> {
+fn assignor(group: &GroupRecord) -> Option<String> {
     match group.protocol()? {
         GroupProtocol::Consumer => Some(group.consumer.assignor.as_str().to_owned()),
         GroupProtocol::Classic => group.classic.protocol.clone(),
     }
 }
 
-fn members(group: &Group, round: &Round<'_>) -> BTreeMap<MemberId, MemberDescription> {
+fn members(
+    group: &GroupRecord,
+    round: &CoordinatorRound<'_>,
+) -> BTreeMap<MemberId, MemberDescription> {
     let consumer = group.consumer.members.iter().map(|(id, one)| {
-        let places = |of: &super::PartitionId| round.place(of);
+        let places = |of: &super::PartitionId| round.named_partition(of);
         let described = MemberDescription {
             settings: one.settings.clone(),
             epoch: one.epoch,
@@ -135,8 +142,8 @@ fn members(group: &Group, round: &Round<'_>) -> BTreeMap<MemberId, MemberDescrip
             settings: one.settings(BTreeSet::new()),
             is_classic: true,
             epoch: group.epoch,
-            told: one.metadata(protocol),
-            given: one.assignment.clone(),
+            classic_metadata: one.metadata(protocol),
+            classic_assignment: one.assignment.clone(),
             ..MemberDescription::default()
         };
         (id.clone(), described)

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::classic::ClassicGroup;
 use super::classic::embedded::CONSUMER_TYPE;
 use super::consumer::ConsumerGroup;
-use super::mixed::hand_back;
+use super::mixed::downgrade_to_classic;
 
 pub(crate) const MEMBERS_MAX: usize = 10_000;
 
@@ -22,7 +22,7 @@ const PARTITION_BYTES: usize = 24;
 
 /// A group without its offsets. In a mixed group, classic members appear in both `consumer` and `classic`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Group {
+pub(crate) struct GroupRecord {
     /// The group epoch, or a classic group's generation. Every assignment increments it, so no partition has two owners
     /// in one epoch. It never decreases while the group exists, even across protocols.
     pub(crate) epoch: u32,
@@ -55,10 +55,10 @@ impl GroupProtocol {
 
 /// A member's session timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Patience {
-    pub(crate) silence: Duration,
+pub(crate) struct SessionPolicy {
+    pub(crate) timeout: Duration,
     /// A static member keeps its whole session timeout when its connection breaks.
-    pub(crate) is_instance: bool,
+    pub(crate) is_static: bool,
 }
 
 /// Kafka's group states.
@@ -89,7 +89,7 @@ impl GroupState {
     }
 }
 
-impl Group {
+impl GroupRecord {
     /// The protocol by which partitions are assigned; `None` where it has no members.
     pub(crate) fn protocol(&self) -> Option<GroupProtocol> {
         if !self.consumer.members.is_empty() {
@@ -114,7 +114,7 @@ impl Group {
         let kind = self.kind();
         self.consumer.members.retain(|id, _| !gone.contains(id));
         self.classic.remove(gone);
-        hand_back(self, cluster);
+        downgrade_to_classic(self, cluster);
         if self.is_empty() && kind == GroupProtocol::Consumer {
             self.classic.protocol_type = CONSUMER_TYPE.to_owned();
             self.classic.protocol = Some(self.consumer.assignor.as_str().to_owned());
@@ -145,13 +145,13 @@ impl Group {
         match self.protocol() {
             None => GroupState::Empty,
             Some(GroupProtocol::Classic) => self.classic.state(),
-            Some(GroupProtocol::Consumer) if self.consumer.is_settled() => GroupState::Stable,
+            Some(GroupProtocol::Consumer) if self.consumer.is_reconciled() => GroupState::Stable,
             Some(GroupProtocol::Consumer) => GroupState::Reconciling,
         }
     }
 
     /// `None` if the id is neither a member nor pending.
-    pub(crate) fn patience(&self, member: &MemberId) -> Option<Patience> {
+    pub(crate) fn session_policy(&self, member: &MemberId) -> Option<SessionPolicy> {
         let consumer = self.consumer.members.get(member).map(|one| &one.settings);
         let consumer = consumer.map(|one| (one.session_timeout_ms, one.instance.is_some()));
         let classic = self.classic.members.get(member);
@@ -160,9 +160,9 @@ impl Group {
         let (timeout_ms, is_instance) = consumer
             .or(classic)
             .or_else(|| issued.map(|timeout_ms| (*timeout_ms, false)))?;
-        Some(Patience {
-            silence: Duration::from_millis(timeout_ms.into()),
-            is_instance,
+        Some(SessionPolicy {
+            timeout: Duration::from_millis(timeout_ms.into()),
+            is_static: is_instance,
         })
     }
 

@@ -12,12 +12,12 @@ use replication::StateMachine;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::state::{Entry, Groups};
+use super::state::{CoordinatorEntry, CoordinatorState};
 
 const VERSION: u8 = 1;
 
 /// The result of an entry that was applied.
-pub(crate) const TAKEN: &[u8] = &[1];
+pub(crate) const APPLIED: &[u8] = &[1];
 
 /// The result of an entry decided against another state version.
 pub(crate) const SUPERSEDED: &[u8] = &[0];
@@ -25,22 +25,22 @@ pub(crate) const SUPERSEDED: &[u8] = &[0];
 /// Applies entries to the groups.
 #[derive(Debug, Default)]
 pub(crate) struct GroupsMachine {
-    groups: Groups,
+    groups: CoordinatorState,
 }
 
 impl GroupsMachine {
     /// The groups as they are applied here.
-    pub(crate) fn groups(&self) -> &Groups {
+    pub(crate) fn groups(&self) -> &CoordinatorState {
         &self.groups
     }
 }
 
 impl StateMachine for GroupsMachine {
     fn apply(&mut self, command: &[u8]) -> Result<Bytes, String> {
-        let entry: Entry = decode(command)?;
+        let entry: CoordinatorEntry = decode(command)?;
         let is_taken = self.groups.apply(entry);
         Ok(Bytes::from_static(if is_taken {
-            TAKEN
+            APPLIED
         } else {
             SUPERSEDED
         }))

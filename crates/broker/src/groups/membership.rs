@@ -6,13 +6,13 @@ use std::sync::Arc;
 use model::{GroupName, MemberId};
 use tokio::time::Instant;
 
-use super::assign::Assignor;
-use super::consumer::{ConsumerGroup, Member, MemberSettings};
-use super::group::{GROUP_BYTES_MAX, Group, GroupProtocol, MEMBERS_MAX};
-use super::mixed::take_over;
-use super::request::{Desk, Request};
-use super::round::{Place, Round};
-use super::sessions::Sessions;
+use super::assign::ServerAssignor;
+use super::consumer::{ConsumerGroup, ConsumerMember, MemberSettings};
+use super::group::{GROUP_BYTES_MAX, GroupProtocol, GroupRecord, MEMBERS_MAX};
+use super::mixed::upgrade_to_consumer;
+use super::request::{CoordinatorRequest, DecisionContext};
+use super::round::{CoordinatorRound, NamedPartition};
+use super::sessions::MemberSessions;
 use crate::GroupError;
 
 /// Joins a group or updates a member's settings.
@@ -25,8 +25,8 @@ pub struct JoinGroup {
     pub member: MemberId,
     pub settings: MemberSettings,
     /// `None` keeps the group's assignor, initially `uniform`.
-    pub assignor: Option<Assignor>,
-    is_in: bool,
+    pub assignor: Option<ServerAssignor>,
+    has_joined: bool,
 }
 
 /// Renews a member's session and reports the partitions that it holds.
@@ -38,7 +38,7 @@ pub struct GroupHeartbeat {
     /// The last member epoch that it received.
     pub epoch: u32,
     /// The partitions that it is processing; `None` means unchanged and releases none.
-    pub held: Option<BTreeSet<Place>>,
+    pub held: Option<BTreeSet<NamedPartition>>,
     /// The deadline of the long poll for a new assignment.
     pub answer_by: Instant,
     /// The session's renewal count after this heartbeat.
@@ -55,11 +55,11 @@ pub struct LeaveGroup {
 
 /// A member's current assignment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Assigned {
+pub struct MemberAssignment {
     /// The member epoch for heartbeats and commits.
     pub epoch: u32,
     /// The partitions that it may process. It must release all others.
-    pub partitions: BTreeSet<Place>,
+    pub partitions: BTreeSet<NamedPartition>,
 }
 
 impl JoinGroup {
@@ -68,14 +68,14 @@ impl JoinGroup {
         group: GroupName,
         member: MemberId,
         settings: MemberSettings,
-        assignor: Option<Assignor>,
+        assignor: Option<ServerAssignor>,
     ) -> Self {
         Self {
             group,
             member,
             settings,
             assignor,
-            is_in: false,
+            has_joined: false,
         }
     }
 }
@@ -86,7 +86,7 @@ impl GroupHeartbeat {
         group: GroupName,
         member: MemberId,
         epoch: u32,
-        held: impl Into<Option<BTreeSet<Place>>>,
+        held: impl Into<Option<BTreeSet<NamedPartition>>>,
         answer_by: Instant,
     ) -> Self {
         Self {
@@ -100,21 +100,24 @@ impl GroupHeartbeat {
     }
 }
 
-impl Request for JoinGroup {
-    type Answer = Assigned;
+impl CoordinatorRequest for JoinGroup {
+    type Answer = MemberAssignment;
 
     fn group(&self) -> &GroupName {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Assigned, GroupError>> {
+    fn decide(
+        &mut self,
+        desk: &mut DecisionContext<'_, '_>,
+    ) -> Option<Result<MemberAssignment, GroupError>> {
         // An earlier decision may not have been committed.
-        if !self.is_in || member(desk.round, &self.group, &self.member).is_err() {
+        if !self.has_joined || member(desk.round, &self.group, &self.member).is_err() {
             match self.enter_any_group(desk) {
                 Err(error) => return Some(Err(error)),
                 Ok(has_news) => {
-                    self.is_in = true;
-                    desk.hear(&self.group, &self.member);
+                    self.has_joined = true;
+                    desk.renew_session(&self.group, &self.member);
                     // The target assignment is computed after all joins of this round.
                     if has_news {
                         return None;
@@ -123,30 +126,30 @@ impl Request for JoinGroup {
             }
         }
         desk.round
-            .advance(&self.group, &self.member, &BTreeSet::new(), 0);
-        Some(told(desk.round, &self.group, &self.member))
+            .reconcile_member(&self.group, &self.member, &BTreeSet::new(), 0);
+        Some(current_assignment(desk.round, &self.group, &self.member))
     }
 }
 
 impl JoinGroup {
-    fn enter_any_group(&self, desk: &mut Desk<'_, '_>) -> Result<bool, GroupError> {
+    fn enter_any_group(&self, desk: &mut DecisionContext<'_, '_>) -> Result<bool, GroupError> {
         let (round, name) = (&mut *desk.round, &self.group);
-        round.check_room(name, self.settings.subscription.bytes())?;
+        round.check_capacity(name, self.settings.subscription.bytes())?;
         super::mixed::check_may_mix(round, name, GroupProtocol::Consumer)?;
-        take_over(round, name)?;
+        upgrade_to_consumer(round, name)?;
         let entered = self.enter(round);
         let group = round.group_mut(name);
         if entered.is_ok() {
             group.classic.members.remove(&self.member);
         }
         // It may have replaced a classic member of the same instance, or have been refused.
-        round.hand_back(name);
-        desk.sessions.watch_rebalance(name, desk.round);
+        round.downgrade_to_classic(name);
+        desk.sessions.advance_rebalance(name, desk.round);
         entered
     }
 
     /// Adds the member; returns whether the target assignment is now stale.
-    pub(super) fn enter(&self, round: &mut Round<'_>) -> Result<bool, GroupError> {
+    pub(super) fn enter(&self, round: &mut CoordinatorRound<'_>) -> Result<bool, GroupError> {
         let name = &self.group;
         self.check_limits(round.group(name))?;
         let group = round.group_mut(name);
@@ -164,12 +167,12 @@ impl JoinGroup {
             let owned = last_run.owned().filter(|of| last_run.target.contains(of));
             let assigned = owned.map(|of| (*of, group.epoch)).collect();
             has_news |= was_known;
-            let next = Member {
+            let next = ConsumerMember {
                 epoch: group.epoch,
                 assigned,
                 target: last_run.target.clone(),
                 settings: last_run.settings.clone(),
-                ..Member::default()
+                ..ConsumerMember::default()
             };
             consumer.members.insert(self.member.clone(), Arc::new(next));
         } else {
@@ -179,9 +182,9 @@ impl JoinGroup {
         member.epoch = member.epoch.max(1);
         has_news |= member.settings.subscription != self.settings.subscription;
         member.settings = self.settings.clone();
-        round.weigh(self.settings.subscription.bytes());
+        round.add_bytes(self.settings.subscription.bytes());
         if has_news {
-            round.aim_later(name);
+            round.invalidate_target(name);
         }
         Ok(has_news)
     }
@@ -193,7 +196,7 @@ impl JoinGroup {
         (*member != self.member).then_some(member)
     }
 
-    fn check_limits(&self, group: Option<&Group>) -> Result<(), GroupError> {
+    fn check_limits(&self, group: Option<&GroupRecord>) -> Result<(), GroupError> {
         let Some(consumer) = group.map(|group| &group.consumer) else {
             return Ok(());
         };
@@ -222,14 +225,17 @@ impl JoinGroup {
     }
 }
 
-impl Request for GroupHeartbeat {
-    type Answer = Assigned;
+impl CoordinatorRequest for GroupHeartbeat {
+    type Answer = MemberAssignment;
 
     fn group(&self) -> &GroupName {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Assigned, GroupError>> {
+    fn decide(
+        &mut self,
+        desk: &mut DecisionContext<'_, '_>,
+    ) -> Option<Result<MemberAssignment, GroupError>> {
         let (name, id) = (&self.group, &self.member);
         let member = match member(desk.round, name, id) {
             Ok(member) => member,
@@ -246,7 +252,7 @@ impl Request for GroupHeartbeat {
             }));
         }
         // The held partitions matter only during reconciliation.
-        let held = (!member.is_settled()).then(|| match &self.held {
+        let held = (!member.is_reconciled()).then(|| match &self.held {
             Some(places) => {
                 let known = places.iter();
                 known
@@ -256,17 +262,17 @@ impl Request for GroupHeartbeat {
             None => member.owned().copied().collect::<BTreeSet<_>>(),
         });
         if self.heard.is_none() {
-            self.heard = desk.hear(name, id);
+            self.heard = desk.renew_session(name, id);
             // The session must not expire during the long poll.
-            let longest = desk.hear_again_at(name, id);
+            let longest = desk.next_renewal(name, id);
             self.answer_by = longest.map_or(self.answer_by, |by| by.min(self.answer_by));
         }
         if let Some(held) = held {
-            desk.round.advance(name, id, &held, self.epoch);
+            desk.round.reconcile_member(name, id, &held, self.epoch);
         }
-        let told = told(desk.round, name, id);
-        let is_news = |told: &Assigned| {
-            let holds_other = |held: &BTreeSet<Place>| told.partitions != *held;
+        let told = current_assignment(desk.round, name, id);
+        let is_news = |told: &MemberAssignment| {
+            let holds_other = |held: &BTreeSet<NamedPartition>| told.partitions != *held;
             told.epoch != self.epoch || self.held.as_ref().is_some_and(holds_other)
         };
         let waits =
@@ -278,31 +284,31 @@ impl Request for GroupHeartbeat {
         Some(self.answer_by)
     }
 
-    fn is_lost(&self, sessions: &mut Sessions, now: Instant) {
+    fn is_lost(&self, sessions: &mut MemberSessions, now: Instant) {
         if let Some(heard) = self.heard {
-            sessions.lose(&self.group, &self.member, heard, now);
+            sessions.on_disconnect(&self.group, &self.member, heard, now);
         }
     }
 }
 
-impl Request for LeaveGroup {
+impl CoordinatorRequest for LeaveGroup {
     type Answer = ();
 
     fn group(&self) -> &GroupName {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<(), GroupError>> {
+    fn decide(&mut self, desk: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
         let known = desk.round.group(&self.group);
         if known
-            .and_then(|group| group.patience(&self.member))
+            .and_then(|group| group.session_policy(&self.member))
             .is_none()
         {
             return Some(Err(unknown_member(&self.group, &self.member)));
         }
         let gone = BTreeSet::from([self.member.clone()]);
         desk.round.remove_members(&self.group, &gone);
-        desk.sessions.watch_rebalance(&self.group, desk.round);
+        desk.sessions.advance_rebalance(&self.group, desk.round);
         Some(Ok(()))
     }
 }
@@ -315,10 +321,10 @@ pub(super) fn unknown_member(group: &GroupName, member: &MemberId) -> GroupError
 }
 
 fn member<'r>(
-    round: &'r Round<'_>,
+    round: &'r CoordinatorRound<'_>,
     name: &GroupName,
     id: &MemberId,
-) -> Result<&'r Member, GroupError> {
+) -> Result<&'r ConsumerMember, GroupError> {
     let group = round.group(name);
     let group = group.filter(|group| !group.classic.members.contains_key(id));
     let found = group.and_then(|group| group.consumer.members.get(id));
@@ -327,10 +333,17 @@ fn member<'r>(
         .ok_or_else(|| unknown_member(name, id))
 }
 
-fn told(round: &Round<'_>, name: &GroupName, id: &MemberId) -> Result<Assigned, GroupError> {
+fn current_assignment(
+    round: &CoordinatorRound<'_>,
+    name: &GroupName,
+    id: &MemberId,
+) -> Result<MemberAssignment, GroupError> {
     let member = member(round, name, id)?;
-    let partitions = member.assigned.keys().filter_map(|of| round.place(of));
-    Ok(Assigned {
+    let partitions = member
+        .assigned
+        .keys()
+        .filter_map(|of| round.named_partition(of));
+    Ok(MemberAssignment {
         epoch: member.epoch,
         partitions: partitions.collect(),
     })

@@ -8,23 +8,26 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use metadata::{BrokerState, ClusterState};
+use metadata::{BrokerAdminState, ClusterState};
 use model::{GroupName, MemberId};
 
 use super::classic::embedded::{
     CONSUMER_TYPE, ClassicSubscription, decode_assignment, encode_assignment,
 };
-use super::classic::{ClassicMember, Phase};
-use super::consumer::{Member, MemberSettings, Subscription};
-use super::group::{Group, GroupProtocol};
-use super::round::{Place, Round, place_in};
+use super::classic::{ClassicMember, ClassicPhase};
+use super::consumer::{ConsumerMember, MemberSettings, TopicSubscription};
+use super::group::{GroupProtocol, GroupRecord};
+use super::round::{CoordinatorRound, NamedPartition, named_partition_in};
 use crate::GroupError;
 
 /// Upgrades a classic group to server-side assignment. Each member keeps the partitions that it may be reading.
 ///
 /// # Errors
 /// [`GroupError::OtherProtocol`] if the members are not consumers, e.g. Kafka Connect workers.
-pub(super) fn take_over(round: &mut Round<'_>, name: &GroupName) -> Result<(), GroupError> {
+pub(super) fn upgrade_to_consumer(
+    round: &mut CoordinatorRound<'_>,
+    name: &GroupName,
+) -> Result<(), GroupError> {
     let Some(group) = round
         .group(name)
         .filter(|group| group.protocol() == Some(GroupProtocol::Classic))
@@ -38,21 +41,21 @@ pub(super) fn take_over(round: &mut Round<'_>, name: &GroupName) -> Result<(), G
     let group = round.group_mut(name);
     group.epoch = group.epoch.max(1);
     group.consumer.members = members;
-    (group.classic.phase, group.classic.leader) = (Phase::Stable, None);
-    round.aim_later(name);
+    (group.classic.phase, group.classic.leader) = (ClassicPhase::Stable, None);
+    round.invalidate_target(name);
     Ok(())
 }
 
 /// Refuses a new member whose protocol differs from the group's while any broker runs the first release.
 pub(super) fn check_may_mix(
-    round: &Round<'_>,
+    round: &CoordinatorRound<'_>,
     name: &GroupName,
     wanted: GroupProtocol,
 ) -> Result<(), GroupError> {
-    let is_old = |broker: &metadata::Broker| {
-        broker.state != BrokerState::Decommissioned && (round.is_first_release)(broker.id)
+    let is_old = |broker: &metadata::BrokerRecord| {
+        broker.state != BrokerAdminState::Decommissioned && (round.is_first_release)(broker.id)
     };
-    match round.group(name).and_then(Group::protocol) {
+    match round.group(name).and_then(GroupRecord::protocol) {
         Some(spoken) if spoken != wanted && round.cluster.brokers().any(is_old) => {
             Err(GroupError::OtherProtocol {
                 group: name.clone(),
@@ -63,17 +66,20 @@ pub(super) fn check_may_mix(
     }
 }
 
-fn as_consumers(group: &Group, round: &Round<'_>) -> Option<BTreeMap<MemberId, Arc<Member>>> {
+fn as_consumers(
+    group: &GroupRecord,
+    round: &CoordinatorRound<'_>,
+) -> Option<BTreeMap<MemberId, Arc<ConsumerMember>>> {
     let classic = Some(&group.classic).filter(|classic| classic.protocol_type == CONSUMER_TYPE)?;
     let epoch = group.epoch.max(1);
     let (mut members, mut claims, mut later_claims) = (BTreeMap::new(), Vec::new(), Vec::new());
     for (id, one) in &classic.members {
         let subscription = one.subscription()?;
         let assigned = decode_assignment(&one.assignment)?;
-        let member = Member {
+        let member = ConsumerMember {
             settings: one.settings(subscription.topics),
             epoch,
-            ..Member::default()
+            ..ConsumerMember::default()
         };
         members.insert(id.clone(), member);
         claims.push((id, assigned));
@@ -100,7 +106,7 @@ fn as_consumers(group: &Group, round: &Round<'_>) -> Option<BTreeMap<MemberId, A
 }
 
 /// Downgrades the group and starts a rebalance if only classic members remain.
-pub(super) fn hand_back(group: &mut Group, cluster: &ClusterState) {
+pub(super) fn downgrade_to_classic(group: &mut GroupRecord, cluster: &ClusterState) {
     let (consumer, classic) = (&mut group.consumer, &mut group.classic);
     if consumer.members.is_empty() {
         return;
@@ -113,47 +119,53 @@ pub(super) fn hand_back(group: &mut Group, cluster: &ClusterState) {
     }
     // Members keep reading until they rejoin. The group may be upgraded again before that.
     for (member, held) in classic.members.values_mut().zip(consumer.members.values()) {
-        let owned = held.owned().filter_map(|of| place_in(cluster, of));
+        let owned = held
+            .owned()
+            .filter_map(|of| named_partition_in(cluster, of));
         Arc::make_mut(member).assignment = encode_assignment(owned);
     }
     *consumer = Default::default();
-    (classic.phase, classic.leader) = (Phase::Stable, None);
+    (classic.phase, classic.leader) = (ClassicPhase::Stable, None);
     classic.rebalance();
 }
 
 /// Starts revocation for a classic member; returns whether it must rejoin to release or receive partitions.
-pub(super) fn must_join_again(round: &mut Round<'_>, name: &GroupName, id: &MemberId) -> bool {
+pub(super) fn must_join_again(
+    round: &mut CoordinatorRound<'_>,
+    name: &GroupName,
+    id: &MemberId,
+) -> bool {
     let member = round
         .group(name)
         .and_then(|group| group.consumer.members.get(id));
-    if member.is_none_or(|member| member.is_settled()) {
+    if member.is_none_or(|member| member.is_reconciled()) {
         return false;
     }
-    round.group_mut(name).consumer.has_news_for(id)
+    round.group_mut(name).consumer.needs_rejoin(id)
 }
 
 /// A classic member's assignment, in the embedded format.
-pub(super) fn assignment(round: &Round<'_>, name: &GroupName, id: &MemberId) -> Bytes {
+pub(super) fn assignment(round: &CoordinatorRound<'_>, name: &GroupName, id: &MemberId) -> Bytes {
     let member = round
         .group(name)
         .and_then(|group| group.consumer.members.get(id));
     let assigned = member.into_iter().flat_map(|member| member.assigned.keys());
-    encode_assignment(assigned.filter_map(|of| round.place(of)))
+    encode_assignment(assigned.filter_map(|of| round.named_partition(of)))
 }
 
 /// Reconciles a classic member that has joined and reported `owned`.
-pub(super) fn advance(
-    round: &mut Round<'_>,
+pub(super) fn reconcile_member(
+    round: &mut CoordinatorRound<'_>,
     name: &GroupName,
     id: &MemberId,
-    owned: &BTreeSet<Place>,
+    owned: &BTreeSet<NamedPartition>,
 ) {
     let held = owned
         .iter()
         .filter_map(|place| round.partition(place))
         .collect();
     // It receives partitions only after a join, so it knows of every earlier assignment.
-    round.advance(name, id, &held, u32::MAX);
+    round.reconcile_member(name, id, &held, u32::MAX);
 }
 
 impl ClassicMember {
@@ -173,7 +185,7 @@ impl ClassicMember {
             instance: self.instance.clone(),
             client_id: self.client_id.clone(),
             client_host: self.client_host.clone(),
-            subscription: Subscription {
+            subscription: TopicSubscription {
                 topics,
                 pattern: None,
             },

@@ -8,7 +8,7 @@ pub const COMMIT_METADATA_BYTES_MAX: usize = 4_096;
 
 /// A committed offset.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Committed {
+pub struct OffsetAndMetadata {
     /// The first offset that is not processed yet.
     pub offset: Offset,
     /// The leader epoch of the last processed record, if the consumer sent it.

@@ -3,11 +3,11 @@
 use model::{GroupName, MemberId};
 use tokio::time::Instant;
 
-use super::round::Round;
-use super::sessions::Sessions;
+use super::round::CoordinatorRound;
+use super::sessions::MemberSessions;
 use crate::GroupError;
 
-pub(crate) trait Request: Send + 'static {
+pub(crate) trait CoordinatorRequest: Send + 'static {
     type Answer: Send + 'static;
 
     /// Whether the request only reads, and so needs a quorum to confirm the leadership.
@@ -18,7 +18,10 @@ pub(crate) trait Request: Send + 'static {
 
     /// Returns `None` to park the request until its group changes, or until this round computes the target assignment.
     /// The response is sent after the changes commit; otherwise the caller gets an error.
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Self::Answer, GroupError>>;
+    fn decide(
+        &mut self,
+        desk: &mut DecisionContext<'_, '_>,
+    ) -> Option<Result<Self::Answer, GroupError>>;
 
     /// When a parked request must be decided again at the latest.
     fn ask_again_at(&self) -> Option<Instant> {
@@ -26,26 +29,26 @@ pub(crate) trait Request: Send + 'static {
     }
 
     /// Called when the caller disconnects before the response.
-    fn is_lost(&self, _sessions: &mut Sessions, _now: Instant) {}
+    fn is_lost(&self, _sessions: &mut MemberSessions, _now: Instant) {}
 }
 
 /// The round and the sessions that a request is decided against.
-pub(crate) struct Desk<'r, 'a> {
-    pub(crate) round: &'r mut Round<'a>,
-    pub(crate) sessions: &'r mut Sessions,
+pub(crate) struct DecisionContext<'r, 'a> {
+    pub(crate) round: &'r mut CoordinatorRound<'a>,
+    pub(crate) sessions: &'r mut MemberSessions,
 }
 
-impl Desk<'_, '_> {
+impl DecisionContext<'_, '_> {
     /// Renews a member's session and returns its renewal count; `None` for an unknown member.
-    pub(crate) fn hear(&mut self, group: &GroupName, member: &MemberId) -> Option<u64> {
-        let patience = self.round.group(group)?.patience(member)?;
+    pub(crate) fn renew_session(&mut self, group: &GroupName, member: &MemberId) -> Option<u64> {
+        let patience = self.round.group(group)?.session_policy(member)?;
         let now = self.round.now;
-        Some(self.sessions.hear(group, member, patience, now))
+        Some(self.sessions.renew(group, member, patience, now))
     }
 
     /// When to renew the session of a parked member, which sends nothing until it gets its response.
-    pub(crate) fn hear_again_at(&self, group: &GroupName, member: &MemberId) -> Option<Instant> {
-        let patience = self.round.group(group)?.patience(member)?;
-        Some(self.round.now + patience.silence / 3)
+    pub(crate) fn next_renewal(&self, group: &GroupName, member: &MemberId) -> Option<Instant> {
+        let patience = self.round.group(group)?.session_policy(member)?;
+        Some(self.round.now + patience.timeout / 3)
     }
 }

@@ -7,9 +7,9 @@ use model::{BrokerId, GroupName, MemberId, PartitionIndex, Timestamp, TopicName}
 use tokio::time::Instant;
 
 use super::PartitionId;
-use super::group::Group;
-use super::offsets::Committed;
-use super::state::{Change, Groups, Kept, changes};
+use super::group::GroupRecord;
+use super::offsets::OffsetAndMetadata;
+use super::state::{CoordinatorChange, CoordinatorState, StoredGroup, changes};
 use crate::GroupError;
 
 /// How many bytes are written in one round, about. A group that is touched last may add all of its own.
@@ -21,45 +21,45 @@ const MEMBERS_BYTES_MAX: usize = 128 << 20;
 const SMALL_MEMBER_BYTES: usize = 2 << 10;
 
 /// A round's inputs and accumulated changes.
-pub(crate) struct Round<'a> {
-    pub(crate) state: &'a Groups,
+pub(crate) struct CoordinatorRound<'a> {
+    pub(crate) state: &'a CoordinatorState,
     pub(crate) cluster: &'a ClusterState,
     pub(crate) now: Instant,
     /// `now` as wall-clock time.
     pub(crate) time: Timestamp,
     /// Whether a broker runs the first release, which cannot coordinate a group with members of both protocols.
     pub(crate) is_first_release: &'a dyn Fn(BrokerId) -> bool,
-    touched: BTreeMap<GroupName, Touched>,
+    touched: BTreeMap<GroupName, TouchedGroup>,
     /// Changes other than those in `touched`, in order.
-    changes: Vec<Change>,
+    changes: Vec<CoordinatorChange>,
     bytes: usize,
-    has_aimed: bool,
+    has_computed_target: bool,
     /// Groups whose target assignment is stale.
-    to_aim: BTreeSet<GroupName>,
+    pending_targets: BTreeSet<GroupName>,
 }
 
 /// A group that may have changed.
 #[derive(Default)]
-struct Touched {
-    before: Group,
-    now: Group,
+struct TouchedGroup {
+    before: GroupRecord,
+    now: GroupRecord,
     /// [`ConsumerGroup::owned`](super::consumer::ConsumerGroup::owned), computed lazily.
     owned: Option<HashSet<PartitionId>>,
 }
 
 /// The outcome of a round.
 #[derive(Debug, Default)]
-pub(crate) struct Decided {
+pub(crate) struct RoundOutcome {
     /// The state version that the round read.
     pub(crate) version: u64,
-    pub(crate) changes: Vec<Change>,
+    pub(crate) changes: Vec<CoordinatorChange>,
     /// The groups whose members or assignments changed.
     pub(crate) changed: BTreeSet<GroupName>,
 }
 
-impl<'a> Round<'a> {
+impl<'a> CoordinatorRound<'a> {
     pub(crate) fn new(
-        state: &'a Groups,
+        state: &'a CoordinatorState,
         cluster: &'a ClusterState,
         (now, time): (Instant, Timestamp),
     ) -> Self {
@@ -72,79 +72,79 @@ impl<'a> Round<'a> {
             touched: BTreeMap::new(),
             changes: Vec::new(),
             bytes: 0,
-            has_aimed: false,
-            to_aim: BTreeSet::new(),
+            has_computed_target: false,
+            pending_targets: BTreeSet::new(),
         }
     }
 
     /// A group and its offsets as they were before this round.
-    pub(crate) fn kept(&self, name: &GroupName) -> Option<&'a Kept> {
+    pub(crate) fn stored(&self, name: &GroupName) -> Option<&'a StoredGroup> {
         self.state.groups.get(name)
     }
 
     /// A group as it is now; `None` where there is none.
-    pub(crate) fn group(&self, name: &GroupName) -> Option<&Group> {
+    pub(crate) fn group(&self, name: &GroupName) -> Option<&GroupRecord> {
         match self.touched.get(name) {
             Some(touched) => Some(&touched.now),
-            None => self.kept(name).map(|kept| &*kept.group),
+            None => self.stored(name).map(|kept| &*kept.group),
         }
     }
 
     /// A group to be changed; a new one where there is none.
-    pub(crate) fn group_mut(&mut self, name: &GroupName) -> &mut Group {
+    pub(crate) fn group_mut(&mut self, name: &GroupName) -> &mut GroupRecord {
         let touched = self.touch(name);
         touched.owned = None;
         &mut touched.now
     }
 
-    fn touch(&mut self, name: &GroupName) -> &mut Touched {
+    fn touch(&mut self, name: &GroupName) -> &mut TouchedGroup {
         let (state, time, bytes) = (self.state, self.time, &mut self.bytes);
         self.touched.entry(name.clone()).or_insert_with(|| {
             let known = state.groups.get(name);
-            let known = known.map(|kept| Group::clone(&kept.group));
-            let new = || Group {
+            let known = known.map(|kept| GroupRecord::clone(&kept.group));
+            let new = || GroupRecord {
                 empty_since: time,
-                ..Group::default()
+                ..GroupRecord::default()
             };
             let before = known.unwrap_or_else(new);
             *bytes += before.bytes();
-            Touched {
+            TouchedGroup {
                 now: before.clone(),
                 before,
-                ..Touched::default()
+                ..TouchedGroup::default()
             }
         })
     }
 
     /// Marks the target assignment stale. It is computed at the end of this round, or in a later one.
-    pub(crate) fn aim_later(&mut self, name: &GroupName) {
+    pub(crate) fn invalidate_target(&mut self, name: &GroupName) {
         self.touch(name).now.consumer.is_to_aim = true;
-        self.to_aim.insert(name.clone());
+        self.pending_targets.insert(name.clone());
     }
 
     /// Takes the groups marked stale since the last call.
-    pub(crate) fn take_to_aim(&mut self) -> BTreeSet<GroupName> {
-        std::mem::take(&mut self.to_aim)
+    pub(crate) fn take_pending_targets(&mut self) -> BTreeSet<GroupName> {
+        std::mem::take(&mut self.pending_targets)
     }
 
     /// Whether another target assignment fits in this round. The first always does.
-    pub(crate) fn has_room_to_aim(&self) -> bool {
-        !self.has_aimed || self.bytes < 2 * ROUND_BYTES_MAX
+    pub(crate) fn can_compute_target(&self) -> bool {
+        !self.has_computed_target || self.bytes < 2 * ROUND_BYTES_MAX
     }
 
     /// Computes the target assignment.
-    pub(crate) fn aim(&mut self, name: &GroupName) {
+    pub(crate) fn compute_target_assignment(&mut self, name: &GroupName) {
         let cluster = self.cluster;
         let group = &mut self.touch(name).now;
-        group.consumer.aim(cluster);
+        group.consumer.compute_target_assignment(cluster);
         // Partitions are written twice: as target, then as assigned.
         let bytes = 2 * group.bytes();
-        self.weigh(bytes);
-        self.has_aimed = true;
+        self.add_bytes(bytes);
+        self.has_computed_target = true;
     }
 
     /// Reconciles a member that held `held` at `epoch`.
-    pub(crate) fn advance(
+    pub(crate) fn reconcile_member(
         &mut self,
         name: &GroupName,
         member: &MemberId,
@@ -152,19 +152,19 @@ impl<'a> Round<'a> {
         epoch: u32,
     ) {
         let touched = self.touch(name);
-        let Group {
+        let GroupRecord {
             consumer,
             epoch: at,
             ..
         } = &mut touched.now;
         let owned = touched.owned.get_or_insert_with(|| consumer.owned());
-        if consumer.advance(member, (held, epoch), *at + 1, owned) {
+        if consumer.reconcile_member(member, (held, epoch), *at + 1, owned) {
             *at += 1;
         }
     }
 
     /// Checks that the coordinator has capacity for this group, if new, and for `bytes` more of member data.
-    pub(crate) fn check_room(&self, name: &GroupName, bytes: usize) -> Result<(), GroupError> {
+    pub(crate) fn check_capacity(&self, name: &GroupName, bytes: usize) -> Result<(), GroupError> {
         let groups = &self.state.groups;
         let full = |limit, of| {
             Err(GroupError::CoordinatorFull {
@@ -178,7 +178,7 @@ impl<'a> Round<'a> {
         }
         let others = groups.iter().filter(|(other, _)| *other != name);
         // Active groups can still rebalance when new ones are refused.
-        let limit = match self.group(name).is_none_or(Group::is_empty) {
+        let limit = match self.group(name).is_none_or(GroupRecord::is_empty) {
             true => MEMBERS_BYTES_MAX,
             false => 2 * MEMBERS_BYTES_MAX,
         };
@@ -191,7 +191,7 @@ impl<'a> Round<'a> {
     }
 
     /// Adds to the estimated size of the round's entry.
-    pub(crate) fn weigh(&mut self, bytes: usize) {
+    pub(crate) fn add_bytes(&mut self, bytes: usize) {
         self.bytes += bytes;
     }
 
@@ -201,10 +201,16 @@ impl<'a> Round<'a> {
     }
 
     /// Records committed offsets.
-    pub(crate) fn commit(&mut self, name: &GroupName, offsets: Vec<(PartitionId, Committed)>) {
+    pub(crate) fn commit(
+        &mut self,
+        name: &GroupName,
+        offsets: Vec<(PartitionId, OffsetAndMetadata)>,
+    ) {
         let metadata = offsets.iter().map(|(_, one)| one.metadata.len());
-        self.weigh(metadata.sum::<usize>() + offsets.len() * size_of::<(PartitionId, Committed)>());
-        self.changes.push(Change::Commit {
+        self.add_bytes(
+            metadata.sum::<usize>() + offsets.len() * size_of::<(PartitionId, OffsetAndMetadata)>(),
+        );
+        self.changes.push(CoordinatorChange::Commit {
             name: name.clone(),
             offsets,
         });
@@ -213,22 +219,24 @@ impl<'a> Round<'a> {
     /// Deletes committed offsets.
     pub(crate) fn forget(&mut self, name: &GroupName, partitions: BTreeSet<PartitionId>) {
         if !partitions.is_empty() {
-            self.weigh(partitions.len() * size_of::<PartitionId>());
+            self.add_bytes(partitions.len() * size_of::<PartitionId>());
             let name = name.clone();
-            self.changes.push(Change::Forget { name, partitions });
+            self.changes
+                .push(CoordinatorChange::Forget { name, partitions });
         }
     }
 
     /// Deletes a group with all that it has committed.
     pub(crate) fn remove(&mut self, name: &GroupName) {
-        self.touched.insert(name.clone(), Touched::default());
-        self.changes.push(Change::Remove { name: name.clone() });
+        self.touched.insert(name.clone(), TouchedGroup::default());
+        self.changes
+            .push(CoordinatorChange::Remove { name: name.clone() });
     }
 
     /// Downgrades the group if only classic members remain.
-    pub(crate) fn hand_back(&mut self, name: &GroupName) {
+    pub(crate) fn downgrade_to_classic(&mut self, name: &GroupName) {
         let cluster = self.cluster;
-        super::mixed::hand_back(self.group_mut(name), cluster);
+        super::mixed::downgrade_to_classic(self.group_mut(name), cluster);
     }
 
     /// Removes members that left or expired.
@@ -242,12 +250,12 @@ impl<'a> Round<'a> {
             group.empty_since = time;
         }
         if are_fewer {
-            self.aim_later(name);
+            self.invalidate_target(name);
         }
     }
 
     /// Resolves a topic name to its id; `None` if the topic or partition does not exist.
-    pub(crate) fn partition(&self, (topic, partition): &Place) -> Option<PartitionId> {
+    pub(crate) fn partition(&self, (topic, partition): &NamedPartition) -> Option<PartitionId> {
         let topic = self.cluster.topic_named(topic)?;
         topic.partition(*partition)?;
         Some(PartitionId {
@@ -257,18 +265,18 @@ impl<'a> Round<'a> {
     }
 
     /// The inverse of `partition`; `None` if the topic was deleted.
-    pub(crate) fn place(&self, partition: &PartitionId) -> Option<Place> {
-        place_in(self.cluster, partition)
+    pub(crate) fn named_partition(&self, partition: &PartitionId) -> Option<NamedPartition> {
+        named_partition_in(self.cluster, partition)
     }
 
     /// Ends the round.
-    pub(crate) fn decided(self) -> Decided {
-        let mut decided = Decided {
+    pub(crate) fn decided(self) -> RoundOutcome {
+        let mut decided = RoundOutcome {
             version: self.state.version,
             changes: self.changes,
             changed: BTreeSet::new(),
         };
-        for (name, Touched { before, now, .. }) in self.touched {
+        for (name, TouchedGroup { before, now, .. }) in self.touched {
             debug_assert_eq!(now.broken_invariant(), None, "{name}: {now:?}");
             if let Some(change) = changes(&name, &before, &now) {
                 decided.changes.push(change);
@@ -280,10 +288,13 @@ impl<'a> Round<'a> {
 }
 
 /// A partition by topic name.
-pub type Place = (TopicName, PartitionIndex);
+pub type NamedPartition = (TopicName, PartitionIndex);
 
 /// Resolves a partition's topic id to its name; `None` if the topic was deleted.
-pub(super) fn place_in(cluster: &ClusterState, partition: &PartitionId) -> Option<Place> {
+pub(super) fn named_partition_in(
+    cluster: &ClusterState,
+    partition: &PartitionId,
+) -> Option<NamedPartition> {
     let topic = cluster.topic(partition.topic)?;
     Some((topic.name().clone(), partition.partition))
 }

@@ -7,10 +7,10 @@ use model::{GroupName, MemberId};
 use tokio::time::Instant;
 
 use super::PartitionId;
-use super::classic::{ClassicGroup, Phase};
-use super::group::{Group, Patience};
-use super::round::{ROUND_BYTES_MAX, Round};
-use super::state::Groups;
+use super::classic::{ClassicGroup, ClassicPhase};
+use super::group::{GroupRecord, SessionPolicy};
+use super::round::{CoordinatorRound, ROUND_BYTES_MAX};
+use super::state::CoordinatorState;
 
 /// How often timers are checked.
 pub(super) const TICK: Duration = Duration::from_millis(250);
@@ -24,15 +24,15 @@ const FIRST_JOIN_WAIT: Duration = Duration::from_millis(300);
 
 /// The sessions of all members of one coordinator's groups.
 #[derive(Debug, Default)]
-pub(crate) struct Sessions {
-    members: BTreeMap<(GroupName, MemberId), Session>,
+pub(crate) struct MemberSessions {
+    members: BTreeMap<(GroupName, MemberId), MemberSession>,
     /// Classic groups whose members join, or wait for what their leader assigns.
-    rebalances: BTreeMap<GroupName, Rebalance>,
-    next_look: Option<Instant>,
+    rebalances: BTreeMap<GroupName, RebalanceTimer>,
+    next_check: Option<Instant>,
 }
 
 #[derive(Clone, Debug)]
-struct Session {
+struct MemberSession {
     expires: Instant,
     /// The renewal count.
     heard: u64,
@@ -49,28 +49,28 @@ struct Revocation {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Rebalance {
-    phase: Phase,
+struct RebalanceTimer {
+    phase: ClassicPhase,
     not_before: Instant,
     at_latest: Instant,
 }
 
-impl Sessions {
+impl MemberSessions {
     /// Starts a session for each member that has none.
-    pub(crate) fn adopt(&mut self, state: &Groups, now: Instant) {
+    pub(crate) fn adopt(&mut self, state: &CoordinatorState, now: Instant) {
         for (name, kept) in &state.groups {
             let group = &kept.group;
             for member in group.members().chain(group.classic.issued.keys()) {
                 let is_known = self.members.contains_key(&(name.clone(), member.clone()));
-                if let Some(patience) = group.patience(member).filter(|_| !is_known) {
-                    self.hear(name, member, patience, now);
+                if let Some(patience) = group.session_policy(member).filter(|_| !is_known) {
+                    self.renew(name, member, patience, now);
                 }
             }
         }
     }
 
     /// Extends all sessions after the coordinator was blocked for longer than a tick.
-    pub(crate) fn wait(&mut self, time: Duration) {
+    pub(crate) fn extend_all(&mut self, time: Duration) {
         if time > TICK {
             for session in self.members.values_mut() {
                 session.expires += time;
@@ -79,57 +79,67 @@ impl Sessions {
     }
 
     /// Whether any timer is running.
-    pub(crate) fn are_any(&self) -> bool {
+    pub(crate) fn has_timers(&self) -> bool {
         !self.members.is_empty() || !self.rebalances.is_empty()
     }
 
     /// Renews a session and returns its renewal count.
-    pub(crate) fn hear(
+    pub(crate) fn renew(
         &mut self,
         group: &GroupName,
         member: &MemberId,
-        patience: Patience,
+        patience: SessionPolicy,
         now: Instant,
     ) -> u64 {
         let key = (group.clone(), member.clone());
-        let expires = now + patience.silence;
-        let session = self.members.entry(key).or_insert(Session {
+        let expires = now + patience.timeout;
+        let session = self.members.entry(key).or_insert(MemberSession {
             expires,
             heard: 0,
             is_instance: false,
             revocation: None,
         });
         session.expires = expires;
-        session.is_instance = patience.is_instance;
+        session.is_instance = patience.is_static;
         session.heard += 1;
         session.heard
     }
 
     /// Shortens a session whose connection broke, unless it was renewed after count `heard` or is static.
-    pub(crate) fn lose(&mut self, group: &GroupName, member: &MemberId, heard: u64, now: Instant) {
+    pub(crate) fn on_disconnect(
+        &mut self,
+        group: &GroupName,
+        member: &MemberId,
+        heard: u64,
+        now: Instant,
+    ) {
         let session = self.members.get_mut(&(group.clone(), member.clone()));
-        let is_missed = |session: &&mut Session| session.heard == heard && !session.is_instance;
+        let is_missed =
+            |session: &&mut MemberSession| session.heard == heard && !session.is_instance;
         if let Some(session) = session.filter(is_missed) {
             session.expires = session.expires.min(now + LOST_CONNECTION_WAIT);
         }
     }
 
     /// Expires sessions, revocations and rebalances.
-    pub(crate) fn expire(&mut self, round: &mut Round<'_>) {
-        if self.next_look.is_none_or(|at| at <= round.now) {
-            self.next_look = Some(round.now + TICK);
+    pub(crate) fn expire(&mut self, round: &mut CoordinatorRound<'_>) {
+        if self.next_check.is_none_or(|at| at <= round.now) {
+            self.next_check = Some(round.now + TICK);
             for (name, members) in self.take_expired(round) {
                 round.remove_members(&name, &members);
-                self.watch_rebalance(&name, round);
+                self.advance_rebalance(&name, round);
             }
         }
         let under_way: Vec<_> = self.rebalances.keys().cloned().collect();
         for name in under_way {
-            self.watch_rebalance(&name, round);
+            self.advance_rebalance(&name, round);
         }
     }
 
-    fn take_expired(&mut self, round: &Round<'_>) -> BTreeMap<GroupName, BTreeSet<MemberId>> {
+    fn take_expired(
+        &mut self,
+        round: &CoordinatorRound<'_>,
+    ) -> BTreeMap<GroupName, BTreeSet<MemberId>> {
         let now = round.now;
         let mut gone: BTreeMap<GroupName, BTreeSet<MemberId>> = BTreeMap::new();
         let mut bytes = 0;
@@ -137,7 +147,7 @@ impl Sessions {
             let Some(group) = round.group(name) else {
                 return false;
             };
-            if group.patience(member).is_none() {
+            if group.session_policy(member).is_none() {
                 return false;
             }
             session.revocation = revocation(session.revocation.take(), group, member, now);
@@ -161,14 +171,15 @@ impl Sessions {
     }
 
     /// Advances a classic group's rebalance. Call it after every membership change.
-    pub(crate) fn watch_rebalance(&mut self, name: &GroupName, round: &mut Round<'_>) {
+    pub(crate) fn advance_rebalance(&mut self, name: &GroupName, round: &mut CoordinatorRound<'_>) {
         let now = round.now;
         let group = round
             .group(name)
             .filter(|group| group.consumer.members.is_empty());
         let classic = group.map(|group| &group.classic);
-        let is_under_way =
-            |classic: &&ClassicGroup| classic.phase != Phase::Stable && !classic.members.is_empty();
+        let is_under_way = |classic: &&ClassicGroup| {
+            classic.phase != ClassicPhase::Stable && !classic.members.is_empty()
+        };
         let Some(classic) = classic.filter(is_under_way) else {
             self.rebalances.remove(name);
             return;
@@ -183,14 +194,14 @@ impl Sessions {
             } else {
                 Duration::ZERO
             };
-            Rebalance {
+            RebalanceTimer {
                 phase,
                 not_before: now + wait,
                 at_latest: now + timeout,
             }
         });
         if rebalance.phase != phase {
-            *rebalance = Rebalance {
+            *rebalance = RebalanceTimer {
                 phase,
                 not_before: now,
                 at_latest: now + timeout,
@@ -198,7 +209,7 @@ impl Sessions {
         }
         let is_over = now >= rebalance.at_latest;
         match phase {
-            Phase::Preparing
+            ClassicPhase::Preparing
                 if now >= rebalance.not_before && (classic.have_all_joined() || is_over) =>
             {
                 let time = round.time;
@@ -209,14 +220,14 @@ impl Sessions {
                     group.empty_since = time;
                 }
                 self.rebalances.remove(name);
-                self.watch_rebalance(name, round);
+                self.advance_rebalance(name, round);
             }
-            Phase::Completing if is_over => {
+            ClassicPhase::Completing if is_over => {
                 let leader = classic.leader.iter().cloned().collect();
                 tracing::info!(group = %name, ?leader, "group leader removed: it sent no assignment within the rebalance timeout");
                 round.remove_members(name, &leader);
                 self.rebalances.remove(name);
-                self.watch_rebalance(name, round);
+                self.advance_rebalance(name, round);
             }
             _ => {}
         }
@@ -226,7 +237,7 @@ impl Sessions {
 /// Updates a member's pending revocation and its deadline.
 fn revocation(
     known: Option<Revocation>,
-    group: &Group,
+    group: &GroupRecord,
     member: &MemberId,
     now: Instant,
 ) -> Option<Revocation> {

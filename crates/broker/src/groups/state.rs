@@ -1,4 +1,4 @@
-//! The groups of one coordinator, as they are replicated. Changed by [`Groups::apply`] alone.
+//! The groups of one coordinator, as they are replicated. Changed by [`CoordinatorState::apply`] alone.
 
 mod change;
 
@@ -9,30 +9,30 @@ use model::GroupName;
 use serde::{Deserialize, Serialize};
 
 use super::PartitionId;
-use super::group::Group;
-use super::offsets::Committed;
+use super::group::GroupRecord;
+use super::offsets::OffsetAndMetadata;
 
-pub(crate) use change::{Change, Entry, changes};
+pub(crate) use change::{CoordinatorChange, CoordinatorEntry, changes};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Groups {
+pub(crate) struct CoordinatorState {
     /// The number of applied entries. An entry decided against another version is ignored.
     pub(crate) version: u64,
     /// The newest metadata log index that any decision used.
     pub(crate) metadata: u64,
-    pub(crate) groups: BTreeMap<GroupName, Kept>,
+    pub(crate) groups: BTreeMap<GroupName, StoredGroup>,
 }
 
 /// A group and its committed offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Kept {
-    pub(crate) group: Arc<Group>,
-    pub(crate) offsets: BTreeMap<PartitionId, Committed>,
+pub(crate) struct StoredGroup {
+    pub(crate) group: Arc<GroupRecord>,
+    pub(crate) offsets: BTreeMap<PartitionId, OffsetAndMetadata>,
 }
 
-impl Groups {
+impl CoordinatorState {
     /// Applies an entry if it was decided against this version; returns whether it was.
-    pub(crate) fn apply(&mut self, entry: Entry) -> bool {
+    pub(crate) fn apply(&mut self, entry: CoordinatorEntry) -> bool {
         if entry.version != self.version {
             return false;
         }
@@ -44,21 +44,21 @@ impl Groups {
         true
     }
 
-    fn change(&mut self, change: Change) {
+    fn change(&mut self, change: CoordinatorChange) {
         match change {
-            Change::Group { name, group } => {
+            CoordinatorChange::Group { name, group } => {
                 let kept = self.groups.entry(name).or_default();
                 group.apply(Arc::make_mut(&mut kept.group));
             }
-            Change::Commit { name, offsets } => {
+            CoordinatorChange::Commit { name, offsets } => {
                 self.groups.entry(name).or_default().offsets.extend(offsets);
             }
-            Change::Forget { name, partitions } => {
+            CoordinatorChange::Forget { name, partitions } => {
                 if let Some(kept) = self.groups.get_mut(&name) {
                     kept.offsets.retain(|of, _| !partitions.contains(of));
                 }
             }
-            Change::Remove { name } => drop(self.groups.remove(&name)),
+            CoordinatorChange::Remove { name } => drop(self.groups.remove(&name)),
         }
     }
 }

@@ -4,16 +4,16 @@ use model::GroupName;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::request::{Desk, Request};
-use super::sessions::Sessions;
+use super::request::{CoordinatorRequest, DecisionContext};
+use super::sessions::MemberSessions;
 use crate::{ChangeError, GroupError};
 
 /// A request whose caller waits.
-pub(crate) trait Work: Send {
+pub(crate) trait CoordinatorWork: Send {
     fn group(&self) -> &GroupName;
 
     /// Returns whether the response is ready.
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> bool;
+    fn decide(&mut self, desk: &mut DecisionContext<'_, '_>) -> bool;
 
     /// Whether a quorum must confirm the leadership before the response.
     fn is_read(&self) -> bool;
@@ -25,7 +25,7 @@ pub(crate) trait Work: Send {
     fn is_abandoned(&self) -> bool;
 
     /// Handles the caller's disconnect.
-    fn lose(&self, sessions: &mut Sessions, now: Instant);
+    fn lose(&self, sessions: &mut MemberSessions, now: Instant);
 
     /// Sends the response.
     fn answer(self: Box<Self>);
@@ -35,18 +35,18 @@ pub(crate) trait Work: Send {
 }
 
 /// A request, its response once decided, and the channel to its caller.
-pub(crate) struct Asked<R: Request> {
+pub(crate) struct PendingGroupRequest<R: CoordinatorRequest> {
     pub(crate) request: R,
     pub(crate) answer: Option<Result<R::Answer, GroupError>>,
     pub(crate) caller: oneshot::Sender<Result<R::Answer, GroupError>>,
 }
 
-impl<R: Request> Work for Asked<R> {
+impl<R: CoordinatorRequest> CoordinatorWork for PendingGroupRequest<R> {
     fn group(&self) -> &GroupName {
         self.request.group()
     }
 
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> bool {
+    fn decide(&mut self, desk: &mut DecisionContext<'_, '_>) -> bool {
         self.answer = self.request.decide(desk);
         self.answer.is_some()
     }
@@ -63,7 +63,7 @@ impl<R: Request> Work for Asked<R> {
         self.caller.is_closed()
     }
 
-    fn lose(&self, sessions: &mut Sessions, now: Instant) {
+    fn lose(&self, sessions: &mut MemberSessions, now: Instant) {
         self.request.is_lost(sessions, now);
     }
 

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use model::ReplicaId;
 
 #[derive(Clone, Debug)]
-pub(super) struct Facts {
+pub(super) struct LeadershipInputs {
     /// The replica that leads.
     pub(super) here: ReplicaId,
     /// Whether its members are being changed.
@@ -17,14 +17,17 @@ pub(super) struct Facts {
 }
 
 /// The preferred replica, if it is eligible, does not lead, and the partition is not moving.
-pub(super) fn drift(facts: &Facts) -> Option<ReplicaId> {
+pub(super) fn preferred_target(facts: &LeadershipInputs) -> Option<ReplicaId> {
     let preferred = *facts.replicas.first()?;
     let could = preferred != facts.here && facts.able.contains(&preferred) && !facts.is_moving;
     could.then_some(preferred)
 }
 
 /// The eligible replica that was `given` the fewest leaderships; ties follow replica order.
-pub(super) fn hand_on(facts: &Facts, given: &HashMap<ReplicaId, u64>) -> Option<ReplicaId> {
+pub(super) fn transfer_target(
+    facts: &LeadershipInputs,
+    given: &HashMap<ReplicaId, u64>,
+) -> Option<ReplicaId> {
     let place = |replica: &ReplicaId| {
         let place = facts.replicas.iter().position(|known| known == replica);
         place.unwrap_or(usize::MAX)
@@ -44,8 +47,8 @@ mod tests {
         ids.iter().copied().map(ReplicaId::new).collect()
     }
 
-    fn facts(here: u64, able: &[u64]) -> Facts {
-        Facts {
+    fn facts(here: u64, able: &[u64]) -> LeadershipInputs {
+        LeadershipInputs {
             here: ReplicaId::new(here),
             is_moving: false,
             replicas: ids(&[0, 1, 2]),
@@ -55,24 +58,27 @@ mod tests {
 
     #[test]
     fn leadership_drifts_to_the_preferred_replica_once_that_is_able() {
-        assert_eq!(drift(&facts(1, &[0, 1, 2])), Some(ReplicaId::new(0)));
-        assert_eq!(drift(&facts(1, &[1, 2])), None);
-        assert_eq!(drift(&facts(0, &[0, 1, 2])), None);
-        let moving = Facts {
+        assert_eq!(
+            preferred_target(&facts(1, &[0, 1, 2])),
+            Some(ReplicaId::new(0))
+        );
+        assert_eq!(preferred_target(&facts(1, &[1, 2])), None);
+        assert_eq!(preferred_target(&facts(0, &[0, 1, 2])), None);
+        let moving = LeadershipInputs {
             is_moving: true,
             ..facts(1, &[0, 1, 2])
         };
-        assert_eq!(drift(&moving), None);
+        assert_eq!(preferred_target(&moving), None);
     }
 
     #[test]
     fn leaderships_that_are_handed_on_are_spread() {
         let mut given = HashMap::new();
         for expected in [1, 2, 1, 2] {
-            let to = hand_on(&facts(0, &[0, 1, 2]), &given).unwrap();
+            let to = transfer_target(&facts(0, &[0, 1, 2]), &given).unwrap();
             assert_eq!(to, ReplicaId::new(expected));
             *given.entry(to).or_default() += 1;
         }
-        assert_eq!(hand_on(&facts(0, &[0]), &given), None);
+        assert_eq!(transfer_target(&facts(0, &[0]), &given), None);
     }
 }

@@ -17,16 +17,16 @@ use crate::{ListOffsetsError, PartitionError};
 /// How much is read at a time where the first batch does not hold the record.
 const CHUNK_BYTES: usize = 1 << 20;
 
-type Found = Result<Option<FoundOffset>, ListOffsetsError>;
+type TimestampLookup = Result<Option<FoundOffset>, ListOffsetsError>;
 
 /// The first committed record, at or above the log start, with the timestamp `wanted` or a later one.
-pub(super) async fn first_at(partition: Arc<LocalPartition>, wanted: Timestamp) -> Found {
+pub(super) async fn first_at(partition: Arc<LocalPartition>, wanted: Timestamp) -> TimestampLookup {
     let looked_up = blocking(move || look_up(&partition, wanted)).await;
     looked_up.unwrap_or(Err(PartitionError::ShuttingDown.into()))
 }
 
 /// The first committed record with the largest timestamp there is.
-pub(super) async fn newest(partition: Arc<LocalPartition>) -> Found {
+pub(super) async fn newest(partition: Arc<LocalPartition>) -> TimestampLookup {
     let looked_up = blocking(move || match largest(&partition)? {
         Some(largest) => look_up(&partition, largest),
         None => Ok(None),
@@ -67,7 +67,7 @@ fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsE
     Ok(largest)
 }
 
-fn look_up(partition: &LocalPartition, wanted: Timestamp) -> Found {
+fn look_up(partition: &LocalPartition, wanted: Timestamp) -> TimestampLookup {
     let located = partition.group.offset_for_timestamp(wanted);
     let located = located.map_err(stored_error)?;
     let Some((base, _)) = located else {
@@ -99,7 +99,7 @@ fn look_up(partition: &LocalPartition, wanted: Timestamp) -> Found {
     }
 }
 
-fn first_in_run(mut run: Bytes, wanted: Timestamp, log_start: Offset) -> Found {
+fn first_in_run(mut run: Bytes, wanted: Timestamp, log_start: Offset) -> TimestampLookup {
     while !run.is_empty() {
         // What the log returns are whole batches, checked; anything else would be its bug.
         let Ok(batch) = Batch::split_off(&mut run) else {

@@ -12,10 +12,10 @@ use crate::fetch::read_error;
 use crate::partitions::LocalPartition;
 use crate::{FetchError, PartitionError};
 
-type Found = Result<Option<FoundOffset>, FetchError>;
+type RecordLookup = Result<Option<FoundOffset>, FetchError>;
 
 /// The first committed record with the offset `wanted` or a later one, with the first timestamp of its batch.
-pub(super) async fn first_from(partition: Arc<LocalPartition>, wanted: Offset) -> Found {
+pub(super) async fn first_from(partition: Arc<LocalPartition>, wanted: Offset) -> RecordLookup {
     if partition.group.is_hot(wanted) {
         return look_up(&partition, wanted);
     }
@@ -23,7 +23,7 @@ pub(super) async fn first_from(partition: Arc<LocalPartition>, wanted: Offset) -
     looked_up.unwrap_or(Err(PartitionError::ShuttingDown.into()))
 }
 
-fn look_up(partition: &LocalPartition, wanted: Offset) -> Found {
+fn look_up(partition: &LocalPartition, wanted: Offset) -> RecordLookup {
     let mut from = wanted;
     loop {
         // A limit of one byte returns the first batch.

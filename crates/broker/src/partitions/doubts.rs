@@ -1,15 +1,15 @@
 //! Local replicas in doubt, which may have lost acknowledged records. Each waits for readmission and is reported to the
 //! metadata, so that every broker can show it and an operator can accept the loss.
 
-use metadata::command::{EndedDoubt, NoteDoubts, NotedDoubt};
-use metadata::{Command, DoubtState};
+use metadata::command::{EndedDoubt, NoteDoubts, ReportedDoubt};
+use metadata::{Command, DoubtStatus};
 use model::{PartitionIndex, ReplicaId, TopicName};
 use replication::LogSettings;
 
 use super::heal::others;
 use super::local::log_settings;
-use super::slot::{Local, Slot};
-use super::{OpenTopic, Partitions};
+use super::slot::{LocalReplicaState, PartitionSlot};
+use super::{OpenTopic, PartitionTable};
 use crate::{Broker, PartitionError};
 
 /// Starts the wait for readmission of a replica in doubt since run `since` of this directory.
@@ -33,13 +33,13 @@ pub(super) fn await_readmission(
 fn accepted(topic: &OpenTopic, partition: PartitionIndex, here: ReplicaId) -> u64 {
     let doubt = topic.topic.partition(partition);
     let doubt = doubt.and_then(|placed| placed.doubt_of(here));
-    let accepted = doubt.filter(|doubt| doubt.state == DoubtState::Accepted);
+    let accepted = doubt.filter(|doubt| doubt.state == DoubtStatus::Accepted);
     accepted.map_or(0, |doubt| doubt.since)
 }
 
 /// Reports new and ended doubts to the metadata. Returns false if it must be retried.
-pub(super) async fn tell(broker: &Broker) -> bool {
-    let (news, lost) = news(broker);
+pub(super) async fn report(broker: &Broker) -> bool {
+    let (news, lost) = unreported(broker);
     if news.arisen.is_empty() && news.ended.is_empty() {
         return true;
     }
@@ -59,7 +59,7 @@ pub(super) async fn tell(broker: &Broker) -> bool {
 }
 
 /// The unreported changes, and the partitions that lost records.
-fn news(broker: &Broker) -> (NoteDoubts, Vec<(TopicName, PartitionIndex)>) {
+fn unreported(broker: &Broker) -> (NoteDoubts, Vec<(TopicName, PartitionIndex)>) {
     let here = broker.replica();
     let mut news = NoteDoubts {
         replica: here,
@@ -73,16 +73,16 @@ fn news(broker: &Broker) -> (NoteDoubts, Vec<(TopicName, PartitionIndex)>) {
             let partition = PartitionIndex::new(index);
             let known = placed.doubt_of(here);
             match doubt_in(slot) {
-                Here::Doubt(since) if known.is_none_or(|known| known.since < since) => {
-                    news.arisen.push(NotedDoubt {
+                LocalDoubt::Doubt(since) if known.is_none_or(|known| known.since < since) => {
+                    news.arisen.push(ReportedDoubt {
                         topic,
                         partition,
                         since,
                     });
                 }
-                Here::None if known.is_some_and(|known| known.state != DoubtState::Lost) => {
+                LocalDoubt::None if known.is_some_and(|known| known.state != DoubtStatus::Lost) => {
                     let is_lost = !broker.replication.was_readmitted(topic, partition);
-                    let is_accepted = known.is_some_and(|k| k.state == DoubtState::Accepted);
+                    let is_accepted = known.is_some_and(|k| k.state == DoubtStatus::Accepted);
                     if is_lost && is_accepted {
                         lost.push((open.topic.name().clone(), partition));
                     }
@@ -100,7 +100,7 @@ fn news(broker: &Broker) -> (NoteDoubts, Vec<(TopicName, PartitionIndex)>) {
 }
 
 /// What is known of a replica here.
-enum Here {
+enum LocalDoubt {
     /// It is in doubt since this run.
     Doubt(u64),
     /// It is open, in no doubt.
@@ -109,23 +109,23 @@ enum Here {
     Unknown,
 }
 
-fn doubt_in(slot: &Slot) -> Here {
+fn doubt_in(slot: &PartitionSlot) -> LocalDoubt {
     match slot.local() {
-        Some(Local::Failed {
+        Some(LocalReplicaState::Failed {
             error: PartitionError::InDoubt { since, .. },
             ..
-        }) => Here::Doubt(since),
-        Some(Local::Open(_)) => Here::None,
-        _ => Here::Unknown,
+        }) => LocalDoubt::Doubt(since),
+        Some(LocalReplicaState::Open(_)) => LocalDoubt::None,
+        _ => LocalDoubt::Unknown,
     }
 }
 
-impl Partitions {
+impl PartitionTable {
     /// How many replicas here are in doubt.
     pub(crate) fn in_doubt(&self) -> u64 {
         let topics = self.topics();
         let slots = topics.values().flat_map(|topic| &topic.slots);
-        let in_doubt = slots.filter(|slot| matches!(doubt_in(slot), Here::Doubt(_)));
+        let in_doubt = slots.filter(|slot| matches!(doubt_in(slot), LocalDoubt::Doubt(_)));
         in_doubt.count() as u64
     }
 }

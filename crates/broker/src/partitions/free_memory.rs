@@ -21,7 +21,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     loop {
         tokio::select! {
             () = tokio::time::sleep(INTERVAL) => {}
-            () = broker.stops() => return,
+            () = broker.wait_for_shutdown() => return,
         }
         let open = broker.partitions.open().into_iter();
         let awake = open.filter(|(_, local)| !local.group.hibernates()).count();

@@ -9,19 +9,19 @@ use model::{PartitionIndex, TopicId, TopicName};
 use replication::{LogSettings, OtherReplicas};
 
 use super::local::log_settings;
-use super::slot::Local;
+use super::slot::LocalReplicaState;
 use super::{LocalPartition, Located, OpenTopic};
 use crate::{Broker, Explain, FetchError, PartitionError};
 
-const LOOK_INTERVAL: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Checks for damage found by reads, until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
     loop {
         tokio::select! {
-            () = tokio::time::sleep(LOOK_INTERVAL) => {}
+            () = tokio::time::sleep(CHECK_INTERVAL) => {}
             () = broker.partitions.damage_met.notified() => {}
-            () = broker.stops() => return,
+            () = broker.wait_for_shutdown() => return,
         }
         for (topic, partition) in broker.partitions.open() {
             heal_if_damaged(&broker, &topic, &partition).await;
@@ -46,12 +46,12 @@ pub(crate) async fn heal_if_damaged(
         return;
     }
     let Some(slot) = slot else { return };
-    slot.set(Local::Failed {
+    slot.set(LocalReplicaState::Failed {
         error: PartitionError::BeingRepaired {
             leader: None,
             damage: format!("a read has met damage in {}", file.display()),
         },
-        is_worth_another_try: true,
+        is_retryable: true,
     });
     repair(broker, topic, number, damaged).await;
     broker.partitions.wake.notify_one();
@@ -59,7 +59,7 @@ pub(crate) async fn heal_if_damaged(
 
 impl Broker {
     /// If other replicas exist, triggers a repair and turns a damage error into `BeingRepaired`.
-    pub(crate) fn once_repaired(
+    pub(crate) fn repair_on_damage(
         &self,
         topic: &TopicName,
         partition: PartitionIndex,

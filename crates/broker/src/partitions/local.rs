@@ -56,7 +56,7 @@ impl LocalPartition {
         }
     }
 
-    pub(crate) fn place(&self) -> (&TopicName, PartitionIndex) {
+    pub(crate) fn sort_key(&self) -> (&TopicName, PartitionIndex) {
         (&self.topic, self.partition)
     }
 
@@ -143,7 +143,7 @@ impl LocalPartition {
     }
 
     /// Counts the elections that were not counted yet.
-    pub(crate) fn note_elections(&self, seen: u64, counter: &Counter) {
+    pub(crate) fn count_elections(&self, seen: u64, counter: &Counter) {
         let counted = self.elections.fetch_max(seen, Ordering::Relaxed);
         counter.increment(seen.saturating_sub(counted));
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use model::{PartitionIndex, TopicId, TopicName};
 use tokio::time::timeout;
 
-use super::slot::Local;
-use super::{LocalPartition, OpenTopic, Partitions};
+use super::slot::LocalReplicaState;
+use super::{LocalPartition, OpenTopic, PartitionTable};
 use crate::{Broker, PartitionError};
 
 /// How long a request waits for a topic that was just created to be open.
@@ -30,7 +30,7 @@ impl Located {
     }
 }
 
-impl Partitions {
+impl PartitionTable {
     /// The partition as the table has it now.
     pub(crate) fn find(
         &self,
@@ -50,9 +50,9 @@ impl Partitions {
             });
         };
         match slot.local() {
-            Some(Local::Open(partition)) => Ok(Located { topic, partition }),
-            Some(Local::Failed { error, .. }) => Err(error),
-            Some(Local::Opening) => Err(PartitionError::Opening),
+            Some(LocalReplicaState::Open(partition)) => Ok(Located { topic, partition }),
+            Some(LocalReplicaState::Failed { error, .. }) => Err(error),
+            Some(LocalReplicaState::Opening) => Err(PartitionError::Opening),
             None => Err(PartitionError::NotLeader { leader: None }),
         }
     }
@@ -121,7 +121,7 @@ impl Broker {
         let wait = async {
             tokio::select! {
                 _ = reconciled.wait_for(|reconciled| *reconciled >= applied) => {}
-                () = self.stops() => {}
+                () = self.wait_for_shutdown() => {}
             }
         };
         // After a timeout the caller's lookup reports that the partition is opening.

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use metadata::{Partition, Topic};
 use model::{PartitionIndex, ReplicaId, TopicId};
 
-use super::{OpenTopic, Slot, TopicMap};
+use super::{OpenTopic, PartitionSlot, TopicMap};
 
 /// The next table, and what to do.
 #[derive(Debug, Default)]
-pub(crate) struct Plan {
+pub(crate) struct ReconcilePlan {
     pub(crate) topics: TopicMap,
     /// Local partitions that were deleted or moved away.
     pub(crate) close: Vec<(TopicId, PartitionIndex)>,
@@ -20,8 +20,8 @@ pub(crate) struct Plan {
 }
 
 /// Plans the change from `current` to `wanted`. A remaining topic keeps its slots; a recreated one gets new ones.
-pub(crate) fn plan(current: &TopicMap, wanted: Vec<Arc<Topic>>, here: ReplicaId) -> Plan {
-    let mut plan = Plan::default();
+pub(crate) fn plan(current: &TopicMap, wanted: Vec<Arc<Topic>>, here: ReplicaId) -> ReconcilePlan {
+    let mut plan = ReconcilePlan::default();
     for topic in wanted {
         let known = current.get(topic.name());
         let known = known.filter(|known| known.topic.id() == topic.id());
@@ -73,13 +73,13 @@ pub(crate) fn local_partitions(
 }
 
 /// Reuses each partition's slot unless it moved to or from this broker.
-fn slots(topic: &Topic, known: &[Arc<Slot>], here: ReplicaId) -> Vec<Arc<Slot>> {
+fn slots(topic: &Topic, known: &[Arc<PartitionSlot>], here: ReplicaId) -> Vec<Arc<PartitionSlot>> {
     let partitions = topic.partitions().iter().enumerate();
     let slot = |(at, partition): (usize, &Partition)| {
         let is_local = partition.holds(here);
         let kept = known.get(at).filter(|slot| slot.is_local() == is_local);
         kept.cloned()
-            .unwrap_or_else(|| Arc::new(Slot::new(is_local)))
+            .unwrap_or_else(|| Arc::new(PartitionSlot::new(is_local)))
     };
     partitions.map(slot).collect()
 }

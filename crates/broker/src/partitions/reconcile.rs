@@ -13,12 +13,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use metadata::BrokerState;
+use metadata::BrokerAdminState;
 use model::{GroupId, PartitionIndex, TopicId};
 
 use super::plan::{local_partitions, plan};
 use super::{OpenTopic, doubts};
-use crate::neighbours::BrokerAddress;
+use crate::cluster_gossip::BrokerAddress;
 use crate::{Broker, StartError};
 use open::{ToOpen, open, to_open};
 
@@ -69,7 +69,7 @@ impl Reconciler {
                 _ = freed.changed() => {}
                 () = broker.partitions.wake.notified() => {}
                 () = retry => {}
-                () = broker.stops() => return,
+                () = broker.wait_for_shutdown() => return,
             }
         }
     }
@@ -80,7 +80,7 @@ impl Reconciler {
         // Read before the state: commands applied in between trigger another pass.
         let applied = *broker.metadata.applied().borrow();
         let wanted: Vec<_> = broker.state(|state| state.topics().cloned().collect());
-        tell_brokers(broker);
+        publish_brokers(broker);
         let here = broker.replica();
         let local: BTreeSet<_> = wanted
             .iter()
@@ -104,7 +104,7 @@ impl Reconciler {
             opening.retain(|wanted| self.stored.contains(&wanted.group()));
         }
         let opened = open_all(broker, opening).await;
-        let told = !is_registered || doubts::tell(broker).await;
+        let told = !is_registered || doubts::report(broker).await;
         broker
             .partitions
             .reconciled
@@ -173,13 +173,13 @@ fn forget(broker: &Broker, topic: &OpenTopic) {
 }
 
 /// Publishes the broker list to the name cache and the peer connections.
-fn tell_brokers(broker: &Broker) {
+fn publish_brokers(broker: &Broker) {
     let brokers: Vec<BrokerAddress> = broker.state(|state| {
         let brokers = state.brokers().map(|broker| BrokerAddress {
             broker: broker.id,
             replica: broker.replica,
             peer_address: broker.peer_address.clone(),
-            has_left: broker.state == BrokerState::Decommissioned,
+            has_left: broker.state == BrokerAdminState::Decommissioned,
         });
         brokers.collect()
     });

@@ -8,29 +8,29 @@ use super::LocalPartition;
 use crate::PartitionError;
 
 #[derive(Debug)]
-pub(crate) enum Slot {
+pub(crate) enum PartitionSlot {
     /// This broker holds a replica.
-    Local(RwLock<Local>),
+    Local(RwLock<LocalReplicaState>),
     /// Only other brokers do.
     Elsewhere,
 }
 
 /// The state of a local replica.
 #[derive(Clone, Debug)]
-pub(crate) enum Local {
+pub(crate) enum LocalReplicaState {
     Opening,
     Open(Arc<LocalPartition>),
     Failed {
         error: PartitionError,
         /// Whether it may be opened without a restart.
-        is_worth_another_try: bool,
+        is_retryable: bool,
     },
 }
 
-impl Slot {
+impl PartitionSlot {
     pub(crate) fn new(is_local: bool) -> Self {
         if is_local {
-            Self::Local(RwLock::new(Local::Opening))
+            Self::Local(RwLock::new(LocalReplicaState::Opening))
         } else {
             Self::Elsewhere
         }
@@ -45,15 +45,15 @@ impl Slot {
     pub(crate) fn open(&self) -> Option<Arc<LocalPartition>> {
         match self {
             Self::Local(state) => match &*state.read() {
-                Local::Open(partition) => Some(partition.clone()),
-                Local::Opening | Local::Failed { .. } => None,
+                LocalReplicaState::Open(partition) => Some(partition.clone()),
+                LocalReplicaState::Opening | LocalReplicaState::Failed { .. } => None,
             },
             Self::Elsewhere => None,
         }
     }
 
     /// `None` if this broker has no replica.
-    pub(crate) fn local(&self) -> Option<Local> {
+    pub(crate) fn local(&self) -> Option<LocalReplicaState> {
         match self {
             Self::Local(state) => Some(state.read().clone()),
             Self::Elsewhere => None,
@@ -63,7 +63,7 @@ impl Slot {
     /// Whether it could not be opened.
     pub(crate) fn has_failed(&self) -> bool {
         match self {
-            Self::Local(state) => matches!(&*state.read(), Local::Failed { .. }),
+            Self::Local(state) => matches!(&*state.read(), LocalReplicaState::Failed { .. }),
             Self::Elsewhere => false,
         }
     }
@@ -73,16 +73,16 @@ impl Slot {
         matches!(
             self.local(),
             Some(
-                Local::Opening
-                    | Local::Failed {
-                        is_worth_another_try: true,
+                LocalReplicaState::Opening
+                    | LocalReplicaState::Failed {
+                        is_retryable: true,
                         ..
                     }
             )
         )
     }
 
-    pub(crate) fn set(&self, to: Local) {
+    pub(crate) fn set(&self, to: LocalReplicaState) {
         if let Self::Local(state) = self {
             *state.write() = to;
         }

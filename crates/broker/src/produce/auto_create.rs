@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use metadata::{NewTopic, Refusal};
+use metadata::{MetadataRefusal, TopicSpec};
 use model::{PartitionIndex, TopicName};
 use tokio::time::{Instant, timeout_at};
 
 use crate::partitions::Located;
 use crate::topics::BROKERS_WAIT_MAX;
-use crate::{Broker, ChangeError, MissingTopicError, PartitionError, ProduceError};
+use crate::{Broker, ChangeError, MissingTopicError, PartitionError, ProduceBatchError};
 
 impl Broker {
     /// How many partitions a topic has that is about to be produced to; it is created where it is missing and that is
@@ -41,11 +41,11 @@ impl Broker {
         &self,
         topic: &TopicName,
         partition: PartitionIndex,
-    ) -> Result<Located, ProduceError> {
+    ) -> Result<Located, ProduceBatchError> {
         match self.locate(topic, partition).await {
             Err(PartitionError::UnknownTopic) if self.settings.auto_create_topics => {
                 let created = self.auto_create(topic).await;
-                created.map_err(|reason| ProduceError::NotCreated { reason })?;
+                created.map_err(|reason| ProduceBatchError::NotCreated { reason })?;
                 Ok(self.locate(topic, partition).await?)
             }
             found => Ok(found?),
@@ -61,7 +61,7 @@ impl Broker {
         if self.state(|state| state.topic_named(name).is_some()) {
             return Ok(());
         }
-        let wanted = NewTopic {
+        let wanted = TopicSpec {
             name: name.clone(),
             partitions: self.settings.default_partitions,
             replication_factor: None,
@@ -70,7 +70,7 @@ impl Broker {
         };
         match self.propose_topic(&wanted, deadline).await {
             // Created concurrently by another request.
-            Err(ChangeError::Refused(Refusal::TopicExists { .. })) => Ok(()),
+            Err(ChangeError::Refused(MetadataRefusal::TopicExists { .. })) => Ok(()),
             Err(reason) => Err(reason),
             Ok(_) => {
                 tracing::info!(topic = %name, "created a topic for its first produce");

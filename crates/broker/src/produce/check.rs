@@ -7,16 +7,16 @@ use model::batch::{
 use model::{Timestamp, TimestampType};
 use replication::process::blocking;
 
-use crate::{Broker, PartitionError, ProduceError};
+use crate::{Broker, PartitionError, ProduceBatchError};
 
 /// Validates a batch. With log-append time, stamps it and returns the timestamp.
 pub(super) async fn check(
     batch: &mut Batch,
     config: &TopicConfig,
     broker: &Broker,
-) -> Result<Option<Timestamp>, ProduceError> {
+) -> Result<Option<Timestamp>, ProduceBatchError> {
     let now = broker.clock.now();
-    let invalid = |reason| ProduceError::Invalid { reason };
+    let invalid = |reason| ProduceBatchError::Invalid { reason };
     let limits = ProduceLimits {
         batch_bytes_max: config.batch_bytes_max,
         timestamp_type: config.timestamp_type,

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 
 use super::Destination;
 use crate::partitions::{Located, OpenTopic};
-use crate::{Broker, ProduceError};
+use crate::{Broker, ProduceBatchError};
 
 /// The topic of the last batch, for as long as the table of topics stays the same.
 pub(super) struct LastTopic {
@@ -43,7 +43,7 @@ impl LastTopic {
         &mut self,
         broker: &Broker,
         to: &Destination<'_>,
-    ) -> Result<Located, ProduceError> {
+    ) -> Result<Located, ProduceBatchError> {
         let located = match self.find(to.topic, to.partition) {
             Some(found) => found,
             None => {

@@ -3,20 +3,20 @@
 use model::Durability;
 use replication::{ProduceOutcome, ProposeError};
 
-use super::Produced;
+use super::CommittedBatch;
 use super::slots::Proposed;
 use crate::partitions::LocalPartition;
-use crate::{At, PartitionError, ProduceError};
+use crate::{At, PartitionError, ProduceBatchError};
 
 /// The result of a proposed batch.
 pub(super) fn result_of(
     proposed: &Proposed,
     outcome: ProduceOutcome,
-) -> Result<Produced, At<ProduceError>> {
+) -> Result<CommittedBatch, At<ProduceBatchError>> {
     let partition = &*proposed.partition;
     // The weaker of what was promised at the two moments: the config may have changed in between.
     let durability = weaker(proposed.durability, partition.durability());
-    let produced = |base_offset, records, duplicate| Produced {
+    let produced = |base_offset, records, duplicate| CommittedBatch {
         base_offset,
         records,
         durability,
@@ -32,10 +32,10 @@ pub(super) fn result_of(
         ProduceOutcome::Duplicate { base_offset } => {
             Ok(produced(base_offset, proposed.records, true))
         }
-        ProduceOutcome::Refused(refusal) => Err(ProduceError::Refused(refusal)),
+        ProduceOutcome::Refused(refusal) => Err(ProduceBatchError::Refused(refusal)),
         ProduceOutcome::NotLeader { leader } => Err(partition.not_leader(leader).into()),
         ProduceOutcome::NoQuorum => Err(PartitionError::NoQuorum.into()),
-        ProduceOutcome::Unknown => Err(ProduceError::OutcomeUnknown),
+        ProduceOutcome::Unknown => Err(ProduceBatchError::OutcomeUnknown),
     };
     result.map_err(|error| partition.at(error))
 }
@@ -49,18 +49,18 @@ pub(super) fn weaker(one: Durability, other: Durability) -> Durability {
 }
 
 /// The error for a failed proposal.
-pub(super) fn not_proposed(partition: &LocalPartition, error: ProposeError) -> ProduceError {
+pub(super) fn not_proposed(partition: &LocalPartition, error: ProposeError) -> ProduceBatchError {
     match error {
         ProposeError::NotLeader { leader } => partition.not_leader(leader).into(),
         // A batch waits while too much is uncommitted; this error means that nothing committed during that wait.
         ProposeError::NoQuorum | ProposeError::TooManyUncommitted { .. } => {
             PartitionError::NoQuorum.into()
         }
-        ProposeError::NoSpace(full) => ProduceError::NoSpace {
+        ProposeError::NoSpace(full) => ProduceBatchError::NoSpace {
             needed: full.needed,
             free: full.free,
         },
         ProposeError::Stopped { reason } => partition.stopped(&reason).into(),
-        ProposeError::Unknown => ProduceError::OutcomeUnknown,
+        ProposeError::Unknown => ProduceBatchError::OutcomeUnknown,
     }
 }

@@ -20,7 +20,7 @@ use replication::planted::{self, Bug};
 use tokio::time::Instant;
 
 use super::Destination;
-use crate::{PartitionError, ProduceError};
+use crate::{PartitionError, ProduceBatchError};
 
 /// At this many refusals the map is cleared, leaving only the log's check.
 const REFUSALS_MAX: usize = 10_000;
@@ -33,12 +33,12 @@ const REFUSAL_AGE_MAX: Duration = Duration::from_secs(10);
 const AHEAD_MAX: i32 = 1 << 30;
 
 /// The scope of a sequence.
-type Series = (TopicName, PartitionIndex, ProducerId);
+type SequenceKey = (TopicName, PartitionIndex, ProducerId);
 
 /// The sequence numbers of one batch.
 #[derive(Debug)]
-pub(super) struct Numbered {
-    series: Series,
+pub(super) struct BatchSequence {
+    series: SequenceKey,
     epoch: i16,
     first: i32,
     /// That of the batch after it.
@@ -46,21 +46,21 @@ pub(super) struct Numbered {
 }
 
 #[derive(Debug)]
-struct Refusal {
+struct BatchRefusal {
     /// When the first batch was refused; those refused alike do not renew it.
     at: Instant,
     epoch: i16,
     /// The sequence number after the last batch that was refused, alike or not.
     next: i32,
     /// What the batches after the first one get.
-    error: ProduceError,
+    error: ProduceBatchError,
 }
 
 /// The last refusal of each series.
 #[derive(Debug, Default)]
-pub(super) struct Refused(HashMap<Series, Refusal>);
+pub(super) struct RecentRefusals(HashMap<SequenceKey, BatchRefusal>);
 
-impl Numbered {
+impl BatchSequence {
     /// Those of a batch with this header; `None` where it has none.
     pub(super) fn of(to: &Destination<'_>, header: &BatchHeader) -> Option<Self> {
         let stamp = header.producer()?;
@@ -74,16 +74,21 @@ impl Numbered {
     }
 }
 
-impl Refused {
+impl RecentRefusals {
     /// Records a refusal if clients retry that error with the same batch.
-    pub(super) fn note(&mut self, batch: &Numbered, error: &ProduceError, now: Instant) {
-        if !is_sent_again(error) {
+    pub(super) fn record(
+        &mut self,
+        batch: &BatchSequence,
+        error: &ProduceBatchError,
+        now: Instant,
+    ) {
+        if !is_retryable(error) {
             return;
         }
         if self.0.len() >= REFUSALS_MAX {
             self.0.clear();
         }
-        let refusal = Refusal {
+        let refusal = BatchRefusal {
             at: now,
             epoch: batch.epoch,
             next: batch.next,
@@ -98,9 +103,9 @@ impl Refused {
     /// would never expire.
     pub(super) fn check(
         &mut self,
-        batch: Numbered,
+        batch: BatchSequence,
         submitted: Instant,
-    ) -> Result<Numbered, ProduceError> {
+    ) -> Result<BatchSequence, ProduceBatchError> {
         if self.0.is_empty() || planted::has(Bug::ProposeBehindRefused) {
             return Ok(batch);
         }
@@ -120,23 +125,23 @@ impl Refused {
 
 /// The error for the batches after a refused one. They were certainly not written, and this broker has no other leader
 /// to name.
-fn for_later_batches(error: &ProduceError) -> ProduceError {
+fn for_later_batches(error: &ProduceBatchError) -> ProduceBatchError {
     match error {
-        ProduceError::OutcomeUnknown
-        | ProduceError::Partition(PartitionError::NotLeader { .. }) => {
-            ProduceError::Partition(PartitionError::NotLeader { leader: None })
+        ProduceBatchError::OutcomeUnknown
+        | ProduceBatchError::Partition(PartitionError::NotLeader { .. }) => {
+            ProduceBatchError::Partition(PartitionError::NotLeader { leader: None })
         }
         other => other.clone(),
     }
 }
 
-fn is_sent_again(error: &ProduceError) -> bool {
+fn is_retryable(error: &ProduceBatchError) -> bool {
     match error {
-        ProduceError::Partition(_)
-        | ProduceError::NotCreated { .. }
-        | ProduceError::NoSpace { .. }
-        | ProduceError::OutcomeUnknown => true,
-        ProduceError::Invalid { .. } | ProduceError::Refused(_) => false,
+        ProduceBatchError::Partition(_)
+        | ProduceBatchError::NotCreated { .. }
+        | ProduceBatchError::NoSpace { .. }
+        | ProduceBatchError::OutcomeUnknown => true,
+        ProduceBatchError::Invalid { .. } | ProduceBatchError::Refused(_) => false,
     }
 }
 
@@ -146,8 +151,8 @@ mod tests {
 
     use super::*;
 
-    fn numbered(epoch: i16, first: i32) -> Numbered {
-        Numbered {
+    fn numbered(epoch: i16, first: i32) -> BatchSequence {
+        BatchSequence {
             series: (
                 TopicName::new("t").unwrap(),
                 PartitionIndex::new(0),
@@ -159,35 +164,35 @@ mod tests {
         }
     }
 
-    fn not_leader(leader: Option<BrokerId>) -> ProduceError {
-        ProduceError::Partition(PartitionError::NotLeader { leader })
+    fn not_leader(leader: Option<BrokerId>) -> ProduceBatchError {
+        ProduceBatchError::Partition(PartitionError::NotLeader { leader })
     }
 
     #[test]
     fn later_batches_are_refused_until_an_earlier_one_or_a_new_epoch_comes() {
-        let error = ProduceError::from(PartitionError::ShuttingDown);
+        let error = ProduceBatchError::from(PartitionError::ShuttingDown);
         let now = Instant::now();
         for (refused, behind) in [(3, 4), (3, 6), (i32::MAX, 0), (i32::MAX - 1, 2)] {
-            let mut last = Refused::default();
-            let check = |last: &mut Refused, epoch, first| {
+            let mut last = RecentRefusals::default();
+            let check = |last: &mut RecentRefusals, epoch, first| {
                 let checked = last.check(numbered(epoch, first), now);
                 checked.map(|passed| passed.first)
             };
-            last.note(&numbered(0, refused), &error, now);
+            last.record(&numbered(0, refused), &error, now);
             assert_eq!(check(&mut last, 0, behind), Err(error.clone()));
             assert_eq!(check(&mut last, 0, refused), Ok(refused));
             assert_eq!(check(&mut last, 0, behind), Ok(behind));
-            last.note(&numbered(0, refused), &error, now);
+            last.record(&numbered(0, refused), &error, now);
             assert_eq!(check(&mut last, 1, 0), Ok(0));
         }
     }
 
     #[test]
     fn a_refusal_expires_though_others_were_refused_alike_and_none_came_again() {
-        let error = ProduceError::from(PartitionError::ShuttingDown);
+        let error = ProduceBatchError::from(PartitionError::ShuttingDown);
         let start = Instant::now();
-        let mut last = Refused::default();
-        last.note(&numbered(0, 10), &error, start);
+        let mut last = RecentRefusals::default();
+        last.record(&numbered(0, 10), &error, start);
         for second in 0..20 {
             let submitted = start + Duration::from_secs(second);
             let later = numbered(0, 11 + i32::try_from(second).unwrap());
@@ -198,10 +203,10 @@ mod tests {
 
     #[test]
     fn a_batch_refused_alike_passes_when_it_comes_again() {
-        let error = ProduceError::from(PartitionError::ShuttingDown);
+        let error = ProduceBatchError::from(PartitionError::ShuttingDown);
         let now = Instant::now();
-        let mut last = Refused::default();
-        last.note(&numbered(0, 10), &error, now);
+        let mut last = RecentRefusals::default();
+        last.record(&numbered(0, 10), &error, now);
         // The client continued elsewhere meanwhile, and 10 is written there.
         assert!(last.check(numbered(0, 50), now).is_err());
         assert!(last.check(numbered(0, 51), now).is_err());
@@ -211,11 +216,11 @@ mod tests {
 
     #[test]
     fn after_an_unknown_outcome_or_another_leader_a_batch_is_not_written_and_no_leader_is_named() {
-        let unknown = ProduceError::OutcomeUnknown;
+        let unknown = ProduceBatchError::OutcomeUnknown;
         let now = Instant::now();
         for error in [unknown, not_leader(Some(BrokerId::new(2)))] {
-            let mut last = Refused::default();
-            last.note(&numbered(0, 10), &error, now);
+            let mut last = RecentRefusals::default();
+            last.record(&numbered(0, 10), &error, now);
             let refused = last.check(numbered(0, 11), now).unwrap_err();
             assert_eq!(refused, not_leader(None));
         }

@@ -9,54 +9,56 @@ use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use super::check::check;
-use super::home::Home;
+use super::core_affinity::CoreAffinity;
 use super::last_topic::LastTopic;
 use super::outcome::{not_proposed, weaker};
-use super::refused::Numbered;
-use super::slots::{Position, Proposed, Slots};
+use super::refused::BatchSequence;
+use super::slots::{Proposed, ResultSlots, SlotPosition};
 use super::{Destination, ProduceResult};
 use crate::partitions::{LocalPartition, Located};
-use crate::{At, Broker, PartitionError, ProduceError};
+use crate::{At, Broker, PartitionError, ProduceBatchError};
 
 /// Submits batches, each under a label of the caller's. Dropping it ends the session; what was submitted is still answered.
 pub struct ProduceSession<L = u64> {
     broker: Arc<Broker>,
     last_topic: LastTopic,
-    home: Home,
-    slots: Arc<Slots<L>>,
+    home: CoreAffinity,
+    slots: Arc<ResultSlots<L>>,
     /// `slots`, as the sink for replication outcomes.
     sink: Arc<dyn AnswerSink>,
 }
 
 /// The results of one session, in the order of submission.
-pub struct Results<L = u64> {
-    slots: Arc<Slots<L>>,
+pub struct ProduceResults<L = u64> {
+    slots: Arc<ResultSlots<L>>,
 }
 
 /// The slot of a batch that the caller answers itself.
 pub struct OwnSlot<L> {
-    slots: Arc<Slots<L>>,
-    position: Position,
+    slots: Arc<ResultSlots<L>>,
+    position: SlotPosition,
 }
 
 impl Broker {
     /// A new session. Drop the [`ProduceSession`] to end it.
-    pub fn produce_session<L: Send + 'static>(self: &Arc<Self>) -> (ProduceSession<L>, Results<L>) {
+    pub fn produce_session<L: Send + 'static>(
+        self: &Arc<Self>,
+    ) -> (ProduceSession<L>, ProduceResults<L>) {
         let slots_max = self.settings.produce_session_batches_max;
-        let slots = Arc::new(Slots::new(slots_max, self.meters.clone()));
+        let slots = Arc::new(ResultSlots::new(slots_max, self.meters.clone()));
         let session = ProduceSession {
             broker: self.clone(),
             last_topic: LastTopic::new(self),
-            home: Home::default(),
+            home: CoreAffinity::default(),
             sink: slots.clone(),
             slots: slots.clone(),
         };
-        (session, Results { slots })
+        (session, ProduceResults { slots })
     }
 }
 
 impl<L: Send + 'static> ProduceSession<L> {
-    /// Submits a batch as it came from the client. Its result, good or bad, comes out of [`Results`] with `tag`; a batch with
+    /// Submits a batch as it came from the client. Its result, good or bad, comes out of [`ProduceResults`] with `tag`; a batch with
     /// [`Acks::None`] has none.
     ///
     /// Waits until a missing topic is created, while this broker takes the partition over, while too many bytes are in flight,
@@ -80,8 +82,8 @@ impl<L: Send + 'static> ProduceSession<L> {
 
     /// Like [`ProduceSession::submit`], with the destination's preconditions.
     pub async fn submit_to(&mut self, to: Destination<'_>, batch: Batch, acks: Acks, tag: L) {
-        let numbered = Numbered::of(&to, batch.header());
-        let mut unfinished = Unfinished {
+        let numbered = BatchSequence::of(&to, batch.header());
+        let mut unfinished = SubmissionGuard {
             position: self.slots.begin(tag, acks, numbered).await,
             slots: &self.slots,
             partition: None,
@@ -126,7 +128,7 @@ impl<L: Send + 'static> ProduceSession<L> {
         self.home.core()
     }
 
-    /// Waits until the [`Results`] are dropped.
+    /// Waits until the [`ProduceResults`] are dropped.
     pub fn abandoned(&self) -> impl Future<Output = ()> + Send + use<L> {
         let slots = self.slots.clone();
         async move { slots.abandoned().await }
@@ -134,15 +136,15 @@ impl<L: Send + 'static> ProduceSession<L> {
 }
 
 /// Completes a batch's slot if the submission is cancelled.
-struct Unfinished<'a, L> {
-    slots: &'a Slots<L>,
-    position: Position,
+struct SubmissionGuard<'a, L> {
+    slots: &'a ResultSlots<L>,
+    position: SlotPosition,
     /// Set once the batch may be written.
     partition: Option<Arc<LocalPartition>>,
     is_over: bool,
 }
 
-impl<L> Unfinished<'_, L> {
+impl<L> SubmissionGuard<'_, L> {
     async fn propose(
         &mut self,
         broker: &Broker,
@@ -150,7 +152,7 @@ impl<L> Unfinished<'_, L> {
         to: Destination<'_>,
         mut batch: Batch,
         sink: &Arc<dyn AnswerSink>,
-    ) -> Result<(), ProduceError> {
+    ) -> Result<(), ProduceBatchError> {
         let config = topic.topic.config();
         let append_time = check(&mut batch, config, broker).await?;
         let bytes = batch.total_bytes() as u64;
@@ -182,7 +184,7 @@ impl<L> Unfinished<'_, L> {
     }
 }
 
-impl<L> Drop for Unfinished<'_, L> {
+impl<L> Drop for SubmissionGuard<'_, L> {
     fn drop(&mut self) {
         if self.is_over {
             return;
@@ -190,7 +192,7 @@ impl<L> Drop for Unfinished<'_, L> {
         match &self.partition {
             Some(partition) => self.slots.finish(
                 self.position,
-                Err(partition.at(ProduceError::OutcomeUnknown)),
+                Err(partition.at(ProduceBatchError::OutcomeUnknown)),
             ),
             None => self.slots.answered(self.position, None),
         }
@@ -216,14 +218,14 @@ impl<L> Drop for OwnSlot<L> {
     }
 }
 
-impl<L> Results<L> {
+impl<L> ProduceResults<L> {
     /// Waits for the next result and appends it and all consecutive ready ones. False once the session has ended and
     /// every result was taken.
     pub async fn next_ready(&mut self, results: &mut Vec<ProduceResult<L>>) -> bool {
         self.next_up_to(usize::MAX, results).await
     }
 
-    /// As [`Results::next_ready`], but not more than `most` of them.
+    /// As [`ProduceResults::next_ready`], but not more than `most` of them.
     pub async fn next_up_to(&mut self, most: usize, results: &mut Vec<ProduceResult<L>>) -> bool {
         self.slots.take(results, most).await
     }
@@ -234,7 +236,7 @@ impl<L> Results<L> {
     }
 }
 
-impl<L> Drop for Results<L> {
+impl<L> Drop for ProduceResults<L> {
     fn drop(&mut self) {
         self.slots.abandon();
     }

@@ -11,17 +11,17 @@ use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
 use super::outcome::result_of;
-use super::refused::{Numbered, Refused};
-use super::{ProduceResult, Produced};
-use crate::meters::Meters;
+use super::refused::{BatchSequence, RecentRefusals};
+use super::{CommittedBatch, ProduceResult};
+use crate::meters::BrokerMeters;
 use crate::partitions::LocalPartition;
-use crate::{At, ProduceError};
+use crate::{At, ProduceBatchError};
 
 /// A slot's position in the order of one session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Position(u64);
+pub(super) struct SlotPosition(u64);
 
-impl Position {
+impl SlotPosition {
     pub(super) fn as_tag(self) -> u64 {
         self.0
     }
@@ -48,34 +48,34 @@ pub(super) struct Proposed {
     pub(super) _memory: ByteShare,
 }
 
-type Outcome = Result<Produced, At<ProduceError>>;
+type BatchOutcome = Result<CommittedBatch, At<ProduceBatchError>>;
 
 #[derive(Debug)]
-enum State {
+enum ResultSlotState {
     /// Not proposed yet.
     Submitted,
     Proposed(Proposed),
     /// `None`: the caller has answered it.
-    Done(Option<Outcome>),
+    Done(Option<BatchOutcome>),
 }
 
-struct Slot<L> {
+struct ResultSlot<L> {
     label: L,
     acks: Acks,
     /// The batch's sequence numbers, if it has any and its own refusal must be recorded.
-    numbered: Option<Numbered>,
+    numbered: Option<BatchSequence>,
     /// When it was submitted.
     since: Instant,
-    state: State,
+    state: ResultSlotState,
 }
 
-struct Queue<L> {
+struct SlotQueue<L> {
     /// The position of the first slot.
     first: u64,
-    slots: VecDeque<Slot<L>>,
+    slots: VecDeque<ResultSlot<L>>,
     /// Proposed batches whose slots were given up: they hold their memory until Raft answers.
     given_up: HashMap<u64, Proposed>,
-    refused: Refused,
+    refused: RecentRefusals,
     /// Nothing more will be submitted.
     has_ended: bool,
     /// Results are taken no longer.
@@ -83,23 +83,23 @@ struct Queue<L> {
 }
 
 /// The slots of one session.
-pub(super) struct Slots<L> {
-    queue: Mutex<Queue<L>>,
+pub(super) struct ResultSlots<L> {
+    queue: Mutex<SlotQueue<L>>,
     /// The first slot is done, or there will be no more.
     ready: Notify,
     /// Results are taken no longer.
     abandoned: Notify,
     free: Semaphore,
-    meters: Arc<Meters>,
+    meters: Arc<BrokerMeters>,
 }
 
-impl<L> Slots<L> {
-    pub(super) fn new(slots_max: u32, meters: Arc<Meters>) -> Self {
-        let queue = Queue {
+impl<L> ResultSlots<L> {
+    pub(super) fn new(slots_max: u32, meters: Arc<BrokerMeters>) -> Self {
+        let queue = SlotQueue {
             first: 0,
             slots: VecDeque::new(),
             given_up: HashMap::new(),
-            refused: Refused::default(),
+            refused: RecentRefusals::default(),
             has_ended: false,
             is_abandoned: false,
         };
@@ -113,19 +113,24 @@ impl<L> Slots<L> {
     }
 
     /// Waits for a free slot and takes it.
-    pub(super) async fn begin(&self, label: L, acks: Acks, numbered: Option<Numbered>) -> Position {
+    pub(super) async fn begin(
+        &self,
+        label: L,
+        acks: Acks,
+        numbered: Option<BatchSequence>,
+    ) -> SlotPosition {
         // The semaphore is never closed; without a permit the session would only be less bounded.
         if let Ok(permit) = self.free.acquire().await {
             SemaphorePermit::forget(permit);
         }
         let mut queue = self.queue.lock();
-        let position = Position(queue.first + queue.slots.len() as u64);
-        queue.slots.push_back(Slot {
+        let position = SlotPosition(queue.first + queue.slots.len() as u64);
+        queue.slots.push_back(ResultSlot {
             label,
             acks,
             numbered,
             since: Instant::now(),
-            state: State::Submitted,
+            state: ResultSlotState::Submitted,
         });
         position
     }
@@ -134,7 +139,11 @@ impl<L> Slots<L> {
     ///
     /// # Errors
     /// The error of an earlier batch that the producer has not resent yet.
-    pub(super) fn propose(&self, at: Position, proposed: Proposed) -> Result<(), ProduceError> {
+    pub(super) fn propose(
+        &self,
+        at: SlotPosition,
+        proposed: Proposed,
+    ) -> Result<(), ProduceBatchError> {
         let queue = &mut *self.queue.lock();
         let Some(slot) = queue.slots.get_mut(at.index(queue.first)) else {
             queue.given_up.insert(at.0, proposed);
@@ -143,38 +152,42 @@ impl<L> Slots<L> {
         if let Some(numbered) = slot.numbered.take() {
             slot.numbered = Some(queue.refused.check(numbered, slot.since)?);
         }
-        slot.state = State::Proposed(proposed);
+        slot.state = ResultSlotState::Proposed(proposed);
         Ok(())
     }
 
     /// Records a batch's result. The first one wins.
-    pub(super) fn finish(&self, at: Position, result: Outcome) {
+    pub(super) fn finish(&self, at: SlotPosition, result: BatchOutcome) {
         self.settle(at, |_| Some(result));
     }
 
     /// Records that the caller answered a batch, optionally with a new label. The first answer wins.
-    pub(super) fn answered(&self, at: Position, label: Option<L>) {
+    pub(super) fn answered(&self, at: SlotPosition, label: Option<L>) {
         let queue = &mut *self.queue.lock();
         if let Some(slot) = queue.slots.get_mut(at.index(queue.first))
-            && matches!(slot.state, State::Submitted)
+            && matches!(slot.state, ResultSlotState::Submitted)
         {
             if let Some(label) = label {
                 slot.label = label;
             }
-            slot.state = State::Done(None);
+            slot.state = ResultSlotState::Done(None);
             self.done(queue, at);
         }
     }
 
-    fn settle(&self, at: Position, result: impl FnOnce(&State) -> Option<Outcome>) {
+    fn settle(
+        &self,
+        at: SlotPosition,
+        result: impl FnOnce(&ResultSlotState) -> Option<BatchOutcome>,
+    ) {
         let queue = &mut *self.queue.lock();
         let Some(slot) = queue.slots.get_mut(at.index(queue.first)) else {
-            if let Some(late) = queue.given_up.remove(&at.0).map(State::Proposed) {
+            if let Some(late) = queue.given_up.remove(&at.0).map(ResultSlotState::Proposed) {
                 self.count(&late, result(&late).as_ref(), None);
             }
             return;
         };
-        if matches!(slot.state, State::Done(_)) {
+        if matches!(slot.state, ResultSlotState::Done(_)) {
             return;
         }
         let Some(result) = result(&slot.state) else {
@@ -182,14 +195,14 @@ impl<L> Slots<L> {
         };
         self.count(&slot.state, Some(&result), Some(slot.since));
         if let (Err(error), Some(numbered)) = (&result, &slot.numbered) {
-            queue.refused.note(numbered, &error.error, Instant::now());
+            queue.refused.record(numbered, &error.error, Instant::now());
         }
         // Dropping the old state releases the memory permit.
-        slot.state = State::Done(Some(result));
+        slot.state = ResultSlotState::Done(Some(result));
         self.done(queue, at);
     }
 
-    fn done(&self, queue: &mut Queue<L>, at: Position) {
+    fn done(&self, queue: &mut SlotQueue<L>, at: SlotPosition) {
         if at.0 == queue.first {
             self.drop_unwanted(queue);
             if queue.is_ready() || queue.is_over() {
@@ -227,13 +240,13 @@ impl<L> Slots<L> {
         }
     }
 
-    fn take_first(&self, queue: &mut Queue<L>, results: &mut Vec<ProduceResult<L>>) {
+    fn take_first(&self, queue: &mut SlotQueue<L>, results: &mut Vec<ProduceResult<L>>) {
         let at = queue.first;
         let Some(slot) = self.pop(queue) else { return };
         let outcome = match slot.state {
-            State::Done(outcome) => outcome,
-            State::Submitted => None,
-            State::Proposed(proposed) => {
+            ResultSlotState::Done(outcome) => outcome,
+            ResultSlotState::Submitted => None,
+            ResultSlotState::Proposed(proposed) => {
                 queue.given_up.insert(at, proposed);
                 None
             }
@@ -245,7 +258,7 @@ impl<L> Slots<L> {
     }
 
     /// Drops leading results that no caller will take.
-    fn drop_unwanted(&self, queue: &mut Queue<L>) {
+    fn drop_unwanted(&self, queue: &mut SlotQueue<L>) {
         while queue.is_ready()
             && let Some(slot) = queue.slots.front()
             && (slot.acks == Acks::None || queue.is_abandoned)
@@ -254,7 +267,7 @@ impl<L> Slots<L> {
         }
     }
 
-    fn pop(&self, queue: &mut Queue<L>) -> Option<Slot<L>> {
+    fn pop(&self, queue: &mut SlotQueue<L>) -> Option<ResultSlot<L>> {
         let popped = queue.slots.pop_front()?;
         queue.first += 1;
         self.free.add_permits(1);
@@ -283,10 +296,15 @@ impl<L> Slots<L> {
         }
     }
 
-    fn count(&self, state: &State, result: Option<&Outcome>, since: Option<Instant>) {
+    fn count(
+        &self,
+        state: &ResultSlotState,
+        result: Option<&BatchOutcome>,
+        since: Option<Instant>,
+    ) {
         let meters = &self.meters;
         let (proposed, produced) = match (state, result) {
-            (State::Proposed(proposed), Some(Ok(produced))) => (proposed, produced),
+            (ResultSlotState::Proposed(proposed), Some(Ok(produced))) => (proposed, produced),
             (_, Some(Err(_))) => return meters.produce_refused.increment(1),
             _ => return,
         };
@@ -307,11 +325,11 @@ impl<L> Slots<L> {
     }
 }
 
-impl<L> Queue<L> {
+impl<L> SlotQueue<L> {
     /// Whether the first slot is done.
     fn is_ready(&self) -> bool {
         let first = self.slots.front();
-        first.is_some_and(|slot| matches!(slot.state, State::Done(_)))
+        first.is_some_and(|slot| matches!(slot.state, ResultSlotState::Done(_)))
     }
 
     fn is_over(&self) -> bool {
@@ -319,11 +337,11 @@ impl<L> Queue<L> {
     }
 }
 
-impl<L: Send + 'static> AnswerSink for Slots<L> {
+impl<L: Send + 'static> AnswerSink for ResultSlots<L> {
     fn answer(&self, tag: u64, outcome: ProduceOutcome) {
-        self.settle(Position(tag), |state| match state {
-            State::Proposed(proposed) => Some(result_of(proposed, outcome)),
-            State::Submitted | State::Done(_) => None,
+        self.settle(SlotPosition(tag), |state| match state {
+            ResultSlotState::Proposed(proposed) => Some(result_of(proposed, outcome)),
+            ResultSlotState::Submitted | ResultSlotState::Done(_) => None,
         });
     }
 }

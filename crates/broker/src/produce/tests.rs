@@ -4,18 +4,18 @@ use model::{Acks, Durability, Offset, PartitionIndex, TopicName};
 use rand::Rng;
 use rand::seq::SliceRandom;
 
-use super::slots::Slots;
-use super::{ProduceResult, Produced};
-use crate::meters::Meters;
+use super::slots::ResultSlots;
+use super::{CommittedBatch, ProduceResult};
+use crate::meters::BrokerMeters;
 use crate::test_seed::seeded;
-use crate::{At, PartitionError, ProduceError};
+use crate::{At, PartitionError, ProduceBatchError};
 
-fn order(batches_max: u32) -> Arc<Slots<u64>> {
-    Arc::new(Slots::new(batches_max, Arc::new(Meters::new())))
+fn order(batches_max: u32) -> Arc<ResultSlots<u64>> {
+    Arc::new(ResultSlots::new(batches_max, Arc::new(BrokerMeters::new())))
 }
 
 /// Batches whose tag is a multiple of five are refused.
-fn outcome(tag: u64) -> Result<Produced, At<ProduceError>> {
+fn outcome(tag: u64) -> Result<CommittedBatch, At<ProduceBatchError>> {
     if tag.is_multiple_of(5) {
         let (topic, partition) = (TopicName::new("t").unwrap(), PartitionIndex::new(0));
         return Err(At::new(
@@ -24,7 +24,7 @@ fn outcome(tag: u64) -> Result<Produced, At<ProduceError>> {
             PartitionError::ShuttingDown.into(),
         ));
     }
-    Ok(Produced {
+    Ok(CommittedBatch {
         base_offset: Offset::new(tag),
         records: 1,
         durability: Durability::Fsync,
@@ -33,7 +33,7 @@ fn outcome(tag: u64) -> Result<Produced, At<ProduceError>> {
     })
 }
 
-async fn all_results(order: &Slots<u64>) -> Vec<ProduceResult> {
+async fn all_results(order: &ResultSlots<u64>) -> Vec<ProduceResult> {
     let mut results = Vec::new();
     while order.take(&mut results, usize::MAX).await {}
     results

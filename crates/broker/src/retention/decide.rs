@@ -9,14 +9,14 @@ use model::{Offset, Timestamp};
 use replication::SegmentInfo;
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Facts {
+pub(super) struct RetentionInputs {
     pub(super) log_start: Offset,
     pub(super) high_watermark: Offset,
     pub(super) now: Timestamp,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Decision {
+pub(super) struct RetentionDecision {
     /// The new log start; unchanged if nothing is deleted.
     pub(super) log_start: Offset,
     /// Whether the last segment is to be sealed first; then decide again.
@@ -24,8 +24,12 @@ pub(super) struct Decision {
 }
 
 /// Decides on a log with these segments, ascending.
-pub(super) fn decide(segments: &[SegmentInfo], config: &TopicConfig, facts: Facts) -> Decision {
-    let mut decision = Decision {
+pub(super) fn decide(
+    segments: &[SegmentInfo],
+    config: &TopicConfig,
+    facts: RetentionInputs,
+) -> RetentionDecision {
+    let mut decision = RetentionDecision {
         log_start: facts.log_start,
         roll: segments.last().is_some_and(|last| {
             !last.sealed && has_records(last, facts.log_start) && is_due(last, config, facts.now)

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use metadata::command::{FormCluster, RegisterBroker};
 use metadata::format::{EncodeError, decode_answer};
-use metadata::{Answer, Command, Limits, Refusal};
+use metadata::{ClusterLimits, Command, CommandReply, MetadataRefusal};
 use model::{ClusterId, ReplicaId};
 
 use crate::partitions::stored_groups;
@@ -18,7 +18,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 const APPLIED_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The metadata command that registers a broker's start. A new broker proposes it to get a replica id (see
-/// [`registered_replica`]); one that has an id passes it as `bears`.
+/// [`registered_replica`]); one that has an id passes it as `existing_replica`.
 ///
 /// # Errors
 /// An address is too long to be stored.
@@ -33,7 +33,7 @@ pub fn registration(
 pub fn registered_replica(answer: &[u8]) -> Result<ReplicaId, RegistrationError> {
     let unreadable = |reason: String| RegistrationError::Unreadable { reason };
     match decode_answer(answer).map_err(|error| unreadable(error.to_string()))?? {
-        Answer::BrokerRegistered { replica, .. } => Ok(replica),
+        CommandReply::BrokerRegistered { replica, .. } => Ok(replica),
         other => Err(unreadable(format!("{other:?} answers something else"))),
     }
 }
@@ -45,7 +45,7 @@ fn register(identity: &BrokerIdentity, bears: Option<ReplicaId>) -> Command {
         disk: identity.disk,
         start_counter: identity.start_counter,
         epoch: identity.epoch,
-        bears,
+        existing_replica: bears,
         grpc_address: identity.grpc_address,
         peer_address: identity.peer_address,
         kafka_address: identity.kafka_address,
@@ -54,14 +54,14 @@ fn register(identity: &BrokerIdentity, bears: Option<ReplicaId>) -> Command {
 }
 
 /// Why a join attempt failed.
-enum NotYet {
+enum JoinFailure {
     /// Retry later.
     Wait(String),
     /// Permanent.
     Final(StartError),
 }
 
-impl From<StartError> for NotYet {
+impl From<StartError> for JoinFailure {
     fn from(error: StartError) -> Self {
         Self::Final(error)
     }
@@ -71,7 +71,7 @@ impl From<StartError> for NotYet {
 pub(super) async fn run(broker: Arc<Broker>) {
     let joined = tokio::select! {
         joined = broker.join() => joined,
-        () = broker.stops() => return,
+        () = broker.wait_for_shutdown() => return,
     };
     if let Err(error) = joined {
         tracing::error!(%error, "the cluster does not take this broker");
@@ -86,8 +86,8 @@ impl Broker {
         loop {
             match self.try_to_join().await {
                 Ok(()) => return Ok(()),
-                Err(NotYet::Final(error)) => return Err(error),
-                Err(NotYet::Wait(reason)) => {
+                Err(JoinFailure::Final(error)) => return Err(error),
+                Err(JoinFailure::Wait(reason)) => {
                     let known = self.joining.lock().replace(reason.clone());
                     if known.as_ref() != Some(&reason) {
                         tracing::info!(%reason, "waiting to join the cluster");
@@ -120,16 +120,16 @@ impl Broker {
         Ok(())
     }
 
-    async fn try_to_join(&self) -> Result<(), NotYet> {
+    async fn try_to_join(&self) -> Result<(), JoinFailure> {
         if let Some(reason) = self.metadata_stopped() {
             return Err(StartError::Metadata { reason }.into());
         }
-        self.see_formed().await?;
+        self.ensure_formed().await?;
         let command = register(&self.settings.identity, Some(self.replica()));
         let answer = self.change_once(&command).await;
         let answer = answer.map_err(|error| not_yet(error, StartError::Register))?;
         self.registered_as(&answer)?;
-        self.see_registered().await?;
+        self.wait_for_registration().await?;
         *self.joining.lock() = None;
         self.registered.send_replace(true);
         tracing::info!("registered with the cluster");
@@ -137,7 +137,7 @@ impl Broker {
     }
 
     /// Checks that the cluster has the promised id. The first metadata leader sets it.
-    async fn see_formed(&self) -> Result<(), NotYet> {
+    async fn ensure_formed(&self) -> Result<(), JoinFailure> {
         let (cluster, founders) = match self.settings.formation {
             Formation::Alone => return Ok(()),
             Formation::Founded {
@@ -168,11 +168,11 @@ impl Broker {
                 let formed = self.form(cluster, initial_brokers).await;
                 formed.map_err(|error| not_yet(error, StartError::Form))
             }
-            _ if leader.is_none() => Err(NotYet::Wait(
+            _ if leader.is_none() => Err(JoinFailure::Wait(
                 "the cluster's metadata has no leader yet; too few of the brokers that vote are there"
                     .to_owned(),
             )),
-            _ => Err(NotYet::Wait(
+            _ => Err(JoinFailure::Wait(
                 "the cluster's metadata has not come here yet".to_owned(),
             )),
         }
@@ -182,7 +182,7 @@ impl Broker {
         let command = Command::FormCluster(FormCluster {
             cluster,
             initial_brokers,
-            limits: Limits::default(),
+            limits: ClusterLimits::default(),
         });
         self.change_once(&command).await?;
         tracing::info!(%cluster, initial_brokers, "the cluster has formed");
@@ -190,9 +190,9 @@ impl Broker {
     }
 
     /// Checks that the cluster has issued the replica id that the groups here were opened with.
-    fn registered_as(&self, answer: &Answer) -> Result<(), StartError> {
+    fn registered_as(&self, answer: &CommandReply) -> Result<(), StartError> {
         match answer {
-            Answer::BrokerRegistered { replica, .. } if *replica != self.replica() => {
+            CommandReply::BrokerRegistered { replica, .. } if *replica != self.replica() => {
                 Err(StartError::OtherReplica {
                     issued: replica.get(),
                     opened: self.replica().get(),
@@ -203,7 +203,7 @@ impl Broker {
     }
 
     /// Waits until the registration is applied here: what was applied before it is known then, too.
-    async fn see_registered(&self) -> Result<(), NotYet> {
+    async fn wait_for_registration(&self) -> Result<(), JoinFailure> {
         let identity = &self.settings.identity;
         let mut applied = self.metadata.applied();
         let is_known = || {
@@ -225,7 +225,7 @@ impl Broker {
         let _ = tokio::time::timeout(APPLIED_WAIT_MAX, seen).await;
         match is_known() {
             true => Ok(()),
-            false => Err(NotYet::Wait(
+            false => Err(JoinFailure::Wait(
                 "the cluster's metadata has not come here yet".to_owned(),
             )),
         }
@@ -233,14 +233,16 @@ impl Broker {
 }
 
 /// Classifies a failed change as retryable or permanent.
-fn not_yet(error: ChangeError, refused: impl FnOnce(ChangeError) -> StartError) -> NotYet {
+fn not_yet(error: ChangeError, refused: impl FnOnce(ChangeError) -> StartError) -> JoinFailure {
     match error {
-        ChangeError::Refused(Refusal::NotFormed) => {
-            NotYet::Wait("the cluster has not formed yet".to_owned())
+        ChangeError::Refused(MetadataRefusal::NotFormed) => {
+            JoinFailure::Wait("the cluster has not formed yet".to_owned())
         }
-        ChangeError::Refused(_) | ChangeError::TooLarge { .. } => NotYet::Final(refused(error)),
+        ChangeError::Refused(_) | ChangeError::TooLarge { .. } => {
+            JoinFailure::Final(refused(error))
+        }
         // Another broker's replica stopped and may be under repair; each attempt checks the local one.
-        ChangeError::Stopped { reason } => NotYet::Wait(reason),
-        other => NotYet::Wait(other.to_string()),
+        ChangeError::Stopped { reason } => JoinFailure::Wait(reason),
+        other => JoinFailure::Wait(other.to_string()),
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use replication::{Replication, StateGroup};
 
 use super::state_group::{self, StateGroupId};
-use crate::neighbours::Neighbours;
+use crate::cluster_gossip::ClusterGossip;
 use crate::partitions::stored_groups;
 use crate::state::ClusterMachine;
 use crate::{Formation, StartError};
@@ -22,7 +22,7 @@ const METADATA: StateGroupId = StateGroupId {
 /// [`StartError::Metadata`], naming file and byte where it is damaged and this broker is alone.
 pub(super) async fn open(
     replication: &Arc<Replication>,
-    neighbours: &Arc<dyn Neighbours>,
+    neighbours: &Arc<dyn ClusterGossip>,
     formation: Formation,
 ) -> Result<StateGroup<ClusterMachine>, StartError> {
     check_not_lost(replication).await?;

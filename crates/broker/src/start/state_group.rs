@@ -10,10 +10,10 @@ use model::ReplicaId;
 use replication::{GroupStart, OpenGroupError, Replication, StateGroup, StateMachine};
 
 use crate::Formation;
-use crate::neighbours::Neighbours;
+use crate::cluster_gossip::ClusterGossip;
 
 /// How often to check whether a repair has ended.
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A state group by its reserved number, and its name on the disk.
 #[derive(Clone, Copy, Debug)]
@@ -28,7 +28,7 @@ pub(crate) struct StateGroupId {
 /// A text, naming file and byte where it is damaged and this broker is alone.
 pub(crate) async fn open<M: StateMachine>(
     replication: &Arc<Replication>,
-    neighbours: &Arc<dyn Neighbours>,
+    neighbours: &Arc<dyn ClusterGossip>,
     formation: Formation,
     id: StateGroupId,
 ) -> Result<StateGroup<M>, String> {
@@ -44,13 +44,13 @@ pub(crate) async fn open<M: StateMachine>(
             }
             Err(error) => return Err(error.to_string()),
         }
-        tokio::time::sleep(LOOK_INTERVAL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 async fn repair(
     replication: &Replication,
-    neighbours: &Arc<dyn Neighbours>,
+    neighbours: &Arc<dyn ClusterGossip>,
     id: StateGroupId,
     suspect: Option<&Path>,
 ) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use metadata::format::decode_answer;
-use metadata::{Answer, BrokerState, ClusterState, Command};
+use metadata::{BrokerAdminState, ClusterState, Command, CommandReply};
 use model::{BrokerId, ReplicaId};
 use replication::ProposeError;
 use tokio::time::{Instant, timeout};
@@ -24,7 +24,7 @@ const REFRESH_WAIT_MAX: Duration = Duration::from_millis(500);
 
 impl Broker {
     /// Proposes a command, wherever the metadata is led, and waits until it is applied here.
-    pub(crate) async fn change(&self, command: Command) -> Result<Answer, ChangeError> {
+    pub(crate) async fn change(&self, command: Command) -> Result<CommandReply, ChangeError> {
         let deadline = Instant::now() + LEADER_WAIT_MAX;
         let answer = loop {
             match self.change_once(&command).await {
@@ -59,7 +59,7 @@ impl Broker {
     }
 
     /// As [`Broker::change`], but tries once, and does not wait for it to show here.
-    pub(crate) async fn change_once(&self, command: &Command) -> Result<Answer, ChangeError> {
+    pub(crate) async fn change_once(&self, command: &Command) -> Result<CommandReply, ChangeError> {
         if self.is_stopping() {
             return Err(ChangeError::ShuttingDown);
         }
@@ -90,7 +90,7 @@ impl Broker {
             let has_left = |id| {
                 state
                     .broker(id)
-                    .is_some_and(|known| known.state == BrokerState::Decommissioned)
+                    .is_some_and(|known| known.state == BrokerAdminState::Decommissioned)
             };
             all.filter(|id| *id != here && !has_left(*id)).collect()
         });

@@ -42,7 +42,7 @@ impl StateMachine for ClusterMachine {
 #[cfg(test)]
 mod tests {
     use metadata::command::FormCluster;
-    use metadata::{Answer, Limits};
+    use metadata::{ClusterLimits, CommandReply};
     use model::ClusterId;
 
     use super::*;
@@ -51,7 +51,7 @@ mod tests {
         let command = Command::FormCluster(FormCluster {
             cluster: ClusterId::from_bytes([7; 16]),
             initial_brokers: 1,
-            limits: Limits::default(),
+            limits: ClusterLimits::default(),
         });
         command.encode().unwrap()
     }
@@ -61,7 +61,7 @@ mod tests {
         let mut machine = ClusterMachine::default();
         let answer = metadata::format::decode_answer(&machine.apply(&form()).unwrap()).unwrap();
         let cluster = ClusterId::from_bytes([7; 16]);
-        assert_eq!(answer, Ok(Answer::ClusterFormed { cluster }));
+        assert_eq!(answer, Ok(CommandReply::ClusterFormed { cluster }));
         let mut other = ClusterMachine::default();
         other.restore(&machine.snapshot()).unwrap();
         assert_eq!(other.state(), machine.state());

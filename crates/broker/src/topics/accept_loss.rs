@@ -7,7 +7,7 @@ use crate::{Broker, ChangeError};
 
 /// A partition of which a loss is accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AcceptedLoss {
+pub struct LossAcceptance {
     /// The partition.
     pub partition: PartitionIndex,
     /// The brokers whose replicas may start with what is left.
@@ -28,14 +28,14 @@ impl Broker {
         name: &TopicName,
         partition: Option<PartitionIndex>,
         validate_only: bool,
-    ) -> Result<Vec<AcceptedLoss>, ChangeError> {
+    ) -> Result<Vec<LossAcceptance>, ChangeError> {
         let command = self.state(|state| state.plan_accept_loss(name, partition))?;
-        let mut accepted: Vec<AcceptedLoss> = Vec::new();
+        let mut accepted: Vec<LossAcceptance> = Vec::new();
         for doubt in &command.doubts {
             let broker = self.broker_of(doubt.replica);
             match accepted.last_mut() {
                 Some(last) if last.partition == doubt.partition => last.brokers.extend(broker),
-                _ => accepted.push(AcceptedLoss {
+                _ => accepted.push(LossAcceptance {
                     partition: doubt.partition,
                     brokers: broker.into_iter().collect(),
                     leader: self.leader_of(name, doubt.partition),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::Placement;
+use metadata::ReplicaPlacement;
 use model::ReplicaId;
 
 use crate::{Broker, ChangeError};
@@ -14,8 +14,8 @@ impl Broker {
     /// Checks `new` partitions against each broker's reported limits, counting the pending placements in `coming`.
     pub(crate) fn check_capacity(
         &self,
-        new: &[Placement],
-        coming: &[Placement],
+        new: &[ReplicaPlacement],
+        coming: &[ReplicaPlacement],
     ) -> Result<(), ChangeError> {
         let mut held = count(coming.iter().flat_map(|placed| &placed.replicas));
         self.state(|state| {

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use metadata::command::CreateTopic as CreateCommand;
+use metadata::command::CreateTopicCommand as CreateCommand;
 use metadata::config::in_stored_form;
 use metadata::plan::TopicWarning;
-use metadata::{Command, NewTopic, Partition, Refusal, TopicPlan};
+use metadata::{Command, MetadataRefusal, Partition, TopicPlan, TopicSpec};
 use model::{PartitionIndex, TopicId, TopicName};
 use tokio::time::{Instant, timeout_at};
 
-use super::placing::Coming;
-use super::{CreateTopic, CreatedTopic, TopicDescription};
+use super::placing::PlacementGuard;
+use super::{CreateTopic, TopicCreation, TopicDetails};
 use crate::{Broker, ChangeError};
 
 /// How long creation waits for the initial brokers to register before it returns a retryable error.
@@ -26,22 +26,22 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError::Refused`] where it breaks a rule.
-    pub async fn create_topic(&self, wanted: CreateTopic) -> Result<CreatedTopic, ChangeError> {
-        let new = NewTopic {
+    pub async fn create_topic(&self, wanted: CreateTopic) -> Result<TopicCreation, ChangeError> {
+        let new = TopicSpec {
             name: wanted.name,
             partitions: wanted
                 .partitions
                 .unwrap_or(self.settings.default_partitions),
             replication_factor: wanted.replication_factor,
             placement: wanted.placement,
-            configs: in_stored_form(wanted.configs).map_err(Refusal::from)?,
+            configs: in_stored_form(wanted.configs).map_err(MetadataRefusal::from)?,
         };
         let deadline = Instant::now() + BROKERS_WAIT_MAX;
         if wanted.validate_only {
             return self.would_create(&new, deadline).await;
         }
         let warning = self.propose_topic(&new, deadline).await?;
-        Ok(CreatedTopic {
+        Ok(TopicCreation {
             topic: self.topic(&new.name)?,
             warning,
         })
@@ -51,28 +51,30 @@ impl Broker {
     /// first brokers to register, where they are needed.
     pub(crate) async fn propose_topic(
         &self,
-        new: &NewTopic,
+        new: &TopicSpec,
         deadline: Instant,
     ) -> Result<Option<TopicWarning>, ChangeError> {
         let (plan, coming) = self.plan_topic(new, deadline).await?;
         self.change(plan.command).await?;
         drop(coming);
         self.caught_up().await;
-        self.see_led(&new.name).await;
+        self.wait_for_leaders(&new.name).await;
         Ok(plan.warning)
     }
 
     async fn plan_topic(
         &self,
-        new: &NewTopic,
+        new: &TopicSpec,
         deadline: Instant,
-    ) -> Result<(TopicPlan, Coming<'_>), ChangeError> {
+    ) -> Result<(TopicPlan, PlacementGuard<'_>), ChangeError> {
         let id = TopicId::from_bytes(rand::random());
         let mut applied = self.metadata.applied();
         loop {
             applied.mark_unchanged();
             let refused = match self.place(|state, known| state.plan_topic(known, id, new)) {
-                Err(ChangeError::Refused(refused @ Refusal::StillForming { .. })) => refused,
+                Err(ChangeError::Refused(refused @ MetadataRefusal::StillForming { .. })) => {
+                    refused
+                }
                 planned => return planned,
             };
             if !matches!(timeout_at(deadline, applied.changed()).await, Ok(Ok(()))) {
@@ -82,7 +84,7 @@ impl Broker {
     }
 
     /// Waits up to `LEADERS_WAIT_MAX` until every partition has a known leader.
-    pub(super) async fn see_led(&self, topic: &TopicName) {
+    pub(super) async fn wait_for_leaders(&self, topic: &TopicName) {
         let deadline = Instant::now() + LEADERS_WAIT_MAX;
         let partitions = self.partition_count(topic).unwrap_or(0);
         for index in (0..partitions).map(PartitionIndex::new) {
@@ -95,9 +97,9 @@ impl Broker {
     /// Validates the creation and describes its result.
     async fn would_create(
         &self,
-        new: &NewTopic,
+        new: &TopicSpec,
         deadline: Instant,
-    ) -> Result<CreatedTopic, ChangeError> {
+    ) -> Result<TopicCreation, ChangeError> {
         let (plan, _) = self.plan_topic(new, deadline).await?;
         let (partitions, factor) = match &plan.command {
             Command::CreateTopic(CreateCommand {
@@ -108,7 +110,7 @@ impl Broker {
             _ => (&[][..], metadata::ReplicationFactor::ONE),
         };
         let placed = (0..).zip(partitions);
-        let topic = TopicDescription {
+        let topic = TopicDetails {
             name: new.name.clone(),
             id: None,
             replication_factor: factor.get(),
@@ -117,7 +119,7 @@ impl Broker {
                 .collect(),
             configs: metadata::config::describe(&new.configs, factor),
         };
-        Ok(CreatedTopic {
+        Ok(TopicCreation {
             topic,
             warning: plan.warning,
         })

@@ -3,8 +3,8 @@
 use metadata::TopicPlan;
 use model::{BrokerId, TopicName};
 
-use super::TopicDescription;
-use super::placing::Coming;
+use super::TopicDetails;
+use super::placing::PlacementGuard;
 use crate::{Broker, ChangeError};
 
 impl Broker {
@@ -18,12 +18,12 @@ impl Broker {
         name: &TopicName,
         total: u32,
         placement: Option<&[Vec<BrokerId>]>,
-    ) -> Result<TopicDescription, ChangeError> {
+    ) -> Result<TopicDetails, ChangeError> {
         let (plan, coming) = self.plan_partitions(name, total, placement)?;
         self.change(plan.command).await?;
         drop(coming);
         self.caught_up().await;
-        self.see_led(name).await;
+        self.wait_for_leaders(name).await;
         self.topic(name)
     }
 
@@ -43,7 +43,7 @@ impl Broker {
         name: &TopicName,
         total: u32,
         placement: Option<&[Vec<BrokerId>]>,
-    ) -> Result<(TopicPlan, Coming<'_>), ChangeError> {
+    ) -> Result<(TopicPlan, PlacementGuard<'_>), ChangeError> {
         self.place(|state, known| {
             Ok(TopicPlan {
                 command: state.plan_partitions(known, name, total, placement)?,

@@ -1,6 +1,6 @@
 //! Deletes a topic.
 
-use metadata::{Answer, Command};
+use metadata::{Command, CommandReply};
 use model::{TopicId, TopicName};
 
 use crate::{Broker, ChangeError};
@@ -14,7 +14,7 @@ impl Broker {
     pub async fn delete_topic(&self, name: &TopicName) -> Result<TopicId, ChangeError> {
         let command: Command = self.state(|state| state.plan_deletion(name))?;
         match self.change(command).await? {
-            Answer::TopicDeleted { topic, .. } => {
+            CommandReply::TopicDeleted { topic, .. } => {
                 self.caught_up().await;
                 Ok(topic)
             }

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use metadata::{Partition, Topic};
 use model::{BrokerId, GroupId, Offset, PartitionIndex, ReplicaId, Term, TopicName};
 
-use super::{PartitionDescription, ReplicaDoubt, TopicDescription, TopicListing, TopicsAndGaps};
+use super::{DoubtDetails, PartitionDetails, TopicDetails, TopicListing, TopicLookup};
 use crate::leader_epochs::hears_leader;
-use crate::partitions::{Local, LocalPartition, OpenTopic};
-use crate::{At, Broker, ChangeError, ConfigDescription, PartitionError};
+use crate::partitions::{LocalPartition, LocalReplicaState, OpenTopic};
+use crate::{At, Broker, ChangeError, PartitionError, TopicConfigDescription};
 
 impl Broker {
     /// The default replication factor and configs.
-    pub fn topic_defaults(&self) -> (u16, Vec<ConfigDescription>) {
+    pub fn topic_defaults(&self) -> (u16, Vec<TopicConfigDescription>) {
         let factor = self.state(|state| state.resolve_replication_factor(None));
         let factor = factor.unwrap_or(metadata::ReplicationFactor::ONE);
         (
@@ -25,9 +25,9 @@ impl Broker {
     ///
     /// # Errors
     /// [`metadata::Refusal::UnknownTopic`].
-    pub fn topic(&self, name: &TopicName) -> Result<TopicDescription, ChangeError> {
+    pub fn topic(&self, name: &TopicName) -> Result<TopicDetails, ChangeError> {
         let topic = self.state(|state| state.require_topic(name).cloned())?;
-        Ok(TopicDescription {
+        Ok(TopicDetails {
             configs: topic.describe_configs(),
             ..self.describe(&topic)
         })
@@ -57,15 +57,15 @@ impl Broker {
     }
 
     /// The topics of these names; `None`: all of them.
-    pub fn describe_topics(&self, names: Option<&[TopicName]>) -> TopicsAndGaps {
+    pub fn describe_topics(&self, names: Option<&[TopicName]>) -> TopicLookup {
         let Some(names) = names else {
             let all: Vec<_> = self.state(|state| state.topics().cloned().collect());
-            return TopicsAndGaps {
+            return TopicLookup {
                 topics: all.iter().map(|topic| self.describe(topic)).collect(),
                 unknown: Vec::new(),
             };
         };
-        let mut found = TopicsAndGaps::default();
+        let mut found = TopicLookup::default();
         for name in names {
             match self.state(|state| state.topic_named(name).cloned()) {
                 Some(topic) => found.topics.push(self.describe(&topic)),
@@ -76,11 +76,11 @@ impl Broker {
     }
 
     /// A topic without its configs.
-    fn describe(&self, topic: &Topic) -> TopicDescription {
+    fn describe(&self, topic: &Topic) -> TopicDetails {
         let open = self.partitions.topics().get(topic.name()).cloned();
         let open = open.filter(|open| open.topic.id() == topic.id());
         let placed = (0..).zip(topic.partitions());
-        TopicDescription {
+        TopicDetails {
             name: topic.name().clone(),
             id: Some(topic.id()),
             replication_factor: topic.replication_factor().get(),
@@ -100,17 +100,13 @@ impl Broker {
     }
 
     /// Describes a partition from its placement alone.
-    pub(super) fn describe_planned(
-        &self,
-        index: u32,
-        partition: &Partition,
-    ) -> PartitionDescription {
+    pub(super) fn describe_planned(&self, index: u32, partition: &Partition) -> PartitionDetails {
         let replicas = self.brokers_of(&partition.replicas);
         let mut removing = self.brokers_of(&partition.removing);
         // Where only its disk was replaced, a broker's old replica goes and the broker stays.
         removing.retain(|broker| !replicas.contains(broker));
         let adding: Vec<ReplicaId> = partition.adding().collect();
-        PartitionDescription {
+        PartitionDetails {
             partition: PartitionIndex::new(index),
             leader: None,
             hears_leader: true,
@@ -129,13 +125,13 @@ impl Broker {
     }
 
     /// Adds what is known of the leader, wherever it is.
-    fn describe_led(&self, topic: &Topic, planned: PartitionDescription) -> PartitionDescription {
+    fn describe_led(&self, topic: &Topic, planned: PartitionDetails) -> PartitionDetails {
         let group = GroupId::Log {
             topic: topic.id(),
             partition: planned.partition,
         };
         match self.leader_view(topic.name(), group) {
-            Some(view) => PartitionDescription {
+            Some(view) => PartitionDetails {
                 leader: self.broker_of(view.leader),
                 in_sync: self.brokers_of(&view.in_sync),
                 term: view.term,
@@ -149,28 +145,30 @@ impl Broker {
     fn describe_open(
         &self,
         topic: &TopicName,
-        planned: PartitionDescription,
+        planned: PartitionDetails,
         open: Option<&OpenTopic>,
-    ) -> PartitionDescription {
+    ) -> PartitionDetails {
         let at = usize::try_from(planned.partition.get()).ok();
         let slot = open.and_then(|open| open.slots.get(at?));
         let problem = match slot.map(|slot| slot.local()) {
-            Some(Some(Local::Open(partition))) => return self.describe_local(planned, &partition),
-            Some(Some(Local::Failed { error, .. })) => Some(error),
-            Some(Some(Local::Opening)) | None => Some(PartitionError::Opening),
+            Some(Some(LocalReplicaState::Open(partition))) => {
+                return self.describe_local(planned, &partition);
+            }
+            Some(Some(LocalReplicaState::Failed { error, .. })) => Some(error),
+            Some(Some(LocalReplicaState::Opening)) | None => Some(PartitionError::Opening),
             Some(None) => None,
         };
         let problem = problem.map(|error| At::new(topic, planned.partition, error));
-        PartitionDescription { problem, ..planned }
+        PartitionDetails { problem, ..planned }
     }
 
     fn describe_local(
         &self,
-        planned: PartitionDescription,
+        planned: PartitionDetails,
         partition: &LocalPartition,
-    ) -> PartitionDescription {
+    ) -> PartitionDetails {
         let status = partition.group.status();
-        PartitionDescription {
+        PartitionDetails {
             hears_leader: hears_leader(partition, planned.term),
             log_start: status.log_start,
             high_watermark: status.high_watermark,
@@ -184,9 +182,9 @@ impl Broker {
         }
     }
 
-    fn doubts_of(&self, partition: &Partition) -> Vec<ReplicaDoubt> {
+    fn doubts_of(&self, partition: &Partition) -> Vec<DoubtDetails> {
         let doubts = partition.doubts.iter().filter_map(|doubt| {
-            Some(ReplicaDoubt {
+            Some(DoubtDetails {
                 broker: self.broker_of(doubt.replica)?,
                 since: doubt.since,
                 state: doubt.state,

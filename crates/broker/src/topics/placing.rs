@@ -3,23 +3,23 @@
 
 use std::collections::BTreeMap;
 
-use metadata::placement::Circumstances;
-use metadata::{ClusterState, Command, Placement, Refusal, TopicPlan};
+use metadata::placement::PlacementHints;
+use metadata::{ClusterState, Command, MetadataRefusal, ReplicaPlacement, TopicPlan};
 use parking_lot::Mutex;
 
 use crate::{Broker, ChangeError};
 
 /// Pending placements, by a number per command.
 #[derive(Debug, Default)]
-pub(crate) struct Placing(Mutex<BTreeMap<u64, Vec<Placement>>>);
+pub(crate) struct PendingPlacements(Mutex<BTreeMap<u64, Vec<ReplicaPlacement>>>);
 
 /// A command's placements, which count until this is dropped.
-pub(super) struct Coming<'a> {
-    placing: &'a Placing,
+pub(super) struct PlacementGuard<'a> {
+    placing: &'a PendingPlacements,
     number: u64,
 }
 
-impl Drop for Coming<'_> {
+impl Drop for PlacementGuard<'_> {
     fn drop(&mut self) {
         self.placing.0.lock().remove(&self.number);
     }
@@ -29,13 +29,13 @@ impl Broker {
     /// Plans a command that places partitions, using unreachable brokers only if there are too few others.
     pub(super) fn place(
         &self,
-        plan: impl FnOnce(&ClusterState, &Circumstances) -> Result<TopicPlan, Refusal>,
-    ) -> Result<(TopicPlan, Coming<'_>), ChangeError> {
+        plan: impl FnOnce(&ClusterState, &PlacementHints) -> Result<TopicPlan, MetadataRefusal>,
+    ) -> Result<(TopicPlan, PlacementGuard<'_>), ChangeError> {
         let avoid = self.unreachable();
         let mut all = self.placing.0.lock();
-        let known = Circumstances {
+        let known = PlacementHints {
             avoid,
-            coming: all.values().flatten().cloned().collect(),
+            pending: all.values().flatten().cloned().collect(),
         };
         let plan = self.state(|state| plan(state, &known))?;
         let placed = match &plan.command {
@@ -43,10 +43,10 @@ impl Broker {
             Command::AddPartitions(command) => command.partitions.clone(),
             _ => Vec::new(),
         };
-        self.check_capacity(&placed, &known.coming)?;
+        self.check_capacity(&placed, &known.pending)?;
         let number = all.last_key_value().map_or(0, |(last, _)| last + 1);
         all.insert(number, placed);
         let placing = &self.placing;
-        Ok((plan, Coming { placing, number }))
+        Ok((plan, PlacementGuard { placing, number }))
     }
 }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::command::UpdateTopicConfigs;
 use metadata::config::in_stored_form;
-use metadata::{ClusterState, Command, Refusal};
+use metadata::{ClusterState, Command, MetadataRefusal};
 use model::TopicName;
 
-use super::TopicDescription;
+use super::TopicDetails;
 use crate::{Broker, ChangeError};
 
 impl Broker {
@@ -21,19 +21,19 @@ impl Broker {
         set: BTreeMap<String, String>,
         remove: BTreeSet<String>,
         validate_only: bool,
-    ) -> Result<TopicDescription, ChangeError> {
+    ) -> Result<TopicDetails, ChangeError> {
         let topic = self.state(|state| state.require_topic(name).cloned())?;
         let id = topic.id();
         let command = Command::UpdateTopicConfigs(UpdateTopicConfigs {
             topic: id,
-            set: in_stored_form(set).map_err(Refusal::from)?,
+            set: in_stored_form(set).map_err(MetadataRefusal::from)?,
             remove,
         });
         if validate_only {
             let mut trial: ClusterState = self.state(ClusterState::clone);
             trial.apply(&command)?;
             let changed = trial.require_topic(name)?;
-            return Ok(TopicDescription {
+            return Ok(TopicDetails {
                 configs: changed.describe_configs(),
                 ..self.topic(name)?
             });

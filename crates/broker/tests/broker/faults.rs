@@ -1,7 +1,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use broker::{At, BrokerSettings, FetchError, NotReadyReason, PartitionError, ProduceError};
+use broker::{At, BrokerSettings, FetchError, NotReadyReason, PartitionError, ProduceBatchError};
 use model::Offset;
 use segment_log::disk::SimulatedDisk;
 
@@ -24,7 +24,7 @@ async fn a_full_disk_refuses_batches_serves_reads_and_recovers_without_a_restart
     }
     let refused = refused.expect("the disk fills up");
     assert!(
-        matches!(refused.error, ProduceError::NoSpace { .. }),
+        matches!(refused.error, ProduceBatchError::NoSpace { .. }),
         "{refused}"
     );
     assert_eq!(node.values("t").await[..10], numbered("v", 10));
@@ -54,7 +54,7 @@ async fn a_batch_that_a_filling_disk_catches_on_its_way_is_acknowledged_once_the
     match produced.0 {
         Ok(produced) => assert_eq!(produced.base_offset, Offset::new(10)),
         Err(refused) => assert!(
-            matches!(refused.error, ProduceError::NoSpace { .. }),
+            matches!(refused.error, ProduceBatchError::NoSpace { .. }),
             "{refused}"
         ),
     }
@@ -95,14 +95,14 @@ async fn after_a_failed_sync_nothing_is_acknowledged_and_what_was_durable_can_be
     disk.fail_next_sync(&format!("{id}/0/00000000000000000000.0.log"));
     let failed = node.produce("t", batch(&["lost"])).await.unwrap_err();
     assert!(
-        matches!(failed.error, ProduceError::OutcomeUnknown),
+        matches!(failed.error, ProduceBatchError::OutcomeUnknown),
         "{failed}"
     );
     let refused = node.produce("t", batch(&["refused"])).await.unwrap_err();
     assert!(
         matches!(
             refused.error,
-            ProduceError::Partition(PartitionError::Stopped { .. })
+            ProduceBatchError::Partition(PartitionError::Stopped { .. })
         ),
         "{refused}"
     );

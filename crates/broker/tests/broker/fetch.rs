@@ -1,6 +1,6 @@
 use std::time::{Duration, Instant};
 
-use broker::{At, BrokerSettings, FetchError, FetchPartition, FetchRequest, PartitionError};
+use broker::{At, BrokerSettings, FetchError, FetchParams, PartitionError, PartitionFetch};
 use model::{Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
 
@@ -95,7 +95,7 @@ async fn a_fetch_waits_for_the_bytes_it_asks_for_across_partitions() {
     let node = node().await;
     node.create("a", 1, &[]).await;
     node.create("b", 1, &[]).await;
-    let wanted = FetchRequest {
+    let wanted = FetchParams {
         partitions: [request("a", 0, PATIENCE), request("b", 0, PATIENCE)]
             .into_iter()
             .flat_map(|request| request.partitions)
@@ -129,20 +129,20 @@ async fn the_first_batch_comes_whole_and_the_limit_holds_for_the_rest() {
     for topic in ["a", "b"] {
         node.produce_values(topic, vec![large.clone(); 3]).await;
     }
-    let partition = |topic| FetchPartition {
+    let partition = |topic| PartitionFetch {
         topic: name(topic),
         id: None,
         partition: PartitionIndex::new(0),
         offset: Offset::ZERO,
         bytes_max: None,
     };
-    let limited = |bytes_max| FetchRequest {
+    let limited = |bytes_max| FetchParams {
         partitions: vec![partition("a"), partition("b")],
         wait_max: Duration::ZERO,
         bytes_min: 1,
         bytes_max: Some(bytes_max),
     };
-    let read = |answer: &broker::FetchAnswer| {
+    let read = |answer: &broker::FetchOutput| {
         let next = |read: &Result<broker::FetchedPartition, _>| {
             let read = read.as_ref().unwrap();
             assert_eq!(read.high_watermark, Offset::new(3));
@@ -235,7 +235,7 @@ fn a_record_that_comes_between_the_read_and_the_wait_for_more_is_not_missed() {
         let (release, released) = std::sync::mpsc::channel::<()>();
         let busy = tokio::task::spawn_blocking(move || released.recv());
         let partitions = ["hot", "cold"].map(|topic| request(topic, 0, PATIENCE).partitions);
-        let wanted = FetchRequest {
+        let wanted = FetchParams {
             partitions: partitions.concat(),
             bytes_min: cold_bytes + 1,
             ..request("hot", 0, PATIENCE)

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{
-    At, Broker, BrokerIdentity, BrokerSettings, CreateTopic, FetchAnswer, FetchError,
-    FetchPartition, FetchRequest, Neighbours, NoNeighbours, ProduceError, Produced, StartError,
+    At, Broker, BrokerIdentity, BrokerSettings, ClusterGossip, CommittedBatch, CreateTopic,
+    FetchError, FetchOutput, FetchParams, NoGossip, PartitionFetch, ProduceBatchError, StartError,
 };
 use model::batch::{Batch, BatchBuilder, Codec, Records};
 use model::clock::SimulatedClock;
@@ -62,7 +62,7 @@ pub(crate) async fn start_with(
     disk: Arc<dyn Disk>,
     settings: BrokerSettings,
 ) -> Result<Node, StartError> {
-    let neighbours = Arc::new(NoNeighbours {
+    let neighbours = Arc::new(NoGossip {
         broker: settings.identity.broker,
     });
     let groups = ReplicationSettings::new(ReplicaId::new(0));
@@ -78,7 +78,7 @@ pub(crate) async fn start_with(
 pub(crate) struct Around {
     pub(crate) groups: ReplicationSettings,
     pub(crate) peers: Arc<dyn Peers>,
-    pub(crate) neighbours: Arc<dyn Neighbours>,
+    pub(crate) neighbours: Arc<dyn ClusterGossip>,
 }
 
 pub(crate) async fn start_among(
@@ -104,7 +104,7 @@ pub(crate) async fn start_among(
     let replication = replication.expect("the votes open");
     let started = tokio::time::timeout(
         PATIENCE,
-        Broker::start_among(replication, around.neighbours, shared, settings),
+        Broker::start_with_peers(replication, around.neighbours, shared, settings),
     );
     Ok(Node {
         broker: started.await.expect("the start ends")?,
@@ -160,7 +160,7 @@ impl Node {
         &self,
         topic: &str,
         batch: Batch,
-    ) -> Result<Produced, At<ProduceError>> {
+    ) -> Result<CommittedBatch, At<ProduceBatchError>> {
         self.produce_all(topic, vec![batch]).await.remove(0)
     }
 
@@ -169,7 +169,7 @@ impl Node {
         &self,
         topic: &str,
         batches: Vec<Batch>,
-    ) -> Vec<Result<Produced, At<ProduceError>>> {
+    ) -> Vec<Result<CommittedBatch, At<ProduceBatchError>>> {
         let count = batches.len();
         let (mut session, mut results) = self.broker.produce_session();
         let submit = async {
@@ -210,14 +210,14 @@ impl Node {
         }
     }
 
-    pub(crate) async fn fetch(&self, topic: &str, offset: u64) -> FetchAnswer {
+    pub(crate) async fn fetch(&self, topic: &str, offset: u64) -> FetchOutput {
         self.broker
             .fetch(request(topic, offset, Duration::ZERO))
             .await
     }
 
     /// Waits for records much longer than any test's timeout.
-    pub(crate) async fn fetch_waiting(&self, topic: &str, offset: u64) -> FetchAnswer {
+    pub(crate) async fn fetch_waiting(&self, topic: &str, offset: u64) -> FetchOutput {
         let fetch = self.broker.fetch(request(topic, offset, 10 * PATIENCE));
         let answered = tokio::time::timeout(PATIENCE, fetch).await;
         answered.expect("it is answered before it has waited in vain")
@@ -276,9 +276,9 @@ pub(crate) fn values_in(mut run: bytes::Bytes, from: Offset) -> Vec<String> {
     values
 }
 
-pub(crate) fn request(topic: &str, offset: u64, wait_max: Duration) -> FetchRequest {
-    FetchRequest {
-        partitions: vec![FetchPartition {
+pub(crate) fn request(topic: &str, offset: u64, wait_max: Duration) -> FetchParams {
+    FetchParams {
+        partitions: vec![PartitionFetch {
             topic: name(topic),
             id: None,
             partition: PartitionIndex::new(0),

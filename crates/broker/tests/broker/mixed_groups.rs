@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use broker::{
-    BrokerAddress, BrokerLoad, GroupError, GroupProtocol, JoinClassicGroup, JoinGroup,
-    JoinProtocol, LeaderView, MemberSettings, Neighbours, Progress, Subscription,
+    BrokerAddress, BrokerLoad, ClusterGossip, GroupError, GroupProtocol, JoinClassicGroup,
+    JoinGroup, JoinProtocol, LeaderView, MemberSettings, RequestProgress, TopicSubscription,
 };
 use bytes::Bytes;
 use model::{BrokerId, GroupId, GroupName, MemberId, ReplicaId};
@@ -24,7 +24,7 @@ struct Upgrade {
     is_done: AtomicBool,
 }
 
-impl Neighbours for Upgrade {
+impl ClusterGossip for Upgrade {
     fn was_of_first_release(&self, _broker: BrokerId) -> bool {
         !self.is_done.load(Ordering::SeqCst)
     }
@@ -52,7 +52,7 @@ impl Neighbours for Upgrade {
 
 fn consumer(group: &GroupName, member: &str) -> JoinGroup {
     let wanted = MemberSettings {
-        subscription: Subscription {
+        subscription: TopicSubscription {
             topics: [name("t")].into(),
             pattern: None,
         },
@@ -81,7 +81,7 @@ fn classic(group: &GroupName, member: &str) -> JoinClassicGroup {
             // Version 0, the topic `t`, no user data.
             metadata: Bytes::from_static(b"\0\0\0\0\0\x01\0\x01t\xff\xff\xff\xff"),
         }],
-        progress: Progress::default(),
+        progress: RequestProgress::default(),
     }
 }
 

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{At, BrokerSettings, PartitionError, ProduceError, ProduceRefusal};
+use broker::{At, BrokerSettings, PartitionError, ProduceBatchError, ProduceRefusal};
 use model::batch::{Batch, BatchBuilder, Codec, InvalidBatch, ProducerStamp};
 use model::{Acks, Durability, Offset, PartitionIndex, ProducerId, Timestamp, TimestampType};
 use segment_log::disk::SimulatedDisk;
@@ -116,7 +116,7 @@ async fn a_refused_batch_does_not_end_the_session() {
     assert!(matches!(
         outcomes[1],
         Err(At {
-            error: ProduceError::Invalid {
+            error: ProduceBatchError::Invalid {
                 reason: InvalidBatch::TooLarge { limit: 200, .. }
             },
             ..
@@ -134,7 +134,7 @@ async fn a_timestamp_too_far_in_the_future_is_refused() {
     let refused = node.produce("t", batch_at(&["v"], late)).await.unwrap_err();
     assert!(matches!(
         refused.error,
-        ProduceError::Invalid {
+        ProduceBatchError::Invalid {
             reason: InvalidBatch::TimestampOutOfRange { .. }
         }
     ));
@@ -187,7 +187,7 @@ async fn a_retried_batch_of_an_idempotent_producer_is_written_once() {
     assert!(matches!(
         outcomes[3],
         Err(At {
-            error: ProduceError::Refused(ProduceRefusal::OutOfOrderSequence {
+            error: ProduceBatchError::Refused(ProduceRefusal::OutOfOrderSequence {
                 expected: 2,
                 found: 5,
                 ..
@@ -234,7 +234,7 @@ async fn what_an_idempotent_producer_sent_behind_a_refused_batch_is_refused_unti
     let missing = At::new(
         &name("t"),
         PartitionIndex::new(0),
-        ProduceError::from(PartitionError::UnknownTopic),
+        ProduceBatchError::from(PartitionError::UnknownTopic),
     );
     assert_eq!(outcomes[0], Err(missing.clone()));
     assert_eq!(outcomes[1], Err(missing));

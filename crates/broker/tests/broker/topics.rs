@@ -1,7 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::{At, ChangeError, CreateTopic, PartitionError};
-use metadata::{ConfigError, ConfigSource, Refusal};
+use metadata::{ConfigError, ConfigSource, MetadataRefusal};
 use model::{BrokerId, Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
 
@@ -37,7 +37,7 @@ async fn a_topic_is_created_described_listed_and_deleted() {
     let again = node.broker.create_topic(wanted("t")).await.unwrap_err();
     assert!(matches!(
         again,
-        ChangeError::Refused(Refusal::TopicExists { .. })
+        ChangeError::Refused(MetadataRefusal::TopicExists { .. })
     ));
     node.produce_values("t", numbered("v", 5)).await;
     let described = node.broker.topic(&name("t")).unwrap();
@@ -48,7 +48,7 @@ async fn a_topic_is_created_described_listed_and_deleted() {
     let gone = node.broker.topic(&name("t")).unwrap_err();
     assert!(matches!(
         gone,
-        ChangeError::Refused(Refusal::UnknownTopic { .. })
+        ChangeError::Refused(MetadataRefusal::UnknownTopic { .. })
     ));
     assert!(node.broker.delete_topic(&name("t")).await.is_err());
     node.stop().await;
@@ -72,7 +72,7 @@ async fn what_is_only_checked_is_not_created() {
     let refused = node.broker.create_topic(none).await.unwrap_err();
     assert!(matches!(
         refused,
-        ChangeError::Refused(Refusal::BadPartitionCount { .. })
+        ChangeError::Refused(MetadataRefusal::BadPartitionCount { .. })
     ));
     node.stop().await;
 }
@@ -133,7 +133,7 @@ async fn configs_are_set_removed_checked_and_in_force() {
             .update_topic(&topic, bad.clone(), BTreeSet::new(), validate_only);
         assert!(matches!(
             refused.await.unwrap_err(),
-            ChangeError::Refused(Refusal::Config(ConfigError::Unknown { .. }))
+            ChangeError::Refused(MetadataRefusal::Config(ConfigError::Unknown { .. }))
         ));
     }
     let good = BTreeMap::from([("retention.ms".to_owned(), "1".to_owned())]);
@@ -142,7 +142,7 @@ async fn configs_are_set_removed_checked_and_in_force() {
         .update_topic(&topic, good, BTreeSet::new(), true)
         .await
         .unwrap();
-    let of = |topic: &broker::TopicDescription| {
+    let of = |topic: &broker::TopicDetails| {
         topic
             .configs
             .iter()
@@ -179,7 +179,7 @@ async fn added_partitions_take_batches_at_once() {
         .unwrap_err();
     assert!(matches!(
         fewer,
-        ChangeError::Refused(Refusal::PartitionsMayOnlyGrow { .. })
+        ChangeError::Refused(MetadataRefusal::PartitionsMayOnlyGrow { .. })
     ));
     node.stop().await;
 }

@@ -2,7 +2,7 @@
 
 use clap::{Args, ValueEnum};
 
-use super::parsers::{Addresses, addresses};
+use super::parsers::{ServerAddresses, addresses};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OutputFormat {
@@ -25,7 +25,7 @@ pub(crate) struct GlobalArgs {
         value_parser = addresses,
         help_heading = "Global options"
     )]
-    pub(crate) server: Addresses,
+    pub(crate) server: ServerAddresses,
 
     /// Output format of results and errors
     #[arg(

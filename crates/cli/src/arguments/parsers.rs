@@ -6,7 +6,7 @@ use model::vocabulary::{self, WordError};
 
 /// `K=V`, split at the first `=`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Assignment {
+pub(crate) struct KeyValueArg {
     pub(crate) key: String,
     pub(crate) value: String,
 }
@@ -17,12 +17,12 @@ pub(crate) struct Separator(pub(crate) Vec<u8>);
 
 /// One or more addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Addresses(pub(crate) Vec<String>);
+pub(crate) struct ServerAddresses(pub(crate) Vec<String>);
 
 /// Parses `HOST:PORT,HOST:PORT`.
-pub(crate) fn addresses(text: &str) -> Result<Addresses, String> {
+pub(crate) fn addresses(text: &str) -> Result<ServerAddresses, String> {
     let read = text.split(',').map(|part| address(part.trim()));
-    read.collect::<Result<_, _>>().map(Addresses)
+    read.collect::<Result<_, _>>().map(ServerAddresses)
 }
 
 pub(crate) fn broker(text: &str) -> Result<i32, String> {
@@ -63,9 +63,9 @@ fn address(text: &str) -> Result<String, String> {
 }
 
 /// Parses `K=V`; the value may be empty or contain `=`.
-pub(crate) fn assignment(text: &str) -> Result<Assignment, String> {
+pub(crate) fn assignment(text: &str) -> Result<KeyValueArg, String> {
     match text.split_once('=') {
-        Some((key, value)) if !key.is_empty() => Ok(Assignment {
+        Some((key, value)) if !key.is_empty() => Ok(KeyValueArg {
             key: key.to_owned(),
             value: value.to_owned(),
         }),
@@ -139,7 +139,7 @@ mod tests {
 
     #[test]
     fn lists_of_addresses_and_of_brokers_are_split_at_commas() {
-        let expected = Addresses(vec!["a:1".to_owned(), "[::1]:2".to_owned()]);
+        let expected = ServerAddresses(vec!["a:1".to_owned(), "[::1]:2".to_owned()]);
         assert_eq!(addresses("a:1, [::1]:2"), Ok(expected));
         assert!(addresses("a:1,").is_err() && addresses("").is_err());
         assert_eq!(brokers("3,1, 2"), Ok(vec![3, 1, 2]));
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn an_assignment_is_split_at_its_first_equals_sign() {
-        let expected = Assignment {
+        let expected = KeyValueArg {
             key: "a".to_owned(),
             value: "b=c".to_owned(),
         };

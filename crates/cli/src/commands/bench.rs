@@ -8,26 +8,26 @@ mod produce;
 
 use clap::{Args, Subcommand};
 
-use crate::failure::Failure;
-use crate::session::Session;
+use crate::failure::CliError;
+use crate::session::CliSession;
 
 /// Measure throughput and latency
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
 pub(crate) struct BenchCommand {
     #[command(subcommand)]
-    action: Action,
+    action: BenchAction,
 }
 
 #[derive(Debug, Subcommand)]
-enum Action {
+enum BenchAction {
     Produce(produce::BenchProduceArgs),
     Consume(consume::BenchConsumeArgs),
 }
 
-pub(crate) async fn run(command: BenchCommand, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(command: BenchCommand, session: &CliSession) -> Result<(), CliError> {
     match command.action {
-        Action::Produce(args) => produce::run(args, session).await,
-        Action::Consume(args) => consume::run(args, session).await,
+        BenchAction::Produce(args) => produce::run(args, session).await,
+        BenchAction::Consume(args) => consume::run(args, session).await,
     }
 }

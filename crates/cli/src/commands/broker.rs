@@ -3,7 +3,7 @@
 use clap::Args;
 use server::{BrokerArgs, RunError};
 
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -22,16 +22,16 @@ pub(crate) struct BrokerCommand {
     settings: BrokerArgs,
 }
 
-pub(crate) fn run(command: BrokerCommand) -> Result<(), Failure> {
+pub(crate) fn run(command: BrokerCommand) -> Result<(), CliError> {
     server::run(command.settings).map_err(|error| failure(&error))
 }
 
-fn failure(error: &RunError) -> Failure {
+fn failure(error: &RunError) -> CliError {
     let (exit, reason) = match error.exit_code() {
-        2 => (Exit::Usage, "INVALID_SETTING"),
-        6 => (Exit::OverLimit, "NO_SPACE"),
-        7 => (Exit::DataUnusable, "DATA_DIRECTORY_UNUSABLE"),
-        _ => (Exit::Failed, "BROKER_FAILED"),
+        2 => (ExitKind::Usage, "INVALID_SETTING"),
+        6 => (ExitKind::OverLimit, "NO_SPACE"),
+        7 => (ExitKind::DataUnusable, "DATA_DIRECTORY_UNUSABLE"),
+        _ => (ExitKind::Failed, "BROKER_FAILED"),
     };
-    Failure::new(exit, reason, error.to_string())
+    CliError::new(exit, reason, error.to_string())
 }

@@ -13,8 +13,8 @@ mod undrain;
 
 use clap::{Args, Subcommand};
 
-use crate::failure::Failure;
-use crate::session::Session;
+use crate::failure::CliError;
+use crate::session::CliSession;
 
 pub(crate) use moves::show_decided;
 pub(crate) use settled::wait_for_moves;
@@ -24,12 +24,12 @@ pub(crate) use settled::wait_for_moves;
 #[command(arg_required_else_help = true)]
 pub(crate) struct ClusterCommand {
     #[command(subcommand)]
-    action: Action,
+    action: ClusterAction,
 }
 
 #[derive(Debug, Subcommand)]
-enum Action {
-    Describe(describe::DescribeArgs),
+enum ClusterAction {
+    Describe(describe::DescribeClusterArgs),
     Brokers(brokers::BrokersArgs),
     TransferLeader(transfer_leader::TransferLeaderArgs),
     Drain(drain::DrainArgs),
@@ -39,15 +39,15 @@ enum Action {
     Moves(moves::MovesArgs),
 }
 
-pub(crate) async fn run(command: ClusterCommand, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(command: ClusterCommand, session: &CliSession) -> Result<(), CliError> {
     match command.action {
-        Action::Describe(args) => describe::run(args, session).await,
-        Action::Brokers(args) => brokers::run(args, session).await,
-        Action::TransferLeader(args) => transfer_leader::run(args, session).await,
-        Action::Drain(args) => drain::run(args, session).await,
-        Action::Undrain(args) => undrain::run(args, session).await,
-        Action::Decommission(args) => decommission::run(args, session).await,
-        Action::Rebalance(args) => rebalance::run(args, session).await,
-        Action::Moves(args) => moves::run(args, session).await,
+        ClusterAction::Describe(args) => describe::run(args, session).await,
+        ClusterAction::Brokers(args) => brokers::run(args, session).await,
+        ClusterAction::TransferLeader(args) => transfer_leader::run(args, session).await,
+        ClusterAction::Drain(args) => drain::run(args, session).await,
+        ClusterAction::Undrain(args) => undrain::run(args, session).await,
+        ClusterAction::Decommission(args) => decommission::run(args, session).await,
+        ClusterAction::Rebalance(args) => rebalance::run(args, session).await,
+        ClusterAction::Moves(args) => moves::run(args, session).await,
     }
 }

@@ -13,13 +13,13 @@ use clap::{Args, ValueEnum};
 use model::{Offset, Timestamp};
 
 use crate::arguments::{OutputFormat, Separator, duration, separator};
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output::notice;
-use crate::session::Session;
+use crate::session::CliSession;
 use crate::time::parse_millis;
 
-use plan::{Plan, Start, Wanted};
-use run::Copy;
+use plan::{ConsumePlan, ConsumeSelection, ConsumeStart};
+use run::RecordPrinter;
 
 const AFTER_HELP: &str = "\
 Without a start option, only new records are read. Bytes are printed unchanged.
@@ -92,7 +92,7 @@ impl ConsumeArgs {
     }
 }
 
-pub(crate) async fn run(args: ConsumeArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: ConsumeArgs, session: &CliSession) -> Result<(), CliError> {
     let format = args.format.unwrap_or(match session.format {
         OutputFormat::Table => RecordFormat::Value,
         OutputFormat::Json => RecordFormat::Json,
@@ -104,18 +104,18 @@ pub(crate) async fn run(args: ConsumeArgs, session: &Session) -> Result<(), Fail
         return group::run(args, &name, format, session).await;
     }
     let start = match (args.offset, args.from_timestamp) {
-        (Some(offset), _) => Start::At(Offset::new(offset)),
-        (None, Some(millis)) => Start::AtTime(Timestamp::from_millis(millis)),
-        (None, None) if args.from_beginning => Start::Beginning,
-        (None, None) => Start::End,
+        (Some(offset), _) => ConsumeStart::At(Offset::new(offset)),
+        (None, Some(millis)) => ConsumeStart::AtTime(Timestamp::from_millis(millis)),
+        (None, None) if args.from_beginning => ConsumeStart::Beginning,
+        (None, None) => ConsumeStart::End,
     };
-    let wanted = Wanted {
+    let wanted = ConsumeSelection {
         topic: &args.topic,
         partition: args.partition,
         start,
         until_end: args.until_end,
-        patience: args.timeout,
+        retry_for: args.timeout,
     };
-    let plan = Plan::make(session, wanted).await?;
-    Copy::new(args, format, plan).run(session).await
+    let plan = ConsumePlan::make(session, wanted).await?;
+    RecordPrinter::new(args, format, plan).run(session).await
 }

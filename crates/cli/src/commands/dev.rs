@@ -1,7 +1,7 @@
 //! `strand dev`: a throw-away cluster on this machine, in one command.
 
-mod member;
-mod places;
+mod layout;
+mod process;
 mod supervisor;
 
 use std::path::PathBuf;
@@ -9,9 +9,9 @@ use std::path::PathBuf;
 use clap::Args;
 use tokio::runtime::Builder;
 
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 
-use places::Home;
+use layout::DevDataRoot;
 use supervisor::Supervisor;
 
 const AFTER_HELP: &str = "\
@@ -38,11 +38,11 @@ pub(crate) struct DevArgs {
     flags: Vec<String>,
 }
 
-pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
+pub(crate) fn run(args: &DevArgs) -> Result<(), CliError> {
     server::raise_open_files_limit();
     let runtime = Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| failed(format!("cannot start: {error}")))?;
-    let home = Home::open(args.data.as_deref())?;
+    let home = DevDataRoot::open(args.data.as_deref())?;
     let outcome = runtime.block_on(async {
         let supervisor = Supervisor::start(&home, args.brokers, &args.flags)?;
         supervisor.run().await
@@ -51,6 +51,6 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
     outcome.and(removed)
 }
 
-fn failed(message: impl Into<String>) -> Failure {
-    Failure::new(Exit::Failed, "DEV_CLUSTER_FAILED", message)
+fn failed(message: impl Into<String>) -> CliError {
+    CliError::new(ExitKind::Failed, "DEV_CLUSTER_FAILED", message)
 }

@@ -7,30 +7,30 @@ mod reset_offsets;
 
 use clap::{Args, Subcommand};
 
-use crate::failure::Failure;
-use crate::session::Session;
+use crate::failure::CliError;
+use crate::session::CliSession;
 
 /// Show and delete consumer groups, and reset their offsets
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
 pub(crate) struct GroupCommand {
     #[command(subcommand)]
-    action: Action,
+    action: GroupAction,
 }
 
 #[derive(Debug, Subcommand)]
-enum Action {
-    List(list::ListArgs),
-    Describe(describe::DescribeArgs),
+enum GroupAction {
+    List(list::ListGroupsArgs),
+    Describe(describe::DescribeGroupArgs),
     ResetOffsets(reset_offsets::ResetOffsetsArgs),
-    Delete(delete::DeleteArgs),
+    Delete(delete::DeleteGroupArgs),
 }
 
-pub(crate) async fn run(command: GroupCommand, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(command: GroupCommand, session: &CliSession) -> Result<(), CliError> {
     match command.action {
-        Action::List(args) => list::run(args, session).await,
-        Action::Describe(args) => describe::run(args, session).await,
-        Action::ResetOffsets(args) => reset_offsets::run(args, session).await,
-        Action::Delete(args) => delete::run(args, session).await,
+        GroupAction::List(args) => list::run(args, session).await,
+        GroupAction::Describe(args) => describe::run(args, session).await,
+        GroupAction::ResetOffsets(args) => reset_offsets::run(args, session).await,
+        GroupAction::Delete(args) => delete::run(args, session).await,
     }
 }

@@ -6,23 +6,23 @@ mod row;
 use clap::{Args, Subcommand};
 
 use crate::arguments::OutputFormat;
-use crate::failure::Failure;
+use crate::failure::CliError;
 
 /// Inspect a broker's files offline
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
 pub(crate) struct LogCommand {
     #[command(subcommand)]
-    action: Action,
+    action: LogAction,
 }
 
 #[derive(Debug, Subcommand)]
-enum Action {
+enum LogAction {
     Dump(dump::DumpArgs),
 }
 
-pub(crate) fn run(command: &LogCommand, format: OutputFormat) -> Result<(), Failure> {
+pub(crate) fn run(command: &LogCommand, format: OutputFormat) -> Result<(), CliError> {
     match &command.action {
-        Action::Dump(args) => dump::run(args, format),
+        LogAction::Dump(args) => dump::run(args, format),
     }
 }

@@ -23,20 +23,20 @@ use strandline_client::{
 };
 
 use batches::OpenBatches;
-use input::Input;
+use input::InputReader;
 use lines::LineSplitter;
-use placement::Placement;
+use placement::LinePartitioner;
 use record::RecordShape;
 use tally::Tally;
 use text::TextArgs;
-use writer::{BatchLimits, Writer};
+use writer::{BatchLimits, LineProducer};
 
-use crate::arguments::{Assignment, Separator, assignment, byte_count, duration, separator};
-use crate::failure::{Exit, Failure};
+use crate::arguments::{KeyValueArg, Separator, assignment, byte_count, duration, separator};
+use crate::failure::{CliError, ExitKind};
 use crate::output;
 use crate::progress;
-use crate::session::Session;
-use crate::trouble::until_answered;
+use crate::retry::retry_transient;
+use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Each line is a record, its bytes untouched; the line feed is not part of it. An empty line is an empty record.
@@ -77,7 +77,7 @@ pub(crate) struct ProduceArgs {
     text: TextArgs,
     /// A header for every record; may be repeated
     #[arg(long = "header", short = 'H', value_name = "K=V", value_parser = assignment)]
-    headers: Vec<Assignment>,
+    headers: Vec<KeyValueArg>,
     /// Compression codec
     #[arg(long, value_enum, ignore_case = true, default_value_t = Compression::None)]
     compression: Compression,
@@ -130,17 +130,18 @@ enum AcksChoice {
 /// Maximum bytes that a message needs in addition to its batch.
 const MESSAGE_OVERHEAD_BYTES: u64 = 1024;
 
-pub(crate) async fn run(args: ProduceArgs, session: &Session) -> Result<(), Failure> {
-    let name = TopicName::new(&args.topic)
-        .map_err(|error| Failure::new(Exit::Refused, "INVALID_TOPIC_NAME", error.to_string()))?;
+pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), CliError> {
+    let name = TopicName::new(&args.topic).map_err(|error| {
+        CliError::new(ExitKind::Refused, "INVALID_TOPIC_NAME", error.to_string())
+    })?;
     if args.expect_offset.is_some() && args.acks == AcksChoice::None {
         let message =
             "--expect-offset needs --acks quorum: otherwise a refused write would go unnoticed";
-        return Err(Failure::new(Exit::Usage, "USAGE", message));
+        return Err(CliError::new(ExitKind::Usage, "USAGE", message));
     }
-    let input = Input::open(args.file.as_deref(), args.text)?;
-    let ask = async || look(session, &args.topic).await;
-    let (topic, limits) = until_answered(args.timeout, CallError::is_passing, ask).await?;
+    let input = InputReader::open(args.file.as_deref(), args.text)?;
+    let ask = async || fetch_topic_and_limits(session, &args.topic).await;
+    let (topic, limits) = retry_transient(args.timeout, CallError::is_passing, ask).await?;
     let codec = Codec::from(args.compression);
     let splitter = LineSplitter::new(line_bytes_max(codec, limits));
     let batch_bytes_max = args.batch_bytes.min(limits.topic).min(limits.message);
@@ -159,7 +160,7 @@ pub(crate) async fn run(args: ProduceArgs, session: &Session) -> Result<(), Fail
     } else {
         progress::bytes(input.length)
     };
-    let mut writer = Writer {
+    let mut writer = LineProducer {
         session,
         topic: name,
         producer: &producer,
@@ -200,8 +201,8 @@ pub(crate) async fn run(args: ProduceArgs, session: &Session) -> Result<(), Fail
 }
 
 /// Fetches the topic, if it exists, and the batch size limits.
-async fn look(
-    session: &Session,
+async fn fetch_topic_and_limits(
+    session: &CliSession,
     name: &str,
 ) -> Result<(Option<TopicDescription>, BatchLimits), CallError> {
     let topic = match session.admin().get_topic(name).await {
@@ -231,12 +232,12 @@ fn line_bytes_max(codec: Codec, limits: BatchLimits) -> usize {
     }
 }
 
-fn placement(partition: Option<u32>, topic: Option<&TopicDescription>) -> Placement {
+fn placement(partition: Option<u32>, topic: Option<&TopicDescription>) -> LinePartitioner {
     let partitions =
         topic.and_then(|topic| NonZeroU32::new(u32::try_from(topic.partitions.len()).ok()?));
     match (partition, partitions) {
-        (Some(partition), _) => Placement::Fixed(PartitionIndex::new(partition)),
-        (None, Some(partitions)) => Placement::spread(partitions, std::process::id()),
-        (None, None) => Placement::Unknown,
+        (Some(partition), _) => LinePartitioner::Fixed(PartitionIndex::new(partition)),
+        (None, Some(partitions)) => LinePartitioner::spread(partitions, std::process::id()),
+        (None, None) => LinePartitioner::Unknown,
     }
 }

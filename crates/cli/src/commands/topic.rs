@@ -13,40 +13,40 @@ mod show;
 
 use clap::{Args, Subcommand};
 
-use crate::failure::Failure;
-use crate::session::Session;
+use crate::failure::CliError;
+use crate::session::CliSession;
 
 /// Create, show, change and delete topics
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
 pub(crate) struct TopicCommand {
     #[command(subcommand)]
-    action: Action,
+    action: TopicAction,
 }
 
 #[derive(Debug, Subcommand)]
-enum Action {
+enum TopicAction {
     Create(create::CreateArgs),
-    List(list::ListArgs),
-    Describe(describe::DescribeArgs),
+    List(list::ListTopicsArgs),
+    Describe(describe::DescribeTopicArgs),
     Alter(alter::AlterArgs),
-    Delete(delete::DeleteArgs),
+    Delete(delete::DeleteTopicArgs),
     DeleteRecords(delete_records::DeleteRecordsArgs),
     ApplyRetention(apply_retention::ApplyRetentionArgs),
     Reassign(reassign::ReassignArgs),
     AcceptLoss(accept_loss::AcceptLossArgs),
 }
 
-pub(crate) async fn run(command: TopicCommand, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(command: TopicCommand, session: &CliSession) -> Result<(), CliError> {
     match command.action {
-        Action::Create(args) => create::run(args, session).await,
-        Action::List(args) => list::run(args, session).await,
-        Action::Describe(args) => describe::run(args, session).await,
-        Action::Alter(args) => alter::run(args, session).await,
-        Action::Delete(args) => delete::run(args, session).await,
-        Action::DeleteRecords(args) => delete_records::run(args, session).await,
-        Action::ApplyRetention(args) => apply_retention::run(args, session).await,
-        Action::Reassign(args) => reassign::run(args, session).await,
-        Action::AcceptLoss(args) => accept_loss::run(args, session).await,
+        TopicAction::Create(args) => create::run(args, session).await,
+        TopicAction::List(args) => list::run(args, session).await,
+        TopicAction::Describe(args) => describe::run(args, session).await,
+        TopicAction::Alter(args) => alter::run(args, session).await,
+        TopicAction::Delete(args) => delete::run(args, session).await,
+        TopicAction::DeleteRecords(args) => delete_records::run(args, session).await,
+        TopicAction::ApplyRetention(args) => apply_retention::run(args, session).await,
+        TopicAction::Reassign(args) => reassign::run(args, session).await,
+        TopicAction::AcceptLoss(args) => accept_loss::run(args, session).await,
     }
 }

@@ -4,11 +4,11 @@ use strandline_client::{
     CallError, ConsumeError, DamagedError, ExitClass, OffsetsError, ProduceError, Refusal,
 };
 
-use super::{Exit, Failure};
+use super::{CliError, ExitKind};
 
 const START_ONE: &str = "start one with `strand broker` or name another with --server";
 
-impl From<ExitClass> for Exit {
+impl From<ExitClass> for ExitKind {
     fn from(class: ExitClass) -> Self {
         match class {
             ExitClass::Failed => Self::Failed,
@@ -20,36 +20,36 @@ impl From<ExitClass> for Exit {
     }
 }
 
-impl From<Refusal> for Failure {
+impl From<Refusal> for CliError {
     fn from(refusal: Refusal) -> Self {
         Self::new(refusal.exit_class.into(), refusal.reason, refusal.message)
             .with_all(refusal.metadata)
     }
 }
 
-impl From<CallError> for Failure {
+impl From<CallError> for CliError {
     fn from(error: CallError) -> Self {
         let message = error.to_string();
         match error {
             CallError::Refused(refusal) => refusal.into(),
             CallError::Unreachable { address, .. } => {
                 let message = format!("{message}; {START_ONE}");
-                Self::new(Exit::Unavailable, "UNREACHABLE", message).with("address", address)
+                Self::new(ExitKind::Unavailable, "UNREACHABLE", message).with("address", address)
             }
             CallError::Disconnected { address, .. } => {
-                Self::new(Exit::Unavailable, "DISCONNECTED", message).with("address", address)
+                Self::new(ExitKind::Unavailable, "DISCONNECTED", message).with("address", address)
             }
             CallError::TimedOut { address, .. } => {
-                Self::new(Exit::Unavailable, "TIMED_OUT", message).with("address", address)
+                Self::new(ExitKind::Unavailable, "TIMED_OUT", message).with("address", address)
             }
             CallError::Malformed { address, .. } => {
-                Self::new(Exit::Failed, "MALFORMED_ANSWER", message).with("address", address)
+                Self::new(ExitKind::Failed, "MALFORMED_ANSWER", message).with("address", address)
             }
         }
     }
 }
 
-impl From<ProduceError> for Failure {
+impl From<ProduceError> for CliError {
     fn from(error: ProduceError) -> Self {
         let message = error.to_string();
         match error {
@@ -60,30 +60,30 @@ impl From<ProduceError> for Failure {
             }
             ProduceError::OutcomeUnknown { refusal, .. } => {
                 let facts = refusal.map(|refusal| refusal.metadata).unwrap_or_default();
-                Self::new(Exit::Unavailable, "OUTCOME_UNKNOWN", message).with_all(facts)
+                Self::new(ExitKind::Unavailable, "OUTCOME_UNKNOWN", message).with_all(facts)
             }
             ProduceError::BehindFailed | ProduceError::UsedUp => {
-                Self::new(Exit::Failed, "NOT_SENT", message)
+                Self::new(ExitKind::Failed, "NOT_SENT", message)
             }
-            ProduceError::Abandoned => Self::new(Exit::Failed, "ABANDONED", message),
+            ProduceError::Abandoned => Self::new(ExitKind::Failed, "ABANDONED", message),
         }
     }
 }
 
-impl From<ConsumeError> for Failure {
+impl From<ConsumeError> for CliError {
     fn from(error: ConsumeError) -> Self {
         match error {
             ConsumeError::Call(error) => error.into(),
             ConsumeError::Damaged(error) => error.into(),
             ConsumeError::Partition { refusal, .. } => refusal.into(),
             ConsumeError::OutOfGroup { .. } => {
-                Self::new(Exit::Unavailable, "UNKNOWN_MEMBER", error.to_string())
+                Self::new(ExitKind::Unavailable, "UNKNOWN_MEMBER", error.to_string())
             }
         }
     }
 }
 
-impl From<OffsetsError> for Failure {
+impl From<OffsetsError> for CliError {
     fn from(error: OffsetsError) -> Self {
         match error {
             OffsetsError::Call(error) => error.into(),
@@ -92,9 +92,9 @@ impl From<OffsetsError> for Failure {
     }
 }
 
-impl From<DamagedError> for Failure {
+impl From<DamagedError> for CliError {
     fn from(error: DamagedError) -> Self {
-        Self::new(Exit::Failed, "DAMAGED_BATCH", error.to_string())
+        Self::new(ExitKind::Failed, "DAMAGED_BATCH", error.to_string())
             .with("topic", &error.partition.topic)
             .with("partition", error.partition.partition)
             .with("offset", error.at)

@@ -3,25 +3,25 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use broker::{Broker, PartitionWish, TopicWarning};
+use broker::{Broker, ReassignmentRequest, TopicWarning};
 use model::{BrokerId, TopicName};
 use rpc::{InvalidField, v1};
 use tonic::Response;
 
 use crate::deadline::Deadline;
 use crate::failure;
-use crate::forward::{Forward, Hints, Target, groups};
+use crate::forward::{ForwardTarget, Forwarder, LeaderHints, groups};
 use crate::topic::describe::{broker_id, count};
 
 pub(super) struct Movements {
     broker: Arc<Broker>,
-    hints: Hints,
+    hints: LeaderHints,
 }
 
 impl Movements {
     pub(super) fn new(broker: Arc<Broker>) -> Self {
         Self {
-            hints: Hints::new(Arc::clone(&broker)),
+            hints: LeaderHints::new(Arc::clone(&broker)),
             broker,
         }
     }
@@ -29,14 +29,14 @@ impl Movements {
     pub(super) async fn transfer(
         &self,
         request: v1::TransferLeadershipRequest,
-        forward: Option<Forward>,
+        forward: Option<Forwarder>,
         deadline: Deadline,
     ) -> Result<v1::TransferLeadershipResponse, v1::Error> {
         let topic = TopicName::new(&request.topic)?;
         let partition = rpc::partition("partition", request.partition)?;
         let to = request.to.map(|to| broker("to", to)).transpose()?;
         if let Some(forward) = forward
-            && let Some(target) = forward.elsewhere(&topic, partition)
+            && let Some(target) = forward.remote_leader(&topic, partition)
         {
             let mut api = forward.cluster(&target)?;
             let request = forward.request(request, deadline.left());
@@ -60,12 +60,12 @@ impl Movements {
             return Err(InvalidField::missing("reassignments", "at least one partition").into());
         }
         let places = request.reassignments.iter().enumerate();
-        let wishes: Result<Vec<_>, v1::Error> = places.map(wish).collect();
+        let wishes: Result<Vec<_>, v1::Error> = places.map(parse_reassignment).collect();
         let decided = self.broker.reassign(wishes?, request.validate_only).await;
         let result = |decided| match decided {
             Ok(decided) => v1::ReassignmentResult {
                 warning: warning_of(&decided),
-                r#move: Some(a_move(decided)),
+                r#move: Some(wire_move(decided)),
                 error: None,
             },
             Err(error) => v1::ReassignmentResult {
@@ -85,7 +85,7 @@ impl Movements {
         let decided = self.broker.rebalance(request.dry_run).await;
         let decided = decided.map_err(|error| failure::change(&error))?;
         Ok(v1::RebalanceResponse {
-            moves: decided.moves.into_iter().map(a_move).collect(),
+            moves: decided.moves.into_iter().map(wire_move).collect(),
             leader_moves: decided.leader_moves.into_iter().map(leader_move).collect(),
         })
     }
@@ -118,29 +118,31 @@ impl Movements {
         let decided = self.broker.decommission(leaves).await;
         let moves = decided.map_err(|error| failure::change(&error))?;
         Ok(v1::DecommissionResponse {
-            moves: moves.into_iter().map(a_move).collect(),
+            moves: moves.into_iter().map(wire_move).collect(),
         })
     }
 
     pub(super) async fn list(
         &self,
         request: v1::ListMovesRequest,
-        forward: Option<Forward>,
+        forward: Option<Forwarder>,
         deadline: Deadline,
     ) -> Result<v1::ListMovesResponse, v1::Error> {
         let of = request.broker.map(|id| broker("broker", id)).transpose()?;
         let moves = self.broker.moves(of);
         let groups = groups(moves, |shown| {
-            forward.as_ref()?.elsewhere(&shown.topic, shown.partition)
+            forward
+                .as_ref()?
+                .remote_leader(&shown.topic, shown.partition)
         });
         let mut moves = Vec::new();
         for group in groups {
             let mut told = HashMap::new();
             if let (Some(target), Some(forward)) = (&group.target, &forward) {
-                told = told_by(target, forward, request, deadline).await;
+                told = fetch_move_progress(target, forward, request, deadline).await;
             }
             moves.extend(group.parts.into_iter().map(|(place, shown)| {
-                let shown = a_move(shown);
+                let shown = wire_move(shown);
                 let known = told.remove(&(shown.topic.clone(), shown.partition));
                 (place, known.unwrap_or(shown))
             }));
@@ -153,9 +155,9 @@ impl Movements {
 }
 
 /// Fetches the progress of moves from their leader. Empty if the call fails.
-async fn told_by(
-    target: &Target,
-    forward: &Forward,
+async fn fetch_move_progress(
+    target: &ForwardTarget,
+    forward: &Forwarder,
     request: v1::ListMovesRequest,
     deadline: Deadline,
 ) -> HashMap<(String, i32), v1::Move> {
@@ -174,11 +176,13 @@ async fn told_by(
     }
 }
 
-fn wish((place, wanted): (usize, &v1::Reassignment)) -> Result<PartitionWish, v1::Error> {
+fn parse_reassignment(
+    (place, wanted): (usize, &v1::Reassignment),
+) -> Result<ReassignmentRequest, v1::Error> {
     let within = |error: InvalidField| error.within(format_args!("reassignments[{place}]"));
     let brokers = wanted.replicas.iter().map(|id| broker("replicas", *id));
     let brokers: Result<Vec<_>, _> = brokers.collect();
-    Ok(PartitionWish {
+    Ok(ReassignmentRequest {
         topic: TopicName::new(&wanted.topic)?,
         partition: rpc::partition("partition", wanted.partition).map_err(within)?,
         brokers: brokers.map_err(within)?,
@@ -192,7 +196,7 @@ fn broker(field: &str, id: i32) -> Result<BrokerId, InvalidField> {
 }
 
 /// Warns if the move changes the replica count to one that is no safer than a single replica.
-fn warning_of(decided: &broker::Move) -> String {
+fn warning_of(decided: &broker::ReplicaMove) -> String {
     let warning = TopicWarning::of_replicas(decided.to.len());
     let is_news = decided.from.len() != decided.to.len();
     warning
@@ -201,7 +205,7 @@ fn warning_of(decided: &broker::Move) -> String {
         .unwrap_or_default()
 }
 
-fn a_move(shown: broker::Move) -> v1::Move {
+fn wire_move(shown: broker::ReplicaMove) -> v1::Move {
     let ids = |ids: Vec<BrokerId>| ids.into_iter().map(broker_id).collect();
     v1::Move {
         topic: shown.topic.to_string(),
@@ -216,17 +220,17 @@ fn a_move(shown: broker::Move) -> v1::Move {
     }
 }
 
-fn move_state(state: broker::MoveState) -> v1::MoveState {
+fn move_state(state: broker::ReplicaMoveState) -> v1::MoveState {
     match state {
-        broker::MoveState::Planned => v1::MoveState::Planned,
-        broker::MoveState::Waiting => v1::MoveState::Waiting,
-        broker::MoveState::CatchingUp => v1::MoveState::CatchingUp,
-        broker::MoveState::Leaving => v1::MoveState::Leaving,
-        broker::MoveState::Done => v1::MoveState::Done,
+        broker::ReplicaMoveState::Planned => v1::MoveState::Planned,
+        broker::ReplicaMoveState::Waiting => v1::MoveState::Waiting,
+        broker::ReplicaMoveState::CatchingUp => v1::MoveState::CatchingUp,
+        broker::ReplicaMoveState::Leaving => v1::MoveState::Leaving,
+        broker::ReplicaMoveState::Done => v1::MoveState::Done,
     }
 }
 
-fn leader_move(shown: broker::LeaderMove) -> v1::LeaderMove {
+fn leader_move(shown: broker::LeadershipMove) -> v1::LeaderMove {
     v1::LeaderMove {
         topic: shown.topic.to_string(),
         partition: rpc::wire_partition(shown.partition),

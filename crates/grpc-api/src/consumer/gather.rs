@@ -9,18 +9,18 @@ use futures_util::future::{join_all, select_all};
 use prost::Message as _;
 use rpc::v1;
 
-use super::{Asked, ConsumerService, request};
+use super::{ConsumerService, RequestedPosition, request};
 use crate::deadline::Deadline;
-use crate::forward::{Forward, Group, Target, groups};
-use crate::held_body::Held;
+use crate::forward::{ForwardTarget, Forwarder, TargetParts, groups};
+use crate::permit_body::ResponsePermit;
 use crate::stop::shutting_down;
 
-type Partitions = Group<(v1::FetchPartition, Asked)>;
+type LeaderFetchPartitions = TargetParts<(v1::FetchPartition, RequestedPosition)>;
 
 /// One leader's results.
-struct Part {
+struct LeaderFetchResults {
     results: Vec<v1::FetchResult>,
-    held: Held,
+    held: ResponsePermit,
 }
 
 impl ConsumerService {
@@ -28,8 +28,8 @@ impl ConsumerService {
         &self,
         request: v1::FetchRequest,
         deadline: Deadline,
-        forward: Option<Forward>,
-    ) -> Result<(v1::FetchResponse, Held), v1::Error> {
+        forward: Option<Forwarder>,
+    ) -> Result<(v1::FetchResponse, ResponsePermit), v1::Error> {
         let (message, held) = match forward {
             None => self.read_here(request, deadline).await?,
             Some(forward) => self.read_anywhere(request, deadline, &forward).await?,
@@ -46,17 +46,19 @@ impl ConsumerService {
         &self,
         mut request: v1::FetchRequest,
         deadline: Deadline,
-        forward: &Forward,
-    ) -> Result<(v1::FetchResponse, Held), v1::Error> {
+        forward: &Forwarder,
+    ) -> Result<(v1::FetchResponse, ResponsePermit), v1::Error> {
         // Validate the whole request before forwarding any of it.
         let wanted = request::fetch(request.clone(), self.settings.message_bytes_max)?;
         let partitions = std::mem::take(&mut request.partitions);
         let asked = partitions.into_iter().zip(wanted.asked).collect();
-        let mut groups = groups(asked, |(_, asked): &(_, Asked)| {
-            forward.elsewhere(&asked.topic, asked.partition)
+        let mut groups = groups(asked, |(_, asked): &(_, RequestedPosition)| {
+            forward.remote_leader(&asked.topic, asked.partition)
         });
         if let [group] = &mut groups[..] {
-            let part = self.ask(group, &request, deadline, forward).await?;
+            let part = self
+                .fetch_from_leader(group, &request, deadline, forward)
+                .await?;
             let results = part.results;
             return Ok((v1::FetchResponse { results }, part.held));
         }
@@ -66,15 +68,15 @@ impl ConsumerService {
         };
         let first = groups
             .iter()
-            .map(|group| self.ask(group, &at_once, deadline, forward));
-        let mut parts: Vec<Part> = join_all(first)
+            .map(|group| self.fetch_from_leader(group, &at_once, deadline, forward));
+        let mut parts: Vec<LeaderFetchResults> = join_all(first)
             .await
             .into_iter()
             .collect::<Result<_, _>>()?;
-        if request.max_wait_ms > 0 && parts.iter().all(Part::is_empty) {
+        if request.max_wait_ms > 0 && parts.iter().all(LeaderFetchResults::is_empty) {
             let waiting = groups
                 .iter()
-                .map(|group| Box::pin(self.ask(group, &request, deadline, forward)));
+                .map(|group| Box::pin(self.fetch_from_leader(group, &request, deadline, forward)));
             let (part, at, _) = select_all(waiting).await;
             if let Some(place) = parts.get_mut(at) {
                 *place = part?;
@@ -83,14 +85,14 @@ impl ConsumerService {
         Ok(merge(&groups, parts, wanted.bytes_max))
     }
 
-    async fn ask(
+    async fn fetch_from_leader(
         &self,
-        group: &Partitions,
+        group: &LeaderFetchPartitions,
         request: &v1::FetchRequest,
         deadline: Deadline,
-        forward: &Forward,
-    ) -> Result<Part, v1::Error> {
-        let (partitions, _): (Vec<_>, Vec<_>) = group.wanted().into_iter().unzip();
+        forward: &Forwarder,
+    ) -> Result<LeaderFetchResults, v1::Error> {
+        let (partitions, _): (Vec<_>, Vec<_>) = group.cloned_parts().into_iter().unzip();
         let mut request = v1::FetchRequest {
             partitions,
             ..request.clone()
@@ -98,10 +100,10 @@ impl ConsumerService {
         let Some(target) = &group.target else {
             let (message, held) = self.read_here(request, deadline).await?;
             let results = message.results;
-            return Ok(Part { results, held });
+            return Ok(LeaderFetchResults { results, held });
         };
         let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or_default());
-        let wait = deadline.cut(wait);
+        let wait = deadline.cap(wait);
         request.max_wait_ms = i32::try_from(wait.as_millis()).unwrap_or(i32::MAX);
         let asked = request.partitions.clone();
         let answer = async {
@@ -117,14 +119,14 @@ impl ConsumerService {
             answered = answer => answered,
             () = stop.stopped() => Err(shutting_down()),
         };
-        Ok(Part {
+        Ok(LeaderFetchResults {
             results: results_of(&asked, answered, target),
-            held: Held::default(),
+            held: ResponsePermit::default(),
         })
     }
 }
 
-impl Part {
+impl LeaderFetchResults {
     fn is_empty(&self) -> bool {
         let has_nothing = |result: &v1::FetchResult| {
             result.records.is_empty() && result.batches.is_empty() && result.error.is_none()
@@ -137,7 +139,7 @@ impl Part {
 pub(super) fn results_of(
     asked: &[v1::FetchPartition],
     answered: Result<Vec<v1::FetchResult>, v1::Error>,
-    target: &Target,
+    target: &ForwardTarget,
 ) -> Vec<v1::FetchResult> {
     let failed = answered.as_ref().err().cloned();
     let mut results = answered.unwrap_or_default().into_iter();
@@ -154,7 +156,7 @@ pub(super) fn results_of(
             ..v1::FetchResult::default()
         };
         v1::FetchResult {
-            leader: target.told(),
+            leader: target.to_leader(),
             ..results.next().unwrap_or_else(lost)
         }
     };
@@ -162,9 +164,13 @@ pub(super) fn results_of(
 }
 
 /// Merges results in request order. Drops records beyond `bytes_max`, except those of the first non-empty result.
-fn merge(groups: &[Partitions], parts: Vec<Part>, bytes_max: u64) -> (v1::FetchResponse, Held) {
+fn merge(
+    groups: &[LeaderFetchPartitions],
+    parts: Vec<LeaderFetchResults>,
+    bytes_max: u64,
+) -> (v1::FetchResponse, ResponsePermit) {
     let mut placed = Vec::new();
-    let mut held = Held::default();
+    let mut held = ResponsePermit::default();
     for (group, part) in groups.iter().zip(parts) {
         let offsets = group
             .parts

@@ -7,22 +7,24 @@ use rpc::{v1, wire_offset};
 use super::{ConsumerService, request};
 use crate::deadline::Deadline;
 use crate::failure;
-use crate::forward::{Forward, Group, Target, groups};
+use crate::forward::{ForwardTarget, Forwarder, TargetParts, groups};
 
-type Queries = Group<(v1::OffsetQuery, OffsetQuery)>;
+type Queries = TargetParts<(v1::OffsetQuery, OffsetQuery)>;
 
 impl ConsumerService {
     pub(crate) async fn find(
         &self,
         request: v1::ListOffsetsRequest,
-        forward: Option<Forward>,
+        forward: Option<Forwarder>,
         deadline: Deadline,
     ) -> Result<v1::ListOffsetsResponse, v1::Error> {
         let queries = request::list_offsets(&request)?;
         let isolation = request.isolation;
         let asked = request.queries.into_iter().zip(queries).collect();
         let groups = groups(asked, |(_, query): &(_, OffsetQuery)| {
-            forward.as_ref()?.elsewhere(&query.topic, query.partition)
+            forward
+                .as_ref()?
+                .remote_leader(&query.topic, query.partition)
         });
         let answers = groups.iter().map(|group| async {
             match (&group.target, &forward) {
@@ -33,7 +35,7 @@ impl ConsumerService {
             }
         });
         let answered = join_all(answers).await;
-        let placed = groups.iter().flat_map(Group::places);
+        let placed = groups.iter().flat_map(TargetParts::indexes);
         let mut results: Vec<_> = placed.zip(answered.into_iter().flatten()).collect();
         results.sort_by_key(|(place, _)| *place);
         let hinted = |(_, result): (usize, v1::OffsetResult)| v1::OffsetResult {
@@ -46,7 +48,7 @@ impl ConsumerService {
     }
 
     async fn find_here(&self, group: &Queries) -> Vec<v1::OffsetResult> {
-        let (asked, queries): (Vec<_>, Vec<_>) = group.wanted().into_iter().unzip();
+        let (asked, queries): (Vec<_>, Vec<_>) = group.cloned_parts().into_iter().unzip();
         let found = self.broker.list_offsets(queries).await;
         let result = |(query, found): (v1::OffsetQuery, Result<Option<broker::FoundOffset>, _>)| {
             let (found, error) = match found {
@@ -68,12 +70,12 @@ impl ConsumerService {
 
 async fn find_there(
     group: &Queries,
-    target: &Target,
+    target: &ForwardTarget,
     isolation: i32,
-    forward: &Forward,
+    forward: &Forwarder,
     deadline: Deadline,
 ) -> Vec<v1::OffsetResult> {
-    let (asked, _): (Vec<_>, Vec<_>) = group.wanted().into_iter().unzip();
+    let (asked, _): (Vec<_>, Vec<_>) = group.cloned_parts().into_iter().unzip();
     let request = v1::ListOffsetsRequest {
         queries: asked.clone(),
         isolation,
@@ -94,7 +96,7 @@ async fn find_there(
             error: Some(error),
             ..v1::OffsetResult::default()
         });
-        result.leader = target.told();
+        result.leader = target.to_leader();
         result
     });
     results.collect()

@@ -16,14 +16,14 @@ use rpc::v1;
 const RECORD_EXTRA_BYTES: usize = 32;
 
 /// How many bytes of records may still go into a response.
-pub(super) struct Budget {
+pub(super) struct RecordBudget {
     left: usize,
     /// The largest record that fits a message at all.
     record_max: usize,
     any: bool,
 }
 
-impl Budget {
+impl RecordBudget {
     pub(super) fn new(bytes: usize, record_max: usize) -> Self {
         Self {
             left: bytes,
@@ -59,7 +59,7 @@ pub(super) enum PlainError {
 
 /// Plain records of one partition.
 #[derive(Default)]
-pub(super) struct Plain {
+pub(super) struct DecodedRecords {
     pub(super) records: Vec<v1::Record>,
     pub(super) next_offset: Offset,
     /// Stored bytes of the fully consumed batches.
@@ -71,10 +71,10 @@ pub(super) struct Plain {
 }
 
 /// The records of these runs of batches, from an offset on.
-pub(super) fn decode(runs: Vec<Bytes>, from: Offset, budget: &mut Budget) -> Plain {
-    let mut plain = Plain {
+pub(super) fn decode(runs: Vec<Bytes>, from: Offset, budget: &mut RecordBudget) -> DecodedRecords {
+    let mut plain = DecodedRecords {
         next_offset: from,
-        ..Plain::default()
+        ..DecodedRecords::default()
     };
     for mut run in runs {
         // The broker returns whole batches; decoding stops at anything else.
@@ -88,9 +88,9 @@ pub(super) fn decode(runs: Vec<Bytes>, from: Offset, budget: &mut Budget) -> Pla
     plain
 }
 
-impl Plain {
+impl DecodedRecords {
     /// Adds a batch's records. Returns false if one does not fit or cannot be decoded.
-    fn add(&mut self, batch: &Batch, budget: &mut Budget) -> bool {
+    fn add(&mut self, batch: &Batch, budget: &mut RecordBudget) -> bool {
         let had = self.records.len();
         let whole = self.add_records(batch, budget);
         if !whole && batch.header().codec() != Ok(Codec::None) {
@@ -100,7 +100,7 @@ impl Plain {
         whole
     }
 
-    fn add_records(&mut self, batch: &Batch, budget: &mut Budget) -> bool {
+    fn add_records(&mut self, batch: &Batch, budget: &mut RecordBudget) -> bool {
         let end = batch.header().end_offset();
         let records = match Records::of(batch, DECOMPRESSED_BYTES_MAX) {
             Ok(records) => records,
@@ -170,7 +170,7 @@ mod tests {
         batch.to_bytes()
     }
 
-    fn offsets(plain: &Plain) -> Vec<i64> {
+    fn offsets(plain: &DecodedRecords) -> Vec<i64> {
         plain
             .records
             .iter()
@@ -188,7 +188,7 @@ mod tests {
         let plain = decode(
             vec![run.into()],
             Offset::new(1),
-            &mut Budget::new(1 << 20, 1 << 20),
+            &mut RecordBudget::new(1 << 20, 1 << 20),
         );
         assert_eq!(offsets(&plain), [1, 2]);
         assert_eq!(plain.next_offset, Offset::new(3));
@@ -200,7 +200,7 @@ mod tests {
         let one = 2 * RECORD_EXTRA_BYTES;
         let mut from = Offset::ZERO;
         for expected in 0..3 {
-            let plain = decode(runs(), from, &mut Budget::new(one, 1 << 20));
+            let plain = decode(runs(), from, &mut RecordBudget::new(one, 1 << 20));
             assert_eq!(offsets(&plain), [expected]);
             from = plain.next_offset;
         }
@@ -213,10 +213,10 @@ mod tests {
         let plain = decode(
             vec![run.clone()],
             Offset::new(5),
-            &mut Budget::new(1, 1 << 20),
+            &mut RecordBudget::new(1, 1 << 20),
         );
         assert_eq!(offsets(&plain), [5]);
-        let plain = decode(vec![run], Offset::new(5), &mut Budget::new(1, 8));
+        let plain = decode(vec![run], Offset::new(5), &mut RecordBudget::new(1, 8));
         assert!(matches!(
             plain.error,
             Some(PlainError::RecordTooLarge { limit: 8, .. })
@@ -235,11 +235,15 @@ mod tests {
         let plain = decode(
             runs.clone(),
             Offset::ZERO,
-            &mut Budget::new(1 << 20, 1 << 20),
+            &mut RecordBudget::new(1 << 20, 1 << 20),
         );
         assert_eq!(offsets(&plain), [0]);
         assert!(plain.error.is_none());
-        let plain = decode(runs, plain.next_offset, &mut Budget::new(1 << 20, 1 << 20));
+        let plain = decode(
+            runs,
+            plain.next_offset,
+            &mut RecordBudget::new(1 << 20, 1 << 20),
+        );
         let end = Offset::new(2);
         assert!(
             matches!(plain.error, Some(PlainError::Records { batch_end, .. }) if batch_end == end)

@@ -18,19 +18,22 @@ use tokio_stream::wrappers::{ReceiverStream, UnboundedReceiverStream};
 use tonic::{Response, Status};
 
 use super::gather::results_of;
-use super::subscribe::{End, Message, Reading, Requests, Subscription, grant};
+use super::subscribe::{
+    SubscribeRequests, SubscriptionCursor, SubscriptionEnd, SubscriptionMessage, SubscriptionTask,
+    grant,
+};
 use crate::broken_message::explained;
-use crate::forward::{Forward, Group, Target, groups};
+use crate::forward::{ForwardTarget, Forwarder, TargetParts, groups};
 use crate::stop::{StopSignal, shutting_down};
 
 /// Maximum credit share per leader, in bytes.
 const LANE_CREDIT_MAX: i64 = 1 << 20;
 
-type Messages = Pin<Box<dyn Stream<Item = Message> + Send>>;
+type Messages = Pin<Box<dyn Stream<Item = SubscriptionMessage> + Send>>;
 
 /// The streams of one subscription.
 pub(super) struct Relay {
-    lanes: Vec<Lane>,
+    lanes: Vec<RelayUpstream>,
     /// Index of the upstream to poll first (round robin).
     turn: usize,
     /// The client's remaining credit in bytes.
@@ -42,8 +45,8 @@ pub(super) struct Relay {
 }
 
 /// A stream from one leader; this broker may be one.
-struct Lane {
-    target: Option<Target>,
+struct RelayUpstream {
+    target: Option<ForwardTarget>,
     /// The partitions still being read.
     partitions: Vec<v1::FetchPartition>,
     /// Unsubscribed partitions, sent to the leader with the next grant.
@@ -52,13 +55,17 @@ struct Lane {
     messages: Messages,
 }
 
-impl Subscription {
+impl SubscriptionTask {
     /// Opens the upstreams. `None` if forwarding is forbidden or no partition has a remote leader.
-    pub(super) fn relay(&self, start: v1::SubscribeStart, reading: &Reading) -> Option<Relay> {
+    pub(super) fn relay(
+        &self,
+        start: v1::SubscribeStart,
+        reading: &SubscriptionCursor,
+    ) -> Option<Relay> {
         let forward = self.forward.as_ref()?;
         let parts = start.partitions.iter().cloned().zip(&reading.partitions);
         let groups = groups(parts.collect(), |(_, wanted)| {
-            forward.elsewhere(&wanted.topic, wanted.partition)
+            forward.remote_leader(&wanted.topic, wanted.partition)
         });
         if groups.iter().all(|group| group.target.is_none()) {
             return None;
@@ -89,7 +96,12 @@ impl Subscription {
         })
     }
 
-    fn lane(&self, target: Option<Target>, start: v1::SubscribeStart, forward: &Forward) -> Lane {
+    fn lane(
+        &self,
+        target: Option<ForwardTarget>,
+        start: v1::SubscribeStart,
+        forward: &Forwarder,
+    ) -> RelayUpstream {
         let (requests, queue) = mpsc::unbounded_channel();
         let partitions = start.partitions.clone();
         // Cannot fail: `queue` is in scope.
@@ -118,7 +130,7 @@ impl Subscription {
                 Box::pin(messages.map(|message| message.map(|message| (message, None))))
             }
         };
-        Lane {
+        RelayUpstream {
             target,
             partitions,
             left: Vec::new(),
@@ -128,7 +140,7 @@ impl Subscription {
     }
 }
 
-fn partitions_of<W>(group: &Group<(v1::FetchPartition, W)>) -> Vec<v1::FetchPartition> {
+fn partitions_of<W>(group: &TargetParts<(v1::FetchPartition, W)>) -> Vec<v1::FetchPartition> {
     let parts = group.parts.iter();
     parts.map(|(_, (asked, _))| asked.clone()).collect()
 }
@@ -137,24 +149,24 @@ impl Relay {
     /// Relays messages until nothing is left to read.
     pub(super) async fn run(
         mut self,
-        mut requests: Requests,
-        sender: &mpsc::Sender<Message>,
-    ) -> Result<std::convert::Infallible, End> {
+        mut requests: SubscribeRequests,
+        sender: &mpsc::Sender<SubscriptionMessage>,
+    ) -> Result<std::convert::Infallible, SubscriptionEnd> {
         let mut stop = self.stop.clone();
         loop {
             let may_send = self.credit > 0 || self.hands_credit_through;
             if self.lanes.is_empty() || !(may_send || self.grants) {
-                return Err(End::Done);
+                return Err(SubscriptionEnd::Done);
             }
             let grants = self.grants;
             let heartbeat = self.heartbeat_interval;
             let told = tokio::select! {
                 biased;
                 wish = requests.next(), if grants => {
-                    self.hear(wish.transpose())?;
+                    self.handle_request(wish.transpose())?;
                     None
                 }
-                () = sender.closed() => return Err(End::Done),
+                () = sender.closed() => return Err(SubscriptionEnd::Done),
                 () = stop.stopped() => return Err(shutting_down().into()),
                 (at, message) = self.next(), if may_send => self.take(at, message)?,
                 () = tokio::time::sleep(heartbeat), if !may_send => {
@@ -162,13 +174,19 @@ impl Relay {
                 }
             };
             if let Some(told) = told {
-                sender.send(Ok(told)).await.map_err(|_| End::Done)?;
+                sender
+                    .send(Ok(told))
+                    .await
+                    .map_err(|_| SubscriptionEnd::Done)?;
             }
         }
     }
 
-    fn hear(&mut self, wish: Result<Option<v1::SubscribeRequest>, Status>) -> Result<(), End> {
-        match wish.map_err(|status| End::Failed(explained(status)))? {
+    fn handle_request(
+        &mut self,
+        wish: Result<Option<v1::SubscribeRequest>, Status>,
+    ) -> Result<(), SubscriptionEnd> {
+        match wish.map_err(|status| SubscriptionEnd::Failed(explained(status)))? {
             None => {
                 self.grants = false;
                 if self.hands_credit_through {
@@ -203,7 +221,7 @@ impl Relay {
     }
 
     /// The next message of any upstream, with its index; `None` if that upstream ended. Cancel safe.
-    async fn next(&mut self) -> (usize, Option<Message>) {
+    async fn next(&mut self) -> (usize, Option<SubscriptionMessage>) {
         let (lanes, turn) = (&mut self.lanes, &mut self.turn);
         poll_fn(|context| {
             for step in 0..lanes.len() {
@@ -224,14 +242,14 @@ impl Relay {
     fn take(
         &mut self,
         at: usize,
-        message: Option<Message>,
-    ) -> Result<Option<(v1::SubscribeResponse, Option<broker::FetchPermit>)>, End> {
+        message: Option<SubscriptionMessage>,
+    ) -> Result<Option<(v1::SubscribeResponse, Option<broker::FetchPermit>)>, SubscriptionEnd> {
         let Some(lane) = self.lanes.get_mut(at) else {
             return Ok(None);
         };
         match message {
             Some(Ok((mut message, permit))) => {
-                lane.hear(&mut message);
+                lane.record_progress(&mut message);
                 self.credit = self.credit.saturating_sub(message.used_bytes);
                 if !self.hands_credit_through && message.used_bytes > 0 {
                     lane.grant(message.used_bytes);
@@ -253,7 +271,7 @@ impl Relay {
                         };
                         Ok(Some((message, None)))
                     }
-                    (None, Some(Err(status))) => Err(End::Failed(status)),
+                    (None, Some(Err(status))) => Err(SubscriptionEnd::Failed(status)),
                     _ => Ok(None),
                 }
             }
@@ -261,11 +279,11 @@ impl Relay {
     }
 }
 
-impl Lane {
+impl RelayUpstream {
     /// Advances the partitions' offsets, drops failed partitions and sets the leader in each result.
-    fn hear(&mut self, message: &mut v1::SubscribeResponse) {
+    fn record_progress(&mut self, message: &mut v1::SubscribeResponse) {
         for result in &mut message.results {
-            result.leader = self.target.as_ref().and_then(Target::told);
+            result.leader = self.target.as_ref().and_then(ForwardTarget::to_leader);
             let is_it = |read: &v1::FetchPartition| {
                 read.topic == result.topic && read.partition == result.partition
             };

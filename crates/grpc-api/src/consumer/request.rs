@@ -1,20 +1,20 @@
 //! Validates Fetch and ListOffsets requests.
 
-use broker::{FetchPartition, FetchRequest, OffsetAt, OffsetQuery};
+use broker::{FetchParams, OffsetAt, OffsetQuery, PartitionFetch};
 use model::TopicName;
 use rpc::v1::offset_query::Position;
 use rpc::{InvalidField, v1};
 
-use super::Asked;
+use super::RequestedPosition;
 
 /// Default response size. gRPC clients accept 4 MiB per message by default.
 pub(super) const BYTES_MAX_DEFAULT: u64 = 3 << 20;
 /// Overhead per result, including a long topic name.
 const RESULT_BYTES: u64 = 512;
 
-pub(crate) struct Wanted {
-    pub(crate) fetch: FetchRequest,
-    pub(super) asked: Vec<Asked>,
+pub(crate) struct ValidatedFetch {
+    pub(crate) fetch: FetchParams,
+    pub(super) asked: Vec<RequestedPosition>,
     pub(super) format: v1::RecordFormat,
     /// Most bytes of the response's records.
     pub(crate) bytes_max: u64,
@@ -23,19 +23,19 @@ pub(crate) struct Wanted {
 pub(crate) fn fetch(
     request: v1::FetchRequest,
     message_bytes_max: usize,
-) -> Result<Wanted, v1::Error> {
+) -> Result<ValidatedFetch, v1::Error> {
     let (partitions, asked) = partitions(&request.partitions)?;
     let format = v1::RecordFormat::read("format", request.format)?;
     v1::IsolationLevel::read("isolation", request.isolation)?;
     let bytes_asked = rpc::bytes("max_bytes", request.max_bytes)?;
     let bytes_max = bytes_max(bytes_asked, partitions.len(), message_bytes_max)?;
-    let fetch = FetchRequest {
+    let fetch = FetchParams {
         partitions,
         wait_max: rpc::millis("max_wait_ms", request.max_wait_ms)?,
         bytes_min: rpc::bytes("min_bytes", request.min_bytes)?.min(bytes_max),
         bytes_max: Some(bytes_max),
     };
-    Ok(Wanted {
+    Ok(ValidatedFetch {
         fetch,
         asked,
         format,
@@ -45,7 +45,7 @@ pub(crate) fn fetch(
 
 pub(super) fn partitions(
     wanted: &[v1::FetchPartition],
-) -> Result<(Vec<FetchPartition>, Vec<Asked>), v1::Error> {
+) -> Result<(Vec<PartitionFetch>, Vec<RequestedPosition>), v1::Error> {
     if wanted.is_empty() {
         return Err(InvalidField::missing("partitions", "at least one partition").into());
     }
@@ -55,12 +55,12 @@ pub(super) fn partitions(
         let partition = rpc::partition("partition", wanted.partition).map_err(within)?;
         let offset = rpc::offset("offset", wanted.offset).map_err(within)?;
         let bytes_max = rpc::bytes("max_bytes", wanted.max_bytes).map_err(within)?;
-        let asked = Asked {
+        let asked = RequestedPosition {
             topic: topic.clone(),
             partition,
             offset,
         };
-        let fetch = FetchPartition {
+        let fetch = PartitionFetch {
             topic,
             id: None,
             partition,

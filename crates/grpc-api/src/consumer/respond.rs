@@ -1,14 +1,14 @@
 //! Converts fetched batches to results in the requested record format.
 
-use broker::{At, FetchAnswer, FetchError, FetchPermit, FetchedPartition};
+use broker::{At, FetchError, FetchOutput, FetchPermit, FetchedPartition};
 use model::batch::{Batch, Codec};
 use rpc::{Reason, v1, wire_offset};
 
-use super::Asked;
-use super::plain::{Budget, Plain, PlainError, decode};
+use super::RequestedPosition;
+use super::plain::{DecodedRecords, PlainError, RecordBudget, decode};
 use crate::codec_jobs::CodecJobs;
 use crate::failure;
-use crate::settings::{RESPONSE_EXTRA_BYTES, Settings};
+use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
 
 #[derive(Clone)]
 pub(super) struct Responder {
@@ -18,7 +18,7 @@ pub(super) struct Responder {
 
 /// Results and their fetch memory permit. Encoded results hold an empty permit: they are slices of mapped files, and
 /// stalled readers must not starve others of memory.
-pub(super) struct Results {
+pub(super) struct FetchResults {
     pub(super) results: Vec<v1::FetchResult>,
     /// Stored bytes of the fully consumed batches.
     pub(super) used_bytes: u64,
@@ -26,7 +26,7 @@ pub(super) struct Results {
 }
 
 impl Responder {
-    pub(super) fn new(jobs: CodecJobs, settings: &Settings) -> Self {
+    pub(super) fn new(jobs: CodecJobs, settings: &GrpcApiSettings) -> Self {
         Self {
             jobs,
             message_bytes_max: settings.message_bytes_max,
@@ -36,12 +36,12 @@ impl Responder {
     /// Returns one result per entry of `asked`, in order.
     pub(super) async fn respond(
         &self,
-        answer: FetchAnswer,
-        asked: &[Asked],
+        answer: FetchOutput,
+        asked: &[RequestedPosition],
         format: v1::RecordFormat,
         bytes_max: u64,
-    ) -> Result<Results, v1::Error> {
-        let FetchAnswer { partitions, permit } = answer;
+    ) -> Result<FetchResults, v1::Error> {
+        let FetchOutput { partitions, permit } = answer;
         let (results, used_bytes, permit) = match format {
             v1::RecordFormat::Encoded => {
                 let (results, used_bytes) = self.encoded(partitions, asked);
@@ -52,7 +52,7 @@ impl Responder {
                 (results, used_bytes, permit)
             }
         };
-        Ok(Results {
+        Ok(FetchResults {
             results,
             used_bytes,
             permit,
@@ -62,24 +62,25 @@ impl Responder {
     fn encoded(
         &self,
         partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
-        asked: &[Asked],
+        asked: &[RequestedPosition],
     ) -> (Vec<v1::FetchResult>, u64) {
         let mut used_bytes = 0;
-        let result = |(fetched, asked): (Result<FetchedPartition, At<FetchError>>, &Asked)| {
-            let mut fetched = match fetched {
-                Ok(fetched) => fetched,
-                Err(error) => return failed(asked, failure::fetch(&error)),
+        let result =
+            |(fetched, asked): (Result<FetchedPartition, At<FetchError>>, &RequestedPosition)| {
+                let mut fetched = match fetched {
+                    Ok(fetched) => fetched,
+                    Err(error) => return failed(asked, failure::fetch(&error)),
+                };
+                if fetched.bytes > self.message_bytes_max as u64 + RESPONSE_EXTRA_BYTES as u64 / 2 {
+                    return failed(asked, self.batch_too_large(asked, fetched.bytes));
+                }
+                used_bytes += fetched.bytes;
+                v1::FetchResult {
+                    batches: std::mem::take(&mut fetched.batches),
+                    next_offset: wire_offset(fetched.next_offset),
+                    ..ends(asked, &fetched)
+                }
             };
-            if fetched.bytes > self.message_bytes_max as u64 + RESPONSE_EXTRA_BYTES as u64 / 2 {
-                return failed(asked, self.batch_too_large(asked, fetched.bytes));
-            }
-            used_bytes += fetched.bytes;
-            v1::FetchResult {
-                batches: std::mem::take(&mut fetched.batches),
-                next_offset: wire_offset(fetched.next_offset),
-                ..ends(asked, &fetched)
-            }
-        };
         let results = partitions.into_iter().zip(asked).map(result).collect();
         (results, used_bytes)
     }
@@ -87,7 +88,7 @@ impl Responder {
     async fn plain(
         &self,
         mut partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
-        asked: &[Asked],
+        asked: &[RequestedPosition],
         bytes_max: u64,
     ) -> Result<(Vec<v1::FetchResult>, u64), v1::Error> {
         let fetched = partitions.iter_mut().map(Result::as_mut);
@@ -102,8 +103,9 @@ impl Responder {
         let any_compressed = runs.iter().flatten().any(is_compressed);
         let offsets: Vec<_> = asked.iter().map(|asked| asked.offset).collect();
         let record_max = self.message_bytes_max;
-        let mut budget = Budget::new(usize::try_from(bytes_max).unwrap_or(usize::MAX), record_max);
-        let decode_all = move || -> Vec<Plain> {
+        let mut budget =
+            RecordBudget::new(usize::try_from(bytes_max).unwrap_or(usize::MAX), record_max);
+        let decode_all = move || -> Vec<DecodedRecords> {
             let each = runs.into_iter().zip(offsets);
             each.map(|(runs, from)| decode(runs, from, &mut budget))
                 .collect()
@@ -114,30 +116,29 @@ impl Responder {
             .await?;
         let used_bytes = decoded.iter().map(|plain| plain.used_bytes).sum();
         let each = partitions.into_iter().zip(decoded).zip(asked);
-        let result =
-            |((fetched, plain), asked): ((Result<FetchedPartition, _>, Plain), &Asked)| match (
-                fetched,
-                plain.error,
-            ) {
-                (Err(error), _) => failed(asked, failure::fetch(&error)),
-                (Ok(fetched), Some(error)) => v1::FetchResult {
-                    error: Some(plain_error(asked, error)),
-                    ..ends(asked, &fetched)
-                },
-                (Ok(fetched), None) => v1::FetchResult {
-                    records: plain.records,
-                    next_offset: wire_offset(if plain.whole {
-                        plain.next_offset.max(fetched.next_offset)
-                    } else {
-                        plain.next_offset
-                    }),
-                    ..ends(asked, &fetched)
-                },
-            };
+        let result = |((fetched, plain), asked): (
+            (Result<FetchedPartition, _>, DecodedRecords),
+            &RequestedPosition,
+        )| match (fetched, plain.error) {
+            (Err(error), _) => failed(asked, failure::fetch(&error)),
+            (Ok(fetched), Some(error)) => v1::FetchResult {
+                error: Some(plain_error(asked, error)),
+                ..ends(asked, &fetched)
+            },
+            (Ok(fetched), None) => v1::FetchResult {
+                records: plain.records,
+                next_offset: wire_offset(if plain.whole {
+                    plain.next_offset.max(fetched.next_offset)
+                } else {
+                    plain.next_offset
+                }),
+                ..ends(asked, &fetched)
+            },
+        };
         Ok((each.map(result).collect(), used_bytes))
     }
 
-    fn batch_too_large(&self, asked: &Asked, bytes: u64) -> v1::Error {
+    fn batch_too_large(&self, asked: &RequestedPosition, bytes: u64) -> v1::Error {
         let message = format!(
             "the batch at offset {} has {bytes} bytes, the broker's limit for a message is {}; fetch it plain, or raise \
              the limit",
@@ -159,7 +160,7 @@ fn is_compressed(run: &bytes::Bytes) -> bool {
         .any(|batch| batch.header().codec() != Ok(Codec::None))
 }
 
-fn plain_error(asked: &Asked, error: PlainError) -> v1::Error {
+fn plain_error(asked: &RequestedPosition, error: PlainError) -> v1::Error {
     match error {
         PlainError::Records { error, batch_end } => v1::Error::from(&error)
             .with("offset", asked.offset)
@@ -179,7 +180,7 @@ fn plain_error(asked: &Asked, error: PlainError) -> v1::Error {
 }
 
 /// A result with the partition's offsets and no records.
-fn ends(asked: &Asked, fetched: &FetchedPartition) -> v1::FetchResult {
+fn ends(asked: &RequestedPosition, fetched: &FetchedPartition) -> v1::FetchResult {
     v1::FetchResult {
         topic: asked.topic.to_string(),
         partition: rpc::wire_partition(asked.partition),
@@ -191,7 +192,7 @@ fn ends(asked: &Asked, fetched: &FetchedPartition) -> v1::FetchResult {
     }
 }
 
-fn failed(asked: &Asked, error: v1::Error) -> v1::FetchResult {
+fn failed(asked: &RequestedPosition, error: v1::Error) -> v1::FetchResult {
     v1::FetchResult {
         topic: asked.topic.to_string(),
         partition: rpc::wire_partition(asked.partition),

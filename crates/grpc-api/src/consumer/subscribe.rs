@@ -9,7 +9,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{Broker, FetchPartition, FetchPermit, FetchRequest, PartitionReader};
+use broker::{Broker, FetchParams, FetchPermit, PartitionFetch, PartitionReader};
 use futures_util::{Stream, StreamExt, stream};
 use model::Offset;
 use model::name::TOPIC_NAME_BYTES_MAX;
@@ -18,11 +18,11 @@ use rpc::{InvalidField, v1};
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use super::Asked;
+use super::RequestedPosition;
 use super::request::{BYTES_MAX_DEFAULT, bytes_max, partitions};
-use super::respond::{Responder, Results};
+use super::respond::{FetchResults, Responder};
 use crate::broken_message::explained;
-use crate::forward::{Forward, Hints};
+use crate::forward::{Forwarder, LeaderHints};
 use crate::meters::OpenStream;
 use crate::stop::{StopSignal, shutting_down};
 
@@ -33,10 +33,10 @@ const READ_BYTES: u64 = 1 << 20;
 const LEFT_MAX: usize = 10_000;
 
 #[derive(Clone)]
-pub(super) struct Subscription {
+pub(super) struct SubscriptionTask {
     /// `None` forbids forwarding.
-    pub(super) forward: Option<Forward>,
-    pub(super) hints: Hints,
+    pub(super) forward: Option<Forwarder>,
+    pub(super) hints: LeaderHints,
     pub(super) broker: Arc<Broker>,
     pub(super) responder: Responder,
     pub(super) heartbeat_interval: Duration,
@@ -44,31 +44,32 @@ pub(super) struct Subscription {
     pub(super) stop: StopSignal,
 }
 
-pub(super) type Message = Result<(v1::SubscribeResponse, Option<FetchPermit>), Status>;
+pub(super) type SubscriptionMessage = Result<(v1::SubscribeResponse, Option<FetchPermit>), Status>;
 
-pub(super) type Requests = Pin<Box<dyn Stream<Item = Result<v1::SubscribeRequest, Status>> + Send>>;
+pub(super) type SubscribeRequests =
+    Pin<Box<dyn Stream<Item = Result<v1::SubscribeRequest, Status>> + Send>>;
 
 /// Why a subscription is over.
-pub(super) enum End {
+pub(super) enum SubscriptionEnd {
     /// Nothing is left to read, or the client disconnected.
     Done,
     Failed(Status),
 }
 
-impl From<v1::Error> for End {
+impl From<v1::Error> for SubscriptionEnd {
     fn from(error: v1::Error) -> Self {
         Self::Failed(error.into())
     }
 }
 
-impl From<InvalidField> for End {
+impl From<InvalidField> for SubscriptionEnd {
     fn from(error: InvalidField) -> Self {
         v1::Error::from(error).into()
     }
 }
 
-pub(super) struct Reading {
-    pub(super) partitions: Vec<FetchPartition>,
+pub(super) struct SubscriptionCursor {
+    pub(super) partitions: Vec<PartitionFetch>,
     format: v1::RecordFormat,
     pub(super) credit: i64,
     /// Whether the client may still grant more.
@@ -77,11 +78,11 @@ pub(super) struct Reading {
     left: HashSet<(String, i32)>,
 }
 
-impl Subscription {
+impl SubscriptionTask {
     /// Spawns the subscription and returns its response stream.
     pub(super) fn start(
         self,
-        requests: Requests,
+        requests: SubscribeRequests,
         open: OpenStream,
     ) -> impl Stream<Item = Result<v1::SubscribeResponse, Status>> + Send + use<> {
         let (sender, receiver) = mpsc::channel(1);
@@ -89,7 +90,7 @@ impl Subscription {
         stream::unfold((receiver, None, open), |(mut receiver, sent, open)| async {
             // The previous message is in the connection's buffers now, so release its permit.
             drop(sent);
-            let message: Message = receiver.recv().await?;
+            let message: SubscriptionMessage = receiver.recv().await?;
             let (message, permit) = match message {
                 Ok((message, permit)) => (Ok(message), permit),
                 Err(status) => (Err(status), None),
@@ -98,22 +99,26 @@ impl Subscription {
         })
     }
 
-    pub(super) async fn run(mut self, requests: Requests, sender: mpsc::Sender<Message>) {
-        let end = match self.read_on(requests, &sender).await {
+    pub(super) async fn run(
+        mut self,
+        requests: SubscribeRequests,
+        sender: mpsc::Sender<SubscriptionMessage>,
+    ) {
+        let end = match self.read_loop(requests, &sender).await {
             Ok(never) => match never {},
             Err(end) => end,
         };
-        if let End::Failed(status) = end {
+        if let SubscriptionEnd::Failed(status) = end {
             // Fails only if the client disconnected.
             let _ = sender.send(Err(status)).await;
         }
     }
 
-    async fn read_on(
+    async fn read_loop(
         &mut self,
-        mut requests: Requests,
-        sender: &mpsc::Sender<Message>,
-    ) -> Result<std::convert::Infallible, End> {
+        mut requests: SubscribeRequests,
+        sender: &mpsc::Sender<SubscriptionMessage>,
+    ) -> Result<std::convert::Infallible, SubscriptionEnd> {
         let (mut reading, start) = self.begin(&mut requests).await?;
         if let Some(relay) = self.relay(start, &reading) {
             return relay.run(requests, sender).await;
@@ -122,7 +127,7 @@ impl Subscription {
         loop {
             reading.drop_left();
             if reading.partitions.is_empty() || (reading.credit <= 0 && !reading.grants) {
-                return Err(End::Done);
+                return Err(SubscriptionEnd::Done);
             }
             let message = if reading.credit > 0 {
                 self.read(&mut reader, &mut reading, &mut requests, sender)
@@ -132,17 +137,20 @@ impl Subscription {
                     .await?
             };
             if let Some(message) = message {
-                sender.send(Ok(message)).await.map_err(|_| End::Done)?;
+                sender
+                    .send(Ok(message))
+                    .await
+                    .map_err(|_| SubscriptionEnd::Done)?;
             }
         }
     }
 
     async fn begin(
         &mut self,
-        requests: &mut Requests,
-    ) -> Result<(Reading, v1::SubscribeStart), End> {
+        requests: &mut SubscribeRequests,
+    ) -> Result<(SubscriptionCursor, v1::SubscribeStart), SubscriptionEnd> {
         let first = tokio::select! {
-            first = requests.next() => first.transpose().map_err(|status| End::Failed(explained(status)))?,
+            first = requests.next() => first.transpose().map_err(|status| SubscriptionEnd::Failed(explained(status)))?,
             () = self.stop.stopped() => return Err(shutting_down().into()),
         };
         let Some(Wish::Start(start)) = first.and_then(|first| first.request) else {
@@ -155,7 +163,7 @@ impl Subscription {
         v1::IsolationLevel::read("isolation", start.isolation)
             .map_err(|error| error.within("start"))?;
         let format = v1::RecordFormat::read("format", start.format);
-        let reading = Reading {
+        let reading = SubscriptionCursor {
             partitions,
             format: format.map_err(|error| error.within("start"))?,
             credit: grant(start.credit_bytes).map_err(|error| error.within("start"))?,
@@ -169,16 +177,16 @@ impl Subscription {
     async fn read(
         &mut self,
         reader: &mut PartitionReader,
-        reading: &mut Reading,
-        requests: &mut Requests,
-        sender: &mpsc::Sender<Message>,
-    ) -> Result<Option<(v1::SubscribeResponse, Option<FetchPermit>)>, End> {
+        reading: &mut SubscriptionCursor,
+        requests: &mut SubscribeRequests,
+        sender: &mpsc::Sender<SubscriptionMessage>,
+    ) -> Result<Option<(v1::SubscribeResponse, Option<FetchPermit>)>, SubscriptionEnd> {
         let bytes_max = bytes_max(
             reading.read_bytes(),
             reading.partitions.len(),
             self.message_bytes_max,
         )?;
-        let request = FetchRequest {
+        let request = FetchParams {
             partitions: mem::take(&mut reading.partitions),
             wait_max: self.heartbeat_interval,
             bytes_min: 1,
@@ -190,8 +198,8 @@ impl Subscription {
                 tokio::select! {
                     biased;
                     answer = &mut fetch => break answer,
-                    wish = requests.next(), if reading.grants => reading.hear(wish.transpose())?,
-                    () = sender.closed() => return Err(End::Done),
+                    wish = requests.next(), if reading.grants => reading.handle_request(wish.transpose())?,
+                    () = sender.closed() => return Err(SubscriptionEnd::Done),
                     () = self.stop.stopped() => return Err(shutting_down().into()),
                 }
             }
@@ -214,26 +222,26 @@ impl Subscription {
     /// Waits for credit, or returns a heartbeat after `heartbeat_interval`.
     async fn wait_for_credit(
         &mut self,
-        reading: &mut Reading,
-        requests: &mut Requests,
-        sender: &mpsc::Sender<Message>,
-    ) -> Result<Option<(v1::SubscribeResponse, Option<FetchPermit>)>, End> {
+        reading: &mut SubscriptionCursor,
+        requests: &mut SubscribeRequests,
+        sender: &mpsc::Sender<SubscriptionMessage>,
+    ) -> Result<Option<(v1::SubscribeResponse, Option<FetchPermit>)>, SubscriptionEnd> {
         tokio::select! {
             biased;
             wish = requests.next() => {
-                reading.hear(wish.transpose())?;
+                reading.handle_request(wish.transpose())?;
                 Ok(None)
             }
             () = tokio::time::sleep(self.heartbeat_interval) => {
                 Ok(Some((v1::SubscribeResponse::default(), None)))
             }
-            () = sender.closed() => Err(End::Done),
+            () = sender.closed() => Err(SubscriptionEnd::Done),
             () = self.stop.stopped() => Err(shutting_down().into()),
         }
     }
 }
 
-impl Reading {
+impl SubscriptionCursor {
     fn read_bytes(&self) -> u64 {
         u64::try_from(self.credit).unwrap_or(1).clamp(1, READ_BYTES)
     }
@@ -247,8 +255,8 @@ impl Reading {
         }
     }
 
-    fn asked(&self) -> Vec<Asked> {
-        let asked = |wanted: &FetchPartition| Asked {
+    fn asked(&self) -> Vec<RequestedPosition> {
+        let asked = |wanted: &PartitionFetch| RequestedPosition {
             topic: wanted.topic.clone(),
             partition: wanted.partition,
             offset: wanted.offset,
@@ -257,8 +265,11 @@ impl Reading {
     }
 
     /// Applies a credit grant or the end of the request stream.
-    fn hear(&mut self, wish: Result<Option<v1::SubscribeRequest>, Status>) -> Result<(), End> {
-        match wish.map_err(|status| End::Failed(explained(status)))? {
+    fn handle_request(
+        &mut self,
+        wish: Result<Option<v1::SubscribeRequest>, Status>,
+    ) -> Result<(), SubscriptionEnd> {
+        match wish.map_err(|status| SubscriptionEnd::Failed(explained(status)))? {
             None => self.grants = false,
             Some(v1::SubscribeRequest {
                 request: Some(Wish::CreditBytes(bytes)),
@@ -283,7 +294,7 @@ impl Reading {
 
     /// Advances the offsets. Partitions that returned records move to the back, so none starves; failed ones are
     /// dropped.
-    fn advance(&mut self, read: Results) -> (v1::SubscribeResponse, Option<FetchPermit>) {
+    fn advance(&mut self, read: FetchResults) -> (v1::SubscribeResponse, Option<FetchPermit>) {
         let used_bytes = i64::try_from(read.used_bytes).unwrap_or(i64::MAX);
         self.credit = self.credit.saturating_sub(used_bytes);
         let mut told = Vec::new();

@@ -8,7 +8,7 @@ use model::BrokerId;
 use rpc::v1;
 use tonic::transport::{Channel, Endpoint};
 
-use super::Target;
+use super::ForwardTarget;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
@@ -23,7 +23,7 @@ pub(super) struct Channels(Mutex<HashMap<BrokerId, (String, Channel)>>);
 
 impl Channels {
     /// Returns the broker's connection, replacing it if the address changed.
-    pub(super) fn to(&self, target: &Target) -> Result<Channel, v1::Error> {
+    pub(super) fn to(&self, target: &ForwardTarget) -> Result<Channel, v1::Error> {
         let mut channels = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((address, channel)) = channels.get(&target.broker)
             && *address == target.address

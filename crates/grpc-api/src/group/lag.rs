@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{GroupDescription, Place};
+use broker::{GroupDetails, NamedPartition};
 use futures_util::{FutureExt, StreamExt, stream};
 use model::{GroupName, Offset};
 use rpc::v1::offset_query::Position;
@@ -68,11 +68,11 @@ impl GroupService {
     /// Computes the group's lag per partition from the leaders' offsets.
     pub(super) async fn lags(
         &self,
-        group: &GroupDescription,
+        group: &GroupDetails,
         deadline: Deadline,
     ) -> Vec<v1::GroupPartition> {
-        let places: Vec<Place> = partitions_of(group).into_iter().collect();
-        let committed = |place: &Place| group.committed.get(place).map(|kept| kept.offset);
+        let places: Vec<NamedPartition> = partitions_of(group).into_iter().collect();
+        let committed = |place: &NamedPartition| group.committed.get(place).map(|kept| kept.offset);
         let queries = places.iter().flat_map(|place| {
             let next = committed(place).unwrap_or(Offset::ZERO);
             [
@@ -87,7 +87,7 @@ impl GroupService {
             owners.extend(member.assigned.iter().map(|place| (place, id)));
         }
         let now = self.clock.now().as_millis();
-        let lag = |(place, answers): (&Place, &[v1::OffsetResult])| {
+        let lag = |(place, answers): (&NamedPartition, &[v1::OffsetResult])| {
             let (latest, next) = (answers.first(), answers.get(1));
             let end = latest.and_then(|found| found.offset);
             // No record at or after the committed offset means no lag.
@@ -146,7 +146,7 @@ impl GroupService {
     }
 }
 
-pub(super) fn query((topic, partition): &Place, position: Position) -> v1::OffsetQuery {
+pub(super) fn query((topic, partition): &NamedPartition, position: Position) -> v1::OffsetQuery {
     v1::OffsetQuery {
         topic: topic.to_string(),
         partition: wire_partition(*partition),

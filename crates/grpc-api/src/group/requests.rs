@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use broker::{
-    Assignor, CommitOffsets, Committer, GroupHeartbeat, JoinGroup, MemberSettings, NewOffset,
-    Place, SESSION_TIMEOUT, Subscription,
+    CommitOffsets, Committer, GroupHeartbeat, JoinGroup, MemberSettings, NamedPartition, NewOffset,
+    SESSION_TIMEOUT, ServerAssignor, TopicSubscription,
 };
 use model::{GroupName, MemberId, TopicName};
 use rpc::{InvalidField, v1};
 use tokio::time::Instant;
 
-use super::pass::Call;
+use super::routing::GroupRpcCall;
 
 /// Default time for a member to release revoked partitions.
 const REBALANCE_TIMEOUT_MS: u32 = 60_000;
@@ -26,7 +26,7 @@ pub(super) fn new_member() -> String {
     uuid::Uuid::new_v4().to_string()
 }
 
-pub(super) fn join(call: &Call<v1::JoinGroupRequest>) -> Result<JoinGroup, v1::Error> {
+pub(super) fn join(call: &GroupRpcCall<v1::JoinGroupRequest>) -> Result<JoinGroup, v1::Error> {
     let request = &call.message;
     if request.topics.is_empty() && request.pattern.is_empty() {
         return Err(InvalidField::missing("topics", "at least one topic, or a pattern").into());
@@ -38,7 +38,7 @@ pub(super) fn join(call: &Call<v1::JoinGroupRequest>) -> Result<JoinGroup, v1::E
     let assignor = match request.assignor.as_str() {
         "" => None,
         name => Some(
-            Assignor::of_name(name)
+            ServerAssignor::of_name(name)
                 .ok_or_else(|| InvalidField::new("assignor", name, "`uniform` or `range`"))?,
         ),
     };
@@ -53,7 +53,7 @@ pub(super) fn join(call: &Call<v1::JoinGroupRequest>) -> Result<JoinGroup, v1::E
         instance: text("instance", &request.instance)?,
         client_id: text("client_id", &request.client_id)?.unwrap_or_default(),
         client_host: call.client_host.clone(),
-        subscription: Subscription {
+        subscription: TopicSubscription {
             topics: topics?,
             pattern: text("pattern", &request.pattern)?,
         },
@@ -65,16 +65,20 @@ pub(super) fn join(call: &Call<v1::JoinGroupRequest>) -> Result<JoinGroup, v1::E
     Ok(JoinGroup::new(group, member, settings, assignor))
 }
 
-pub(super) fn heartbeat(call: &Call<v1::HeartbeatRequest>) -> Result<GroupHeartbeat, v1::Error> {
+pub(super) fn heartbeat(
+    call: &GroupRpcCall<v1::HeartbeatRequest>,
+) -> Result<GroupHeartbeat, v1::Error> {
     let request = &call.message;
     let wait = rpc::millis("max_wait_ms", request.max_wait_ms)?;
-    let held: BTreeSet<Place> = places("holds", &request.holds)?.into_iter().collect();
+    let held: BTreeSet<NamedPartition> = topic_partitions("holds", &request.holds)?
+        .into_iter()
+        .collect();
     Ok(GroupHeartbeat::new(
         GroupName::new(&request.group)?,
         MemberId::new(&request.member)?,
         generation(request.generation)?,
         held,
-        Instant::now() + call.deadline.cut(wait),
+        Instant::now() + call.deadline.cap(wait),
     ))
 }
 
@@ -113,7 +117,10 @@ pub(super) fn commit(request: &v1::CommitOffsetsRequest) -> Result<CommitOffsets
 }
 
 /// Flattens per-topic lists into (topic, partition) pairs.
-pub(super) fn places(field: &str, topics: &[v1::TopicPartitions]) -> Result<Vec<Place>, v1::Error> {
+pub(super) fn topic_partitions(
+    field: &str,
+    topics: &[v1::TopicPartitions],
+) -> Result<Vec<NamedPartition>, v1::Error> {
     let mut places = Vec::new();
     for (place, of) in topics.iter().enumerate() {
         let topic = TopicName::new(&of.topic)?;

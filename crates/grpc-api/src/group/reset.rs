@@ -2,21 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::Place;
+use broker::NamedPartition;
 use model::{GroupName, PartitionIndex, TopicName};
 use rpc::v1::offset_query::Position;
 use rpc::v1::reset_offsets_request::To;
 use rpc::{InvalidField, v1};
 
 use super::lag::query;
-use super::pass::Call;
+use super::routing::GroupRpcCall;
 use super::{GroupService, requests};
 use crate::failure;
 
 impl GroupService {
     pub(super) async fn reset(
         &self,
-        call: Call<v1::ResetOffsetsRequest>,
+        call: GroupRpcCall<v1::ResetOffsetsRequest>,
     ) -> Result<v1::ResetOffsetsResponse, v1::Error> {
         let group = GroupName::new(&call.message.group)?;
         let to = call.message.to.ok_or_else(|| {
@@ -51,8 +51,8 @@ impl GroupService {
     async fn committed(
         &self,
         group: &GroupName,
-        call: &Call<v1::ResetOffsetsRequest>,
-    ) -> Result<BTreeMap<Place, i64>, v1::Error> {
+        call: &GroupRpcCall<v1::ResetOffsetsRequest>,
+    ) -> Result<BTreeMap<NamedPartition, i64>, v1::Error> {
         let request = v1::FetchOffsetsRequest {
             group: group.to_string(),
             partitions: Vec::new(),
@@ -70,13 +70,14 @@ impl GroupService {
     fn places(
         &self,
         asked: &[v1::TopicPartitions],
-        committed: &BTreeMap<Place, i64>,
-    ) -> Result<BTreeSet<Place>, v1::Error> {
+        committed: &BTreeMap<NamedPartition, i64>,
+    ) -> Result<BTreeSet<NamedPartition>, v1::Error> {
         if asked.is_empty() {
             return Ok(committed.keys().cloned().collect());
         }
-        let mut places: BTreeSet<Place> =
-            requests::places("partitions", asked)?.into_iter().collect();
+        let mut places: BTreeSet<NamedPartition> = requests::topic_partitions("partitions", asked)?
+            .into_iter()
+            .collect();
         for whole in asked.iter().filter(|topic| topic.partitions.is_empty()) {
             let name = TopicName::new(&whole.topic)?;
             let topic = self
@@ -96,7 +97,7 @@ impl GroupService {
     async fn commit_reset(
         &self,
         group: &GroupName,
-        call: &Call<v1::ResetOffsetsRequest>,
+        call: &GroupRpcCall<v1::ResetOffsetsRequest>,
         results: &mut [v1::ResetResult],
     ) -> Result<(), v1::Error> {
         let sound = results.iter_mut().filter(|result| result.error.is_none());
@@ -125,7 +126,7 @@ impl GroupService {
 
 /// Computes a partition's new offset. `found` holds the earliest, the latest and the requested offset.
 fn result(
-    place: &Place,
+    place: &NamedPartition,
     before: Option<i64>,
     to: To,
     found: &[v1::OffsetResult],

@@ -1,40 +1,40 @@
 //! Builds produce results: the batch's requested position, topic and partition, plus the outcome.
 
-use broker::{At, ProduceError, ProduceResult, Produced};
+use broker::{At, CommittedBatch, ProduceBatchError, ProduceResult};
 use rpc::{Reason, v1, wire_offset};
 use tonic::Status;
 
 use crate::failure;
-use crate::forward::{Hints, Target};
+use crate::forward::{ForwardTarget, LeaderHints};
 
 /// The tag of a session's result slot.
-pub(super) enum Answer {
+pub(super) enum ProduceSlotTag {
     /// The broker's outcome completes it.
-    Asked(v1::ProduceResult),
+    Pending(v1::ProduceResult),
     /// A final result, from the leader or from local validation.
-    Given(v1::ProduceResult),
+    Final(v1::ProduceResult),
     /// The stream ends here, for this reason.
     Broken(Status),
 }
 
-impl Answer {
+impl ProduceSlotTag {
     /// The message for the client; `Err` ends the stream.
     pub(super) fn result(
         slot: ProduceResult<Self>,
-        hints: &Hints,
+        hints: &LeaderHints,
     ) -> Result<v1::ProduceResult, Status> {
         match (slot.tag, slot.outcome) {
-            (Self::Asked(asked), Some(Ok(produced))) => Ok(acknowledged(asked, &produced)),
-            (Self::Asked(asked), Some(Err(error))) => Ok(refused(asked, &error, hints)),
-            (Self::Asked(asked), None) => Ok(outcome_unknown(asked)),
-            (Self::Given(result), _) => Ok(result),
+            (Self::Pending(asked), Some(Ok(produced))) => Ok(acknowledged(asked, &produced)),
+            (Self::Pending(asked), Some(Err(error))) => Ok(refused(asked, &error, hints)),
+            (Self::Pending(asked), None) => Ok(outcome_unknown(asked)),
+            (Self::Final(result), _) => Ok(result),
             (Self::Broken(status), _) => Err(status),
         }
     }
 }
 
 /// A result without an outcome for the batch at this zero-based position in the request or stream.
-pub(super) fn asked(position: usize, batch: &v1::ProduceBatch) -> v1::ProduceResult {
+pub(super) fn blank_result(position: usize, batch: &v1::ProduceBatch) -> v1::ProduceResult {
     let topic = batch.topic.chars();
     v1::ProduceResult {
         batch: i64::try_from(position).unwrap_or(i64::MAX),
@@ -45,7 +45,7 @@ pub(super) fn asked(position: usize, batch: &v1::ProduceBatch) -> v1::ProduceRes
     }
 }
 
-fn acknowledged(asked: v1::ProduceResult, produced: &Produced) -> v1::ProduceResult {
+fn acknowledged(asked: v1::ProduceResult, produced: &CommittedBatch) -> v1::ProduceResult {
     v1::ProduceResult {
         base_offset: wire_offset(produced.base_offset),
         records: i32::try_from(produced.records).unwrap_or(i32::MAX),
@@ -55,7 +55,11 @@ fn acknowledged(asked: v1::ProduceResult, produced: &Produced) -> v1::ProduceRes
     }
 }
 
-fn refused(asked: v1::ProduceResult, error: &At<ProduceError>, hints: &Hints) -> v1::ProduceResult {
+fn refused(
+    asked: v1::ProduceResult,
+    error: &At<ProduceBatchError>,
+    hints: &LeaderHints,
+) -> v1::ProduceResult {
     failed(asked, hints.complete(failure::produce(error)))
 }
 
@@ -67,18 +71,18 @@ pub(super) fn failed(asked: v1::ProduceResult, error: v1::Error) -> v1::ProduceR
 }
 
 /// The result of a forwarded batch.
-pub(super) fn passed_on(
+pub(super) fn forwarded_result(
     asked: v1::ProduceResult,
     said: v1::ProduceResult,
-    leader: &Target,
-    hints: &Hints,
+    leader: &ForwardTarget,
+    hints: &LeaderHints,
 ) -> v1::ProduceResult {
     v1::ProduceResult {
         batch: asked.batch,
         topic: asked.topic,
         partition: asked.partition,
         error: said.error.map(|error| hints.complete(error)),
-        leader: leader.told(),
+        leader: leader.to_leader(),
         ..said
     }
 }

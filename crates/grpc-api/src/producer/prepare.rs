@@ -10,25 +10,25 @@ use prost::Message as _;
 use rpc::v1::produce_batch::Payload;
 use rpc::{InvalidField, v1};
 
-use super::placement::Placement;
+use super::partitioner::RecordPartitioner;
 use crate::codec_jobs::CodecJobs;
 
 /// One per session.
 #[derive(Clone)]
 pub(super) struct Preparer {
-    pub(super) placement: Arc<Placement>,
+    pub(super) placement: Arc<RecordPartitioner>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) jobs: CodecJobs,
     /// Caches the last validated topic name, which most batches repeat.
     pub(super) last_topic: Option<TopicName>,
 }
 
-pub(super) type Parts = Vec<(PartitionIndex, Batch)>;
+pub(super) type PartitionedBatches = Vec<(PartitionIndex, Batch)>;
 
 /// A batch that is ready for the broker.
 pub(super) struct Prepared {
     pub(super) topic: TopicName,
-    pub(super) parts: Parts,
+    pub(super) parts: PartitionedBatches,
     /// The batch is refused unless it gets this base offset.
     pub(super) expected: Option<Offset>,
 }
@@ -105,13 +105,13 @@ impl Preparer {
         &self,
         topic: &TopicName,
         records: v1::PlainRecords,
-    ) -> Result<Parts, v1::Error> {
+    ) -> Result<PartitionedBatches, v1::Error> {
         if records.sequence.is_some() {
             let expected = "a partition, since sequence numbers count per partition";
             return Err(InvalidField::missing("partition", expected).into());
         }
         let groups = self.placement.group(topic, records.records).await?;
-        let mut parts = Parts::with_capacity(groups.len());
+        let mut parts = PartitionedBatches::with_capacity(groups.len());
         for (partition, group) in groups {
             parts.push((
                 partition,

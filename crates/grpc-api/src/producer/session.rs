@@ -6,15 +6,15 @@
 use std::iter::repeat_n;
 use std::sync::Arc;
 
-use broker::{Broker, Destination, ProduceSession, Results};
+use broker::{Broker, Destination, ProduceResults, ProduceSession};
 use model::{Acks, PartitionIndex, TopicName};
 use rpc::v1;
 use tonic::Status;
 
-use super::answer::{Answer, asked, failed};
-use super::passer::{Passer, outgoing};
+use super::answer::{ProduceSlotTag, blank_result, failed};
+use super::leader_streams::{LeaderStreams, outgoing};
 use super::prepare::{Prepared, Preparer};
-use crate::forward::{Hints, Target};
+use crate::forward::{ForwardTarget, LeaderHints};
 
 /// Most results in one message.
 const RESULTS_MAX: usize = 1_000;
@@ -23,32 +23,32 @@ const RESULTS_MAX: usize = 1_000;
 pub(super) fn open(
     broker: &Arc<Broker>,
     preparer: &Preparer,
-    passer: Option<Passer>,
-) -> (Submitter, Answers) {
+    passer: Option<LeaderStreams>,
+) -> (Submitter, ProduceResultReceiver) {
     let (session, results) = broker.produce_session();
     let submitter = Submitter {
         session,
         preparer: preparer.clone(),
         passer,
     };
-    let answers = Answers {
+    let answers = ProduceResultReceiver {
         results,
         broken: None,
-        hints: Hints::new(Arc::clone(broker)),
+        hints: LeaderHints::new(Arc::clone(broker)),
     };
     (submitter, answers)
 }
 
 pub(super) struct Submitter {
-    session: ProduceSession<Answer>,
+    session: ProduceSession<ProduceSlotTag>,
     preparer: Preparer,
-    passer: Option<Passer>,
+    passer: Option<LeaderStreams>,
 }
 
 impl Submitter {
     /// Submits one batch; waits while there is no slot for it, or no memory.
     pub(super) async fn submit(&mut self, position: usize, batch: v1::ProduceBatch, acks: Acks) {
-        let asked = asked(position, &batch);
+        let asked = blank_result(position, &batch);
         let Prepared {
             topic,
             parts,
@@ -60,11 +60,11 @@ impl Submitter {
         let asked = repeat_n(asked, parts.len());
         for ((partition, batch), mut asked) in parts.into_iter().zip(asked) {
             asked.partition = rpc::wire_partition(partition);
-            let leader = self.elsewhere(&topic, partition).await;
+            let leader = self.remote_leader(&topic, partition).await;
             if let Some((passer, leader)) = self.passer.as_mut().zip(leader) {
                 let request = outgoing(&topic, partition, &batch, expected, acks);
                 passer
-                    .pass_on(&mut self.session, asked, leader, request)
+                    .forward_batch(&mut self.session, asked, leader, request)
                     .await;
                 continue;
             }
@@ -74,51 +74,59 @@ impl Submitter {
                 partition,
                 offset: expected,
             };
-            let asked = Answer::Asked(asked);
+            let asked = ProduceSlotTag::Pending(asked);
             self.session.submit_to(to, batch, acks, asked).await;
         }
     }
 
     /// The remote leader to forward to, if there is one and forwarding is allowed.
-    async fn elsewhere(&mut self, topic: &TopicName, partition: PartitionIndex) -> Option<Target> {
+    async fn remote_leader(
+        &mut self,
+        topic: &TopicName,
+        partition: PartitionIndex,
+    ) -> Option<ForwardTarget> {
         let passer = self.passer.as_ref()?;
         if self.session.leads(topic, partition) {
             return None;
         }
         // Auto-create the topic first: its leader may be remote. The submit reports any failure.
         let _ = self.preparer.placement.partitions_of(topic).await;
-        passer.elsewhere(topic, partition)
+        passer.remote_leader(topic, partition)
     }
 
     /// Fails a batch without submitting it.
     pub(super) async fn refuse(&mut self, asked: v1::ProduceResult, error: v1::Error) {
-        answer(&mut self.session, Answer::Given(failed(asked, error))).await;
+        answer(
+            &mut self.session,
+            ProduceSlotTag::Final(failed(asked, error)),
+        )
+        .await;
     }
 
     /// Resolves when the result receiver is dropped.
-    pub(super) fn gone(&self) -> impl Future<Output = ()> + use<> {
+    pub(super) fn abandoned(&self) -> impl Future<Output = ()> + use<> {
         self.session.abandoned()
     }
 
     /// Ends the session with a status, after the results of submitted batches.
     pub(super) async fn end(mut self, status: Status) {
-        answer(&mut self.session, Answer::Broken(status)).await;
+        answer(&mut self.session, ProduceSlotTag::Broken(status)).await;
     }
 }
 
 /// Queues a result that is already known.
-pub(super) async fn answer(session: &mut ProduceSession<Answer>, answer: Answer) {
+pub(super) async fn answer(session: &mut ProduceSession<ProduceSlotTag>, answer: ProduceSlotTag) {
     drop(session.own_slot(answer).await);
 }
 
-pub(super) struct Answers {
-    results: Results<Answer>,
+pub(super) struct ProduceResultReceiver {
+    results: ProduceResults<ProduceSlotTag>,
     /// The stream ends with this.
     broken: Option<Status>,
-    hints: Hints,
+    hints: LeaderHints,
 }
 
-impl Answers {
+impl ProduceResultReceiver {
     /// Waits for a result and returns it with all that are ready after it. `None` once the session has ended and is
     /// drained. Cancel safe.
     pub(super) async fn next(&mut self) -> Option<Result<Vec<v1::ProduceResult>, Status>> {
@@ -131,7 +139,7 @@ impl Answers {
         }
         let mut answered = Vec::with_capacity(ready.len());
         for slot in ready {
-            match Answer::result(slot, &self.hints) {
+            match ProduceSlotTag::result(slot, &self.hints) {
                 Ok(result) => answered.push(result),
                 Err(status) if answered.is_empty() => return Some(Err(status)),
                 Err(status) => self.broken = Some(status),
@@ -145,7 +153,7 @@ impl Answers {
         let mut left = Vec::new();
         self.results.give_up(usize::MAX, &mut left);
         let results = left.into_iter();
-        let results = results.filter_map(|slot| Answer::result(slot, &self.hints).ok());
+        let results = results.filter_map(|slot| ProduceSlotTag::result(slot, &self.hints).ok());
         results.collect()
     }
 }

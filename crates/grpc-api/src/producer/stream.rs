@@ -5,11 +5,11 @@ use rpc::v1;
 use tokio::time::sleep;
 use tonic::Status;
 
-use super::answer::asked;
-use super::session::{Answers, Submitter};
+use super::answer::blank_result;
+use super::session::{ProduceResultReceiver, Submitter};
 use crate::broken_message::explained;
 use crate::meters::OpenStream;
-use crate::stop::{LAST_WAIT, StopSignal, shutting_down};
+use crate::stop::{DISCONNECT_GRACE, StopSignal, shutting_down};
 
 /// Submits batches until the client ends the stream, the result receiver is dropped, or the API stops.
 pub(super) async fn read(
@@ -25,11 +25,11 @@ pub(super) async fn read(
         };
         match request {
             Ok(Some(request)) => {
-                let gone = submitter.gone();
+                let gone = submitter.abandoned();
                 tokio::select! {
                     biased;
                     () = submit(&mut submitter, position, request) => {}
-                    () = async { gone.await; sleep(LAST_WAIT).await } => return,
+                    () = async { gone.await; sleep(DISCONNECT_GRACE).await } => return,
                 }
             }
             Ok(None) => return,
@@ -43,7 +43,7 @@ async fn submit(submitter: &mut Submitter, position: usize, request: v1::Produce
     match v1::Acks::read("acks", request.acks) {
         Ok(acks) => submitter.submit(position, batch, acks.into()).await,
         Err(error) => {
-            let asked = asked(position, &batch);
+            let asked = blank_result(position, &batch);
             submitter.refuse(asked, error.into()).await;
         }
     }
@@ -51,7 +51,7 @@ async fn submit(submitter: &mut Submitter, position: usize, request: v1::Produce
 
 /// The results, several in one message where they are ready together.
 pub(super) fn responses(
-    answers: Answers,
+    answers: ProduceResultReceiver,
     open: OpenStream,
 ) -> impl Stream<Item = Result<v1::ProduceStreamResponse, Status>> + Send {
     stream::unfold((answers, open), |(mut answers, open)| async {

@@ -1,8 +1,8 @@
 //! Converts topic, partition and broker descriptions to protobuf.
 
 use broker::{
-    AcceptedLoss, At, BrokerState, ConfigDescription, ConfigSource, DeleteRecordsError, DoubtState,
-    PartitionDescription, ReplicaDoubt, TopicDescription,
+    At, BrokerAdminState, ConfigSource, DeleteRecordsError, DoubtDetails, DoubtStatus,
+    LossAcceptance, PartitionDetails, TopicConfigDescription, TopicDetails,
 };
 use model::{BrokerId, Offset, PartitionIndex};
 use rpc::{v1, wire_offset};
@@ -10,7 +10,7 @@ use rpc::{v1, wire_offset};
 use crate::failure;
 
 /// A topic, with its configs where it has them.
-pub(crate) fn topic(topic: TopicDescription) -> v1::TopicInfo {
+pub(crate) fn topic(topic: TopicDetails) -> v1::TopicInfo {
     v1::TopicInfo {
         name: topic.name.to_string(),
         id: topic.id.map(|id| id.to_string()).unwrap_or_default(),
@@ -20,7 +20,7 @@ pub(crate) fn topic(topic: TopicDescription) -> v1::TopicInfo {
     }
 }
 
-fn partition(partition: PartitionDescription) -> v1::PartitionInfo {
+fn partition(partition: PartitionDetails) -> v1::PartitionInfo {
     let ids = |ids: Vec<BrokerId>| ids.into_iter().map(broker_id).collect();
     v1::PartitionInfo {
         partition: rpc::wire_partition(partition.partition),
@@ -39,11 +39,11 @@ fn partition(partition: PartitionDescription) -> v1::PartitionInfo {
     }
 }
 
-fn doubt(doubt: &ReplicaDoubt) -> v1::ReplicaDoubt {
+fn doubt(doubt: &DoubtDetails) -> v1::ReplicaDoubt {
     let state = match doubt.state {
-        DoubtState::Open => v1::DoubtState::Open,
-        DoubtState::Accepted => v1::DoubtState::Accepted,
-        DoubtState::Lost => v1::DoubtState::Lost,
+        DoubtStatus::Open => v1::DoubtState::Open,
+        DoubtStatus::Accepted => v1::DoubtState::Accepted,
+        DoubtStatus::Lost => v1::DoubtState::Lost,
     };
     v1::ReplicaDoubt {
         broker: broker_id(doubt.broker),
@@ -52,7 +52,7 @@ fn doubt(doubt: &ReplicaDoubt) -> v1::ReplicaDoubt {
     }
 }
 
-pub(super) fn accepted_loss(loss: AcceptedLoss) -> v1::AcceptedLoss {
+pub(super) fn accepted_loss(loss: LossAcceptance) -> v1::AcceptedLoss {
     v1::AcceptedLoss {
         partition: rpc::wire_partition(loss.partition),
         brokers: loss.brokers.into_iter().map(broker_id).collect(),
@@ -60,7 +60,7 @@ pub(super) fn accepted_loss(loss: AcceptedLoss) -> v1::AcceptedLoss {
     }
 }
 
-fn config(config: ConfigDescription) -> v1::TopicConfig {
+fn config(config: TopicConfigDescription) -> v1::TopicConfig {
     v1::TopicConfig {
         name: config.name.to_owned(),
         value: config.value,
@@ -71,7 +71,7 @@ fn config(config: ConfigDescription) -> v1::TopicConfig {
     }
 }
 
-pub(crate) fn broker(broker: &broker::BrokerDescription) -> v1::BrokerInfo {
+pub(crate) fn broker(broker: &broker::BrokerOverview) -> v1::BrokerInfo {
     v1::BrokerInfo {
         id: broker_id(broker.id),
         grpc_address: broker.grpc_address.clone(),
@@ -87,13 +87,13 @@ pub(crate) fn broker(broker: &broker::BrokerDescription) -> v1::BrokerInfo {
 }
 
 /// If several states apply, returns the last one in the API's enum.
-fn broker_state(broker: &broker::BrokerDescription) -> v1::BrokerState {
+fn broker_state(broker: &broker::BrokerOverview) -> v1::BrokerState {
     match broker.state {
-        BrokerState::Decommissioned => v1::BrokerState::Decommissioned,
+        BrokerAdminState::Decommissioned => v1::BrokerState::Decommissioned,
         _ if !broker.is_reachable => v1::BrokerState::Unreachable,
-        BrokerState::Decommissioning => v1::BrokerState::Decommissioning,
-        BrokerState::Draining { .. } => v1::BrokerState::Drained,
-        BrokerState::Active => v1::BrokerState::Active,
+        BrokerAdminState::Decommissioning => v1::BrokerState::Decommissioning,
+        BrokerAdminState::Draining { .. } => v1::BrokerState::Drained,
+        BrokerAdminState::Active => v1::BrokerState::Active,
     }
 }
 

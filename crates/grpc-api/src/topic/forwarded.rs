@@ -6,20 +6,20 @@ use rpc::v1;
 use super::{TopicService, describe, requests};
 use crate::deadline::Deadline;
 use crate::failure;
-use crate::forward::{Forward, Group, Target, groups};
+use crate::forward::{ForwardTarget, Forwarder, TargetParts, groups};
 use crate::topic::requests::Deletion;
 
 impl TopicService {
     pub(super) async fn delete_records(
         &self,
         request: v1::DeleteRecordsRequest,
-        forward: Option<Forward>,
+        forward: Option<Forwarder>,
         deadline: Deadline,
     ) -> Result<v1::DeleteRecordsResponse, v1::Error> {
         let wanted = requests::delete_records(&request)?;
         let asked = request.partitions.into_iter().zip(wanted).collect();
         let groups = groups(asked, |(_, one): &(_, Deletion)| {
-            forward.as_ref()?.elsewhere(&one.topic, one.partition)
+            forward.as_ref()?.remote_leader(&one.topic, one.partition)
         });
         let answers = groups.into_iter().map(|group| async {
             let forward = forward.as_ref();
@@ -40,7 +40,7 @@ impl TopicService {
 
     async fn delete_here(
         &self,
-        group: Group<(v1::DeleteRecordsPartition, Deletion)>,
+        group: TargetParts<(v1::DeleteRecordsPartition, Deletion)>,
     ) -> Vec<(usize, v1::LogStartResult)> {
         let deletions = group.parts.iter().map(|(place, (_, one))| async {
             let deleted = self
@@ -56,17 +56,17 @@ impl TopicService {
     pub(super) async fn apply_retention(
         &self,
         request: v1::ApplyRetentionRequest,
-        forward: Option<Forward>,
+        forward: Option<Forwarder>,
         deadline: Deadline,
     ) -> Result<v1::ApplyRetentionResponse, v1::Error> {
         let name = requests::name(&request.name)?;
         let applied = self.broker.apply_retention(&name).await;
         let applied = applied.map_err(|error| failure::change(&error))?;
         let groups = groups(applied, |(partition, _)| {
-            forward.as_ref()?.elsewhere(&name, *partition)
+            forward.as_ref()?.remote_leader(&name, *partition)
         });
         let answers = groups.into_iter().map(|group| async {
-            let Group { target, parts } = group;
+            let TargetParts { target, parts } = group;
             let there = match (&target, &forward) {
                 (Some(target), Some(forward)) => {
                     retain_there(request.clone(), target, forward, deadline).await
@@ -83,7 +83,7 @@ impl TopicService {
                     }
                     Err(error) => result.error = Some(error.clone()),
                 }
-                result.leader = target.as_ref().and_then(Target::told);
+                result.leader = target.as_ref().and_then(ForwardTarget::to_leader);
                 (place, result)
             };
             parts.into_iter().map(result).collect::<Vec<_>>()
@@ -105,9 +105,9 @@ impl TopicService {
 }
 
 async fn delete_there(
-    group: Group<(v1::DeleteRecordsPartition, Deletion)>,
-    target: &Target,
-    forward: &Forward,
+    group: TargetParts<(v1::DeleteRecordsPartition, Deletion)>,
+    target: &ForwardTarget,
+    forward: &Forwarder,
     deadline: Deadline,
 ) -> Vec<(usize, v1::LogStartResult)> {
     let partitions = group.parts.iter().map(|(_, (asked, _))| asked.clone());
@@ -131,7 +131,7 @@ async fn delete_there(
             error: Some(error),
             ..v1::LogStartResult::default()
         });
-        result.leader = target.told();
+        result.leader = target.to_leader();
         (place, result)
     });
     results.collect()
@@ -139,8 +139,8 @@ async fn delete_there(
 
 async fn retain_there(
     request: v1::ApplyRetentionRequest,
-    target: &Target,
-    forward: &Forward,
+    target: &ForwardTarget,
+    forward: &Forwarder,
     deadline: Deadline,
 ) -> Result<Vec<v1::LogStartResult>, v1::Error> {
     let mut api = forward.topic(target)?;

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use broker::{Broker, BrokerIdentity, BrokerSettings, Formation};
 use futures_util::future::join_all;
-use grpc_api::Settings;
+use grpc_api::GrpcApiSettings;
 use model::batch::Codec;
 use model::{
     BrokerId, Clock, ClusterId, DiskId, PartitionIndex, ReplicaId, SystemClock, TopicName,
@@ -159,9 +159,10 @@ async fn member(id: u32, network: Arc<network::Network>, hearsay: Arc<hearsay::H
         })
     };
     let neighbours = hearsay.of(BrokerId::new(id));
-    let broker = Broker::start_among(replication.unwrap(), neighbours, clock.clone(), settings);
+    let broker =
+        Broker::start_with_peers(replication.unwrap(), neighbours, clock.clone(), settings);
     let broker = broker.await.unwrap();
-    let api = grpc_api::routes(broker.clone(), clock, Settings::new("0.0.0-test"));
+    let api = grpc_api::routes(broker.clone(), clock, GrpcApiSettings::new("0.0.0-test"));
     let server = grpc_api::tuned(Server::builder(), 100)
         .initial_connection_window_size(WINDOW_BYTES)
         .initial_stream_window_size(WINDOW_BYTES)

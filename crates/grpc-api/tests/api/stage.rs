@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker::{Broker, BrokerIdentity, BrokerSettings};
 use bytes::Bytes;
-use grpc_api::{Settings, Stop};
+use grpc_api::{GrpcApiSettings, StreamStopper};
 use model::batch::{Batch, Codec};
 use model::{BrokerId, Clock, DiskId, ReplicaId, SystemClock, Timestamp};
 use peers::NoPeers;
@@ -26,7 +26,7 @@ use tonic::transport::{Channel, Endpoint, Server};
 pub(crate) struct Stage {
     pub(crate) broker: Arc<Broker>,
     pub(crate) channel: Channel,
-    pub(crate) stop: Stop,
+    pub(crate) stop: StreamStopper,
     _cores: Arc<Cores>,
     _directory: TempDir,
 }
@@ -38,7 +38,7 @@ impl Stage {
 
     pub(crate) async fn open_with(
         set_broker: impl FnOnce(&mut BrokerSettings),
-        set_api: impl FnOnce(&mut Settings),
+        set_api: impl FnOnce(&mut GrpcApiSettings),
     ) -> Self {
         let directory = TempDir::new().unwrap();
         let clock: Arc<dyn Clock> = Arc::new(SystemClock);
@@ -65,7 +65,7 @@ impl Stage {
         set_broker(&mut broker_settings);
         let broker = Broker::start(replication.unwrap(), clock.clone(), broker_settings);
         let broker = broker.await.unwrap();
-        let mut settings = Settings::new("0.0.0-test");
+        let mut settings = GrpcApiSettings::new("0.0.0-test");
         set_api(&mut settings);
         let api = grpc_api::routes(broker.clone(), clock, settings)
             .await

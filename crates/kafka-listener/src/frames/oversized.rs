@@ -6,9 +6,9 @@ use kafka_wire::Api;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
-use super::{Frame, Frames, LENGTH_BYTES};
+use super::{KafkaFrame, KafkaFrameReader, LENGTH_BYTES};
 use crate::handlers::produce::IDS_SINCE;
-use crate::settings::{Settings, bytes_due_in};
+use crate::settings::{KafkaListenerSettings, bytes_due_in};
 
 /// Record bytes buffered at a time.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -16,58 +16,58 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// Limit on the request without its records: enough for thousands of partitions.
 const KEPT_BYTES_MAX: usize = 192 << 10;
 
-struct Skim<'a> {
-    frames: &'a mut Frames,
+struct OversizedProduceReader<'a> {
+    frames: &'a mut KafkaFrameReader,
     stream: &'a TcpStream,
-    settings: &'a Settings,
+    settings: &'a KafkaListenerSettings,
     /// Bytes still to read.
     left: usize,
     /// The time of the last progress check, and `left` at that time.
-    looked: (Instant, usize),
+    last_check: (Instant, usize),
     kept: BytesMut,
     is_flexible: bool,
 }
 
-impl Frames {
-    /// Continues after [`Frames::next`] rejected a request of `bytes` bytes. Returns it without its records; `None` if
+impl KafkaFrameReader {
+    /// Continues after [`KafkaFrameReader::next`] rejected a request of `bytes` bytes. Returns it without its records; `None` if
     /// it is not a produce request or cannot be read. Not cancel safe.
     pub(crate) async fn without_records(
         &mut self,
         stream: &TcpStream,
-        settings: &Settings,
+        settings: &KafkaListenerSettings,
         bytes: usize,
-    ) -> Option<Frame> {
+    ) -> Option<KafkaFrame> {
         self.buffer.advance(LENGTH_BYTES);
         if Api::of_key((&*self.buffer).get_i16()) != Some(Api::Produce) {
             return None;
         }
-        let mut room = settings.room.arriving.arrive();
+        let mut room = settings.memory.arriving.arrive();
         let memory = settings.request_bytes_max.min(CHUNK_BYTES + KEPT_BYTES_MAX);
-        let mut skim = Skim {
+        let mut skim = OversizedProduceReader {
             frames: self,
             stream,
             settings,
             left: bytes,
-            looked: (Instant::now(), bytes),
+            last_check: (Instant::now(), bytes),
             kept: BytesMut::new(),
             is_flexible: false,
         };
         // A client that sends only a length reserves no memory.
         let version = skim.version().await?;
         room.grow(memory).await;
-        skim.looked = (Instant::now(), skim.left);
+        skim.last_check = (Instant::now(), skim.left);
         timeout(settings.time_for(bytes), skim.rest(version))
             .await
             .ok()??;
-        Some(Frame {
+        Some(KafkaFrame {
             bytes: skim.kept.freeze(),
             oversized: Some(bytes),
-            _room: Some(room),
+            _memory: Some(room),
         })
     }
 }
 
-impl Skim<'_> {
+impl OversizedProduceReader<'_> {
     /// Keeps the beginning of the header, and returns the request's version.
     async fn version(&mut self) -> Option<i16> {
         // API key, version, correlation id.
@@ -160,13 +160,13 @@ impl Skim<'_> {
     }
 
     async fn take(&mut self, count: usize) -> Option<Bytes> {
-        let passed = self.looked.0.elapsed();
+        let passed = self.last_check.0.elapsed();
         if passed >= self.settings.silence_max() {
-            let is_slow = self.looked.1 - self.left < bytes_due_in(passed);
-            if is_slow && self.settings.room.arriving.is_short() {
+            let is_slow = self.last_check.1 - self.left < bytes_due_in(passed);
+            if is_slow && self.settings.memory.arriving.is_short() {
                 return None;
             }
-            self.looked = (Instant::now(), self.left);
+            self.last_check = (Instant::now(), self.left);
         }
         self.left = self.left.checked_sub(count)?;
         self.frames.reserve(count);

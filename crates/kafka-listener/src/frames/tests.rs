@@ -15,16 +15,16 @@ fn head(api: Api, length: usize) -> Vec<u8> {
     [&length.to_be_bytes()[..], &(api as i16).to_be_bytes()].concat()
 }
 
-async fn refusal(api: Api, length: usize, settings: &Settings) -> String {
+async fn refusal(api: Api, length: usize, settings: &KafkaListenerSettings) -> String {
     let (mut client, stream) = connection().await;
     client.write_all(&head(api, length)).await.unwrap();
-    let refused = Frames::default().next(&stream, settings).await;
+    let refused = KafkaFrameReader::default().next(&stream, settings).await;
     refused.err().unwrap().to_string()
 }
 
 #[tokio::test]
 async fn a_request_above_the_limit_is_refused_with_its_length_the_limit_and_what_to_do() {
-    let settings = Settings::new(100 << 20, 512 << 20);
+    let settings = KafkaListenerSettings::new(100 << 20, 512 << 20);
     assert_eq!(
         refusal(Api::Produce, (100 << 20) + 1, &settings).await,
         "a request of 104857601 bytes is larger than the limit of 104857600 bytes; send less at a time, or raise \
@@ -38,7 +38,7 @@ async fn a_request_above_the_limit_is_refused_with_its_length_the_limit_and_what
 
 #[tokio::test]
 async fn requests_in_a_row_come_whole_whatever_their_size_and_pieces() {
-    let settings = Settings::new(8 << 20, 64 << 20);
+    let settings = KafkaListenerSettings::new(8 << 20, 64 << 20);
     let (mut client, stream) = connection().await;
     let lengths = [
         8,
@@ -61,7 +61,7 @@ async fn requests_in_a_row_come_whole_whatever_their_size_and_pieces() {
             client.write_all(piece).await.unwrap();
         }
     });
-    let mut frames = Frames::default();
+    let mut frames = KafkaFrameReader::default();
     for (at, length) in (0_u8..).zip(lengths) {
         let frame = frames.next(&stream, &settings).await.unwrap().unwrap();
         assert_eq!(frame.bytes.len(), length);
@@ -73,9 +73,9 @@ async fn requests_in_a_row_come_whole_whatever_their_size_and_pieces() {
 
 #[tokio::test]
 async fn a_stalled_client_is_dropped_if_others_wait_for_memory() {
-    let settings = Settings {
+    let settings = KafkaListenerSettings {
         stall_max: Duration::from_secs(1),
-        ..Settings::new(1 << 20, 4 << 20)
+        ..KafkaListenerSettings::new(1 << 20, 4 << 20)
     };
     let (mut client, stream) = connection().await;
     client
@@ -83,9 +83,9 @@ async fn a_stalled_client_is_dropped_if_others_wait_for_memory() {
         .await
         .unwrap();
     client.write_all(&vec![0; 512 << 10]).await.unwrap();
-    let mut other = settings.room.arriving.arrive();
+    let mut other = settings.memory.arriving.arrive();
     other.grow(1 << 20).await;
-    let mut frames = Frames::default();
+    let mut frames = KafkaFrameReader::default();
     let stalled = frames.next(&stream, &settings).await.err().unwrap();
     assert_eq!(
         stalled.to_string(),
@@ -95,7 +95,7 @@ async fn a_stalled_client_is_dropped_if_others_wait_for_memory() {
 
 #[tokio::test]
 async fn a_request_keeps_its_memory_when_the_wait_for_its_rest_is_cancelled() {
-    let settings = Settings::new(1 << 20, 4 << 20);
+    let settings = KafkaListenerSettings::new(1 << 20, 4 << 20);
     let (mut client, stream) = connection().await;
     let mut request = head(Api::Produce, 1 << 20);
     request.resize(LENGTH_BYTES + (1 << 20), 7);
@@ -105,15 +105,15 @@ async fn a_request_keeps_its_memory_when_the_wait_for_its_rest_is_cancelled() {
         client.write_all(&request).await.unwrap();
         client
     });
-    let mut frames = Frames::default();
+    let mut frames = KafkaFrameReader::default();
     while frames.buffer.len() < come {
         let next = frames.next(&stream, &settings);
         assert!(timeout(Duration::from_millis(20), next).await.is_err());
     }
     // All memory is held: another request finds only the reserve.
-    let mut other = settings.room.arriving.arrive();
+    let mut other = settings.memory.arriving.arrive();
     other.grow(1 << 20).await;
-    assert!(settings.room.arriving.is_short());
+    assert!(settings.memory.arriving.is_short());
     drop(other);
     let mut client = sent.await.unwrap();
     let sent = tokio::spawn(async move { client.write_all(&rest).await.unwrap() });
@@ -121,7 +121,7 @@ async fn a_request_keeps_its_memory_when_the_wait_for_its_rest_is_cancelled() {
     assert_eq!(frame.bytes.len(), 1 << 20);
     sent.await.unwrap();
     drop(frame);
-    let mut next = settings.room.arriving.arrive();
+    let mut next = settings.memory.arriving.arrive();
     next.grow(1 << 20).await;
-    assert!(!settings.room.arriving.is_short());
+    assert!(!settings.memory.arriving.is_short());
 }

@@ -2,20 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::{ConfigDescription, ConfigSource, Throttle};
+use broker::{ConfigSource, Throttle, TopicConfigDescription};
 use kafka_wire::messages::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterConfigsResourceResponse, AlterConfigsResponse,
 };
 
-use super::configs::{BROKER, Refused, check_kind, told, topic, update};
-use super::{Handle, broker_configs};
-use crate::call::Call;
+use super::configs::{BROKER, ConfigRejection, check_kind, error_fields, topic, update};
+use super::{KafkaHandler, broker_configs};
+use crate::call::KafkaRequestContext;
 
-impl Handle for AlterConfigsRequest {
-    async fn handle(self, call: &Call) -> AlterConfigsResponse {
+impl KafkaHandler for AlterConfigsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> AlterConfigsResponse {
         let mut responses = Vec::new();
         for resource in self.resources {
-            let (code, reason) = told(alter(&resource, self.validate_only, call).await);
+            let (code, reason) = error_fields(alter(&resource, self.validate_only, call).await);
             responses.push(AlterConfigsResourceResponse {
                 error_code: code.into(),
                 error_message: reason,
@@ -33,8 +33,8 @@ impl Handle for AlterConfigsRequest {
 async fn alter(
     resource: &AlterConfigsResource,
     validate_only: bool,
-    call: &Call,
-) -> Result<(), Refused> {
+    call: &KafkaRequestContext,
+) -> Result<(), ConfigRejection> {
     check_kind(resource.resource_type)?;
     if resource.resource_type == BROKER {
         let removed = Throttle::ALL
@@ -56,7 +56,7 @@ async fn alter(
     let set: BTreeMap<_, _> = set
         .filter_map(|config| Some((config.name.clone(), config.value.clone()?)))
         .collect();
-    let is_gone = |config: &ConfigDescription| {
+    let is_gone = |config: &TopicConfigDescription| {
         config.source == ConfigSource::Topic && !set.contains_key(config.name)
     };
     let before = topic(&resource.resource_name, call)?.configs;

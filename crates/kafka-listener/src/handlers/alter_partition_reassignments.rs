@@ -2,27 +2,28 @@
 
 use std::collections::HashMap;
 
-use broker::PartitionWish;
+use broker::ReassignmentRequest;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartition,
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
-type Refused = (ErrorCode, Option<String>);
+type ReassignmentRejection = (ErrorCode, Option<String>);
 
-impl Handle for AlterPartitionReassignmentsRequest {
-    async fn handle(self, call: &Call) -> AlterPartitionReassignmentsResponse {
+impl KafkaHandler for AlterPartitionReassignmentsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> AlterPartitionReassignmentsResponse {
         let mut wishes = Vec::new();
-        let mut answers: HashMap<(usize, usize), Result<(), Refused>> = HashMap::new();
+        let mut answers: HashMap<(usize, usize), Result<(), ReassignmentRejection>> =
+            HashMap::new();
         let mut places = Vec::new();
         for (at, topic) in self.topics.iter().enumerate() {
             for (of_topic, partition) in topic.partitions.iter().enumerate() {
-                match wish(&topic.name, partition, call) {
+                match parse_reassignment(&topic.name, partition, call) {
                     Ok(wish) => {
                         wishes.push(wish);
                         places.push((at, of_topic));
@@ -61,7 +62,11 @@ impl Handle for AlterPartitionReassignmentsRequest {
     }
 }
 
-fn wish(topic: &str, asked: &ReassignablePartition, call: &Call) -> Result<PartitionWish, Refused> {
+fn parse_reassignment(
+    topic: &str,
+    asked: &ReassignablePartition,
+    call: &KafkaRequestContext,
+) -> Result<ReassignmentRequest, ReassignmentRejection> {
     let topic = numbers::topic(topic).map_err(|code| (code, None))?;
     let partition = numbers::partition(asked.partition_index);
     let partition = partition.ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
@@ -78,7 +83,7 @@ fn wish(topic: &str, asked: &ReassignablePartition, call: &Call) -> Result<Parti
                 .from
         }
     };
-    Ok(PartitionWish {
+    Ok(ReassignmentRequest {
         topic,
         partition,
         brokers,

@@ -6,11 +6,11 @@ use kafka_wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDirsResponse,
 };
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 
-impl Handle for AlterReplicaLogDirsRequest {
-    async fn handle(self, call: &Call) -> AlterReplicaLogDirsResponse {
+impl KafkaHandler for AlterReplicaLogDirsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> AlterReplicaLogDirsResponse {
         let mut response = AlterReplicaLogDirsResponse::default();
         for directory in self.dirs {
             let code = match directory.path == call.settings.data_directory {

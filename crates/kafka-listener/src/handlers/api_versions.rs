@@ -1,15 +1,15 @@
 //! Reports the supported APIs and versions.
 
 use kafka_wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
-use kafka_wire::{Api, ErrorCode, Wire, Writer};
+use kafka_wire::{Api, ErrorCode, Wire, WireWriter};
 
-use super::Handle;
-use crate::call::Call;
-use crate::closed::Closed;
-use crate::reply::Reply;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
+use crate::closed::KafkaCloseReason;
+use crate::reply::KafkaReply;
 
-impl Handle for ApiVersionsRequest {
-    async fn handle(self, _call: &Call) -> ApiVersionsResponse {
+impl KafkaHandler for ApiVersionsRequest {
+    async fn handle(self, _call: &KafkaRequestContext) -> ApiVersionsResponse {
         ApiVersionsResponse {
             api_keys: Api::ALL.iter().copied().map(advertised).collect(),
             ..ApiVersionsResponse::default()
@@ -31,17 +31,17 @@ fn advertised(api: Api) -> ApiVersion {
 }
 
 /// Rejects an unsupported version. Only ApiVersions gets a response, which lists the versions to retry with.
-pub(crate) fn refuse(api: Api, version: i16) -> Result<Reply, Closed> {
+pub(crate) fn refuse(api: Api, version: i16) -> Result<KafkaReply, KafkaCloseReason> {
     if api != Api::ApiVersions {
         let api_key = api as i16;
-        return Err(Closed::Unknown { api_key, version });
+        return Err(KafkaCloseReason::Unknown { api_key, version });
     }
     let response = ApiVersionsResponse {
         error_code: ErrorCode::UnsupportedVersion.into(),
         api_keys: vec![advertised(api)],
         ..ApiVersionsResponse::default()
     };
-    let mut written = Writer::default();
+    let mut written = WireWriter::default();
     response.write(&mut written, api.form(0))?;
-    Ok(Reply::Ready(written))
+    Ok(KafkaReply::Ready(written))
 }

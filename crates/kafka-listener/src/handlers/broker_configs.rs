@@ -10,9 +10,10 @@ use kafka_wire::messages::describe_configs::{
 use model::{BrokerId, vocabulary};
 
 use super::configs::{
-    BOOLEAN, INT, LIST, LONG, Refused, SOURCE_BROKER, SOURCE_DEFAULT, STRING, setting_of, type_of,
+    BOOLEAN, ConfigRejection, INT, LIST, LONG, SOURCE_BROKER, SOURCE_DEFAULT, STRING, setting_of,
+    type_of,
 };
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 use crate::failure;
 
 /// Where a throttle comes from: it is set for this broker, or for all.
@@ -20,7 +21,10 @@ const SOURCE_DYNAMIC: i8 = 2;
 const SOURCE_DYNAMIC_DEFAULT: i8 = 3;
 
 /// The configs of the named broker. An empty name selects the cluster-wide ones.
-pub(super) fn describe(resource: &str, call: &Call) -> Result<Vec<Shown>, Refused> {
+pub(super) fn describe(
+    resource: &str,
+    call: &KafkaRequestContext,
+) -> Result<Vec<Shown>, ConfigRejection> {
     let broker = broker_of(resource)?;
     let here = call.broker.settings().identity.broker;
     let mut shown: Vec<_> = Throttle::ALL
@@ -44,8 +48,8 @@ pub(super) async fn update(
     resource: &str,
     configs: BTreeMap<&str, Option<&str>>,
     validate_only: bool,
-    call: &Call,
-) -> Result<(), Refused> {
+    call: &KafkaRequestContext,
+) -> Result<(), ConfigRejection> {
     let refused = |reason| (ErrorCode::InvalidRequest, reason);
     let (broker, mut rates) = (broker_of(resource)?, BTreeMap::new());
     for (name, value) in configs {
@@ -69,7 +73,7 @@ pub(super) async fn update(
     set.map_err(|error| (failure::change(&error), error.to_string()))
 }
 
-fn broker_of(resource: &str) -> Result<Option<BrokerId>, Refused> {
+fn broker_of(resource: &str) -> Result<Option<BrokerId>, ConfigRejection> {
     match resource.parse() {
         Ok(number) => Ok(Some(BrokerId::new(number))),
         Err(_) if resource.is_empty() => Ok(None),
@@ -80,7 +84,11 @@ fn broker_of(resource: &str) -> Result<Option<BrokerId>, Refused> {
     }
 }
 
-fn throttle(throttle: Throttle, broker: Option<BrokerId>, call: &Call) -> Option<Shown> {
+fn throttle(
+    throttle: Throttle,
+    broker: Option<BrokerId>,
+    call: &KafkaRequestContext,
+) -> Option<Shown> {
     let own = broker.map(|broker| (Some(broker), SOURCE_DYNAMIC));
     let places = own.into_iter().chain([(None, SOURCE_DYNAMIC_DEFAULT)]);
     let synonyms = places.filter_map(|(broker, source)| {
@@ -102,7 +110,7 @@ fn throttle(throttle: Throttle, broker: Option<BrokerId>, call: &Call) -> Option
     })
 }
 
-fn settings(call: &Call) -> impl Iterator<Item = Shown> {
+fn settings(call: &KafkaRequestContext) -> impl Iterator<Item = Shown> {
     let (broker, listener) = (call.broker.settings(), &call.settings);
     let identity = &broker.identity;
     let first = identity
@@ -168,7 +176,7 @@ fn settings(call: &Call) -> impl Iterator<Item = Shown> {
 }
 
 /// The defaults of those topic configs that have a setting in Kafka's broker.
-fn topic_defaults(call: &Call) -> impl Iterator<Item = Shown> {
+fn topic_defaults(call: &KafkaRequestContext) -> impl Iterator<Item = Shown> {
     let same_name = [
         "compression.type",
         "min.insync.replicas",

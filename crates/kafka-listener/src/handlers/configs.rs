@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::{ConfigDescription, ConfigKind, TopicDescription};
+use broker::{ConfigKind, TopicConfigDescription, TopicDetails};
 use kafka_wire::ErrorCode;
 
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
 /// Kinds of resources.
@@ -25,10 +25,10 @@ pub(super) const LONG: i8 = 5;
 const DOUBLE: i8 = 6;
 pub(super) const LIST: i8 = 7;
 
-pub(super) type Refused = (ErrorCode, String);
+pub(super) type ConfigRejection = (ErrorCode, String);
 
 /// Converts a result to a response's error code and message.
-pub(super) fn told(changed: Result<(), Refused>) -> (ErrorCode, Option<String>) {
+pub(super) fn error_fields(changed: Result<(), ConfigRejection>) -> (ErrorCode, Option<String>) {
     match changed {
         Ok(()) => (ErrorCode::None, None),
         Err((code, reason)) => (code, Some(reason)),
@@ -36,7 +36,10 @@ pub(super) fn told(changed: Result<(), Refused>) -> (ErrorCode, Option<String>) 
 }
 
 /// A topic with its configs.
-pub(super) fn topic(name: &str, call: &Call) -> Result<TopicDescription, Refused> {
+pub(super) fn topic(
+    name: &str,
+    call: &KafkaRequestContext,
+) -> Result<TopicDetails, ConfigRejection> {
     let name = numbers::topic(name).map_err(|code| (code, format!("{name:?} names no topic")))?;
     let found = call.broker.topic(&name);
     found.map_err(|error| (failure::change(&error), error.to_string()))
@@ -48,8 +51,8 @@ pub(super) async fn update(
     set: BTreeMap<String, String>,
     remove: BTreeSet<String>,
     validate_only: bool,
-    call: &Call,
-) -> Result<(), Refused> {
+    call: &KafkaRequestContext,
+) -> Result<(), ConfigRejection> {
     let name = numbers::topic(name).map_err(|code| (code, format!("{name:?} names no topic")))?;
     let updated = call
         .broker
@@ -61,7 +64,7 @@ pub(super) async fn update(
 }
 
 /// Refuses a resource that is neither a topic nor a broker.
-pub(super) fn check_kind(kind: i8) -> Result<(), Refused> {
+pub(super) fn check_kind(kind: i8) -> Result<(), ConfigRejection> {
     match kind {
         TOPIC | BROKER => Ok(()),
         _ => Err((
@@ -72,7 +75,7 @@ pub(super) fn check_kind(kind: i8) -> Result<(), Refused> {
 }
 
 /// The type of a config's value.
-pub(super) fn type_of(config: &ConfigDescription) -> i8 {
+pub(super) fn type_of(config: &TopicConfigDescription) -> i8 {
     match config.kind {
         ConfigKind::Boolean => BOOLEAN,
         ConfigKind::Choice(_) if config.default.parse::<i32>().is_ok() => INT,

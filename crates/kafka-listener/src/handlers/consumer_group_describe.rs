@@ -2,37 +2,37 @@
 
 use std::collections::BTreeSet;
 
-use broker::{GroupDescription, GroupProtocol, MemberDescription, Place};
+use broker::{GroupDetails, GroupProtocol, MemberDescription, NamedPartition};
 use kafka_wire::messages::consumer_group_describe::{
-    Assignment, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedGroup,
-    Member, TopicPartitions,
+    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedAssignment,
+    DescribedConsumerGroup, DescribedTopicPartitions, Member,
 };
 use model::MemberId;
 
-use super::Handle;
+use super::KafkaHandler;
 use super::describe_groups::{find, state};
 use super::operations::{ON_GROUP, if_asked};
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 use crate::numbers;
 
 /// Values of `member_type`.
 const CLASSIC: i8 = 0;
 const CONSUMER: i8 = 1;
 
-impl Handle for ConsumerGroupDescribeRequest {
-    async fn handle(self, call: &Call) -> ConsumerGroupDescribeResponse {
+impl KafkaHandler for ConsumerGroupDescribeRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> ConsumerGroupDescribeResponse {
         let mut groups = Vec::new();
         for group_id in BTreeSet::from_iter(self.group_ids) {
             groups.push(match find(&group_id, GroupProtocol::Consumer, call).await {
-                Ok(group) => DescribedGroup {
+                Ok(group) => DescribedConsumerGroup {
                     authorized_operations: if_asked(self.include_authorized_operations, ON_GROUP),
                     ..show(group_id, group, call)
                 },
-                Err((code, reason)) => DescribedGroup {
+                Err((code, reason)) => DescribedConsumerGroup {
                     error_code: code.into(),
                     error_message: Some(reason),
                     group_id,
-                    ..DescribedGroup::default()
+                    ..DescribedConsumerGroup::default()
                 },
             });
         }
@@ -43,7 +43,11 @@ impl Handle for ConsumerGroupDescribeRequest {
     }
 }
 
-fn show(group_id: String, group: GroupDescription, call: &Call) -> DescribedGroup {
+fn show(
+    group_id: String,
+    group: GroupDetails,
+    call: &KafkaRequestContext,
+) -> DescribedConsumerGroup {
     let epoch = group.epoch.cast_signed();
     let member = |(id, member): (MemberId, MemberDescription)| {
         let wanted = member.settings.subscription;
@@ -61,19 +65,19 @@ fn show(group_id: String, group: GroupDescription, call: &Call) -> DescribedGrou
             ..Member::default()
         }
     };
-    DescribedGroup {
+    DescribedConsumerGroup {
         group_id,
         group_state: state(group.listing.state).to_owned(),
         group_epoch: epoch,
         assignment_epoch: epoch,
         assignor_name: group.last_assignor.to_owned(),
         members: group.members.into_iter().map(member).collect(),
-        ..DescribedGroup::default()
+        ..DescribedConsumerGroup::default()
     }
 }
 
-fn by_topic(places: &BTreeSet<Place>, call: &Call) -> Assignment {
-    let mut topics: Vec<TopicPartitions> = Vec::new();
+fn by_topic(places: &BTreeSet<NamedPartition>, call: &KafkaRequestContext) -> DescribedAssignment {
+    let mut topics: Vec<DescribedTopicPartitions> = Vec::new();
     for (topic, partition) in places {
         let partition = numbers::wire_partition(*partition);
         match topics
@@ -81,7 +85,7 @@ fn by_topic(places: &BTreeSet<Place>, call: &Call) -> Assignment {
             .filter(|last| last.topic_name == topic.as_str())
         {
             Some(last) => last.partitions.push(partition),
-            None => topics.push(TopicPartitions {
+            None => topics.push(DescribedTopicPartitions {
                 topic_id: call
                     .broker
                     .id_of_topic(topic)
@@ -92,7 +96,7 @@ fn by_topic(places: &BTreeSet<Place>, call: &Call) -> Assignment {
             }),
         }
     }
-    Assignment {
+    DescribedAssignment {
         topic_partitions: topics,
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use broker::{
-    Assigned, Assignor, GroupError, GroupHeartbeat, HEARTBEAT_INTERVAL, JoinGroup, LeaveGroup,
-    MemberSettings, Place, SESSION_TIMEOUT, Subscription,
+    GroupError, GroupHeartbeat, HEARTBEAT_INTERVAL, JoinGroup, LeaveGroup, MemberAssignment,
+    MemberSettings, NamedPartition, SESSION_TIMEOUT, ServerAssignor, TopicSubscription,
 };
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::consumer_group_heartbeat::{
@@ -13,8 +13,8 @@ use kafka_wire::messages::consumer_group_heartbeat::{
 use model::{GroupName, MemberId, TopicId};
 use tokio::time::Instant;
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
 /// Special member epochs.
@@ -26,10 +26,10 @@ const LEAVES_FOR_A_WHILE: i32 = -2;
 /// Default time for a member to release revoked partitions.
 const REBALANCE_TIMEOUT_MS: u32 = 5 * 60_000;
 
-type Refused = (ErrorCode, String);
+type HeartbeatRejection = (ErrorCode, String);
 
-impl Handle for ConsumerGroupHeartbeatRequest {
-    async fn handle(self, call: &Call) -> ConsumerGroupHeartbeatResponse {
+impl KafkaHandler for ConsumerGroupHeartbeatRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> ConsumerGroupHeartbeatResponse {
         let heartbeat_interval_ms =
             i32::try_from(HEARTBEAT_INTERVAL.as_millis()).unwrap_or(i32::MAX);
         match answer(self, call).await {
@@ -54,8 +54,8 @@ impl Handle for ConsumerGroupHeartbeatRequest {
 /// Returns the member's id, epoch and assignment.
 async fn answer(
     request: ConsumerGroupHeartbeatRequest,
-    call: &Call,
-) -> Result<(MemberId, i32, Option<BTreeSet<Place>>), Refused> {
+    call: &KafkaRequestContext,
+) -> Result<(MemberId, i32, Option<BTreeSet<NamedPartition>>), HeartbeatRejection> {
     let group = GroupName::new(&request.group_id)
         .map_err(|error| (ErrorCode::InvalidGroupId, error.to_string()))?;
     let new = uuid::Uuid::new_v4().to_string();
@@ -99,11 +99,11 @@ async fn join(
     member: &MemberId,
     request: &ConsumerGroupHeartbeatRequest,
     before: MemberSettings,
-    call: &Call,
-) -> Result<Assigned, Refused> {
+    call: &KafkaRequestContext,
+) -> Result<MemberAssignment, HeartbeatRejection> {
     let assignor = match request.server_assignor.as_deref() {
         None => None,
-        Some(name) => Some(Assignor::of_name(name).ok_or_else(|| {
+        Some(name) => Some(ServerAssignor::of_name(name).ok_or_else(|| {
             let reason = format!("there is no assignor `{name}`; use uniform or range");
             (ErrorCode::UnsupportedAssignor, reason)
         })?),
@@ -127,7 +127,7 @@ async fn join(
         instance: request.instance_id.clone().or(before.instance),
         client_id: call.client_id.clone(),
         client_host: format!("/{}", call.client_host),
-        subscription: Subscription { topics, pattern },
+        subscription: TopicSubscription { topics, pattern },
         session_timeout_ms: u32::try_from(SESSION_TIMEOUT.as_millis()).unwrap_or(u32::MAX),
         rebalance_timeout_ms: rebalance_timeout.or(known).unwrap_or(REBALANCE_TIMEOUT_MS),
     };
@@ -140,8 +140,8 @@ async fn stay(
     member: &MemberId,
     epoch: u32,
     request: &ConsumerGroupHeartbeatRequest,
-    call: &Call,
-) -> Result<Assigned, Refused> {
+    call: &KafkaRequestContext,
+) -> Result<MemberAssignment, HeartbeatRejection> {
     let has_wishes = request.subscribed_topic_names.is_some()
         || request.subscribed_topic_regex.is_some()
         || request.server_assignor.is_some();
@@ -152,7 +152,7 @@ async fn stay(
     let held = request
         .topic_partitions
         .as_deref()
-        .map(|held| places(held, call));
+        .map(|held| topic_partitions(held, call));
     // Kafka clients send heartbeats periodically, so do not long-poll.
     let now = Instant::now();
     let heartbeat = GroupHeartbeat::new(group.clone(), member.clone(), epoch, held, now);
@@ -173,8 +173,8 @@ async fn described(
     group: &GroupName,
     member: &MemberId,
     request: &ConsumerGroupHeartbeatRequest,
-    call: &Call,
-) -> Result<MemberSettings, Refused> {
+    call: &KafkaRequestContext,
+) -> Result<MemberSettings, HeartbeatRejection> {
     let unknown = || {
         let (group, member) = (group.clone(), member.clone());
         refused(GroupError::UnknownMember { group, member })
@@ -199,7 +199,7 @@ async fn described(
     }
 }
 
-fn refused(error: GroupError) -> Refused {
+fn refused(error: GroupError) -> HeartbeatRejection {
     let code = match &error {
         // The member releases all partitions and rejoins.
         GroupError::StaleGeneration { .. } => ErrorCode::FencedMemberEpoch,
@@ -209,7 +209,10 @@ fn refused(error: GroupError) -> Refused {
     (code, error.to_string())
 }
 
-fn places(held: &[TopicPartitions], call: &Call) -> BTreeSet<Place> {
+fn topic_partitions(
+    held: &[TopicPartitions],
+    call: &KafkaRequestContext,
+) -> BTreeSet<NamedPartition> {
     let of_topic = |of: &TopicPartitions| {
         // Skip deleted topics.
         let name = call.broker.topic_of_id(TopicId::from_bytes(of.topic_id));
@@ -222,7 +225,7 @@ fn places(held: &[TopicPartitions], call: &Call) -> BTreeSet<Place> {
 }
 
 /// Partitions by the ids of their topics.
-fn by_topic(places: &BTreeSet<Place>, call: &Call) -> Vec<TopicPartitions> {
+fn by_topic(places: &BTreeSet<NamedPartition>, call: &KafkaRequestContext) -> Vec<TopicPartitions> {
     let mut topics: Vec<TopicPartitions> = Vec::new();
     for (topic, partition) in places {
         let Some(id) = call.broker.id_of_topic(topic) else {

@@ -7,12 +7,12 @@ use kafka_wire::messages::create_partitions::{
     CreatePartitionsTopicResult,
 };
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
-impl Handle for CreatePartitionsRequest {
-    async fn handle(self, call: &Call) -> CreatePartitionsResponse {
+impl KafkaHandler for CreatePartitionsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> CreatePartitionsResponse {
         let mut results = Vec::new();
         for wanted in self.topics {
             let grown = grow(&wanted, self.validate_only, call).await;
@@ -33,7 +33,7 @@ impl Handle for CreatePartitionsRequest {
 async fn grow(
     wanted: &CreatePartitionsTopic,
     validate_only: bool,
-    call: &Call,
+    call: &KafkaRequestContext,
 ) -> Result<(), (ErrorCode, Option<String>)> {
     let name = numbers::topic(&wanted.name).map_err(|code| (code, None))?;
     let by_hand = wanted.assignments.as_ref().map(|all| {
@@ -44,7 +44,7 @@ async fn grow(
         Some(None) => return Err((ErrorCode::InvalidReplicaAssignment, None)),
         placed => placed.flatten(),
     };
-    let total = numbers::positive(wanted.count);
+    let total = numbers::non_negative(wanted.count);
     let placement = placement.as_deref();
     let added = call
         .broker

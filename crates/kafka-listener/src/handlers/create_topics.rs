@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use broker::{ConfigSource, CreateTopic, CreatedTopic};
+use broker::{ConfigSource, CreateTopic, TopicCreation};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfigs, CreatableTopicResult,
@@ -10,18 +10,18 @@ use kafka_wire::messages::create_topics::{
 };
 use model::BrokerId;
 
-use super::Handle;
+use super::KafkaHandler;
 use super::configs::{SOURCE_DEFAULT, SOURCE_TOPIC};
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
 /// Selects the broker's default.
 const DEFAULT: i32 = -1;
 
-type Refused = (ErrorCode, Option<String>);
+type CreateTopicRejection = (ErrorCode, Option<String>);
 
-impl Handle for CreateTopicsRequest {
-    async fn handle(self, call: &Call) -> CreateTopicsResponse {
+impl KafkaHandler for CreateTopicsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> CreateTopicsResponse {
         let mut topics = Vec::new();
         let mut named: HashMap<&str, usize> = HashMap::new();
         for wanted in &self.topics {
@@ -55,8 +55,8 @@ impl Handle for CreateTopicsRequest {
 async fn create(
     wanted: &CreatableTopic,
     validate_only: bool,
-    call: &Call,
-) -> Result<CreatedTopic, Refused> {
+    call: &KafkaRequestContext,
+) -> Result<TopicCreation, CreateTopicRejection> {
     let name = model::TopicName::new(&wanted.name)
         .map_err(|error| (ErrorCode::InvalidTopicException, Some(error.to_string())))?;
     let set = wanted
@@ -71,7 +71,7 @@ async fn create(
     let partitions = match wanted.num_partitions {
         DEFAULT => None,
         // Negative counts become 0, which the broker refuses with a reason.
-        wanted => Some(numbers::positive(wanted)),
+        wanted => Some(numbers::non_negative(wanted)),
     };
     let replicas = match i32::from(wanted.replication_factor) {
         DEFAULT => None,
@@ -90,7 +90,9 @@ async fn create(
 }
 
 /// The brokers of each partition, in the partitions' order.
-fn placement(assignments: &[CreatableReplicaAssignment]) -> Result<Vec<Vec<BrokerId>>, Refused> {
+fn placement(
+    assignments: &[CreatableReplicaAssignment],
+) -> Result<Vec<Vec<BrokerId>>, CreateTopicRejection> {
     let refused = |reason: &str| (ErrorCode::InvalidReplicaAssignment, Some(reason.to_owned()));
     let by_partition: BTreeMap<i32, &Vec<i32>> = assignments
         .iter()
@@ -111,7 +113,7 @@ fn placement(assignments: &[CreatableReplicaAssignment]) -> Result<Vec<Vec<Broke
     placed.ok_or_else(|| refused("a broker id is negative, or appears twice in a partition"))
 }
 
-fn show(created: CreatedTopic) -> CreatableTopicResult {
+fn show(created: TopicCreation) -> CreatableTopicResult {
     let topic = created.topic;
     let configs = topic
         .configs

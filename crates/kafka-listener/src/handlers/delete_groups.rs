@@ -6,12 +6,12 @@ use kafka_wire::messages::delete_groups::{
 };
 use model::GroupName;
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::failure;
 
-impl Handle for DeleteGroupsRequest {
-    async fn handle(self, call: &Call) -> DeleteGroupsResponse {
+impl KafkaHandler for DeleteGroupsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> DeleteGroupsResponse {
         let mut results = Vec::new();
         for group_id in self.groups_names {
             let deleted = delete(&group_id, call).await;
@@ -27,7 +27,7 @@ impl Handle for DeleteGroupsRequest {
     }
 }
 
-async fn delete(group: &str, call: &Call) -> Result<(), ErrorCode> {
+async fn delete(group: &str, call: &KafkaRequestContext) -> Result<(), ErrorCode> {
     let group = GroupName::new(group).map_err(|_| ErrorCode::InvalidGroupId)?;
     let deleted = call.broker.delete_group(group).await;
     deleted.map_err(|error| failure::group(&error))

@@ -8,15 +8,15 @@ use kafka_wire::messages::delete_records::{
 };
 use model::{Offset, TopicName};
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
 /// Selects all committed records.
 const ALL: i64 = -1;
 
-impl Handle for DeleteRecordsRequest {
-    async fn handle(self, call: &Call) -> DeleteRecordsResponse {
+impl KafkaHandler for DeleteRecordsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> DeleteRecordsResponse {
         let topics = self.topics.into_iter().map(|topic| async move {
             let name = numbers::topic(&topic.name);
             let partitions = topic.partitions.iter().map(|asked| one(&name, asked, call));
@@ -36,7 +36,7 @@ impl Handle for DeleteRecordsRequest {
 async fn one(
     topic: &Result<TopicName, ErrorCode>,
     asked: &DeleteRecordsPartition,
-    call: &Call,
+    call: &KafkaRequestContext,
 ) -> DeleteRecordsPartitionResult {
     let deleted = delete(topic, asked, call).await;
     DeleteRecordsPartitionResult {
@@ -49,7 +49,7 @@ async fn one(
 async fn delete(
     topic: &Result<TopicName, ErrorCode>,
     asked: &DeleteRecordsPartition,
-    call: &Call,
+    call: &KafkaRequestContext,
 ) -> Result<Offset, ErrorCode> {
     let topic = topic.as_ref().map_err(|code| *code)?;
     let partition = numbers::partition(asked.partition_index);

@@ -6,15 +6,15 @@ use kafka_wire::messages::delete_topics::{
 };
 use model::{TopicId, TopicName};
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
 /// First version with topic ids.
 const IDS_SINCE: i16 = 6;
 
-impl Handle for DeleteTopicsRequest {
-    async fn handle(self, call: &Call) -> DeleteTopicsResponse {
+impl KafkaHandler for DeleteTopicsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> DeleteTopicsResponse {
         let named = self.topic_names.into_iter().map(|name| DeleteTopicState {
             name: Some(name),
             ..DeleteTopicState::default()
@@ -30,7 +30,7 @@ impl Handle for DeleteTopicsRequest {
     }
 }
 
-async fn delete(wanted: DeleteTopicState, call: &Call) -> DeletableTopicResult {
+async fn delete(wanted: DeleteTopicState, call: &KafkaRequestContext) -> DeletableTopicResult {
     let mut answer = DeletableTopicResult {
         name: wanted.name.clone(),
         topic_id: wanted.topic_id,
@@ -54,7 +54,10 @@ async fn delete(wanted: DeleteTopicState, call: &Call) -> DeletableTopicResult {
     answer
 }
 
-fn find(wanted: &DeleteTopicState, call: &Call) -> Result<(TopicName, Option<TopicId>), ErrorCode> {
+fn find(
+    wanted: &DeleteTopicState,
+    call: &KafkaRequestContext,
+) -> Result<(TopicName, Option<TopicId>), ErrorCode> {
     match &wanted.name {
         Some(name) => {
             let name = numbers::topic(name)?;

@@ -5,16 +5,16 @@ use kafka_wire::messages::describe_cluster::{
     DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
 };
 
-use super::Handle;
+use super::KafkaHandler;
 use super::operations::{ON_CLUSTER, if_asked};
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 use crate::{nodes, numbers};
 
 /// The endpoint type of brokers, as opposed to controllers.
 const BROKERS: i8 = 1;
 
-impl Handle for DescribeClusterRequest {
-    async fn handle(self, call: &Call) -> DescribeClusterResponse {
+impl KafkaHandler for DescribeClusterRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> DescribeClusterResponse {
         let cluster_id = call.broker.cluster_id().map(|id| id.to_string());
         let mut response = DescribeClusterResponse {
             endpoint_type: self.endpoint_type,

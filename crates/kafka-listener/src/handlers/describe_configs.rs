@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use broker::{ConfigDescription, ConfigSource};
+use broker::{ConfigSource, TopicConfigDescription};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
@@ -10,15 +10,16 @@ use kafka_wire::messages::describe_configs::{
 };
 
 use super::configs::{
-    BROKER, Refused, SOURCE_DEFAULT, SOURCE_TOPIC, TOPIC, check_kind, setting_of, topic, type_of,
+    BROKER, ConfigRejection, SOURCE_DEFAULT, SOURCE_TOPIC, TOPIC, check_kind, setting_of, topic,
+    type_of,
 };
-use super::{Handle, broker_configs};
-use crate::call::Call;
+use super::{KafkaHandler, broker_configs};
+use crate::call::KafkaRequestContext;
 
-type Shown = DescribeConfigsResourceResult;
+type DescribedConfig = DescribeConfigsResourceResult;
 
-impl Handle for DescribeConfigsRequest {
-    async fn handle(self, call: &Call) -> DescribeConfigsResponse {
+impl KafkaHandler for DescribeConfigsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> DescribeConfigsResponse {
         // Deduplicate the resources.
         let mut seen = HashSet::new();
         let resources = self.resources.into_iter();
@@ -60,7 +61,10 @@ impl Handle for DescribeConfigsRequest {
     }
 }
 
-fn describe(resource: &DescribeConfigsResource, call: &Call) -> Result<Vec<Shown>, Refused> {
+fn describe(
+    resource: &DescribeConfigsResource,
+    call: &KafkaRequestContext,
+) -> Result<Vec<DescribedConfig>, ConfigRejection> {
     match resource.resource_type {
         TOPIC => {
             let topic = topic(&resource.resource_name, call)?;
@@ -71,7 +75,7 @@ fn describe(resource: &DescribeConfigsResource, call: &Call) -> Result<Vec<Shown
     }
 }
 
-fn of_topic(config: ConfigDescription) -> Shown {
+fn of_topic(config: TopicConfigDescription) -> DescribedConfig {
     let config_type = type_of(&config);
     let default = DescribeConfigsSynonym {
         name: setting_of(config.name),
@@ -93,13 +97,13 @@ fn of_topic(config: ConfigDescription) -> Shown {
         Some(note) => format!("{} Here: {note}.", config.documentation),
         None => config.documentation.to_owned(),
     };
-    Shown {
+    DescribedConfig {
         name: config.name.to_owned(),
         value: Some(config.value),
         config_source: source,
         synonyms,
         config_type,
         documentation: Some(documentation),
-        ..Shown::default()
+        ..DescribedConfig::default()
     }
 }

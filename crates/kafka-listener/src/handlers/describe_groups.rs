@@ -2,23 +2,23 @@
 
 use std::collections::BTreeSet;
 
-use broker::{GroupDescription, GroupProtocol, GroupState, MemberDescription};
+use broker::{GroupDetails, GroupProtocol, GroupState, MemberDescription};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
 };
 use model::{GroupName, MemberId};
 
-use super::Handle;
+use super::KafkaHandler;
 use super::operations::{ON_GROUP, if_asked};
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 use crate::failure;
 
 /// First version in which a missing group is an error instead of `Dead`.
 const MISSING_IS_ERROR_SINCE: i16 = 6;
 
-impl Handle for DescribeGroupsRequest {
-    async fn handle(self, call: &Call) -> DescribeGroupsResponse {
+impl KafkaHandler for DescribeGroupsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> DescribeGroupsResponse {
         let mut groups = Vec::new();
         for group_id in BTreeSet::from_iter(self.groups) {
             groups.push(DescribedGroup {
@@ -33,7 +33,7 @@ impl Handle for DescribeGroupsRequest {
     }
 }
 
-async fn describe(group_id: String, call: &Call) -> DescribedGroup {
+async fn describe(group_id: String, call: &KafkaRequestContext) -> DescribedGroup {
     let found = find(&group_id, GroupProtocol::Classic, call).await;
     let (code, reason) = match found {
         Ok(group) => return show(group_id, group),
@@ -58,8 +58,8 @@ async fn describe(group_id: String, call: &Call) -> DescribedGroup {
 pub(super) async fn find(
     group_id: &str,
     protocol: GroupProtocol,
-    call: &Call,
-) -> Result<GroupDescription, (ErrorCode, String)> {
+    call: &KafkaRequestContext,
+) -> Result<GroupDetails, (ErrorCode, String)> {
     let group = GroupName::new(group_id);
     let group = group.map_err(|error| (ErrorCode::InvalidGroupId, error.to_string()))?;
     let found = call.broker.describe_group(group).await;
@@ -84,14 +84,14 @@ pub(super) const fn state(state: GroupState) -> &'static str {
     }
 }
 
-fn show(group_id: String, group: GroupDescription) -> DescribedGroup {
+fn show(group_id: String, group: GroupDetails) -> DescribedGroup {
     let member = |(id, member): (MemberId, MemberDescription)| DescribedGroupMember {
         member_id: id.to_string(),
         group_instance_id: member.settings.instance,
         client_id: member.settings.client_id,
         client_host: member.settings.client_host,
-        member_metadata: member.told,
-        member_assignment: member.given,
+        member_metadata: member.classic_metadata,
+        member_assignment: member.classic_assignment,
     };
     DescribedGroup {
         group_id,

@@ -2,18 +2,18 @@
 
 use std::collections::HashMap;
 
-use broker::TopicDescription;
+use broker::TopicDetails;
 use kafka_wire::messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse,
     DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::numbers;
 
-impl Handle for DescribeLogDirsRequest {
-    async fn handle(self, call: &Call) -> DescribeLogDirsResponse {
+impl KafkaHandler for DescribeLogDirsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> DescribeLogDirsResponse {
         let wanted: Option<HashMap<String, Vec<i32>>> = self.topics.map(|topics| {
             let topics = topics.into_iter();
             topics
@@ -21,7 +21,7 @@ impl Handle for DescribeLogDirsRequest {
                 .collect()
         });
         let here = call.broker.settings().identity.broker;
-        let show = |topic: TopicDescription| {
+        let show = |topic: TopicDetails| {
             let name = topic.name.to_string();
             let of_topic = match &wanted {
                 Some(wanted) => Some(wanted.get(&name)?),

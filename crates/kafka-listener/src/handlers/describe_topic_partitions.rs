@@ -8,19 +8,19 @@ use kafka_wire::messages::describe_topic_partitions::{
     DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 
-use super::Handle;
+use super::KafkaHandler;
 use super::metadata::{Reachable, numbers_of};
 use super::operations::ON_TOPIC;
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 use crate::numbers;
 
 /// Caps the requested page size.
 const PARTITIONS_MAX: usize = 2_000;
 
-type Topic = DescribeTopicPartitionsResponseTopic;
+type PagedTopic = DescribeTopicPartitionsResponseTopic;
 
-impl Handle for DescribeTopicPartitionsRequest {
-    async fn handle(self, call: &Call) -> DescribeTopicPartitionsResponse {
+impl KafkaHandler for DescribeTopicPartitionsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> DescribeTopicPartitionsResponse {
         let names: BTreeSet<_> = self.topics.into_iter().map(|topic| topic.name).collect();
         let found: Vec<_> = match names.is_empty() {
             true => {
@@ -48,7 +48,11 @@ impl Handle for DescribeTopicPartitionsRequest {
 }
 
 /// Returns up to `limit` partitions from `begin` on, and the next cursor.
-fn page(topics: Vec<Topic>, begin: &Cursor, limit: usize) -> (Vec<Topic>, Option<Cursor>) {
+fn page(
+    topics: Vec<PagedTopic>,
+    begin: &Cursor,
+    limit: usize,
+) -> (Vec<PagedTopic>, Option<Cursor>) {
     let mut left = limit;
     let mut page = Vec::new();
     for mut topic in topics {
@@ -80,19 +84,19 @@ fn page(topics: Vec<Topic>, begin: &Cursor, limit: usize) -> (Vec<Topic>, Option
 }
 
 /// A topic, or its error entry.
-fn find(name: &str, call: &Call) -> Result<broker::TopicDescription, Topic> {
+fn find(name: &str, call: &KafkaRequestContext) -> Result<broker::TopicDetails, PagedTopic> {
     let found = numbers::topic(name).and_then(|name| {
         let mut found = call.broker.describe_topics(Some(&[name]));
         found.topics.pop().ok_or(ErrorCode::UnknownTopicOrPartition)
     });
-    found.map_err(|code| Topic {
+    found.map_err(|code| PagedTopic {
         error_code: code.into(),
         name: Some(name.to_owned()),
-        ..Topic::default()
+        ..PagedTopic::default()
     })
 }
 
-fn show(topic: broker::TopicDescription, there: &Reachable) -> Topic {
+fn show(topic: broker::TopicDetails, there: &Reachable) -> PagedTopic {
     let partitions = topic.partitions.iter().map(|partition| {
         let (code, leader_id, leader_epoch) = there.leader(partition);
         DescribeTopicPartitionsResponsePartition {
@@ -108,12 +112,12 @@ fn show(topic: broker::TopicDescription, there: &Reachable) -> Topic {
             offline_replicas: there.offline(partition),
         }
     });
-    Topic {
+    PagedTopic {
         partitions: partitions.collect(),
         name: Some(topic.name.to_string()),
         topic_authorized_operations: ON_TOPIC,
         topic_id: topic.id.map(|id| *id.as_bytes()).unwrap_or_default(),
-        ..Topic::default()
+        ..PagedTopic::default()
     }
 }
 
@@ -121,15 +125,15 @@ fn show(topic: broker::TopicDescription, there: &Reachable) -> Topic {
 mod tests {
     use super::*;
 
-    fn topic(name: &str, partitions: i32) -> Topic {
+    fn topic(name: &str, partitions: i32) -> PagedTopic {
         let partition = |partition_index| DescribeTopicPartitionsResponsePartition {
             partition_index,
             ..DescribeTopicPartitionsResponsePartition::default()
         };
-        Topic {
+        PagedTopic {
             name: Some(name.to_owned()),
             partitions: (0..partitions).map(partition).collect(),
-            ..Topic::default()
+            ..PagedTopic::default()
         }
     }
 

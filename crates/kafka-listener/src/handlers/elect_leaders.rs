@@ -3,18 +3,18 @@
 
 use std::collections::BTreeMap;
 
-use broker::PartitionDescription;
+use broker::PartitionDetails;
 use futures_util::future::join_all;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::elect_leaders::{
-    ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult,
-    TopicPartitions,
+    ElectLeadersRequest, ElectLeadersResponse, ElectLeadersTopicPartitions, PartitionResult,
+    ReplicaElectionResult,
 };
 use model::{BrokerId, PartitionIndex, TopicName};
 
-use super::Handle;
-use crate::call::Call;
-use crate::pass_on::{PASSED_ON, pass_on};
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
+use crate::forward::{FORWARDED_CLIENT_ID, forward};
 use crate::{failure, numbers};
 
 /// Election types. Unclean election, which may lose records, is not supported.
@@ -23,10 +23,10 @@ const UNCLEAN: i8 = 1;
 
 type Elected = (ErrorCode, Option<String>);
 
-type Place = (TopicName, PartitionIndex);
+type ElectionPartition = (TopicName, PartitionIndex);
 
-impl Handle for ElectLeadersRequest {
-    async fn handle(self, call: &Call) -> ElectLeadersResponse {
+impl KafkaHandler for ElectLeadersRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> ElectLeadersResponse {
         if ![PREFERRED, UNCLEAN].contains(&self.election_type) {
             return ElectLeadersResponse {
                 error_code: ErrorCode::InvalidRequest.into(),
@@ -36,7 +36,7 @@ impl Handle for ElectLeadersRequest {
         let asks_for_all = self.topic_partitions.is_none();
         let wanted = self.topic_partitions.unwrap_or_default();
         let mut results: BTreeMap<(String, i32), Elected> = BTreeMap::new();
-        let mut elsewhere: BTreeMap<BrokerId, Vec<Place>> = BTreeMap::new();
+        let mut elsewhere: BTreeMap<BrokerId, Vec<ElectionPartition>> = BTreeMap::new();
         let mut here = Vec::new();
         for (topic, index, found) in partitions(wanted, asks_for_all, call) {
             match to_elect(found, self.election_type) {
@@ -44,9 +44,9 @@ impl Handle for ElectLeadersRequest {
                     let Ok(name) = TopicName::new(&topic) else {
                         continue;
                     };
-                    let place = (name, PartitionIndex::new(numbers::positive(index)));
+                    let place = (name, PartitionIndex::new(numbers::non_negative(index)));
                     let is_here = leader == call.broker.settings().identity.broker;
-                    if is_here || call.client_id == PASSED_ON {
+                    if is_here || call.client_id == FORWARDED_CLIENT_ID {
                         here.push((place, preferred));
                     } else {
                         elsewhere.entry(leader).or_default().push(place);
@@ -59,10 +59,10 @@ impl Handle for ElectLeadersRequest {
         }
         let handed_over = here
             .into_iter()
-            .map(|(place, preferred)| hand_over(place, preferred, call));
+            .map(|(place, preferred)| transfer(place, preferred, call));
         let passed_on = elsewhere
             .into_iter()
-            .map(|(leader, places)| ask(leader, places, call));
+            .map(|(leader, places)| forward_to_leader(leader, places, call));
         let (handed_over, passed_on) = tokio::join!(join_all(handed_over), join_all(passed_on));
         results.extend(handed_over);
         results.extend(passed_on.into_iter().flatten());
@@ -75,10 +75,10 @@ impl Handle for ElectLeadersRequest {
 
 /// Looks up the requested partitions.
 fn partitions(
-    wanted: Vec<TopicPartitions>,
+    wanted: Vec<ElectLeadersTopicPartitions>,
     asks_for_all: bool,
-    call: &Call,
-) -> Vec<(String, i32, Option<PartitionDescription>)> {
+    call: &KafkaRequestContext,
+) -> Vec<(String, i32, Option<PartitionDetails>)> {
     let mut found = Vec::new();
     if asks_for_all {
         for topic in call.broker.describe_topics(None).topics {
@@ -108,7 +108,7 @@ fn partitions(
 
 /// Returns the current and the preferred leader, or the reason to skip the election.
 fn to_elect(
-    partition: Option<PartitionDescription>,
+    partition: Option<PartitionDetails>,
     kind: i8,
 ) -> Result<(BrokerId, BrokerId), Elected> {
     let partition = partition.ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
@@ -128,10 +128,10 @@ fn to_elect(
     }
 }
 
-async fn hand_over(
-    (topic, partition): Place,
+async fn transfer(
+    (topic, partition): ElectionPartition,
     preferred: BrokerId,
-    call: &Call,
+    call: &KafkaRequestContext,
 ) -> ((String, i32), Elected) {
     let handed_over = call
         .broker
@@ -147,8 +147,14 @@ async fn hand_over(
     )
 }
 
-async fn ask(leader: BrokerId, places: Vec<Place>, call: &Call) -> Vec<((String, i32), Elected)> {
-    let key = |(topic, partition): &Place| (topic.to_string(), numbers::wire_partition(*partition));
+async fn forward_to_leader(
+    leader: BrokerId,
+    places: Vec<ElectionPartition>,
+    call: &KafkaRequestContext,
+) -> Vec<((String, i32), Elected)> {
+    let key = |(topic, partition): &ElectionPartition| {
+        (topic.to_string(), numbers::wire_partition(*partition))
+    };
     let mut topics: BTreeMap<String, Vec<i32>> = BTreeMap::new();
     for (topic, partition) in places.iter().map(key) {
         topics.entry(topic).or_default().push(partition);
@@ -157,12 +163,12 @@ async fn ask(leader: BrokerId, places: Vec<Place>, call: &Call) -> Vec<((String,
     let request = ElectLeadersRequest {
         topic_partitions: Some(
             topics
-                .map(|(topic, partitions)| TopicPartitions { topic, partitions })
+                .map(|(topic, partitions)| ElectLeadersTopicPartitions { topic, partitions })
                 .collect(),
         ),
         ..ElectLeadersRequest::default()
     };
-    match pass_on(&call.broker, leader, &request, call.version).await {
+    match forward(&call.broker, leader, &request, call.version).await {
         Ok(answer) => {
             let topics = answer.replica_election_results.into_iter();
             let results = topics.flat_map(|topic| {

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use broker::{FetchError, FetchPartition, FetchPermit, FetchedPartition, PartitionReader};
+use broker::{FetchError, FetchPermit, FetchedPartition, PartitionFetch, PartitionReader};
 use kafka_wire::messages::fetch::{
     FetchPartition as Asked, FetchRequest, FetchResponse, FetchTopic, FetchableTopicResponse,
     PartitionData,
 };
-use kafka_wire::{Api, ErrorCode, Pieces, Wire, Writer};
+use kafka_wire::{Api, ChunkedBytes, ErrorCode, Wire, WireWriter};
 use model::{BrokerId, Term, TopicId, TopicName};
 
-use crate::call::Call;
-use crate::closed::Closed;
-use crate::reply::{Fetched, Reply};
-use crate::send::{CAN_SEND, Files, Kept};
+use crate::call::KafkaRequestContext;
+use crate::closed::KafkaCloseReason;
+use crate::reply::{FetchReply, KafkaReply};
+use crate::send::{CAN_SEND, ResponseMemory, SendfileSources};
 use crate::{failure, nodes, numbers};
 
 /// First version with topic ids.
@@ -28,17 +28,17 @@ const ENDPOINTS_SINCE: i16 = 16;
 /// Maximum delay of an empty response to a request that had no memory to wait. Prevents busy polling.
 const DELAY_MAX: Duration = Duration::from_millis(500);
 
-type Wanted = Result<FetchPartition, ErrorCode>;
+type CheckedFetchPartition = Result<PartitionFetch, ErrorCode>;
 
 pub(super) async fn answer(
     request: FetchRequest,
-    call: &Call,
+    call: &KafkaRequestContext,
     reader: &mut PartitionReader,
-) -> Result<Reply, Closed> {
-    let wait_max = Duration::from_millis(numbers::positive(request.max_wait_ms).into());
+) -> Result<KafkaReply, KafkaCloseReason> {
+    let wait_max = Duration::from_millis(numbers::non_negative(request.max_wait_ms).into());
     let would_wait = request.min_bytes > 0 && !call.may_wait;
     let (response, files, permit) = respond(request, call, reader).await;
-    let mut body = Writer::default();
+    let mut body = WireWriter::default();
     response.write(&mut body, Api::Fetch.form(call.version))?;
     let partitions = response
         .responses
@@ -48,8 +48,8 @@ pub(super) async fn answer(
         .filter_map(|partition| partition.records.as_ref())
         .flat_map(|records| &records.0);
     let batch_bytes: usize = runs.map(|run| run.len()).sum();
-    Ok(Reply::Fetched(Fetched {
-        kept: Kept {
+    Ok(KafkaReply::Fetched(FetchReply {
+        kept: ResponseMemory {
             bytes: body.bytes() - batch_bytes,
             permit,
         },
@@ -64,26 +64,27 @@ pub(super) async fn answer(
 
 async fn respond(
     request: FetchRequest,
-    call: &Call,
+    call: &KafkaRequestContext,
     reader: &mut PartitionReader,
-) -> (FetchResponse, Files, FetchPermit) {
+) -> (FetchResponse, SendfileSources, FetchPermit) {
     // Fetch sessions are declined, so clients send full requests (KIP-227).
     if request.session_id != 0 {
         let unknown = FetchResponse {
             error_code: ErrorCode::FetchSessionIdNotFound.into(),
             ..FetchResponse::default()
         };
-        return (unknown, Files::default(), FetchPermit::default());
+        return (unknown, SendfileSources::default(), FetchPermit::default());
     }
     let topics = request.topics.iter();
-    let wanted: Vec<Vec<Wanted>> = topics.map(|one| wanted(one, call, reader)).collect();
+    let wanted: Vec<Vec<CheckedFetchPartition>> =
+        topics.map(|one| wanted(one, call, reader)).collect();
     let fetch = broker_request(&request, &wanted, call);
     let fetched = match CAN_SEND {
         true => reader.fetch_to_send(&fetch).await,
         false => reader.fetch(&fetch).await,
     };
     let mut read = fetched.partitions.into_iter();
-    let (mut leaders, mut files) = (Vec::new(), Files::default());
+    let (mut leaders, mut files) = (Vec::new(), SendfileSources::default());
     let mut responses = Vec::with_capacity(request.topics.len());
     for (topic, wanted) in request.topics.into_iter().zip(wanted) {
         let partitions = topic.partitions.iter().zip(wanted);
@@ -124,26 +125,26 @@ async fn respond(
 /// The request to the broker: the valid partitions, and how long to wait for them.
 fn broker_request(
     request: &FetchRequest,
-    wanted: &[Vec<Wanted>],
-    call: &Call,
-) -> broker::FetchRequest {
+    wanted: &[Vec<CheckedFetchPartition>],
+    call: &KafkaRequestContext,
+) -> broker::FetchParams {
     let are_refused = wanted.iter().flatten().any(Result::is_err);
     // Respond at once if `min_bytes` is 0, a partition is invalid, or there is no memory to wait.
     let waits = request.min_bytes > 0 && !are_refused && call.may_wait;
     let wait_max = if waits {
-        numbers::positive(request.max_wait_ms)
+        numbers::non_negative(request.max_wait_ms)
     } else {
         0
     };
-    broker::FetchRequest {
+    broker::FetchParams {
         partitions: wanted.iter().flatten().flatten().cloned().collect(),
         wait_max: Duration::from_millis(wait_max.into()),
-        bytes_min: numbers::positive(request.min_bytes).into(),
-        bytes_max: Some(numbers::positive(request.max_bytes).into()),
+        bytes_min: numbers::non_negative(request.min_bytes).into(),
+        bytes_max: Some(numbers::non_negative(request.max_bytes).into()),
     }
 }
 
-fn name(topic: &FetchTopic, call: &Call) -> Result<TopicName, ErrorCode> {
+fn name(topic: &FetchTopic, call: &KafkaRequestContext) -> Result<TopicName, ErrorCode> {
     match call.version >= IDS_SINCE {
         true => {
             let id = TopicId::from_bytes(topic.topic_id);
@@ -153,7 +154,11 @@ fn name(topic: &FetchTopic, call: &Call) -> Result<TopicName, ErrorCode> {
     }
 }
 
-fn wanted(topic: &FetchTopic, call: &Call, reader: &PartitionReader) -> Vec<Wanted> {
+fn wanted(
+    topic: &FetchTopic,
+    call: &KafkaRequestContext,
+    reader: &PartitionReader,
+) -> Vec<CheckedFetchPartition> {
     let id = Some(TopicId::from_bytes(topic.topic_id)).filter(|_| call.version >= IDS_SINCE);
     let name = name(topic, call);
     let one = |asked: &Asked| {
@@ -163,12 +168,12 @@ fn wanted(topic: &FetchTopic, call: &Call, reader: &PartitionReader) -> Vec<Want
         check_epoch(asked.current_leader_epoch, || {
             reader.leadership(&topic, partition)
         })?;
-        Ok(FetchPartition {
+        Ok(PartitionFetch {
             topic,
             id,
             partition,
             offset: numbers::offset(asked.fetch_offset).ok_or(ErrorCode::OffsetOutOfRange)?,
-            bytes_max: Some(numbers::positive(asked.partition_max_bytes).into()),
+            bytes_max: Some(numbers::non_negative(asked.partition_max_bytes).into()),
         })
     };
     topic.partitions.iter().map(one).collect()
@@ -197,7 +202,7 @@ fn data(partition_index: i32, read: FetchedPartition) -> PartitionData {
         // There are no transactions yet.
         last_stable_offset: high_watermark,
         log_start_offset: numbers::wire_offset(read.log_start),
-        records: Some(Pieces(read.batches)),
+        records: Some(ChunkedBytes(read.batches)),
         ..PartitionData::default()
     }
 }
@@ -217,7 +222,7 @@ fn refused(
     topic: &FetchTopic,
     partition_index: i32,
     code: ErrorCode,
-    call: &Call,
+    call: &KafkaRequestContext,
     leaders: &mut Vec<BrokerId>,
 ) -> PartitionData {
     let is_elsewhere = matches!(
@@ -233,7 +238,7 @@ fn refused(
         error_code: code.into(),
         high_watermark: -1,
         current_leader: nodes::leader(leader),
-        records: Some(Pieces::default()),
+        records: Some(ChunkedBytes::default()),
         ..PartitionData::default()
     }
 }

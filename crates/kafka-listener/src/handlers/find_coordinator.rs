@@ -6,8 +6,8 @@ use kafka_wire::messages::find_coordinator::{
 };
 use model::GroupName;
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::nodes::{self, Node};
 
 const OF_GROUPS: i8 = 0;
@@ -16,8 +16,8 @@ const OF_TRANSACTIONS: i8 = 1;
 /// First version with several keys per request. Its clients display the error message.
 const SEVERAL_SINCE: i16 = 4;
 
-impl Handle for FindCoordinatorRequest {
-    async fn handle(self, call: &Call) -> FindCoordinatorResponse {
+impl KafkaHandler for FindCoordinatorRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> FindCoordinatorResponse {
         let find = |key: &String| find(key, self.key_type, call);
         if call.version >= SEVERAL_SINCE {
             return FindCoordinatorResponse {
@@ -37,7 +37,7 @@ impl Handle for FindCoordinatorRequest {
     }
 }
 
-fn find(key: &str, key_type: i8, call: &Call) -> Coordinator {
+fn find(key: &str, key_type: i8, call: &KafkaRequestContext) -> Coordinator {
     let found = match key_type {
         OF_GROUPS => of_group(key, call),
         OF_TRANSACTIONS => Err(no_transactions(call.version)),
@@ -65,7 +65,7 @@ fn find(key: &str, key_type: i8, call: &Call) -> Coordinator {
     }
 }
 
-fn of_group(name: &str, call: &Call) -> Result<Node, (ErrorCode, String)> {
+fn of_group(name: &str, call: &KafkaRequestContext) -> Result<Node, (ErrorCode, String)> {
     let group = GroupName::new(name);
     let group = group.map_err(|error| (ErrorCode::InvalidGroupId, error.to_string()))?;
     let coordinator = call.broker.coordinator_of(&group);

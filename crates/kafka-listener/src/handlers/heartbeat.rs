@@ -5,14 +5,14 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use model::{GroupName, MemberId};
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::failure;
 
-impl Handle for HeartbeatRequest {
-    async fn handle(self, call: &Call) -> HeartbeatResponse {
+impl KafkaHandler for HeartbeatRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> HeartbeatResponse {
         let heard = match member_of(&self.group_id, &self.member_id, self.generation_id) {
-            Ok(Of {
+            Ok(ClassicMemberRef {
                 group,
                 member,
                 generation,
@@ -35,15 +35,19 @@ impl Handle for HeartbeatRequest {
     }
 }
 
-pub(super) struct Of {
+pub(super) struct ClassicMemberRef {
     pub(super) group: GroupName,
     pub(super) member: MemberId,
     pub(super) generation: u32,
 }
 
 /// Validates a request's group, member id and generation.
-pub(super) fn member_of(group: &str, member: &str, generation: i32) -> Result<Of, ErrorCode> {
-    Ok(Of {
+pub(super) fn member_of(
+    group: &str,
+    member: &str,
+    generation: i32,
+) -> Result<ClassicMemberRef, ErrorCode> {
+    Ok(ClassicMemberRef {
         group: GroupName::new(group).map_err(|_| ErrorCode::InvalidGroupId)?,
         member: MemberId::new(member).map_err(|_| ErrorCode::UnknownMemberId)?,
         generation: u32::try_from(generation).map_err(|_| ErrorCode::IllegalGeneration)?,

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use broker::ConfigKind;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::incremental_alter_configs::{
-    AlterConfigsResource, AlterConfigsResourceResponse, AlterableConfig,
-    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource,
+    IncrementalAlterConfigsResourceResponse, IncrementalAlterConfigsResponse,
+    IncrementalAlterableConfig,
 };
 
-use super::configs::{BROKER, Refused, check_kind, told, topic, update};
-use super::{Handle, broker_configs};
-use crate::call::Call;
+use super::configs::{BROKER, ConfigRejection, check_kind, error_fields, topic, update};
+use super::{KafkaHandler, broker_configs};
+use crate::call::KafkaRequestContext;
 
 /// Values of `config_operation`.
 const SET: i8 = 0;
@@ -19,12 +20,12 @@ const DELETE: i8 = 1;
 const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
 
-impl Handle for IncrementalAlterConfigsRequest {
-    async fn handle(self, call: &Call) -> IncrementalAlterConfigsResponse {
+impl KafkaHandler for IncrementalAlterConfigsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> IncrementalAlterConfigsResponse {
         let mut responses = Vec::new();
         for resource in self.resources {
-            let (code, reason) = told(alter(&resource, self.validate_only, call).await);
-            responses.push(AlterConfigsResourceResponse {
+            let (code, reason) = error_fields(alter(&resource, self.validate_only, call).await);
+            responses.push(IncrementalAlterConfigsResourceResponse {
                 error_code: code.into(),
                 error_message: reason,
                 resource_type: resource.resource_type,
@@ -39,10 +40,10 @@ impl Handle for IncrementalAlterConfigsRequest {
 }
 
 async fn alter(
-    resource: &AlterConfigsResource,
+    resource: &IncrementalAlterConfigsResource,
     validate_only: bool,
-    call: &Call,
-) -> Result<(), Refused> {
+    call: &KafkaRequestContext,
+) -> Result<(), ConfigRejection> {
     check_kind(resource.resource_type)?;
     let (mut set, mut remove) = (BTreeMap::new(), BTreeSet::new());
     for config in &resource.configs {
@@ -84,11 +85,11 @@ async fn alter(
 
 /// Applies APPEND or SUBTRACT to a list config.
 fn changed_list(
-    resource: &AlterConfigsResource,
-    config: &AlterableConfig,
+    resource: &IncrementalAlterConfigsResource,
+    config: &IncrementalAlterableConfig,
     words: &str,
-    call: &Call,
-) -> Result<String, Refused> {
+    call: &KafkaRequestContext,
+) -> Result<String, ConfigRejection> {
     let configs = topic(&resource.resource_name, call)?.configs;
     let known = configs.iter().find(|known| known.name == config.name);
     let is_list = |kind| matches!(kind, ConfigKind::List(_) | ConfigKind::ReplicaList);

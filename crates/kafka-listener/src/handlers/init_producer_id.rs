@@ -3,11 +3,11 @@
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 
-impl Handle for InitProducerIdRequest {
-    async fn handle(self, call: &Call) -> InitProducerIdResponse {
+impl KafkaHandler for InitProducerIdRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> InitProducerIdResponse {
         let refused = |code: ErrorCode| InitProducerIdResponse {
             error_code: code.into(),
             ..InitProducerIdResponse::default()

@@ -1,14 +1,14 @@
 //! JoinGroup of the classic protocol. The response waits until all members have joined.
 
-use broker::{GroupError, JoinClassicGroup, JoinProtocol, Progress};
+use broker::{GroupError, JoinClassicGroup, JoinProtocol, RequestProgress};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::join_group::{
     JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember,
 };
 use model::{GroupName, MemberId};
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
 /// First version in which a new member gets its id and then joins with it (KIP-394).
@@ -20,8 +20,8 @@ const NO_PROTOCOL_SINCE: i16 = 7;
 /// Caps how long one member can delay a rebalance. Equals the longest session timeout.
 const REBALANCE_TIMEOUT_MS_MAX: u32 = 30 * 60 * 1000;
 
-impl Handle for JoinGroupRequest {
-    async fn handle(self, call: &Call) -> JoinGroupResponse {
+impl KafkaHandler for JoinGroupRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> JoinGroupResponse {
         let member_id = self.member_id.clone();
         let joined = match request(self, call) {
             Ok(request) => {
@@ -50,7 +50,10 @@ impl Handle for JoinGroupRequest {
     }
 }
 
-fn request(asked: JoinGroupRequest, call: &Call) -> Result<JoinClassicGroup, ErrorCode> {
+fn request(
+    asked: JoinGroupRequest,
+    call: &KafkaRequestContext,
+) -> Result<JoinClassicGroup, ErrorCode> {
     if !call.may_wait {
         return Err(ErrorCode::CoordinatorNotAvailable);
     }
@@ -59,7 +62,7 @@ fn request(asked: JoinGroupRequest, call: &Call) -> Result<JoinClassicGroup, Err
         "" => None,
         id => Some(MemberId::new(id).map_err(|_| ErrorCode::UnknownMemberId)?),
     };
-    let session_timeout_ms = numbers::positive(asked.session_timeout_ms);
+    let session_timeout_ms = numbers::non_negative(asked.session_timeout_ms);
     let protocols = asked.protocols.into_iter().map(|protocol| JoinProtocol {
         name: protocol.name,
         metadata: protocol.metadata,
@@ -79,7 +82,7 @@ fn request(asked: JoinGroupRequest, call: &Call) -> Result<JoinClassicGroup, Err
             .min(REBALANCE_TIMEOUT_MS_MAX),
         protocol_type: asked.protocol_type,
         protocols: protocols.collect(),
-        progress: Progress::default(),
+        progress: RequestProgress::default(),
     })
 }
 

@@ -7,15 +7,15 @@ use kafka_wire::messages::leave_group::{
 };
 use model::{GroupName, MemberId};
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::failure;
 
 /// First version with several members per request.
 const SEVERAL_SINCE: i16 = 3;
 
-impl Handle for LeaveGroupRequest {
-    async fn handle(self, call: &Call) -> LeaveGroupResponse {
+impl KafkaHandler for LeaveGroupRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> LeaveGroupResponse {
         let Ok(group) = GroupName::new(&self.group_id) else {
             return LeaveGroupResponse {
                 error_code: ErrorCode::InvalidGroupId.into(),
@@ -57,7 +57,11 @@ impl Handle for LeaveGroupRequest {
     }
 }
 
-async fn leave(group: &GroupName, one: &MemberIdentity, call: &Call) -> Result<(), ErrorCode> {
+async fn leave(
+    group: &GroupName,
+    one: &MemberIdentity,
+    call: &KafkaRequestContext,
+) -> Result<(), ErrorCode> {
     let member = match &one.group_instance_id {
         Some(instance) => instance_of(group, instance, &one.member_id, call).await?,
         None => MemberId::new(&one.member_id).map_err(|_| ErrorCode::UnknownMemberId)?,
@@ -72,7 +76,7 @@ async fn instance_of(
     group: &GroupName,
     instance: &str,
     meant: &str,
-    call: &Call,
+    call: &KafkaRequestContext,
 ) -> Result<MemberId, ErrorCode> {
     let described = call.broker.describe_group(group.clone()).await;
     let described = described.map_err(|error| failure::group(&error))?;

@@ -3,12 +3,12 @@
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 
-use super::Handle;
+use super::KafkaHandler;
 use super::describe_groups::state;
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 
-impl Handle for ListGroupsRequest {
-    async fn handle(self, call: &Call) -> ListGroupsResponse {
+impl KafkaHandler for ListGroupsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> ListGroupsResponse {
         let Ok(groups) = call.broker.list_groups().await else {
             return ListGroupsResponse {
                 error_code: ErrorCode::CoordinatorNotAvailable.into(),

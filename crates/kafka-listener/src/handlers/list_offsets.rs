@@ -9,9 +9,9 @@ use kafka_wire::messages::list_offsets::{
 };
 use model::{Timestamp, TopicName};
 
-use super::Handle;
+use super::KafkaHandler;
 use super::fetch::check_epoch;
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
 /// Special timestamps.
@@ -21,8 +21,8 @@ const LARGEST_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 
-impl Handle for ListOffsetsRequest {
-    async fn handle(self, call: &Call) -> ListOffsetsResponse {
+impl KafkaHandler for ListOffsetsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> ListOffsetsResponse {
         let topics = self.topics.into_iter().map(|topic| async move {
             let name = numbers::topic(&topic.name);
             let partitions = topic.partitions.iter().map(|asked| one(&name, asked, call));
@@ -42,7 +42,7 @@ impl Handle for ListOffsetsRequest {
 async fn one(
     topic: &Result<TopicName, ErrorCode>,
     asked: &ListOffsetsPartition,
-    call: &Call,
+    call: &KafkaRequestContext,
 ) -> ListOffsetsPartitionResponse {
     let mut answer = ListOffsetsPartitionResponse {
         partition_index: asked.partition_index,
@@ -64,7 +64,7 @@ async fn one(
 async fn find(
     topic: &Result<TopicName, ErrorCode>,
     asked: &ListOffsetsPartition,
-    call: &Call,
+    call: &KafkaRequestContext,
 ) -> Result<Option<FoundOffset>, ErrorCode> {
     let topic = topic.clone()?;
     let partition = numbers::partition(asked.partition_index);

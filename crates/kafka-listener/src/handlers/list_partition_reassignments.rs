@@ -1,25 +1,25 @@
 //! Lists the reassignments in progress.
 
-use broker::TopicDescription;
+use broker::TopicDetails;
 use kafka_wire::messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
 
-use super::Handle;
+use super::KafkaHandler;
 use super::metadata::numbers_of;
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 use crate::numbers;
 
-impl Handle for ListPartitionReassignmentsRequest {
-    async fn handle(self, call: &Call) -> ListPartitionReassignmentsResponse {
+impl KafkaHandler for ListPartitionReassignmentsRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> ListPartitionReassignmentsResponse {
         let is_wanted = |name: &str, partition: i32| {
             self.topics.as_ref().is_none_or(|topics| {
                 let mut of_name = topics.iter().filter(|topic| topic.name == name);
                 of_name.any(|topic| topic.partition_indexes.contains(&partition))
             })
         };
-        let show = |topic: TopicDescription| {
+        let show = |topic: TopicDetails| {
             let name = topic.name.to_string();
             let moving = topic.partitions.iter().filter(|partition| {
                 let is_moving = !partition.adding.is_empty() || !partition.removing.is_empty();

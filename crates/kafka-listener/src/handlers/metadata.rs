@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use broker::{PartitionDescription, TopicDescription};
+use broker::{PartitionDetails, TopicDetails};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
@@ -10,16 +10,16 @@ use kafka_wire::messages::metadata::{
 };
 use model::{BrokerId, Term, TopicId, TopicName};
 
-use super::Handle;
+use super::KafkaHandler;
 use super::operations::{ON_CLUSTER, ON_TOPIC, if_asked};
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 use crate::{nodes, numbers};
 
 /// Maximum topics created per request. The rest are reported as unknown, and the client retries.
 const CREATIONS_MAX: usize = 16;
 
-impl Handle for MetadataRequest {
-    async fn handle(self, call: &Call) -> MetadataResponse {
+impl KafkaHandler for MetadataRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> MetadataResponse {
         // The oldest version has no other way to ask for all.
         let asks_for_all = |topics: &Vec<_>| call.version == 0 && topics.is_empty();
         let wanted = self.topics.filter(|topics| !asks_for_all(topics));
@@ -81,8 +81,8 @@ impl Handle for MetadataRequest {
 async fn named(
     wanted: MetadataRequestTopic,
     creations: &mut usize,
-    call: &Call,
-) -> Result<TopicDescription, MetadataResponseTopic> {
+    call: &KafkaRequestContext,
+) -> Result<TopicDetails, MetadataResponseTopic> {
     // Java's clients send an empty name with an id.
     let is_by_id = wanted.name.is_none() || wanted.topic_id != [0; 16];
     let found = match &wanted.name {
@@ -110,8 +110,8 @@ async fn named(
 async fn find(
     name: &TopicName,
     creations: &mut usize,
-    call: &Call,
-) -> Result<TopicDescription, ErrorCode> {
+    call: &KafkaRequestContext,
+) -> Result<TopicDetails, ErrorCode> {
     if *creations > 0 && call.broker.partition_count(name).is_none() {
         *creations -= 1;
         // On failure the topic is reported as unknown, and the client retries.
@@ -120,7 +120,7 @@ async fn find(
     describe(name, call).ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
-fn describe(name: &TopicName, call: &Call) -> Option<TopicDescription> {
+fn describe(name: &TopicName, call: &KafkaRequestContext) -> Option<TopicDetails> {
     let names = std::slice::from_ref(name);
     call.broker.describe_topics(Some(names)).topics.pop()
 }
@@ -128,7 +128,7 @@ fn describe(name: &TopicName, call: &Call) -> Option<TopicDescription> {
 pub(super) struct Reachable(HashSet<BrokerId>);
 
 impl Reachable {
-    pub(super) fn of(call: &Call) -> Self {
+    pub(super) fn of(call: &KafkaRequestContext) -> Self {
         let nodes = call
             .broker
             .kafka_nodes(call.listener.as_deref())
@@ -137,7 +137,7 @@ impl Reachable {
     }
 
     /// The error code, leader and epoch. Reports no leader if it is unreachable or has been silent for too long.
-    pub(super) fn leader(&self, partition: &PartitionDescription) -> (ErrorCode, i32, i32) {
+    pub(super) fn leader(&self, partition: &PartitionDetails) -> (ErrorCode, i32, i32) {
         let is_there = |leader: &BrokerId| partition.hears_leader && self.0.contains(leader);
         match partition.leader.filter(is_there) {
             Some(leader) => {
@@ -157,12 +157,12 @@ impl Reachable {
     }
 
     /// The replicas on unreachable brokers.
-    pub(super) fn offline(&self, partition: &PartitionDescription) -> Vec<i32> {
+    pub(super) fn offline(&self, partition: &PartitionDetails) -> Vec<i32> {
         let gone = partition.replicas.iter().filter(|id| !self.0.contains(id));
         numbers_of(gone)
     }
 
-    fn topic(&self, topic: TopicDescription) -> MetadataResponseTopic {
+    fn topic(&self, topic: TopicDetails) -> MetadataResponseTopic {
         let partitions = topic.partitions.iter().map(|partition| {
             let (code, leader_id, leader_epoch) = self.leader(partition);
             MetadataResponsePartition {

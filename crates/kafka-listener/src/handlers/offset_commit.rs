@@ -1,6 +1,6 @@
 //! Commits a group's offsets.
 
-use broker::{CommitOffsets, Committer, GroupError, NewOffset, Place};
+use broker::{CommitOffsets, Committer, GroupError, NamedPartition, NewOffset};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitResponse,
@@ -8,18 +8,18 @@ use kafka_wire::messages::offset_commit::{
 };
 use model::{GroupName, MemberId, TopicName};
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
 /// First version with topic ids.
 const IDS_SINCE: i16 = 10;
 
-type Wanted = Result<(Place, NewOffset), ErrorCode>;
+type CheckedOffsetCommit = Result<(NamedPartition, NewOffset), ErrorCode>;
 
-impl Handle for OffsetCommitRequest {
-    async fn handle(self, call: &Call) -> OffsetCommitResponse {
-        let wanted: Vec<Wanted> = (self.topics.iter())
+impl KafkaHandler for OffsetCommitRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> OffsetCommitResponse {
+        let wanted: Vec<CheckedOffsetCommit> = (self.topics.iter())
             .flat_map(|topic| {
                 let name = call.topic(&topic.name, topic.topic_id, IDS_SINCE);
                 topic
@@ -55,7 +55,7 @@ impl Handle for OffsetCommitRequest {
     }
 }
 
-fn wanted(topic: TopicName, asked: &OffsetCommitRequestPartition) -> Wanted {
+fn wanted(topic: TopicName, asked: &OffsetCommitRequestPartition) -> CheckedOffsetCommit {
     let partition = numbers::partition(asked.partition_index);
     let place = (topic, partition.ok_or(ErrorCode::UnknownTopicOrPartition)?);
     let new = NewOffset {
@@ -69,8 +69,8 @@ fn wanted(topic: TopicName, asked: &OffsetCommitRequestPartition) -> Wanted {
 /// A code for each offset, or one for all.
 async fn commit(
     asked: &OffsetCommitRequest,
-    offsets: Vec<(Place, NewOffset)>,
-    call: &Call,
+    offsets: Vec<(NamedPartition, NewOffset)>,
+    call: &KafkaRequestContext,
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
     let group = GroupName::new(&asked.group_id).map_err(|_| ErrorCode::InvalidGroupId)?;
     let epoch = u32::try_from(asked.generation_id_or_member_epoch);

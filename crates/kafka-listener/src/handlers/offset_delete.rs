@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use broker::{DeleteOffsets, Place};
+use broker::{DeleteOffsets, NamedPartition};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::offset_delete::{
     OffsetDeleteRequest, OffsetDeleteRequestTopic, OffsetDeleteResponse,
@@ -10,12 +10,12 @@ use kafka_wire::messages::offset_delete::{
 };
 use model::GroupName;
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
-impl Handle for OffsetDeleteRequest {
-    async fn handle(self, call: &Call) -> OffsetDeleteResponse {
+impl KafkaHandler for OffsetDeleteRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> OffsetDeleteResponse {
         let places = self.topics.iter().flat_map(places).collect();
         match delete(&self.group_id, places, call).await {
             Ok(codes) => OffsetDeleteResponse {
@@ -34,7 +34,7 @@ impl Handle for OffsetDeleteRequest {
     }
 }
 
-fn places(topic: &OffsetDeleteRequestTopic) -> Vec<Place> {
+fn places(topic: &OffsetDeleteRequestTopic) -> Vec<NamedPartition> {
     let Ok(name) = numbers::topic(&topic.name) else {
         return Vec::new();
     };
@@ -47,9 +47,9 @@ fn places(topic: &OffsetDeleteRequestTopic) -> Vec<Place> {
 
 async fn delete(
     group: &str,
-    partitions: Vec<Place>,
-    call: &Call,
-) -> Result<HashMap<Place, ErrorCode>, ErrorCode> {
+    partitions: Vec<NamedPartition>,
+    call: &KafkaRequestContext,
+) -> Result<HashMap<NamedPartition, ErrorCode>, ErrorCode> {
     let group = GroupName::new(group).map_err(|_| ErrorCode::InvalidGroupId)?;
     let request = DeleteOffsets {
         group,
@@ -68,7 +68,7 @@ async fn delete(
 
 fn show(
     topic: &OffsetDeleteRequestTopic,
-    codes: &HashMap<Place, ErrorCode>,
+    codes: &HashMap<NamedPartition, ErrorCode>,
 ) -> OffsetDeleteResponseTopic {
     let name = numbers::topic(&topic.name).ok();
     let code = |index| {

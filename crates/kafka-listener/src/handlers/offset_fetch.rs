@@ -11,8 +11,8 @@ use kafka_wire::messages::offset_fetch::{
 };
 use model::GroupName;
 
-use super::Handle;
-use crate::call::Call;
+use super::KafkaHandler;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
 /// First version with several groups per request.
@@ -24,12 +24,12 @@ const IDS_SINCE: i16 = 10;
 /// First version with a group-level error code.
 const CODE_OF_GROUP_SINCE: i16 = 2;
 
-type Asked = Vec<(String, Vec<i32>)>;
+type OffsetFetchTopics = Vec<(String, Vec<i32>)>;
 
-type Found = BTreeMap<String, BTreeMap<i32, OffsetFetchResponsePartitions>>;
+type OffsetsByTopic = BTreeMap<String, BTreeMap<i32, OffsetFetchResponsePartitions>>;
 
-impl Handle for OffsetFetchRequest {
-    async fn handle(self, call: &Call) -> OffsetFetchResponse {
+impl KafkaHandler for OffsetFetchRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> OffsetFetchResponse {
         if call.version < SEVERAL_SINCE {
             return one(self, call).await;
         }
@@ -48,7 +48,10 @@ impl Handle for OffsetFetchRequest {
     }
 }
 
-async fn of_group(group: OffsetFetchRequestGroup, call: &Call) -> OffsetFetchResponseGroup {
+async fn of_group(
+    group: OffsetFetchRequestGroup,
+    call: &KafkaRequestContext,
+) -> OffsetFetchResponseGroup {
     let by_id = call.version >= IDS_SINCE;
     let mut topics = Vec::new();
     let mut named = |topic: OffsetFetchRequestTopics| {
@@ -90,16 +93,16 @@ async fn of_group(group: OffsetFetchRequestGroup, call: &Call) -> OffsetFetchRes
 }
 
 /// Handles the single-group versions.
-async fn one(request: OffsetFetchRequest, call: &Call) -> OffsetFetchResponse {
+async fn one(request: OffsetFetchRequest, call: &KafkaRequestContext) -> OffsetFetchResponse {
     let asked = request.topics.map(|topics| {
         let pair = |topic: OffsetFetchRequestTopic| (topic.name, topic.partition_indexes);
-        topics.into_iter().map(pair).collect::<Asked>()
+        topics.into_iter().map(pair).collect::<OffsetFetchTopics>()
     });
     let found = find(&request.group_id, asked.clone(), call).await;
     let code = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
     let found = found.unwrap_or_else(|_| match call.version < CODE_OF_GROUP_SINCE {
         true => nothing(asked.unwrap_or_default(), code),
-        false => Found::new(),
+        false => OffsetsByTopic::new(),
     });
     let partition = |one: OffsetFetchResponsePartitions| OffsetFetchResponsePartition {
         partition_index: one.partition_index,
@@ -122,7 +125,11 @@ async fn one(request: OffsetFetchRequest, call: &Call) -> OffsetFetchResponse {
 }
 
 /// The group's committed offsets for the requested partitions, or for all.
-async fn find(group: &str, asked: Option<Asked>, call: &Call) -> Result<Found, ErrorCode> {
+async fn find(
+    group: &str,
+    asked: Option<OffsetFetchTopics>,
+    call: &KafkaRequestContext,
+) -> Result<OffsetsByTopic, ErrorCode> {
     let group = GroupName::new(group).map_err(|_| ErrorCode::InvalidGroupId)?;
     // Invalid topics and partitions are reported as having no offset.
     let mut found = nothing(asked.clone().unwrap_or_default(), ErrorCode::None);
@@ -159,7 +166,7 @@ fn blank(partition_index: i32, code: ErrorCode) -> OffsetFetchResponsePartitions
     }
 }
 
-fn nothing(asked: Asked, code: ErrorCode) -> Found {
+fn nothing(asked: OffsetFetchTopics, code: ErrorCode) -> OffsetsByTopic {
     let blank = |index| (index, blank(index, code));
     let topics = asked.into_iter();
     let topics =

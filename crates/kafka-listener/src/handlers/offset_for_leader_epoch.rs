@@ -9,13 +9,13 @@ use kafka_wire::messages::offset_for_leader_epoch::{
 };
 use model::{Term, TopicName};
 
-use super::Handle;
+use super::KafkaHandler;
 use super::fetch::check_epoch;
-use crate::call::Call;
+use crate::call::KafkaRequestContext;
 use crate::{failure, numbers};
 
-impl Handle for OffsetForLeaderEpochRequest {
-    async fn handle(self, call: &Call) -> OffsetForLeaderEpochResponse {
+impl KafkaHandler for OffsetForLeaderEpochRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> OffsetForLeaderEpochResponse {
         let topics = self.topics.into_iter().map(|topic| async move {
             let name = numbers::topic(&topic.topic);
             let partitions = topic.partitions.iter().map(|asked| one(&name, asked, call));
@@ -35,7 +35,7 @@ impl Handle for OffsetForLeaderEpochRequest {
 async fn one(
     topic: &Result<TopicName, ErrorCode>,
     asked: &OffsetForLeaderPartition,
-    call: &Call,
+    call: &KafkaRequestContext,
 ) -> EpochEndOffset {
     let mut answer = EpochEndOffset {
         partition: asked.partition,
@@ -56,7 +56,7 @@ async fn one(
 async fn find(
     topic: &Result<TopicName, ErrorCode>,
     asked: &OffsetForLeaderPartition,
-    call: &Call,
+    call: &KafkaRequestContext,
 ) -> Result<Option<TermEnd>, ErrorCode> {
     let topic = topic.clone()?;
     let partition = numbers::partition(asked.partition);

@@ -4,21 +4,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{
-    At, Broker, Destination, PartitionError, ProduceError, ProduceResult, ProduceSession, Results,
+    At, Broker, Destination, PartitionError, ProduceBatchError, ProduceResult, ProduceResults,
+    ProduceSession,
 };
 use bytes::Bytes;
 use kafka_wire::messages::produce::{
     PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
     TopicProduceResponse,
 };
-use kafka_wire::{Api, ErrorCode, Reader, Wire, Writer};
+use kafka_wire::{Api, ErrorCode, Wire, WireReader, WireWriter};
 use model::batch::{Batch, Codec, InvalidBatch};
 use model::{Acks, Timestamp, TopicId, TopicName};
 use tokio::time::{Instant, timeout_at};
 
-use crate::call::Call;
-use crate::closed::Closed;
-use crate::reply::Reply;
+use crate::call::KafkaRequestContext;
+use crate::closed::KafkaCloseReason;
+use crate::reply::KafkaReply;
 use crate::{failure, nodes, numbers};
 
 /// Maximum batches per request.
@@ -34,10 +35,10 @@ const HINTS_SINCE: i16 = 10;
 const ZSTD_SINCE: i16 = 7;
 
 /// The topic and partition indexes of a batch's entry in the response.
-pub(crate) type Place = (usize, usize);
+pub(crate) type ProduceResponseIndex = (usize, usize);
 
 /// A response that waits for results.
-pub(crate) struct Produced {
+pub(crate) struct PendingProduceResponse {
     response: ProduceResponse,
     /// The name of each topic in the response; `None` if invalid or unresolved.
     names: Vec<Option<TopicName>>,
@@ -51,15 +52,15 @@ pub(crate) struct Produced {
 }
 
 pub(super) async fn submit(
-    body: Reader,
-    call: &Call,
-    session: &mut ProduceSession<Place>,
-) -> Result<Reply, Closed> {
+    body: WireReader,
+    call: &KafkaRequestContext,
+    session: &mut ProduceSession<ProduceResponseIndex>,
+) -> Result<KafkaReply, KafkaCloseReason> {
     let bytes = body.left();
     let request: ProduceRequest = super::read(body, call.version)?;
     let is_valid = (-1..=1).contains(&request.acks);
-    let timeout = Duration::from_millis(numbers::positive(request.timeout_ms).into());
-    let mut produced = Produced {
+    let timeout = Duration::from_millis(numbers::non_negative(request.timeout_ms).into());
+    let mut produced = PendingProduceResponse {
         response: ProduceResponse::default(),
         names: Vec::new(),
         waiting: 0,
@@ -74,12 +75,12 @@ pub(super) async fn submit(
         for data in topic.partition_data {
             let mut answer = blank(data.index);
             let checked = match &name {
-                Err(code) => Err(Refused::plain(*code)),
-                Ok(_) if !is_valid => Err(Refused::plain(ErrorCode::InvalidRequiredAcks)),
-                Ok(_) if call.oversized.is_some() => Err(Refused::oversized(call)),
+                Err(code) => Err(BatchRejection::plain(*code)),
+                Ok(_) if !is_valid => Err(BatchRejection::plain(ErrorCode::InvalidRequiredAcks)),
+                Ok(_) if call.oversized.is_some() => Err(BatchRejection::oversized(call)),
                 // Too many pending results. This code makes the client resend the rest.
                 Ok(_) if produced.waiting >= BATCHES_MAX => {
-                    Err(Refused::plain(ErrorCode::NotEnoughReplicas))
+                    Err(BatchRejection::plain(ErrorCode::NotEnoughReplicas))
                 }
                 Ok(name) => destination(name, id, data, bytes, call.version),
             };
@@ -102,25 +103,25 @@ pub(super) async fn submit(
             partition_responses: answers,
         });
     }
-    Ok(Reply::Produced(Box::new(produced)))
+    Ok(KafkaReply::Produced(Box::new(produced)))
 }
 
 /// Why a batch was not submitted.
-struct Refused {
+struct BatchRejection {
     code: ErrorCode,
     reason: Option<String>,
 }
 
-impl Refused {
+impl BatchRejection {
     const fn plain(code: ErrorCode) -> Self {
         Self { code, reason: None }
     }
 
-    fn oversized(call: &Call) -> Self {
+    fn oversized(call: &KafkaRequestContext) -> Self {
         let limit = call.settings.request_bytes_max;
         let reason = call
             .oversized
-            .map(|bytes| Closed::TooLarge { bytes, limit });
+            .map(|bytes| KafkaCloseReason::TooLarge { bytes, limit });
         Self {
             code: ErrorCode::MessageTooLarge,
             reason: reason.map(|reason| reason.to_string()),
@@ -133,7 +134,7 @@ impl Refused {
     }
 }
 
-impl From<InvalidBatch> for Refused {
+impl From<InvalidBatch> for BatchRejection {
     fn from(reason: InvalidBatch) -> Self {
         Self {
             code: failure::batch(&reason),
@@ -149,9 +150,9 @@ fn destination(
     data: PartitionProduceData,
     request_bytes: usize,
     version: i16,
-) -> Result<(Destination<'_>, Batch), Refused> {
+) -> Result<(Destination<'_>, Batch), BatchRejection> {
     let partition = numbers::partition(data.index);
-    let partition = partition.ok_or(Refused::plain(ErrorCode::UnknownTopicOrPartition))?;
+    let partition = partition.ok_or(BatchRejection::plain(ErrorCode::UnknownTopicOrPartition))?;
     let mut records = data.records.unwrap_or_default();
     if records.len() < request_bytes / 2 {
         // A slice would keep the whole request in memory.
@@ -159,7 +160,7 @@ fn destination(
     }
     let batch = Batch::parse(records).map_err(InvalidBatch::from)?;
     if version < ZSTD_SINCE && batch.header().codec() == Ok(Codec::Zstd) {
-        return Err(Refused::plain(ErrorCode::UnsupportedCompressionType));
+        return Err(BatchRejection::plain(ErrorCode::UnsupportedCompressionType));
     }
     let to = Destination {
         topic,
@@ -178,19 +179,19 @@ fn blank(index: i32) -> PartitionProduceResponse {
     }
 }
 
-impl Produced {
+impl PendingProduceResponse {
     /// Waits for the results until the request's timeout, so a stuck partition delays later responses no longer than
     /// that. Returns the encoded response, or `None` for `acks=0`.
     ///
     /// # Errors
-    /// [`Closed::NotTaken`] if a batch with `acks=0` was refused. Closing the connection makes the client refresh its
+    /// [`KafkaCloseReason::NotTaken`] if a batch with `acks=0` was refused. Closing the connection makes the client refresh its
     /// metadata.
     pub(crate) async fn finish(
         mut self,
-        results: &mut Results<Place>,
+        results: &mut ProduceResults<ProduceResponseIndex>,
         broker: &Broker,
         version: i16,
-    ) -> Result<Option<Writer>, Closed> {
+    ) -> Result<Option<WireWriter>, KafkaCloseReason> {
         let mut taken = Vec::with_capacity(self.waiting);
         while taken.len() < self.waiting {
             let left = self.waiting - taken.len();
@@ -204,20 +205,22 @@ impl Produced {
                 }
             }
         }
-        taken.into_iter().for_each(|result| self.note(result));
+        taken
+            .into_iter()
+            .for_each(|result| self.record_result(result));
         if self.is_silent {
             return self.check_taken().map(|()| None);
         }
         if version >= HINTS_SINCE {
             self.add_hints(broker);
         }
-        let mut written = Writer::default();
+        let mut written = WireWriter::default();
         self.response
             .write(&mut written, Api::Produce.form(version))?;
         Ok(Some(written))
     }
 
-    fn note(&mut self, result: ProduceResult<Place>) {
+    fn record_result(&mut self, result: ProduceResult<ProduceResponseIndex>) {
         let (topic, partition) = result.tag;
         let topic = self.response.responses.get_mut(topic);
         let answer = topic.and_then(|topic| topic.partition_responses.get_mut(partition));
@@ -235,13 +238,13 @@ impl Produced {
         }
     }
 
-    fn check_taken(&self) -> Result<(), Closed> {
+    fn check_taken(&self) -> Result<(), KafkaCloseReason> {
         for topic in &self.response.responses {
             let timed_out = i16::from(ErrorCode::RequestTimedOut);
             let is_refused = |code| code != 0 && code != timed_out;
             let mut answers = topic.partition_responses.iter();
             if let Some(refused) = answers.find(|answer| is_refused(answer.error_code)) {
-                return Err(Closed::NotTaken {
+                return Err(KafkaCloseReason::NotTaken {
                     topic: topic.name.clone(),
                     partition: refused.index,
                     code: refused.error_code,
@@ -268,11 +271,11 @@ impl Produced {
     }
 }
 
-fn tell(error: &At<ProduceError>, answer: &mut PartitionProduceResponse) {
+fn tell(error: &At<ProduceBatchError>, answer: &mut PartitionProduceResponse) {
     answer.error_code = failure::produce(error).into();
     let is_usual = matches!(
         error.error,
-        ProduceError::Partition(PartitionError::NotLeader { .. })
+        ProduceBatchError::Partition(PartitionError::NotLeader { .. })
     );
     if !is_usual {
         answer.error_message = Some(error.to_string());

@@ -1,17 +1,17 @@
 //! SyncGroup: the group leader submits the assignments, and each member receives its own.
 
-use broker::{Progress, SyncClassicGroup};
+use broker::{RequestProgress, SyncClassicGroup};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use model::MemberId;
 
-use super::Handle;
-use super::heartbeat::{Of, member_of};
-use crate::call::Call;
+use super::KafkaHandler;
+use super::heartbeat::{ClassicMemberRef, member_of};
+use crate::call::KafkaRequestContext;
 use crate::failure;
 
-impl Handle for SyncGroupRequest {
-    async fn handle(self, call: &Call) -> SyncGroupResponse {
+impl KafkaHandler for SyncGroupRequest {
+    async fn handle(self, call: &KafkaRequestContext) -> SyncGroupResponse {
         let (protocol_type, protocol_name) =
             (self.protocol_type.clone(), self.protocol_name.clone());
         let given = match request(self, call) {
@@ -37,11 +37,14 @@ impl Handle for SyncGroupRequest {
     }
 }
 
-fn request(asked: SyncGroupRequest, call: &Call) -> Result<SyncClassicGroup, ErrorCode> {
+fn request(
+    asked: SyncGroupRequest,
+    call: &KafkaRequestContext,
+) -> Result<SyncClassicGroup, ErrorCode> {
     if !call.may_wait {
         return Err(ErrorCode::CoordinatorNotAvailable);
     }
-    let Of {
+    let ClassicMemberRef {
         group,
         member,
         generation,
@@ -55,6 +58,6 @@ fn request(asked: SyncGroupRequest, call: &Call) -> Result<SyncClassicGroup, Err
         instance: asked.group_instance_id,
         generation,
         assignments: given.collect(),
-        progress: Progress::default(),
+        progress: RequestProgress::default(),
     })
 }

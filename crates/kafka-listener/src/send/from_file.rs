@@ -10,7 +10,7 @@ use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 use super::or_wait;
-use crate::closed::Closed;
+use crate::closed::KafkaCloseReason;
 
 /// Whether this platform supports it. Others send from the memory map.
 pub(crate) const CAN_SEND: bool = cfg!(target_os = "linux");
@@ -21,7 +21,7 @@ pub(super) async fn send_from_file(
     file: &FilePart,
     bytes: usize,
     progress: &AtomicUsize,
-) -> Result<(), Closed> {
+) -> Result<(), KafkaCloseReason> {
     let mut position = file.position();
     let end = position + bytes as u64;
     while position < end {

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use kafka_listener::Settings;
+use kafka_listener::KafkaListenerSettings;
 use kafka_wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_wire::messages::metadata::MetadataRequest;
 use kafka_wire::messages::produce::ProduceRequest;
-use kafka_wire::{Api, ErrorCode, Reader, Wire};
+use kafka_wire::{Api, ErrorCode, Wire, WireReader};
 use tokio::io::AsyncWriteExt;
 
 use crate::stage::{Stage, batch, forged, produce_request};
@@ -62,7 +62,7 @@ async fn an_unsupported_api_versions_request_gets_the_supported_versions() {
     let known = client.answer::<ApiVersionsRequest>(4, asked).await;
     let mut frame = vec![0, 0, 0, 11, 0, 18, 0, 77, 0, 0, 0, 9, 255, 255, 0];
     client.stream.write_all(&frame).await.unwrap();
-    let mut answer = Reader::new(client.next().await.unwrap());
+    let mut answer = WireReader::new(client.next().await.unwrap());
     let said = Api::ApiVersions
         .read_response_header(0, &mut answer)
         .unwrap();
@@ -163,10 +163,12 @@ async fn acks_that_are_none_and_topics_that_cannot_be_are_refused_for_each_parti
 #[tokio::test]
 async fn clients_that_say_nothing_or_stop_half_way_are_dropped() {
     let soon = Duration::from_millis(50);
-    let stage = Stage::open_with(|settings: &mut Settings| settings.idle_max = soon).await;
+    let stage =
+        Stage::open_with(|settings: &mut KafkaListenerSettings| settings.idle_max = soon).await;
     let mut silent = stage.client().await;
     assert_eq!(silent.next().await, None);
-    let stage = Stage::open_with(|settings: &mut Settings| settings.stall_max = soon).await;
+    let stage =
+        Stage::open_with(|settings: &mut KafkaListenerSettings| settings.stall_max = soon).await;
     // The idle time between requests may exceed the timeout for receiving one.
     let mut thinks = stage.client_of("t", 1).await;
     for _ in 0..3 {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use kafka_listener::Settings;
+use kafka_listener::KafkaListenerSettings;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::produce::ProduceRequest;
 use tokio::io::AsyncWriteExt;
@@ -12,8 +12,8 @@ use tokio::time::timeout;
 use crate::stage::{Client, Stage, batch, produce_request};
 
 /// As a broker has it by default.
-fn defaults(settings: &mut Settings) {
-    *settings = Settings::new(100 << 20, 512 << 20);
+fn defaults(settings: &mut KafkaListenerSettings) {
+    *settings = KafkaListenerSettings::new(100 << 20, 512 << 20);
 }
 
 fn large_batch(bytes: usize) -> Bytes {
@@ -64,8 +64,8 @@ async fn a_stalled_large_request_blocks_no_other_producer() {
 
 #[tokio::test]
 async fn memory_that_the_silent_hold_is_taken_from_them_once_it_is_needed() {
-    let little = |settings: &mut Settings| {
-        *settings = Settings::new(1 << 20, 8 << 20);
+    let little = |settings: &mut KafkaListenerSettings| {
+        *settings = KafkaListenerSettings::new(1 << 20, 8 << 20);
         settings.stall_max = Duration::from_secs(6);
     };
     let stage = Stage::open_with(little).await;
@@ -77,7 +77,8 @@ async fn memory_that_the_silent_hold_is_taken_from_them_once_it_is_needed() {
 
 #[tokio::test]
 async fn an_oversized_request_is_refused_per_partition_and_the_connection_stays_open() {
-    let stage = Stage::open_with(|settings| *settings = Settings::new(1 << 20, 8 << 20)).await;
+    let stage =
+        Stage::open_with(|settings| *settings = KafkaListenerSettings::new(1 << 20, 8 << 20)).await;
     let mut client = stage.client_of("t", 12).await;
     let oversized = produce_request("t", -1, vec![large_batch(900_000); 12]);
     let small = produce_request("t", -1, vec![large_batch(10)]);

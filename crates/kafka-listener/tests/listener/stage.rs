@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use broker::{Broker, BrokerIdentity, BrokerSettings};
 use bytes::Bytes;
-use kafka_listener::{Listener, Settings};
+use kafka_listener::{KafkaListenerSettings, KafkaProtocolListener};
 use kafka_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use kafka_wire::messages::produce::{
     PartitionProduceData, PartitionProduceResponse, ProduceRequest, TopicProduceData,
 };
-use kafka_wire::{Reader, Request, Wire, request_frame};
+use kafka_wire::{ApiRequest, Wire, WireReader, request_frame};
 use model::batch::{Batch, BatchBuilder, CRC_COVERS_FROM, Codec, ProducerStamp};
 use model::{BrokerId, Clock, DiskId, ReplicaId, SystemClock};
 use peers::NoPeers;
@@ -43,7 +43,7 @@ impl Stage {
         Self::open_with(|_| {}).await
     }
 
-    pub(crate) async fn open_with(set: impl FnOnce(&mut Settings)) -> Self {
+    pub(crate) async fn open_with(set: impl FnOnce(&mut KafkaListenerSettings)) -> Self {
         let directory = TempDir::new().unwrap();
         let clock: Arc<dyn Clock> = Arc::new(SystemClock);
         let cores = Arc::new(Cores::start(1.try_into().unwrap()).unwrap());
@@ -71,9 +71,9 @@ impl Stage {
         };
         let broker = Broker::start(replication.unwrap(), clock, BrokerSettings::new(identity));
         let broker = broker.await.unwrap();
-        let mut settings = Settings::new(16 << 20, 64 << 20);
+        let mut settings = KafkaListenerSettings::new(16 << 20, 64 << 20);
         set(&mut settings);
-        let kafka = Listener::new(broker.clone(), settings);
+        let kafka = KafkaProtocolListener::new(broker.clone(), settings);
         let (stop, stopped) = watch::channel(false);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -122,7 +122,7 @@ pub(crate) struct Client {
 
 impl Client {
     /// Sends a request and returns its correlation id.
-    pub(crate) async fn send<R: Request>(&mut self, request: &R, version: i16) -> i32 {
+    pub(crate) async fn send<R: ApiRequest>(&mut self, request: &R, version: i16) -> i32 {
         self.asked += 1;
         let frame = request_frame(request, version, self.asked, "tests").unwrap();
         self.stream.write_all(&frame.concat()).await.unwrap();
@@ -130,9 +130,9 @@ impl Client {
     }
 
     /// The next response, which must be to this request.
-    pub(crate) async fn answer<R: Request>(&mut self, version: i16, to: i32) -> R::Response {
+    pub(crate) async fn answer<R: ApiRequest>(&mut self, version: i16, to: i32) -> R::Response {
         let bytes = self.next().await.expect("the connection lives");
-        let mut reader = Reader::new(bytes);
+        let mut reader = WireReader::new(bytes);
         let said = R::API.read_response_header(version, &mut reader).unwrap();
         assert_eq!(said, to, "responses come in the order of the requests");
         let response = R::Response::read(&mut reader, R::API.form(version)).unwrap();
@@ -140,7 +140,7 @@ impl Client {
         response
     }
 
-    pub(crate) async fn ask<R: Request>(&mut self, request: &R, version: i16) -> R::Response {
+    pub(crate) async fn ask<R: ApiRequest>(&mut self, request: &R, version: i16) -> R::Response {
         let asked = self.send(request, version).await;
         self.answer::<R>(version, asked).await
     }

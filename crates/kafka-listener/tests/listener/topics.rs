@@ -5,7 +5,7 @@ use kafka_wire::messages::delete_topics::DeleteTopicsRequest;
 use kafka_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use kafka_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use kafka_wire::messages::incremental_alter_configs::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource, IncrementalAlterableConfig,
 };
 use kafka_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 
@@ -73,10 +73,10 @@ async fn configs_are_set_shown_with_their_source_and_given_back() {
     let mut client = stage.client_of("t", 1).await;
     let alter =
         |config_operation, name: &str, value: Option<&str>| IncrementalAlterConfigsRequest {
-            resources: vec![AlterConfigsResource {
+            resources: vec![IncrementalAlterConfigsResource {
                 resource_type: TOPIC,
                 resource_name: "t".to_owned(),
-                configs: vec![AlterableConfig {
+                configs: vec![IncrementalAlterableConfig {
                     name: name.to_owned(),
                     config_operation,
                     value: value.map(str::to_owned),

@@ -10,10 +10,10 @@ messages! {
 
     struct ConsumerGroupDescribeResponse {
         throttle_time_ms: i32,
-        groups: Vec<DescribedGroup>,
+        groups: Vec<DescribedConsumerGroup>,
     }
 
-    struct DescribedGroup {
+    struct DescribedConsumerGroup {
         error_code: i16,
         error_message: Option<String>,
         group_id: String,
@@ -34,16 +34,16 @@ messages! {
         client_host: String,
         subscribed_topic_names: Vec<String>,
         subscribed_topic_regex: Option<String>,
-        assignment: Assignment,
-        target_assignment: Assignment,
+        assignment: DescribedAssignment,
+        target_assignment: DescribedAssignment,
         member_type: i8 [1..] = -1,
     }
 
-    struct Assignment {
-        topic_partitions: Vec<TopicPartitions>,
+    struct DescribedAssignment {
+        topic_partitions: Vec<DescribedTopicPartitions>,
     }
 
-    struct TopicPartitions {
+    struct DescribedTopicPartitions {
         topic_id: [u8; 16],
         topic_name: String,
         partitions: Vec<i32>,

@@ -5,11 +5,11 @@ use crate::message::messages;
 messages! {
     struct ElectLeadersRequest {
         election_type: i8 [1..],
-        topic_partitions: Option<Vec<TopicPartitions>>,
+        topic_partitions: Option<Vec<ElectLeadersTopicPartitions>>,
         timeout_ms: i32 = 60_000,
     }
 
-    struct TopicPartitions {
+    struct ElectLeadersTopicPartitions {
         topic: String,
         partitions: Vec<i32>,
     }

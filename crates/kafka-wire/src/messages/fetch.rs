@@ -2,7 +2,7 @@
 
 use super::current_leader::{LeaderIdAndEpoch, NodeEndpoint};
 use crate::message::messages;
-use crate::primitives::Pieces;
+use crate::primitives::ChunkedBytes;
 
 messages! {
     struct FetchRequest {
@@ -67,15 +67,15 @@ messages! {
         high_watermark: i64,
         last_stable_offset: i64 = -1,
         log_start_offset: i64 [5..] = -1,
-        diverging_epoch: EpochEndOffset [tag 0],
+        diverging_epoch: DivergingEpoch [tag 0],
         current_leader: LeaderIdAndEpoch [tag 1],
         snapshot_id: SnapshotId [tag 2],
         aborted_transactions: Option<Vec<AbortedTransaction>>,
         preferred_read_replica: i32 [11..] = -1,
-        records: Option<Pieces>,
+        records: Option<ChunkedBytes>,
     }
 
-    struct EpochEndOffset {
+    struct DivergingEpoch {
         epoch: i32 = -1,
         end_offset: i64 = -1,
     }

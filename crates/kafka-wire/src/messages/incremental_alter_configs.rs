@@ -4,17 +4,17 @@ use crate::message::messages;
 
 messages! {
     struct IncrementalAlterConfigsRequest {
-        resources: Vec<AlterConfigsResource>,
+        resources: Vec<IncrementalAlterConfigsResource>,
         validate_only: bool,
     }
 
-    struct AlterConfigsResource {
+    struct IncrementalAlterConfigsResource {
         resource_type: i8,
         resource_name: String,
-        configs: Vec<AlterableConfig>,
+        configs: Vec<IncrementalAlterableConfig>,
     }
 
-    struct AlterableConfig {
+    struct IncrementalAlterableConfig {
         name: String,
         config_operation: i8,
         value: Option<String>,
@@ -22,10 +22,10 @@ messages! {
 
     struct IncrementalAlterConfigsResponse {
         throttle_time_ms: i32,
-        responses: Vec<AlterConfigsResourceResponse>,
+        responses: Vec<IncrementalAlterConfigsResourceResponse>,
     }
 
-    struct AlterConfigsResourceResponse {
+    struct IncrementalAlterConfigsResourceResponse {
         error_code: i16,
         error_message: Option<String>,
         resource_type: i8,

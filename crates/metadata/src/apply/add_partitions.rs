@@ -5,29 +5,32 @@ use std::ops::Range;
 use model::PartitionIndex;
 
 use crate::command::AddPartitions;
-use crate::outcome::{Answer, Effect, Outcome};
-use crate::refusal::Refusal;
+use crate::outcome::{CommandOutcome, CommandReply, Effect};
+use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
-use crate::topic::{Partition, Placement, Topic};
+use crate::topic::{Partition, ReplicaPlacement, Topic};
 
 impl ClusterState {
-    pub(super) fn add_partitions(&mut self, command: &AddPartitions) -> Result<Outcome, Refusal> {
+    pub(super) fn add_partitions(
+        &mut self,
+        command: &AddPartitions,
+    ) -> Result<CommandOutcome, MetadataRefusal> {
         let formed = self.formed()?;
         let topic = self.require_topic_id(command.topic)?;
         let have = topic.partition_count();
         let first = command.first.get();
         let added = command.partitions.len() as u64;
         if added == 0 {
-            return Err(Refusal::PartitionsMayOnlyGrow { have, wanted: have });
+            return Err(MetadataRefusal::PartitionsMayOnlyGrow { have, wanted: have });
         }
         if was_applied(topic, command) {
-            return Ok(Outcome::unchanged(Answer::PartitionsAdded {
+            return Ok(CommandOutcome::unchanged(CommandReply::PartitionsAdded {
                 topic: command.topic,
                 total: have,
             }));
         }
         if first != have {
-            return Err(Refusal::PartitionsChanged {
+            return Err(MetadataRefusal::PartitionsChanged {
                 expected: first,
                 have,
             });
@@ -36,13 +39,14 @@ impl ClusterState {
         self.check_replication_factor(topic.replication_factor())?;
         self.check_placement(first, &command.partitions, topic.replication_factor())?;
         let mut grown = topic.clone();
-        let neighbours = self.neighbours(command.partitions.len(), topic.replication_factor());
+        let neighbours =
+            self.estimate_replicas_per_broker(command.partitions.len(), topic.replication_factor());
         grown.add_partitions(&command.partitions, neighbours);
         let total = grown.partition_count();
         self.remove_topic(command.topic);
         self.insert_topic(grown);
-        Ok(Outcome::changed(
-            Answer::PartitionsAdded {
+        Ok(CommandOutcome::changed(
+            CommandReply::PartitionsAdded {
                 topic: command.topic,
                 total,
             },
@@ -64,7 +68,8 @@ fn was_applied(topic: &Topic, command: &AddPartitions) -> bool {
         start: first,
         end: topic.partitions().len(),
     };
-    let is_there = |(have, wanted): (&Partition, &Placement)| have.replicas == wanted.replicas;
+    let is_there =
+        |(have, wanted): (&Partition, &ReplicaPlacement)| have.replicas == wanted.replicas;
     topic.partitions().get(tail).is_some_and(|have| {
         have.len() == command.partitions.len() && have.iter().zip(&command.partitions).all(is_there)
     })

@@ -2,30 +2,30 @@
 
 use model::ReplicaId;
 
-use crate::broker::Broker;
-use crate::refusal::Refusal;
+use crate::broker::BrokerRecord;
+use crate::refusal::MetadataRefusal;
 use crate::replication_factor::ReplicationFactor;
-use crate::state::{ClusterState, Formed};
-use crate::topic::Placement;
+use crate::state::{ClusterState, FormedCluster};
+use crate::topic::ReplicaPlacement;
 
 impl ClusterState {
     /// Checks that a topic of `have` partitions may have `added` more.
     pub(crate) fn check_partition_count(
         &self,
-        formed: Formed,
+        formed: FormedCluster,
         have: u64,
         added: u64,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), MetadataRefusal> {
         let limits = formed.limits;
         let wanted = have.saturating_add(added);
         if !(1..=u64::from(limits.partitions_per_topic)).contains(&wanted) {
-            return Err(Refusal::BadPartitionCount {
+            return Err(MetadataRefusal::BadPartitionCount {
                 wanted,
                 limit: limits.partitions_per_topic,
             });
         }
         if self.partitions_total.saturating_add(added) > u64::from(limits.partitions) {
-            return Err(Refusal::TooManyPartitions {
+            return Err(MetadataRefusal::TooManyPartitions {
                 wanted: added,
                 have: self.partitions_total,
                 limit: limits.partitions,
@@ -37,12 +37,12 @@ impl ClusterState {
     pub(crate) fn check_replication_factor(
         &self,
         wanted: ReplicationFactor,
-    ) -> Result<(), Refusal> {
-        let stays = |broker: &&Broker| !broker.state.is_leaving();
+    ) -> Result<(), MetadataRefusal> {
+        let stays = |broker: &&BrokerRecord| !broker.state.is_leaving();
         let brokers = self.brokers().filter(stays).count() as u64;
         let wanted = u64::from(wanted.get());
         if wanted > brokers {
-            return Err(Refusal::ReplicationFactorTooLarge { wanted, brokers });
+            return Err(MetadataRefusal::ReplicationFactorTooLarge { wanted, brokers });
         }
         Ok(())
     }
@@ -51,9 +51,9 @@ impl ClusterState {
     pub(crate) fn check_placement(
         &self,
         first: u32,
-        partitions: &[Placement],
+        partitions: &[ReplicaPlacement],
         wanted: ReplicationFactor,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), MetadataRefusal> {
         for (partition, placed) in (first..).zip(partitions) {
             self.check_replicas(partition, &placed.replicas, wanted, &[])?;
         }
@@ -67,9 +67,9 @@ impl ClusterState {
         replicas: &[ReplicaId],
         wanted: ReplicationFactor,
         current: &[ReplicaId],
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), MetadataRefusal> {
         if replicas.len() != usize::from(wanted.get()) {
-            return Err(Refusal::WrongReplicaCount {
+            return Err(MetadataRefusal::WrongReplicaCount {
                 partition,
                 replicas: replicas.len() as u64,
                 wanted: u64::from(wanted.get()),
@@ -77,13 +77,13 @@ impl ClusterState {
         }
         for (place, replica) in replicas.iter().copied().enumerate() {
             let Some(bearer) = self.broker_of_replica(replica) else {
-                return Err(Refusal::UnknownReplica { partition, replica });
+                return Err(MetadataRefusal::UnknownReplica { partition, replica });
             };
             if replicas.iter().take(place).any(|other| *other == replica) {
-                return Err(Refusal::ReplicaTwice { partition, replica });
+                return Err(MetadataRefusal::ReplicaTwice { partition, replica });
             }
             if bearer.state.is_leaving() && !current.contains(&replica) {
-                return Err(Refusal::BrokerLeaves {
+                return Err(MetadataRefusal::BrokerLeaves {
                     partition,
                     broker: bearer.id,
                     state: bearer.state,

@@ -5,19 +5,22 @@ use std::collections::BTreeMap;
 use model::TopicId;
 
 use crate::command::{CompleteMoves, CompletedMove};
-use crate::outcome::{Answer, Effect, Outcome};
-use crate::refusal::Refusal;
+use crate::outcome::{CommandOutcome, CommandReply, Effect};
+use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
     /// Skips moves that are superseded or whose topic is deleted: the leader continues with the current target.
-    pub(super) fn complete_moves(&mut self, command: &CompleteMoves) -> Result<Outcome, Refusal> {
+    pub(super) fn complete_moves(
+        &mut self,
+        command: &CompleteMoves,
+    ) -> Result<CommandOutcome, MetadataRefusal> {
         self.formed()?;
         let mut by_topic: BTreeMap<TopicId, Vec<&CompletedMove>> = BTreeMap::new();
         for completed in &command.moves {
             by_topic.entry(completed.topic).or_default().push(completed);
         }
-        let mut outcome = Outcome::unchanged(Answer::MovesCompleted { completed: 0 });
+        let mut outcome = CommandOutcome::unchanged(CommandReply::MovesCompleted { completed: 0 });
         let mut count = 0;
         for (id, moves) in by_topic {
             let Some(topic) = self.topics.get(&id) else {
@@ -43,7 +46,7 @@ impl ClusterState {
         if count > 0 {
             self.release_empty_brokers();
         }
-        outcome.answer = Answer::MovesCompleted { completed: count };
+        outcome.answer = CommandReply::MovesCompleted { completed: count };
         Ok(outcome)
     }
 }

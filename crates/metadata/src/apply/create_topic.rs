@@ -2,32 +2,36 @@
 
 use model::{TopicId, TopicName};
 
-use crate::command::CreateTopic;
-use crate::outcome::{Answer, Effect, Outcome};
-use crate::refusal::Refusal;
+use crate::command::CreateTopicCommand;
+use crate::outcome::{CommandOutcome, CommandReply, Effect};
+use crate::refusal::MetadataRefusal;
 use crate::replication_factor::ReplicationFactor;
-use crate::state::{ClusterState, Formed};
+use crate::state::{ClusterState, FormedCluster};
 use crate::topic::{Partition, Topic};
 
 impl ClusterState {
-    pub(super) fn create_topic(&mut self, command: &CreateTopic) -> Result<Outcome, Refusal> {
+    pub(super) fn create_topic(
+        &mut self,
+        command: &CreateTopicCommand,
+    ) -> Result<CommandOutcome, MetadataRefusal> {
         let formed = self.formed()?;
         if let Some(topic) = self.topics.get(&command.id) {
             if topic.name() == &command.name {
-                return Ok(Outcome::unchanged(created(topic)));
+                return Ok(CommandOutcome::unchanged(created(topic)));
             }
-            return Err(Refusal::TopicIdTaken {
+            return Err(MetadataRefusal::TopicIdTaken {
                 id: command.id,
                 name: topic.name().clone(),
             });
         }
         if self.deleted_topics.contains(&command.id) {
-            return Err(Refusal::TopicDeletedSince { id: command.id });
+            return Err(MetadataRefusal::TopicDeletedSince { id: command.id });
         }
         self.check_new_topic(formed, &command.name, command.partitions.len() as u64)?;
         self.check_replication_factor(command.replication_factor)?;
         self.check_placement(0, &command.partitions, command.replication_factor)?;
-        let neighbours = self.neighbours(command.partitions.len(), command.replication_factor);
+        let neighbours =
+            self.estimate_replicas_per_broker(command.partitions.len(), command.replication_factor);
         let partitions = command.partitions.iter();
         let topic = Topic::new(
             command.id,
@@ -40,14 +44,18 @@ impl ClusterState {
         )?;
         let answer = created(&topic);
         self.insert_topic(topic);
-        Ok(Outcome::changed(
+        Ok(CommandOutcome::changed(
             answer,
             Effect::TopicCreated { topic: command.id },
         ))
     }
 
     /// Estimates the replicas per broker after adding `added` partitions, assuming all have this replication factor.
-    pub(super) fn neighbours(&self, added: usize, replication_factor: ReplicationFactor) -> u64 {
+    pub(super) fn estimate_replicas_per_broker(
+        &self,
+        added: usize,
+        replication_factor: ReplicationFactor,
+    ) -> u64 {
         let partitions = self.partitions_total.saturating_add(added as u64);
         let replicas = partitions.saturating_mul(u64::from(replication_factor.get()));
         replicas.div_ceil(self.brokers.len().max(1) as u64)
@@ -56,33 +64,33 @@ impl ClusterState {
     /// Checks that the name is free and the topic is within the limits.
     pub(crate) fn check_new_topic(
         &self,
-        formed: Formed,
+        formed: FormedCluster,
         name: &TopicName,
         partitions: u64,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), MetadataRefusal> {
         if let Some(id) = self.topics_by_name.get(name) {
-            return Err(Refusal::TopicExists {
+            return Err(MetadataRefusal::TopicExists {
                 name: name.clone(),
                 id: *id,
             });
         }
         let limit = formed.limits.topics;
         if self.topics.len() as u64 >= u64::from(limit) {
-            return Err(Refusal::TooManyTopics { limit });
+            return Err(MetadataRefusal::TooManyTopics { limit });
         }
         self.check_partition_count(formed, 0, partitions)
     }
 
-    pub(super) fn require_topic_id(&self, id: TopicId) -> Result<&Topic, Refusal> {
+    pub(super) fn require_topic_id(&self, id: TopicId) -> Result<&Topic, MetadataRefusal> {
         let topic = self.topics.get(&id);
         topic
             .map(|topic| topic.as_ref())
-            .ok_or(Refusal::UnknownTopicId { id })
+            .ok_or(MetadataRefusal::UnknownTopicId { id })
     }
 }
 
-fn created(topic: &Topic) -> Answer {
-    Answer::TopicCreated {
+fn created(topic: &Topic) -> CommandReply {
+    CommandReply::TopicCreated {
         topic: topic.id(),
         partitions: topic.partition_count(),
     }

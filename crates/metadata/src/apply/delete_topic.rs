@@ -3,17 +3,17 @@
 use model::TopicId;
 
 use crate::limits::DELETED_TOPICS_REMEMBERED;
-use crate::outcome::{Answer, Effect, Outcome};
-use crate::refusal::Refusal;
+use crate::outcome::{CommandOutcome, CommandReply, Effect};
+use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
     /// A missing topic is not an error: a retry looks the same as a wrong id, and the proposer has already resolved the
     /// name ([`ClusterState::plan_deletion`]).
-    pub(super) fn delete_topic(&mut self, id: TopicId) -> Result<Outcome, Refusal> {
+    pub(super) fn delete_topic(&mut self, id: TopicId) -> Result<CommandOutcome, MetadataRefusal> {
         self.formed()?;
         let Some(topic) = self.remove_topic(id) else {
-            return Ok(Outcome::unchanged(Answer::TopicDeleted {
+            return Ok(CommandOutcome::unchanged(CommandReply::TopicDeleted {
                 topic: id,
                 existed: false,
             }));
@@ -23,7 +23,7 @@ impl ClusterState {
             self.deleted_topics.pop_front();
         }
         self.release_empty_brokers();
-        let answer = Answer::TopicDeleted {
+        let answer = CommandReply::TopicDeleted {
             topic: id,
             existed: true,
         };
@@ -32,6 +32,6 @@ impl ClusterState {
             name: topic.name().clone(),
             partitions: topic.partition_count(),
         };
-        Ok(Outcome::changed(answer, effect))
+        Ok(CommandOutcome::changed(answer, effect))
     }
 }

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use model::{PartitionIndex, ReplicaId, TopicId};
 
 use crate::command::{AcceptLoss, NoteDoubts};
-use crate::doubt::{Doubt, DoubtState};
-use crate::outcome::{Answer, Effect, Outcome};
-use crate::refusal::Refusal;
+use crate::doubt::{Doubt, DoubtStatus};
+use crate::outcome::{CommandOutcome, CommandReply, Effect};
+use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
 use crate::topic::Partition;
 
 /// A transition of one replica's doubt for one partition.
 #[derive(Clone, Copy, Debug)]
-enum Change {
+enum DoubtTransition {
     Arisen(u64),
     /// `true` if records were lost. Counts only if the loss was accepted.
     Ended(bool),
@@ -22,15 +22,18 @@ enum Change {
 
 impl ClusterState {
     /// Skips partitions that are deleted or that the replica does not belong to.
-    pub(super) fn note_doubts(&mut self, command: &NoteDoubts) -> Result<Outcome, Refusal> {
+    pub(super) fn record_doubts(
+        &mut self,
+        command: &NoteDoubts,
+    ) -> Result<CommandOutcome, MetadataRefusal> {
         self.formed()?;
         let replica = command.replica;
         let arisen = command.arisen.iter().map(|doubt| {
-            let change = Change::Arisen(doubt.since);
+            let change = DoubtTransition::Arisen(doubt.since);
             (doubt.topic, (doubt.partition, replica, change))
         });
         let ended = command.ended.iter().map(|doubt| {
-            let change = Change::Ended(doubt.is_lost);
+            let change = DoubtTransition::Ended(doubt.is_lost);
             (doubt.topic, (doubt.partition, replica, change))
         });
         let mut by_topic = BTreeMap::<_, Vec<_>>::new();
@@ -46,31 +49,34 @@ impl ClusterState {
                 changed += count;
             }
         }
-        let answer = Answer::DoubtsNoted { changed };
-        Ok(Outcome { answer, effects })
+        let answer = CommandReply::DoubtsNoted { changed };
+        Ok(CommandOutcome { answer, effects })
     }
 
     /// Skips doubts that have ended or been superseded.
-    pub(super) fn accept_loss(&mut self, command: &AcceptLoss) -> Result<Outcome, Refusal> {
+    pub(super) fn accept_loss(
+        &mut self,
+        command: &AcceptLoss,
+    ) -> Result<CommandOutcome, MetadataRefusal> {
         self.formed()?;
         let topic = self.require_topic_id(command.topic)?.id();
         let changes = command.doubts.iter().map(|doubt| {
-            let change = Change::Accepted(doubt.since);
+            let change = DoubtTransition::Accepted(doubt.since);
             (doubt.partition, doubt.replica, change)
         });
         let changes: Vec<_> = changes.collect();
         let accepted = self.change_doubts(topic, &changes);
-        let answer = Answer::LossAccepted { accepted };
+        let answer = CommandReply::LossAccepted { accepted };
         Ok(match accepted {
-            0 => Outcome::unchanged(answer),
-            _ => Outcome::changed(answer, Effect::DoubtsChanged { topic }),
+            0 => CommandOutcome::unchanged(answer),
+            _ => CommandOutcome::changed(answer, Effect::DoubtsChanged { topic }),
         })
     }
 
     fn change_doubts(
         &mut self,
         topic: TopicId,
-        changes: &[(PartitionIndex, ReplicaId, Change)],
+        changes: &[(PartitionIndex, ReplicaId, DoubtTransition)],
     ) -> u64 {
         let Some(topic) = self.topics.get(&topic) else {
             return 0;
@@ -90,21 +96,21 @@ impl ClusterState {
 }
 
 /// Returns whether the partition changed.
-fn change_doubt(partition: &mut Partition, replica: ReplicaId, change: Change) -> bool {
+fn change_doubt(partition: &mut Partition, replica: ReplicaId, change: DoubtTransition) -> bool {
     let known = partition.doubt_of(replica);
     let known = known.map(|known| (known.since, known.state));
     let next = match (change, known) {
-        (Change::Arisen(since), Some((known, _))) if known >= since => return false,
-        (Change::Arisen(_), _) if !partition.holds(replica) => return false,
-        (Change::Arisen(since), _) => Some((since, DoubtState::Open)),
-        (Change::Ended(true), Some((since, DoubtState::Accepted))) => {
-            Some((since, DoubtState::Lost))
+        (DoubtTransition::Arisen(since), Some((known, _))) if known >= since => return false,
+        (DoubtTransition::Arisen(_), _) if !partition.holds(replica) => return false,
+        (DoubtTransition::Arisen(since), _) => Some((since, DoubtStatus::Open)),
+        (DoubtTransition::Ended(true), Some((since, DoubtStatus::Accepted))) => {
+            Some((since, DoubtStatus::Lost))
         }
-        (Change::Ended(_), Some((_, DoubtState::Open | DoubtState::Accepted))) => None,
-        (Change::Accepted(since), Some((known, DoubtState::Open))) if known == since => {
-            Some((since, DoubtState::Accepted))
+        (DoubtTransition::Ended(_), Some((_, DoubtStatus::Open | DoubtStatus::Accepted))) => None,
+        (DoubtTransition::Accepted(since), Some((known, DoubtStatus::Open))) if known == since => {
+            Some((since, DoubtStatus::Accepted))
         }
-        (Change::Ended(_) | Change::Accepted(_), _) => return false,
+        (DoubtTransition::Ended(_) | DoubtTransition::Accepted(_), _) => return false,
     };
     partition.doubts.retain(|known| known.replica != replica);
     if let Some((since, state)) = next {

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use model::TopicId;
 
-use crate::command::{ReassignPartitions, Reassignment};
-use crate::outcome::{Answer, Effect, Outcome};
-use crate::refusal::Refusal;
+use crate::command::{PartitionReassignment, ReassignPartitions};
+use crate::outcome::{CommandOutcome, CommandReply, Effect};
+use crate::refusal::MetadataRefusal;
 use crate::replication_factor::ReplicationFactor;
 use crate::state::ClusterState;
 use crate::topic::{Partition, Topic};
@@ -16,9 +16,9 @@ impl ClusterState {
     pub(super) fn reassign_partitions(
         &mut self,
         command: &ReassignPartitions,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<CommandOutcome, MetadataRefusal> {
         self.formed()?;
-        let mut by_topic: BTreeMap<TopicId, Vec<&Reassignment>> = BTreeMap::new();
+        let mut by_topic: BTreeMap<TopicId, Vec<&PartitionReassignment>> = BTreeMap::new();
         for wanted in &command.moves {
             by_topic.entry(wanted.topic).or_default().push(wanted);
         }
@@ -35,8 +35,8 @@ impl ClusterState {
         let effects = changed
             .iter()
             .map(|topic| Effect::PartitionsMoved { topic: topic.id() });
-        let outcome = Outcome {
-            answer: Answer::PartitionsReassigned { changed: count },
+        let outcome = CommandOutcome {
+            answer: CommandReply::PartitionsReassigned { changed: count },
             effects: effects.collect(),
         };
         for topic in changed {
@@ -49,7 +49,11 @@ impl ClusterState {
     }
 
     /// Returns the reassigned topic and the number of partitions that changed.
-    fn reassigned(&self, topic: &Topic, moves: &[&Reassignment]) -> Result<(Topic, u64), Refusal> {
+    fn reassigned(
+        &self,
+        topic: &Topic,
+        moves: &[&PartitionReassignment],
+    ) -> Result<(Topic, u64), MetadataRefusal> {
         let factor = factor_after(topic, moves);
         self.check_replication_factor(factor)?;
         let mut changed = topic.with_replication_factor(factor)?;
@@ -58,7 +62,7 @@ impl ClusterState {
         for wanted in moves {
             let number = wanted.partition.get();
             if !seen.insert(wanted.partition) {
-                return Err(Refusal::ReassignedTwice {
+                return Err(MetadataRefusal::ReassignedTwice {
                     topic: topic.name().clone(),
                     partition: number,
                 });
@@ -68,7 +72,7 @@ impl ClusterState {
                 continue;
             }
             if current.epoch != wanted.epoch {
-                return Err(Refusal::MoveSuperseded {
+                return Err(MetadataRefusal::MoveSuperseded {
                     topic: topic.name().clone(),
                     partition: number,
                     expected: wanted.epoch,
@@ -92,12 +96,12 @@ impl ClusterState {
 }
 
 /// Whether the partition has the command's replicas, at the epoch after the command's.
-fn was_applied(current: &Partition, wanted: &Reassignment) -> bool {
+fn was_applied(current: &Partition, wanted: &PartitionReassignment) -> bool {
     current.replicas == wanted.replicas && wanted.epoch.checked_add(1) == Some(current.epoch)
 }
 
 /// The replication factor changes only if the moves give every partition the same replica count.
-fn factor_after(topic: &Topic, moves: &[&Reassignment]) -> ReplicationFactor {
+fn factor_after(topic: &Topic, moves: &[&PartitionReassignment]) -> ReplicationFactor {
     let counts: BTreeSet<usize> = moves.iter().map(|wanted| wanted.replicas.len()).collect();
     let only = match counts.first() {
         Some(count) if counts.len() == 1 && moves.len() == topic.partitions().len() => *count,

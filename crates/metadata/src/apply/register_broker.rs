@@ -5,36 +5,39 @@
 
 use model::{BrokerId, DiskEpoch, DiskId, ReplicaId};
 
-use crate::broker::{Broker, BrokerState};
+use crate::broker::{BrokerAdminState, BrokerRecord};
 use crate::command::RegisterBroker;
 use crate::limits::{ADDRESS_BYTES_MAX, RETIRED_DISKS_MAX};
-use crate::outcome::{Answer, Effect, Outcome};
-use crate::refusal::Refusal;
-use crate::state::{ClusterState, Formed};
+use crate::outcome::{CommandOutcome, CommandReply, Effect};
+use crate::refusal::MetadataRefusal;
+use crate::state::{ClusterState, FormedCluster};
 
 impl ClusterState {
-    pub(super) fn register_broker(&mut self, command: &RegisterBroker) -> Result<Outcome, Refusal> {
+    pub(super) fn register_broker(
+        &mut self,
+        command: &RegisterBroker,
+    ) -> Result<CommandOutcome, MetadataRefusal> {
         let formed = self.formed()?;
         check_texts(command)?;
         let start = (command.start_counter, command.epoch);
-        self.judge_disk(command.broker, command.disk, start)?;
+        self.validate_disk(command.broker, command.disk, start)?;
         let known = self.brokers.get(&command.broker).cloned();
         let (replica, replaced) = match &known {
             Some(known) if known.disk == command.disk => (known.replica, None),
             Some(known) => {
-                self.check_room_for_replaced_disk()?;
+                self.check_replaced_disk_limit()?;
                 (self.issue_replica(), Some(known.clone()))
             }
             None => {
-                self.check_room_for_broker(command.broker, formed)?;
+                self.check_broker_limit(command.broker, formed)?;
                 (self.first_replica(command, formed), None)
             }
         };
-        let answer = Answer::BrokerRegistered {
+        let answer = CommandReply::BrokerRegistered {
             replica,
             replaced: replaced.as_ref().map(|broker| broker.replica),
         };
-        let broker = Broker {
+        let broker = BrokerRecord {
             id: command.broker,
             disk: command.disk,
             replica,
@@ -47,10 +50,10 @@ impl ClusterState {
             state: state_after(known.as_ref(), command),
         };
         if known.as_ref() == Some(&broker) {
-            return Ok(Outcome::unchanged(answer));
+            return Ok(CommandOutcome::unchanged(answer));
         }
         self.brokers.insert(broker.id, broker);
-        let mut outcome = Outcome::changed(
+        let mut outcome = CommandOutcome::changed(
             answer,
             Effect::BrokerChanged {
                 broker: command.broker,
@@ -72,40 +75,46 @@ impl ClusterState {
     ///
     /// # Errors
     /// The disk was replaced, belongs to another broker or is an older copy, or the broker is decommissioned.
-    pub fn judge_disk(
+    pub fn validate_disk(
         &self,
         broker: BrokerId,
         disk: DiskId,
         (start_counter, epoch): (u64, DiskEpoch),
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), MetadataRefusal> {
         if let Some(owner) = self.replaced_disks.get(&disk) {
-            return Err(Refusal::DiskWasReplaced {
+            return Err(MetadataRefusal::DiskWasReplaced {
                 disk,
                 broker: *owner,
             });
         }
         match self.brokers.values().find(|known| known.disk == disk) {
-            Some(owner) if owner.id != broker => Err(Refusal::DiskOfOtherBroker {
+            Some(owner) if owner.id != broker => Err(MetadataRefusal::DiskOfOtherBroker {
                 disk,
                 owner: owner.id,
                 broker,
             }),
-            Some(known) if known.state == BrokerState::Decommissioned => Err(Refusal::IsLeaving {
-                broker,
-                state: known.state,
-            }),
-            Some(known) if known.start_counter > start_counter => Err(Refusal::OlderCopyOfDisk {
-                broker,
-                disk,
-                known: known.start_counter,
-                presented: start_counter,
-            }),
-            Some(known) if !epoch.may_follow(known.epoch) => Err(Refusal::OtherCopyOfDisk {
-                broker,
-                disk,
-                known: known.epoch.number,
-                presented: epoch.number,
-            }),
+            Some(known) if known.state == BrokerAdminState::Decommissioned => {
+                Err(MetadataRefusal::IsLeaving {
+                    broker,
+                    state: known.state,
+                })
+            }
+            Some(known) if known.start_counter > start_counter => {
+                Err(MetadataRefusal::OlderCopyOfDisk {
+                    broker,
+                    disk,
+                    known: known.start_counter,
+                    presented: start_counter,
+                })
+            }
+            Some(known) if !epoch.may_follow(known.epoch) => {
+                Err(MetadataRefusal::OtherCopyOfDisk {
+                    broker,
+                    disk,
+                    known: known.epoch.number,
+                    presented: epoch.number,
+                })
+            }
             _ => Ok(()),
         }
     }
@@ -113,18 +122,18 @@ impl ClusterState {
     /// Checks that a peer may act as `replica`, against the local state, which may be stale.
     ///
     /// # Errors
-    /// As for [`ClusterState::judge_disk`].
-    pub fn judge_peer(
+    /// As for [`ClusterState::validate_disk`].
+    pub fn validate_peer(
         &self,
         broker: BrokerId,
         disk: DiskId,
         start: (u64, DiskEpoch),
         replica: ReplicaId,
-    ) -> Result<(), Refusal> {
-        let judged = self.judge_disk(broker, disk, start);
+    ) -> Result<(), MetadataRefusal> {
+        let judged = self.validate_disk(broker, disk, start);
         match (judged, self.brokers.get(&broker)) {
             // Decommissioned but still running: it stays connected so that it learns its state.
-            (Err(Refusal::IsLeaving { .. }), Some(known))
+            (Err(MetadataRefusal::IsLeaving { .. }), Some(known))
                 if (known.start_counter, known.epoch) == start =>
             {
                 Ok(())
@@ -132,27 +141,31 @@ impl ClusterState {
             // A replacement disk registers before it acts as a replica and gets a higher replica id. The local state
             // may not show that registration yet.
             (Ok(()), Some(known)) if known.disk != disk && replica <= known.replica => {
-                Err(Refusal::DiskWasReplaced { disk, broker })
+                Err(MetadataRefusal::DiskWasReplaced { disk, broker })
             }
             (judged, _) => judged,
         }
     }
 
-    fn check_room_for_broker(&self, broker: BrokerId, formed: Formed) -> Result<(), Refusal> {
+    fn check_broker_limit(
+        &self,
+        broker: BrokerId,
+        formed: FormedCluster,
+    ) -> Result<(), MetadataRefusal> {
         let limit = formed.limits.brokers;
         // Slots are reserved for initial brokers that have not registered yet.
         let initial = |id: BrokerId| id.get() < formed.initial_brokers;
         let others = self.brokers.keys().filter(|id| !initial(**id)).count() as u64;
         let taken = others + u64::from(formed.initial_brokers);
         if !initial(broker) && taken >= u64::from(limit) {
-            return Err(Refusal::TooManyBrokers { broker, limit });
+            return Err(MetadataRefusal::TooManyBrokers { broker, limit });
         }
         Ok(())
     }
 
-    fn check_room_for_replaced_disk(&self) -> Result<(), Refusal> {
+    fn check_replaced_disk_limit(&self) -> Result<(), MetadataRefusal> {
         if self.replaced_disks.len() >= RETIRED_DISKS_MAX {
-            return Err(Refusal::TooManyReplacedDisks {
+            return Err(MetadataRefusal::TooManyReplacedDisks {
                 limit: RETIRED_DISKS_MAX as u64,
             });
         }
@@ -160,9 +173,11 @@ impl ClusterState {
     }
 
     /// An initial broker with an empty disk gets a fresh id: the disk that formed the cluster may have voted.
-    fn first_replica(&mut self, command: &RegisterBroker, formed: Formed) -> ReplicaId {
+    fn first_replica(&mut self, command: &RegisterBroker, formed: FormedCluster) -> ReplicaId {
         let initial = ReplicaId::new(u64::from(command.broker.get()));
-        if command.broker.get() < formed.initial_brokers && command.bears == Some(initial) {
+        if command.broker.get() < formed.initial_brokers
+            && command.existing_replica == Some(initial)
+        {
             initial
         } else {
             self.issue_replica()
@@ -177,20 +192,20 @@ impl ClusterState {
 }
 
 /// A restart ends an earlier drain. A new disk makes a decommissioned broker active again.
-fn state_after(known: Option<&Broker>, command: &RegisterBroker) -> BrokerState {
+fn state_after(known: Option<&BrokerRecord>, command: &RegisterBroker) -> BrokerAdminState {
     match known.map(|known| (known.state, known.disk == command.disk)) {
-        None => BrokerState::Active,
-        Some((BrokerState::Draining { start_counter }, true))
+        None => BrokerAdminState::Active,
+        Some((BrokerAdminState::Draining { start_counter }, true))
             if command.start_counter <= start_counter =>
         {
-            BrokerState::Draining { start_counter }
+            BrokerAdminState::Draining { start_counter }
         }
-        Some((BrokerState::Decommissioning, _)) => BrokerState::Decommissioning,
-        Some(_) => BrokerState::Active,
+        Some((BrokerAdminState::Decommissioning, _)) => BrokerAdminState::Decommissioning,
+        Some(_) => BrokerAdminState::Active,
     }
 }
 
-fn check_texts(command: &RegisterBroker) -> Result<(), Refusal> {
+fn check_texts(command: &RegisterBroker) -> Result<(), MetadataRefusal> {
     let rack = command.rack.as_deref().unwrap_or_default();
     let kafka_address = command.kafka_address.as_deref().unwrap_or_default();
     let texts = [
@@ -203,7 +218,7 @@ fn check_texts(command: &RegisterBroker) -> Result<(), Refusal> {
         .iter()
         .find(|(_, text)| text.len() > ADDRESS_BYTES_MAX)
     {
-        Some((what, text)) => Err(Refusal::AddressTooLong {
+        Some((what, text)) => Err(MetadataRefusal::AddressTooLong {
             broker: command.broker,
             what: (*what).to_owned(),
             bytes: text.len() as u64,

@@ -5,17 +5,17 @@ use model::{
 };
 
 use crate::command::{
-    AddPartitions, AllocateProducerIds, Command, CreateTopic, FormCluster, RegisterBroker,
+    AddPartitions, AllocateProducerIds, Command, CreateTopicCommand, FormCluster, RegisterBroker,
     UpdateTopicConfigs,
 };
-use crate::limits::Limits;
-use crate::outcome::{Answer, Effect, Outcome};
-use crate::placement::Circumstances;
-use crate::plan::NewTopic;
-use crate::refusal::Refusal;
+use crate::limits::ClusterLimits;
+use crate::outcome::{CommandOutcome, CommandReply, Effect};
+use crate::placement::PlacementHints;
+use crate::plan::TopicSpec;
+use crate::refusal::MetadataRefusal;
 use crate::replication_factor::ReplicationFactor;
 use crate::state::ClusterState;
-use crate::topic::Placement;
+use crate::topic::ReplicaPlacement;
 
 mod brokers;
 mod doubts;
@@ -35,7 +35,7 @@ pub(crate) fn name(text: &str) -> TopicName {
     TopicName::new(text).unwrap()
 }
 
-pub(crate) fn form(initial_brokers: u32, limits: Limits) -> Command {
+pub(crate) fn form(initial_brokers: u32, limits: ClusterLimits) -> Command {
     Command::FormCluster(FormCluster {
         cluster: cluster_id(),
         initial_brokers,
@@ -58,7 +58,7 @@ pub(crate) fn register_as(broker: u32, disk: u8, start_counter: u64, epoch: Disk
         disk: DiskId::from_bytes([disk; 16]),
         start_counter,
         epoch,
-        bears: Some(ReplicaId::new(u64::from(broker))),
+        existing_replica: Some(ReplicaId::new(u64::from(broker))),
         grpc_address: format!("broker-{broker}:7700"),
         peer_address: format!("broker-{broker}:7701"),
         kafka_address: None,
@@ -67,7 +67,7 @@ pub(crate) fn register_as(broker: u32, disk: u8, start_counter: u64, epoch: Disk
 }
 
 /// A formed cluster with all initial brokers registered, each on the disk with its number.
-pub(crate) fn cluster_with(brokers: u8, limits: Limits) -> ClusterState {
+pub(crate) fn cluster_with(brokers: u8, limits: ClusterLimits) -> ClusterState {
     let mut state = ClusterState::new();
     state.apply(&form(u32::from(brokers), limits)).unwrap();
     for broker in 0..brokers {
@@ -79,11 +79,11 @@ pub(crate) fn cluster_with(brokers: u8, limits: Limits) -> ClusterState {
 }
 
 pub(crate) fn cluster_of(brokers: u8) -> ClusterState {
-    cluster_with(brokers, Limits::default())
+    cluster_with(brokers, ClusterLimits::default())
 }
 
-pub(crate) fn new_topic(topic: &str, partitions: u32) -> NewTopic {
-    NewTopic {
+pub(crate) fn new_topic(topic: &str, partitions: u32) -> TopicSpec {
+    TopicSpec {
         name: name(topic),
         partitions,
         replication_factor: None,
@@ -98,9 +98,9 @@ pub(crate) fn create(
     id: u8,
     topic: &str,
     partitions: u32,
-) -> Result<Outcome, Refusal> {
+) -> Result<CommandOutcome, MetadataRefusal> {
     let plan = state.plan_topic(
-        &Circumstances::default(),
+        &PlacementHints::default(),
         topic_id(id),
         &new_topic(topic, partitions),
     )?;
@@ -108,7 +108,7 @@ pub(crate) fn create(
 }
 
 /// Applies a command that must be refused, and checks that nothing has changed.
-fn refused(state: &mut ClusterState, command: &Command) -> Refusal {
+fn refused(state: &mut ClusterState, command: &Command) -> MetadataRefusal {
     let before = state.clone();
     let refusal = state.apply(command).unwrap_err();
     assert_eq!(*state, before, "a refused command changed the state");
@@ -116,7 +116,7 @@ fn refused(state: &mut ClusterState, command: &Command) -> Refusal {
 }
 
 /// Repeats a command and checks that the state is unchanged.
-fn repeated(state: &mut ClusterState, command: &Command) -> Answer {
+fn repeated(state: &mut ClusterState, command: &Command) -> CommandReply {
     let before = state.clone();
     let outcome = state.apply(command).unwrap();
     assert_eq!(*state, before, "a repeated command changed the state");

@@ -3,8 +3,8 @@
 use model::BrokerId;
 
 use crate::command::UpdateBrokerConfigs;
-use crate::outcome::{Answer, Effect, Outcome};
-use crate::refusal::Refusal;
+use crate::outcome::{CommandOutcome, CommandReply, Effect};
+use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
@@ -16,10 +16,10 @@ impl ClusterState {
     pub(super) fn update_broker_configs(
         &mut self,
         command: &UpdateBrokerConfigs,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<CommandOutcome, MetadataRefusal> {
         self.formed()?;
         if let Some(broker) = command.broker.filter(|id| !self.brokers.contains_key(id)) {
-            return Err(Refusal::UnknownBroker { broker });
+            return Err(MetadataRefusal::UnknownBroker { broker });
         }
         let before = self.broker_configs.clone();
         let all = self.broker_configs.get_or_insert_default();
@@ -28,8 +28,11 @@ impl ClusterState {
         configs.extend(command.set.clone());
         all.retain(|_, configs| !configs.is_empty());
         Ok(match self.broker_configs == before {
-            true => Outcome::unchanged(Answer::BrokerConfigsUpdated),
-            false => Outcome::changed(Answer::BrokerConfigsUpdated, Effect::BrokerConfigsChanged),
+            true => CommandOutcome::unchanged(CommandReply::BrokerConfigsUpdated),
+            false => CommandOutcome::changed(
+                CommandReply::BrokerConfigsUpdated,
+                Effect::BrokerConfigsChanged,
+            ),
         })
     }
 }
@@ -40,7 +43,7 @@ mod tests {
 
     use super::*;
     use crate::command::FormCluster;
-    use crate::{Command, Limits};
+    use crate::{ClusterLimits, Command};
 
     #[test]
     fn version_7_is_written_permanently_once_a_config_is_set() {
@@ -57,7 +60,7 @@ mod tests {
         let form = Command::FormCluster(FormCluster {
             cluster: ClusterId::from_bytes([7; 16]),
             initial_brokers: 1,
-            limits: Limits::default(),
+            limits: ClusterLimits::default(),
         });
         let mut state = ClusterState::new();
         for (command, version, value) in [

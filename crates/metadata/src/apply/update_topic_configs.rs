@@ -2,21 +2,21 @@
 
 use crate::command::UpdateTopicConfigs;
 use crate::config::{TopicConfig, clipped, require_row};
-use crate::outcome::{Answer, Effect, Outcome};
-use crate::refusal::Refusal;
+use crate::outcome::{CommandOutcome, CommandReply, Effect};
+use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
     pub(super) fn update_topic_configs(
         &mut self,
         command: &UpdateTopicConfigs,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<CommandOutcome, MetadataRefusal> {
         self.formed()?;
         let topic = self.require_topic_id(command.topic)?;
         let mut overrides = topic.overrides().clone();
         for name in &command.remove {
             if command.set.contains_key(name) {
-                return Err(Refusal::ConfigSetAndRemoved {
+                return Err(MetadataRefusal::ConfigSetAndRemoved {
                     name: clipped(name),
                 });
             }
@@ -27,16 +27,16 @@ impl ClusterState {
         // Validate before merging, so that the error names a config from this command.
         TopicConfig::from_overrides(&set)?;
         overrides.extend(set);
-        let answer = Answer::ConfigsUpdated {
+        let answer = CommandReply::ConfigsUpdated {
             topic: command.topic,
         };
         if topic.overrides() == &overrides {
-            return Ok(Outcome::unchanged(answer));
+            return Ok(CommandOutcome::unchanged(answer));
         }
         let changed = topic.with_overrides(overrides)?;
         self.remove_topic(command.topic);
         self.insert_topic(changed);
-        Ok(Outcome::changed(
+        Ok(CommandOutcome::changed(
             answer,
             Effect::TopicConfigsChanged {
                 topic: command.topic,

@@ -8,7 +8,7 @@ use crate::ReplicationFactor;
 /// One config of one topic, for users.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConfigDescription {
+pub struct TopicConfigDescription {
     pub name: &'static str,
     /// The effective value, or the stored one if `note` says that it has no effect.
     pub value: String,
@@ -33,7 +33,7 @@ pub enum ConfigSource {
 pub fn describe(
     overrides: &BTreeMap<String, String>,
     replicas: ReplicationFactor,
-) -> Vec<ConfigDescription> {
+) -> Vec<TopicConfigDescription> {
     let one = |row: &ConfigRow| describe_one(row, overrides.get(row.name), replicas);
     TOPIC_CONFIGS.iter().map(one).collect()
 }
@@ -42,7 +42,7 @@ fn describe_one(
     row: &ConfigRow,
     set: Option<&String>,
     replicas: ReplicationFactor,
-) -> ConfigDescription {
+) -> TopicConfigDescription {
     let quorum = || replicas.quorum().to_string();
     let default = row.default.map_or_else(quorum, str::to_owned);
     let (value, note) = match (row.default, set) {
@@ -59,7 +59,7 @@ fn describe_one(
             (value.to_owned(), row.effect.note(value).map(str::to_owned))
         }
     };
-    ConfigDescription {
+    TopicConfigDescription {
         name: row.name,
         value,
         default,
@@ -77,7 +77,7 @@ fn describe_one(
 mod tests {
     use super::*;
 
-    fn described(name: &str, value: Option<&str>) -> ConfigDescription {
+    fn described(name: &str, value: Option<&str>) -> TopicConfigDescription {
         let overrides = value.map(|value| (name.to_owned(), value.to_owned()));
         let three = ReplicationFactor::new(3).unwrap();
         let all = describe(&overrides.into_iter().collect(), three);

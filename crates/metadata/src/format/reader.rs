@@ -9,13 +9,13 @@ pub(super) const TEXT_BYTES_MAX: u64 = 64 << 10;
 pub(super) const LIST_ITEMS_MAX: u64 = 1_000_000;
 
 /// A cursor over an encoded message.
-pub(super) struct Reader<'a> {
+pub(super) struct ItemReader<'a> {
     rest: &'a [u8],
     total: usize,
     version: u8,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> ItemReader<'a> {
     pub(super) fn new(bytes: &'a [u8]) -> Self {
         Self {
             rest: bytes,

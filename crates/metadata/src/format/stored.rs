@@ -1,4 +1,4 @@
-//! The [`Stored`] trait and its implementations for scalars, lists and maps.
+//! The [`Encodable`] trait and its implementations for scalars, lists and maps.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -7,53 +7,53 @@ use model::{
 };
 
 use super::decode_error::DecodeError;
-use super::reader::Reader;
-use super::writer::Writer;
+use super::reader::ItemReader;
+use super::writer::ItemWriter;
 use crate::replication_factor::ReplicationFactor;
 
 /// A type with exactly one encoding.
-pub(super) trait Stored: Sized {
-    fn write(&self, writer: &mut Writer);
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError>;
+pub(super) trait Encodable: Sized {
+    fn write(&self, writer: &mut ItemWriter);
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError>;
 }
 
-impl Stored for u64 {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for u64 {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.number(*self);
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         reader.number()
     }
 }
 
-impl Stored for u32 {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for u32 {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.number(u64::from(*self));
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         let number = reader.number()?;
         Self::try_from(number).map_err(|_| reader.bad_number("number of 32 bits", number))
     }
 }
 
-impl Stored for i64 {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for i64 {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.number(self.cast_unsigned());
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         Ok(reader.number()?.cast_signed())
     }
 }
 
-impl Stored for bool {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for bool {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.number(u64::from(*self));
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         match reader.number()? {
             0 => Ok(false),
             1 => Ok(true),
@@ -62,34 +62,34 @@ impl Stored for bool {
     }
 }
 
-impl Stored for ReplicationFactor {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for ReplicationFactor {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.number(u64::from(self.get()));
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         let number = reader.number()?;
         let factor = u16::try_from(number).ok().and_then(Self::new);
         factor.ok_or_else(|| reader.bad_number("replication factor", number))
     }
 }
 
-impl Stored for String {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for String {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.text(self);
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         reader.text().map(str::to_owned)
     }
 }
 
-impl Stored for TopicName {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for TopicName {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.text(self.as_str());
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         let text = reader.text()?;
         Self::new(text).map_err(|_| reader.bad_text("a topic name"))
     }
@@ -97,13 +97,13 @@ impl Stored for TopicName {
 
 macro_rules! number_ids {
     ($($id:ident),*) => {$(
-        impl Stored for $id {
-            fn write(&self, writer: &mut Writer) {
+        impl Encodable for $id {
+            fn write(&self, writer: &mut ItemWriter) {
                 self.get().write(writer);
             }
 
-            fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-                Stored::read(reader).map(Self::new)
+            fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
+                Encodable::read(reader).map(Self::new)
             }
         }
     )*};
@@ -113,12 +113,12 @@ number_ids!(BrokerId, PartitionIndex, ProducerId, ReplicaId);
 
 macro_rules! random_ids {
     ($($id:ident),*) => {$(
-        impl Stored for $id {
-            fn write(&self, writer: &mut Writer) {
+        impl Encodable for $id {
+            fn write(&self, writer: &mut ItemWriter) {
                 writer.bytes(self.as_bytes());
             }
 
-            fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+            fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
                 reader.id().map(Self::from_bytes)
             }
         }
@@ -127,15 +127,15 @@ macro_rules! random_ids {
 
 random_ids!(ClusterId, DiskId, TopicId);
 
-impl<T: Stored> Stored for Option<T> {
-    fn write(&self, writer: &mut Writer) {
+impl<T: Encodable> Encodable for Option<T> {
+    fn write(&self, writer: &mut ItemWriter) {
         match self {
             Some(value) => value.write(writer),
             None => writer.absent(),
         }
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         if reader.is_absent() {
             return Ok(None);
         }
@@ -143,14 +143,14 @@ impl<T: Stored> Stored for Option<T> {
     }
 }
 
-impl<T: Stored> Stored for Vec<T> {
-    fn write(&self, writer: &mut Writer) {
+impl<T: Encodable> Encodable for Vec<T> {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.list(self.len());
         self.iter().for_each(|item| item.write(writer));
     }
 
     /// Does not preallocate: the count is untrusted.
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         let mut items = Self::new();
         for _ in 0..reader.list()? {
             items.push(T::read(reader)?);
@@ -159,24 +159,24 @@ impl<T: Stored> Stored for Vec<T> {
     }
 }
 
-impl<T: Stored> Stored for VecDeque<T> {
-    fn write(&self, writer: &mut Writer) {
+impl<T: Encodable> Encodable for VecDeque<T> {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.list(self.len());
         self.iter().for_each(|item| item.write(writer));
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         Vec::read(reader).map(Self::from)
     }
 }
 
-impl<T: Stored + Ord> Stored for BTreeSet<T> {
-    fn write(&self, writer: &mut Writer) {
+impl<T: Encodable + Ord> Encodable for BTreeSet<T> {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.list(self.len());
         self.iter().for_each(|item| item.write(writer));
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         let mut items = Self::new();
         for _ in 0..reader.list()? {
             let item = T::read(reader)?;
@@ -189,8 +189,8 @@ impl<T: Stored + Ord> Stored for BTreeSet<T> {
     }
 }
 
-impl<K: Stored + Ord, V: Stored> Stored for BTreeMap<K, V> {
-    fn write(&self, writer: &mut Writer) {
+impl<K: Encodable + Ord, V: Encodable> Encodable for BTreeMap<K, V> {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.list(self.len());
         for (key, value) in self {
             writer.list(2);
@@ -199,7 +199,7 @@ impl<K: Stored + Ord, V: Stored> Stored for BTreeMap<K, V> {
         }
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         let mut entries = Self::new();
         for _ in 0..reader.list()? {
             reader.record(2)?;

@@ -7,25 +7,25 @@ use model::{BrokerId, DiskEpoch, ReplicaId};
 
 use super::BROKER_CONFIGS_SINCE;
 use super::decode_error::DecodeError;
-use super::reader::Reader;
-use super::stored::Stored;
-use super::writer::Writer;
-use crate::broker::{Broker, BrokerState};
+use super::reader::ItemReader;
+use super::stored::Encodable;
+use super::writer::ItemWriter;
+use crate::broker::{BrokerAdminState, BrokerRecord};
 use crate::command::{
     AcceptLoss, AcceptedDoubt, AddPartitions, AllocateProducerIds, CompleteMoves, CompletedMove,
-    ConfirmRemoved, CreateTopic, DrainBroker, EndedDoubt, FormCluster, NoteDoubts, NotedDoubt,
-    PartitionPlace, ReassignPartitions, Reassignment, RegisterBroker, UpdateBrokerConfigs,
-    UpdateTopicConfigs,
+    ConfirmRemoved, CreateTopicCommand, DrainBroker, EndedDoubt, FormCluster, NoteDoubts,
+    PartitionReassignment, ReassignPartitions, RegisterBroker, ReportedDoubt, TopicIdPartition,
+    UpdateBrokerConfigs, UpdateTopicConfigs,
 };
 use crate::doubt::Doubt;
-use crate::limits::Limits;
-use crate::state::{ClusterState, Formed};
-use crate::topic::{Partition, Placement, Topic};
+use crate::limits::ClusterLimits;
+use crate::state::{ClusterState, FormedCluster};
+use crate::topic::{Partition, ReplicaPlacement, Topic};
 
 /// The version that added broker states and partition moves.
 const MOVES_SINCE: u8 = 2;
-/// The version that added `Partition::neighbours`.
-const NEIGHBOURS_SINCE: u8 = 3;
+/// The version that added `Partition::replicas_per_broker`.
+const REPLICAS_PER_BROKER_SINCE: u8 = 3;
 /// The version that added doubts.
 const DOUBTS_SINCE: u8 = 4;
 /// The version that added disk epochs.
@@ -35,40 +35,40 @@ const KAFKA_SINCE: u8 = 6;
 
 macro_rules! records {
     ($($type:ident { $($field:ident),* })*) => {$(
-        impl Stored for $type {
-            fn write(&self, writer: &mut Writer) {
+        impl Encodable for $type {
+            fn write(&self, writer: &mut ItemWriter) {
                 let Self { $($field),* } = self;
                 writer.list([$(stringify!($field)),*].len());
                 $($field.write(writer);)*
             }
 
-            fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+            fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
                 reader.record([$(stringify!($field)),*].len())?;
-                Ok(Self { $($field: Stored::read(reader)?),* })
+                Ok(Self { $($field: Encodable::read(reader)?),* })
             }
         }
     )*};
 }
 
 records! {
-    Limits { partitions_per_topic, partitions, topics, brokers }
-    Formed { cluster, initial_brokers, limits }
-    Placement { replicas }
+    ClusterLimits { partitions_per_topic, partitions, topics, brokers }
+    FormedCluster { cluster, initial_brokers, limits }
+    ReplicaPlacement { replicas }
     FormCluster { cluster, initial_brokers, limits }
-    CreateTopic { id, name, replication_factor, partitions, configs }
+    CreateTopicCommand { id, name, replication_factor, partitions, configs }
     UpdateTopicConfigs { topic, set, remove }
     UpdateBrokerConfigs { broker, set, remove }
     AddPartitions { topic, first, partitions }
     AllocateProducerIds { broker, count }
     ReassignPartitions { moves }
-    Reassignment { topic, partition, epoch, replicas }
+    PartitionReassignment { topic, partition, epoch, replicas }
     CompleteMoves { moves }
     CompletedMove { topic, partition, epoch }
     ConfirmRemoved { replica, partitions }
-    PartitionPlace { topic, partition }
+    TopicIdPartition { topic, partition }
     DrainBroker { broker, start_counter }
     NoteDoubts { replica, arisen, ended }
-    NotedDoubt { topic, partition, since }
+    ReportedDoubt { topic, partition, since }
     EndedDoubt { topic, partition, is_lost }
     AcceptLoss { topic, doubts }
     AcceptedDoubt { partition, replica, since }
@@ -81,8 +81,8 @@ const REGISTER_BROKER_FIELDS: usize = 9;
 /// (broker, disk, start counter, gRPC address, peer address, rack or absent, replica id or absent, epoch, Kafka
 /// address or absent); version 1 has no such id: brokers formed their clusters alone, with their own numbers. Version 4 has no
 /// epoch, version 5 no Kafka address.
-impl Stored for RegisterBroker {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for RegisterBroker {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.list(REGISTER_BROKER_FIELDS);
         self.broker.write(writer);
         self.disk.write(writer);
@@ -90,32 +90,32 @@ impl Stored for RegisterBroker {
         self.grpc_address.write(writer);
         self.peer_address.write(writer);
         self.rack.write(writer);
-        self.bears.write(writer);
+        self.existing_replica.write(writer);
         self.epoch.write(writer);
         self.kafka_address.write(writer);
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         let says_replica = reader.version() >= MOVES_SINCE;
         let has_epoch = reader.version() >= EPOCHS_SINCE;
         let has_kafka = reader.version() >= KAFKA_SINCE;
         let lacking =
             usize::from(!says_replica) + usize::from(!has_epoch) + usize::from(!has_kafka);
         reader.record(REGISTER_BROKER_FIELDS - lacking)?;
-        let broker: BrokerId = Stored::read(reader)?;
+        let broker: BrokerId = Encodable::read(reader)?;
         Ok(Self {
             broker,
-            disk: Stored::read(reader)?,
-            start_counter: Stored::read(reader)?,
-            grpc_address: Stored::read(reader)?,
-            peer_address: Stored::read(reader)?,
-            rack: Stored::read(reader)?,
-            bears: match says_replica {
-                true => Stored::read(reader)?,
+            disk: Encodable::read(reader)?,
+            start_counter: Encodable::read(reader)?,
+            grpc_address: Encodable::read(reader)?,
+            peer_address: Encodable::read(reader)?,
+            rack: Encodable::read(reader)?,
+            existing_replica: match says_replica {
+                true => Encodable::read(reader)?,
                 false => Some(ReplicaId::new(u64::from(broker.get()))),
             },
-            epoch: if_there(reader, has_epoch)?,
-            kafka_address: if_there(reader, has_kafka)?,
+            epoch: read_or_default(reader, has_epoch)?,
+            kafka_address: read_or_default(reader, has_kafka)?,
         })
     }
 }
@@ -124,8 +124,8 @@ const BROKER_FIELDS: usize = 10;
 
 /// (id, disk, replica, start counter, gRPC address, peer address, rack or absent, state, epoch, Kafka address or absent);
 /// version 1 has no state: all are active. Version 4 has no epoch, version 5 no Kafka address.
-impl Stored for Broker {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for BrokerRecord {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.list(BROKER_FIELDS);
         self.id.write(writer);
         self.disk.write(writer);
@@ -139,37 +139,37 @@ impl Stored for Broker {
         self.kafka_address.write(writer);
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         let has_state = reader.version() >= MOVES_SINCE;
         let has_epoch = reader.version() >= EPOCHS_SINCE;
         let has_kafka = reader.version() >= KAFKA_SINCE;
         let lacking = usize::from(!has_state) + usize::from(!has_epoch) + usize::from(!has_kafka);
         reader.record(BROKER_FIELDS - lacking)?;
         Ok(Self {
-            id: Stored::read(reader)?,
-            disk: Stored::read(reader)?,
-            replica: Stored::read(reader)?,
-            start_counter: Stored::read(reader)?,
-            grpc_address: Stored::read(reader)?,
-            peer_address: Stored::read(reader)?,
-            rack: Stored::read(reader)?,
+            id: Encodable::read(reader)?,
+            disk: Encodable::read(reader)?,
+            replica: Encodable::read(reader)?,
+            start_counter: Encodable::read(reader)?,
+            grpc_address: Encodable::read(reader)?,
+            peer_address: Encodable::read(reader)?,
+            rack: Encodable::read(reader)?,
             state: match has_state {
-                true => Stored::read(reader)?,
-                false => BrokerState::Active,
+                true => Encodable::read(reader)?,
+                false => BrokerAdminState::Active,
             },
-            epoch: if_there(reader, has_epoch)?,
-            kafka_address: if_there(reader, has_kafka)?,
+            epoch: read_or_default(reader, has_epoch)?,
+            kafka_address: read_or_default(reader, has_kafka)?,
         })
     }
 }
 
 /// Reads a field added by a later version, or returns its default.
-fn if_there<T: Stored + Default>(
-    reader: &mut Reader<'_>,
+fn read_or_default<T: Encodable + Default>(
+    reader: &mut ItemReader<'_>,
     is_there: bool,
 ) -> Result<T, DecodeError> {
     match is_there {
-        true => Stored::read(reader),
+        true => Encodable::read(reader),
         false => Ok(T::default()),
     }
 }
@@ -178,38 +178,38 @@ const PARTITION_FIELDS: usize = 7;
 
 /// (replicas, those to be removed, epoch, settled epoch, where it moves from, neighbours, doubts); version 1 has the replicas
 /// only: nothing has ever moved. Version 2 has no neighbours: all partitions heartbeat at the full rate. Version 3 has no doubts.
-impl Stored for Partition {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for Partition {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.list(PARTITION_FIELDS);
         self.replicas.write(writer);
         self.removing.write(writer);
         self.epoch.write(writer);
         self.settled_epoch.write(writer);
         self.moved_from.write(writer);
-        self.neighbours.write(writer);
+        self.replicas_per_broker.write(writer);
         self.doubts.write(writer);
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         if reader.version() < MOVES_SINCE {
-            return Ok(Self::new(&Placement::read(reader)?, 0));
+            return Ok(Self::new(&ReplicaPlacement::read(reader)?, 0));
         }
-        let has_neighbours = reader.version() >= NEIGHBOURS_SINCE;
+        let has_neighbours = reader.version() >= REPLICAS_PER_BROKER_SINCE;
         let has_doubts = reader.version() >= DOUBTS_SINCE;
         let lacking = usize::from(!has_neighbours) + usize::from(!has_doubts);
         reader.record(PARTITION_FIELDS - lacking)?;
         Ok(Self {
-            replicas: Stored::read(reader)?,
-            removing: Stored::read(reader)?,
-            epoch: Stored::read(reader)?,
-            settled_epoch: Stored::read(reader)?,
-            moved_from: Stored::read(reader)?,
-            neighbours: match has_neighbours {
-                true => Stored::read(reader)?,
+            replicas: Encodable::read(reader)?,
+            removing: Encodable::read(reader)?,
+            epoch: Encodable::read(reader)?,
+            settled_epoch: Encodable::read(reader)?,
+            moved_from: Encodable::read(reader)?,
+            replicas_per_broker: match has_neighbours {
+                true => Encodable::read(reader)?,
                 false => 0,
             },
             doubts: match has_doubts {
-                true => Stored::read(reader)?,
+                true => Encodable::read(reader)?,
                 false => Vec::new(),
             },
         })
@@ -219,8 +219,8 @@ impl Stored for Partition {
 const TOPIC_FIELDS: usize = 5;
 
 /// (id, name, replication factor, partitions, overrides)
-impl Stored for Topic {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for Topic {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.list(TOPIC_FIELDS);
         self.id().write(writer);
         self.name().write(writer);
@@ -232,15 +232,15 @@ impl Stored for Topic {
         self.overrides().write(writer);
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         reader.record(TOPIC_FIELDS)?;
-        let id = Stored::read(reader)?;
+        let id = Encodable::read(reader)?;
         Self::new(
             id,
-            Stored::read(reader)?,
-            Stored::read(reader)?,
-            Stored::read(reader)?,
-            Stored::read(reader)?,
+            Encodable::read(reader)?,
+            Encodable::read(reader)?,
+            Encodable::read(reader)?,
+            Encodable::read(reader)?,
         )
         .map_err(|error| DecodeError::Config { topic: id, error })
     }
@@ -250,8 +250,8 @@ const STATE_FIELDS: usize = 7;
 
 /// (identity or absent, brokers, replaced disks, next replica id, topics by id, deleted topics, next
 /// producer id, from version 7 on the configs of brokers); names and counts are derived.
-impl Stored for ClusterState {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for ClusterState {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.list(STATE_FIELDS + usize::from(self.broker_configs.is_some()));
         self.formed.write(writer);
         writer.list(self.brokers.len());
@@ -271,20 +271,20 @@ impl Stored for ClusterState {
         }
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         let has_configs = reader.version() >= BROKER_CONFIGS_SINCE;
         reader.record(STATE_FIELDS + usize::from(has_configs))?;
         let mut state = Self {
-            formed: Stored::read(reader)?,
-            brokers: read_ascending(reader, |broker: &Broker| broker.id)?,
-            replaced_disks: Stored::read(reader)?,
-            next_replica: Stored::read(reader)?,
+            formed: Encodable::read(reader)?,
+            brokers: read_ascending(reader, |broker: &BrokerRecord| broker.id)?,
+            replaced_disks: Encodable::read(reader)?,
+            next_replica: Encodable::read(reader)?,
             ..Self::default()
         };
         let topics = read_ascending(reader, Topic::id)?;
-        state.deleted_topics = Stored::read(reader)?;
-        state.next_producer = Stored::read(reader)?;
-        state.broker_configs = has_configs.then(|| Stored::read(reader)).transpose()?;
+        state.deleted_topics = Encodable::read(reader)?;
+        state.next_producer = Encodable::read(reader)?;
+        state.broker_configs = has_configs.then(|| Encodable::read(reader)).transpose()?;
         for topic in topics.values() {
             state.partitions_total += topic.partitions().len() as u64;
             let name = topic.name().clone();
@@ -301,8 +301,8 @@ impl Stored for ClusterState {
 }
 
 /// Reads a list of items that carry their keys, in ascending order.
-fn read_ascending<K: Ord + Copy, T: Stored>(
-    reader: &mut Reader<'_>,
+fn read_ascending<K: Ord + Copy, T: Encodable>(
+    reader: &mut ItemReader<'_>,
     key: impl Fn(&T) -> K,
 ) -> Result<BTreeMap<K, T>, DecodeError> {
     let mut items = BTreeMap::new();

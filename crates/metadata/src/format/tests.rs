@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::apply::tests::{cluster_id, cluster_of, create, name, register, topic_id};
-use crate::limits::Limits;
+use crate::limits::ClusterLimits;
 use crate::test_seed::{seeded, seeded_properties};
 
 mod arbitrary;

@@ -1,15 +1,15 @@
 //! How enums are stored: as their variant's code, then its fields. A code is never given a new meaning.
 
 use super::decode_error::DecodeError;
-use super::reader::Reader;
-use super::stored::Stored;
-use super::writer::Writer;
-use crate::broker::BrokerState;
+use super::reader::ItemReader;
+use super::stored::Encodable;
+use super::writer::ItemWriter;
+use crate::broker::BrokerAdminState;
 use crate::command::Command;
 use crate::config::ConfigError;
-use crate::doubt::DoubtState;
-use crate::outcome::Answer;
-use crate::refusal::Refusal;
+use crate::doubt::DoubtStatus;
+use crate::outcome::CommandReply;
+use crate::refusal::MetadataRefusal;
 
 /// `holding` lists variants that wrap one value, `with` those that have named fields.
 macro_rules! variants {
@@ -17,8 +17,8 @@ macro_rules! variants {
         holding { $($code:literal $variant:ident),* }
         with { $($named_code:literal $named:ident { $($field:ident),* })* }
     ) => {
-        impl Stored for $type {
-            fn write(&self, writer: &mut Writer) {
+        impl Encodable for $type {
+            fn write(&self, writer: &mut ItemWriter) {
                 match self {
                     $(Self::$variant(value) => {
                         writer.list(2);
@@ -34,17 +34,17 @@ macro_rules! variants {
                 }
             }
 
-            fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+            fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
                 let (code, found) = reader.variant()?;
                 match code {
                     $($code => {
                         reader.fields(found, 1)?;
-                        Stored::read(reader).map(Self::$variant)
+                        Encodable::read(reader).map(Self::$variant)
                     })*
                     $($named_code => {
                         let fields: &[&str] = &[$(stringify!($field)),*];
                         reader.fields(found, fields.len())?;
-                        Ok(Self::$named { $($field: Stored::read(reader)?),* })
+                        Ok(Self::$named { $($field: Encodable::read(reader)?),* })
                     })*
                     other => Err(reader.bad_number(concat!("variant of ", stringify!($type)), other)),
                 }
@@ -63,7 +63,7 @@ variants! { Command
     with {}
 }
 
-variants! { Answer
+variants! { CommandReply
     holding {}
     with {
         1 ClusterFormed { cluster }
@@ -84,7 +84,7 @@ variants! { Answer
     }
 }
 
-variants! { Refusal
+variants! { MetadataRefusal
     holding { 1 Config }
     with {
         2 NotFormed {}
@@ -129,7 +129,7 @@ variants! { Refusal
     }
 }
 
-variants! { DoubtState
+variants! { DoubtStatus
     holding {}
     with {
         1 Open {}
@@ -138,7 +138,7 @@ variants! { DoubtState
     }
 }
 
-variants! { BrokerState
+variants! { BrokerAdminState
     holding {}
     with {
         1 Active {}
@@ -161,8 +161,8 @@ variants! { ConfigError
 }
 
 /// Code 0 is success, 1 is a refusal.
-impl Stored for Result<Answer, Refusal> {
-    fn write(&self, writer: &mut Writer) {
+impl Encodable for Result<CommandReply, MetadataRefusal> {
+    fn write(&self, writer: &mut ItemWriter) {
         writer.list(2);
         match self {
             Ok(answer) => {
@@ -176,12 +176,12 @@ impl Stored for Result<Answer, Refusal> {
         }
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         let (code, found) = reader.variant()?;
         reader.fields(found, 1)?;
         match code {
-            0 => Answer::read(reader).map(Ok),
-            1 => Refusal::read(reader).map(Err),
+            0 => CommandReply::read(reader).map(Ok),
+            1 => MetadataRefusal::read(reader).map(Err),
             other => Err(reader.bad_number("sign of success (0 or 1)", other)),
         }
     }

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 
 /// Appends items to a message.
-pub(super) struct Writer(Vec<u8>);
+pub(super) struct ItemWriter(Vec<u8>);
 
-impl Writer {
+impl ItemWriter {
     pub(super) fn new(header: [u8; 4]) -> Self {
         Self(header.to_vec())
     }

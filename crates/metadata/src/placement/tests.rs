@@ -25,7 +25,7 @@ fn factor(replicas: u16) -> ReplicationFactor {
 }
 
 /// (leaders, replicas) by replica id.
-fn load(placed: &[Placement]) -> BTreeMap<ReplicaId, (u64, u64)> {
+fn load(placed: &[ReplicaPlacement]) -> BTreeMap<ReplicaId, (u64, u64)> {
     let mut load = BTreeMap::new();
     for partition in placed {
         for (place, replica) in partition.replicas.iter().enumerate() {

@@ -3,8 +3,8 @@
 use model::{PartitionIndex, TopicName};
 
 use crate::command::{AcceptLoss, AcceptedDoubt};
-use crate::doubt::DoubtState;
-use crate::refusal::Refusal;
+use crate::doubt::DoubtStatus;
+use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
@@ -13,7 +13,7 @@ impl ClusterState {
         &self,
         name: &TopicName,
         partition: Option<PartitionIndex>,
-    ) -> Result<AcceptLoss, Refusal> {
+    ) -> Result<AcceptLoss, MetadataRefusal> {
         let topic = self.require_topic(name)?;
         if let Some(wanted) = partition {
             topic.require_partition(wanted)?;
@@ -22,7 +22,7 @@ impl ClusterState {
         let doubts: Vec<_> = all
             .filter(|(index, _)| partition.is_none_or(|wanted| wanted == *index))
             .flat_map(|(index, known)| known.doubts.iter().map(move |doubt| (index, doubt)))
-            .filter(|(_, doubt)| doubt.state == DoubtState::Open)
+            .filter(|(_, doubt)| doubt.state == DoubtStatus::Open)
             .map(|(partition, doubt)| AcceptedDoubt {
                 partition,
                 replica: doubt.replica,
@@ -30,7 +30,7 @@ impl ClusterState {
             })
             .collect();
         if doubts.is_empty() {
-            return Err(Refusal::NothingInDoubt {
+            return Err(MetadataRefusal::NothingInDoubt {
                 topic: name.clone(),
                 partition: partition.map(PartitionIndex::get),
             });

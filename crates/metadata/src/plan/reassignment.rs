@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use model::{BrokerId, PartitionIndex, ReplicaId, TopicName};
 
-use crate::command::Reassignment;
+use crate::command::PartitionReassignment;
 use crate::placement::Candidate;
-use crate::refusal::Refusal;
+use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
 use crate::topic::Partition;
 
@@ -18,13 +18,14 @@ impl ClusterState {
         name: &TopicName,
         index: PartitionIndex,
         brokers: &[BrokerId],
-    ) -> Result<Reassignment, Refusal> {
+    ) -> Result<PartitionReassignment, MetadataRefusal> {
         self.formed()?;
         let topic = self.require_topic(name)?;
         let partition = topic.require_partition(index)?;
         let replica = |broker: &BrokerId| Ok(self.require_broker(*broker)?.replica);
-        let replicas: Result<Vec<ReplicaId>, Refusal> = brokers.iter().map(replica).collect();
-        Ok(Reassignment {
+        let replicas: Result<Vec<ReplicaId>, MetadataRefusal> =
+            brokers.iter().map(replica).collect();
+        Ok(PartitionReassignment {
             topic: topic.id(),
             partition: index,
             epoch: partition.epoch,
@@ -39,7 +40,7 @@ impl ClusterState {
         broker: BrokerId,
         avoid: &BTreeSet<BrokerId>,
         at_most: usize,
-    ) -> Vec<Reassignment> {
+    ) -> Vec<PartitionReassignment> {
         let Some(leaving) = self.broker(broker).map(|known| known.replica) else {
             return Vec::new();
         };
@@ -55,7 +56,7 @@ impl ClusterState {
                 break;
             }
             if let Some(replicas) = self.without(partition, leaving, &mut candidates) {
-                moves.push(Reassignment {
+                moves.push(PartitionReassignment {
                     topic: topic.id(),
                     partition: index,
                     epoch: partition.epoch,

@@ -8,14 +8,17 @@ use std::collections::{BTreeSet, VecDeque};
 
 use model::{BrokerId, PartitionIndex, ReplicaId, TopicId};
 
-use crate::command::Reassignment;
+use crate::command::PartitionReassignment;
 use crate::placement::Candidate;
-use crate::refusal::Refusal;
+use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
     /// Plans the moves that balance the cluster, never to or from the brokers in `avoid`.
-    pub fn plan_rebalance(&self, avoid: &BTreeSet<BrokerId>) -> Result<Vec<Reassignment>, Refusal> {
+    pub fn plan_rebalance(
+        &self,
+        avoid: &BTreeSet<BrokerId>,
+    ) -> Result<Vec<PartitionReassignment>, MetadataRefusal> {
         self.formed()?;
         let mut balance = Balance::of(self, avoid);
         balance.spread_over_racks();
@@ -31,10 +34,14 @@ impl ClusterState {
         &self,
         avoid: &BTreeSet<BrokerId>,
         at_most: usize,
-    ) -> Vec<Reassignment> {
+    ) -> Vec<PartitionReassignment> {
         let mut balance = Balance::of(self, avoid);
         let mut partitions = std::mem::take(&mut balance.partitions);
-        partitions.retain(|one| one.replicas.iter().all(|r| balance.bearer(*r).is_some()));
+        partitions.retain(|one| {
+            one.replicas
+                .iter()
+                .all(|r| balance.broker_index(*r).is_some())
+        });
         balance.partitions = partitions;
         balance.even_leaders(at_most);
         balance.changes()
@@ -52,7 +59,7 @@ struct Movable {
 
 /// The participating brokers and the movable partitions.
 struct Balance {
-    bearers: Vec<Candidate>,
+    brokers: Vec<Candidate>,
     /// The racks of all brokers, participating or not.
     racks: Vec<(ReplicaId, String)>,
     partitions: Vec<Movable>,
@@ -62,7 +69,7 @@ impl Balance {
     fn of(state: &ClusterState, avoid: &BTreeSet<BrokerId>) -> Self {
         let mut bearers = state.placement_candidates(avoid);
         bearers.retain(|bearer| !bearer.is_avoided);
-        let rack = |broker: &crate::Broker| Some((broker.replica, broker.rack.clone()?));
+        let rack = |broker: &crate::BrokerRecord| Some((broker.replica, broker.rack.clone()?));
         let mut partitions = Vec::new();
         for topic in state.topics() {
             for (index, partition) in (0..).zip(topic.partitions()) {
@@ -78,17 +85,17 @@ impl Balance {
             }
         }
         Self {
-            bearers,
+            brokers: bearers,
             racks: state.brokers().filter_map(rack).collect(),
             partitions,
         }
     }
 
-    fn changes(self) -> Vec<Reassignment> {
+    fn changes(self) -> Vec<PartitionReassignment> {
         let changed = self.partitions.into_iter();
         let changed = changed.filter(|partition| partition.replicas != partition.before);
         changed
-            .map(|partition| Reassignment {
+            .map(|partition| PartitionReassignment {
                 topic: partition.topic,
                 partition: partition.index,
                 epoch: partition.epoch,
@@ -115,7 +122,7 @@ impl Balance {
             replicas.iter().filter(same).count() > 1
         };
         // Pick the last one, to keep the preferred leader if possible.
-        let takes_part = |replica: &ReplicaId| self.bearer(*replica).is_some();
+        let takes_part = |replica: &ReplicaId| self.broker_index(*replica).is_some();
         let place = replicas
             .iter()
             .rposition(|replica| shares(replica) && takes_part(replica))?;
@@ -127,7 +134,7 @@ impl Balance {
             };
             !replicas.iter().any(taken)
         };
-        let free = self.bearers.iter().enumerate().filter(|(_, b)| is_new(b));
+        let free = self.brokers.iter().enumerate().filter(|(_, b)| is_new(b));
         let (to, _) = free.min_by_key(|(_, bearer)| (bearer.replicas, bearer.replica))?;
         Some((place, to))
     }
@@ -140,11 +147,11 @@ impl Balance {
     }
 
     fn next_replica_move(&self) -> Option<(usize, usize, usize)> {
-        let mut by_load: Vec<usize> = (0..self.bearers.len()).collect();
-        by_load.sort_by_key(|at| self.bearers.get(*at).map(|b| (b.replicas, b.replica)));
+        let mut by_load: Vec<usize> = (0..self.brokers.len()).collect();
+        by_load.sort_by_key(|at| self.brokers.get(*at).map(|b| (b.replicas, b.replica)));
         for from in by_load.iter().rev() {
             for to in &by_load {
-                let (source, target) = (self.bearers.get(*from)?, self.bearers.get(*to)?);
+                let (source, target) = (self.brokers.get(*from)?, self.brokers.get(*to)?);
                 if source.replicas < target.replicas + 2 {
                     break;
                 }
@@ -187,9 +194,9 @@ impl Balance {
 
     /// Shifts preferred leaderships, along chains if needed, while two brokers differ by more than one.
     fn even_leaders(&mut self, at_most: usize) {
-        let mut by_lead: Vec<usize> = (0..self.bearers.len()).collect();
+        let mut by_lead: Vec<usize> = (0..self.brokers.len()).collect();
         for _ in 0..at_most {
-            let leaders = |at: &usize| self.bearers.get(*at).map_or(0, |b| b.leaders);
+            let leaders = |at: &usize| self.brokers.get(*at).map_or(0, |b| b.leaders);
             by_lead.sort_by_key(leaders);
             let ends = by_lead.first().zip(by_lead.last());
             if ends.is_none_or(|(least, most)| leaders(least) + 2 > leaders(most)) {
@@ -212,8 +219,8 @@ impl Balance {
         from: usize,
         edges: &[Vec<(usize, usize)>],
     ) -> Option<Vec<(usize, usize)>> {
-        let most = self.bearers.get(from)?.leaders;
-        let mut came_by: Vec<Option<(usize, usize)>> = vec![None; self.bearers.len()];
+        let most = self.brokers.get(from)?.leaders;
+        let mut came_by: Vec<Option<(usize, usize)>> = vec![None; self.brokers.len()];
         let mut waiting = VecDeque::from([from]);
         while let Some(at) = waiting.pop_front() {
             for (partition, to) in edges.get(at)? {
@@ -221,7 +228,7 @@ impl Balance {
                     continue;
                 }
                 *came_by.get_mut(*to)? = Some((at, *partition));
-                if self.bearers.get(*to)?.leaders + 2 <= most {
+                if self.brokers.get(*to)?.leaders + 2 <= most {
                     return trace(&came_by, from, *to);
                 }
                 waiting.push_back(*to);
@@ -233,15 +240,15 @@ impl Balance {
     /// For each broker, the (partition, broker) pairs it can shift a preferred leadership to, one per target broker.
     fn edges(&self) -> Vec<Vec<(usize, usize)>> {
         let mut seen = BTreeSet::new();
-        let mut edges = vec![Vec::new(); self.bearers.len()];
+        let mut edges = vec![Vec::new(); self.brokers.len()];
         for (partition, movable) in self.partitions.iter().enumerate() {
             let Some((first, others)) = movable.replicas.split_first() else {
                 continue;
             };
-            let Some(from) = self.bearer(*first) else {
+            let Some(from) = self.broker_index(*first) else {
                 continue;
             };
-            for to in others.iter().filter_map(|other| self.bearer(*other)) {
+            for to in others.iter().filter_map(|other| self.broker_index(*other)) {
                 if seen.insert((from, to))
                     && let Some(edges) = edges.get_mut(from)
                 {
@@ -253,7 +260,7 @@ impl Balance {
     }
 
     fn prefer(&mut self, partition: usize, to: usize) {
-        let Some(replica) = self.bearers.get(to).map(|bearer| bearer.replica) else {
+        let Some(replica) = self.brokers.get(to).map(|bearer| bearer.replica) else {
             return;
         };
         let Some(movable) = self.partitions.get_mut(partition) else {
@@ -263,17 +270,17 @@ impl Balance {
         if let Some(place) = movable.replicas.iter().position(|r| *r == replica) {
             movable.replicas.swap(0, place);
         }
-        let from = first.and_then(|first| self.bearer(first));
-        if let Some(from) = from.and_then(|from| self.bearers.get_mut(from)) {
+        let from = first.and_then(|first| self.broker_index(first));
+        if let Some(from) = from.and_then(|from| self.brokers.get_mut(from)) {
             from.leaders -= 1;
         }
-        if let Some(to) = self.bearers.get_mut(to) {
+        if let Some(to) = self.brokers.get_mut(to) {
             to.leaders += 1;
         }
     }
 
     fn move_replica(&mut self, partition: usize, place: usize, to: usize) {
-        let Some(arrives) = self.bearers.get(to).map(|bearer| bearer.replica) else {
+        let Some(arrives) = self.brokers.get(to).map(|bearer| bearer.replica) else {
             return;
         };
         let replicas = self.partitions.get_mut(partition);
@@ -282,20 +289,23 @@ impl Balance {
         };
         let leaves = std::mem::replace(slot, arrives);
         let leads = u64::from(place == 0);
-        if let Some(from) = self.bearer(leaves).and_then(|at| self.bearers.get_mut(at)) {
+        if let Some(from) = self
+            .broker_index(leaves)
+            .and_then(|at| self.brokers.get_mut(at))
+        {
             from.replicas -= 1;
             from.leaders -= leads;
         }
-        if let Some(to) = self.bearers.get_mut(to) {
+        if let Some(to) = self.brokers.get_mut(to) {
             to.replicas += 1;
             to.leaders += leads;
         }
     }
 
-    /// The index of a replica in `bearers`, which is sorted by replica id.
-    fn bearer(&self, replica: ReplicaId) -> Option<usize> {
+    /// The index of a replica in `brokers`, which is sorted by replica id.
+    fn broker_index(&self, replica: ReplicaId) -> Option<usize> {
         let by_replica = |bearer: &Candidate| bearer.replica;
-        self.bearers.binary_search_by_key(&replica, by_replica).ok()
+        self.brokers.binary_search_by_key(&replica, by_replica).ok()
     }
 
     fn rack_of(&self, replica: ReplicaId) -> Option<&str> {

@@ -3,13 +3,13 @@ use model::ReplicaId;
 use super::*;
 use crate::apply::tests::{cluster_of, create, form, name, new_topic, register, topic_id};
 use crate::config::ConfigError;
-use crate::limits::Limits;
+use crate::limits::ClusterLimits;
 
-fn replicas_planned(brokers: u8, wanted: Option<u16>) -> Result<(u16, bool), Refusal> {
+fn replicas_planned(brokers: u8, wanted: Option<u16>) -> Result<(u16, bool), MetadataRefusal> {
     let state = cluster_of(brokers);
     let mut topic = new_topic("a", 1);
     topic.replication_factor = wanted;
-    let plan = state.plan_topic(&Circumstances::default(), topic_id(1), &topic)?;
+    let plan = state.plan_topic(&PlacementHints::default(), topic_id(1), &topic)?;
     let Command::CreateTopic(command) = &plan.command else {
         panic!("{plan:?}");
     };
@@ -30,10 +30,10 @@ fn the_default_is_three_replicas_given_enough_brokers() {
 #[test]
 fn the_first_brokers_count_before_they_have_registered() {
     let mut state = ClusterState::new();
-    state.apply(&form(3, Limits::default())).unwrap();
+    state.apply(&form(3, ClusterLimits::default())).unwrap();
     let mut topic = new_topic("a", 1);
     for registered in 0..3 {
-        let refused = Refusal::StillForming {
+        let refused = MetadataRefusal::StillForming {
             registered,
             brokers: 3,
             wanted: 3,
@@ -41,7 +41,7 @@ fn the_first_brokers_count_before_they_have_registered() {
         for wanted in [None, Some(3)] {
             topic.replication_factor = wanted;
             assert_eq!(
-                state.plan_topic(&Circumstances::default(), topic_id(1), &topic),
+                state.plan_topic(&PlacementHints::default(), topic_id(1), &topic),
                 Err(refused.clone())
             );
         }
@@ -50,19 +50,19 @@ fn the_first_brokers_count_before_they_have_registered() {
         // A topic with fewer replicas need not wait.
         topic.replication_factor = Some(1);
         state
-            .plan_topic(&Circumstances::default(), topic_id(1), &topic)
+            .plan_topic(&PlacementHints::default(), topic_id(1), &topic)
             .unwrap();
     }
     topic.replication_factor = None;
     state
-        .plan_topic(&Circumstances::default(), topic_id(1), &topic)
+        .plan_topic(&PlacementHints::default(), topic_id(1), &topic)
         .unwrap();
 }
 
 #[test]
 fn pending_placements_count_as_load() {
     let state = cluster_of(3);
-    let mut known = Circumstances::default();
+    let mut known = PlacementHints::default();
     let mut topic = new_topic("a", 1);
     topic.replication_factor = Some(1);
     for id in 1..=9 {
@@ -70,10 +70,10 @@ fn pending_placements_count_as_load() {
         let Command::CreateTopic(command) = plan.unwrap().command else {
             panic!("another command");
         };
-        known.coming.extend(command.partitions);
+        known.pending.extend(command.partitions);
     }
     for replica in [0, 1, 2].map(ReplicaId::new) {
-        let on_it = known.coming.iter().filter(|p| p.replicas == [replica]);
+        let on_it = known.pending.iter().filter(|p| p.replicas == [replica]);
         assert_eq!(on_it.count(), 3);
     }
 }
@@ -89,7 +89,7 @@ fn two_replicas_are_warned_about() {
 fn no_or_too_many_replicas_are_refused() {
     assert_eq!(
         replicas_planned(1, Some(0)),
-        Err(Refusal::NoReplicas { brokers: 1 })
+        Err(MetadataRefusal::NoReplicas { brokers: 1 })
     );
     let refusal = replicas_planned(2, Some(3)).unwrap_err();
     assert_eq!(
@@ -105,8 +105,8 @@ fn bad_configs_are_refused_before_anything_is_proposed() {
     let three = ("min.insync.replicas".to_owned(), "3".to_owned());
     topic.configs = BTreeMap::from([three]);
     assert_eq!(
-        state.plan_topic(&Circumstances::default(), topic_id(1), &topic),
-        Err(Refusal::Config(ConfigError::AboveQuorum {
+        state.plan_topic(&PlacementHints::default(), topic_id(1), &topic),
+        Err(MetadataRefusal::Config(ConfigError::AboveQuorum {
             wanted: 3,
             quorum: 2,
             replicas: 3
@@ -121,7 +121,7 @@ fn whatever_is_planned_is_not_refused() {
         create(&mut state, id, &format!("t{id}"), u32::from(id)).unwrap();
         let command = state
             .plan_partitions(
-                &Circumstances::default(),
+                &PlacementHints::default(),
                 &name(&format!("t{id}")),
                 u32::from(id) + 3,
                 None,

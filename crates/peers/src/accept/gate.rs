@@ -1,7 +1,7 @@
 //! Limits the number and age of connections without a `Hello`.
 //!
 //! Anything that reaches the port can connect and stay silent, or speak HTTP/2 and never send a `Hello`. Such a
-//! connection holds one of [`UNPROVEN_MAX`] permits until its `Hello` is accepted, and is closed if that takes too
+//! connection holds one of [`HANDSHAKES_MAX`] permits until its `Hello` is accepted, and is closed if that takes too
 //! long. A connection carries one stream and is closed when that stream ends.
 
 use std::io;
@@ -19,66 +19,66 @@ use tonic::transport::server::Connected;
 
 /// Limit on connections without an accepted `Hello`. It exceeds what the brokers of a large cluster open at once during
 /// discovery.
-const UNPROVEN_MAX: usize = 256;
+const HANDSHAKES_MAX: usize = 256;
 /// Time allowed for sending a stream's last frames.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+const CLOSE_GRACE: Duration = Duration::from_secs(1);
 
 /// Admits new connections.
 #[derive(Clone)]
-pub(super) struct Door {
-    places: Arc<Semaphore>,
-    patience: Duration,
+pub(super) struct HandshakeLimiter {
+    permits: Arc<Semaphore>,
+    handshake_timeout: Duration,
 }
 
-impl Door {
+impl HandshakeLimiter {
     /// The handshake deadline is twice `connect_timeout`.
     pub(super) fn new(connect_timeout: Duration) -> Self {
         Self {
-            places: Arc::new(Semaphore::new(UNPROVEN_MAX)),
-            patience: connect_timeout * 2,
+            permits: Arc::new(Semaphore::new(HANDSHAKES_MAX)),
+            handshake_timeout: connect_timeout * 2,
         }
     }
 
     /// Returns `None` if too many other connections have not completed the handshake.
-    pub(super) fn enter(&self) -> Option<Arc<Gate>> {
-        let place = self.places.clone().try_acquire_owned().ok()?;
-        Some(Arc::new(Gate {
-            place: Mutex::new(Some(place)),
-            ends: watch::Sender::new(Some(Instant::now() + self.patience)),
+    pub(super) fn enter(&self) -> Option<Arc<ConnectionDeadline>> {
+        let place = self.permits.clone().try_acquire_owned().ok()?;
+        Some(Arc::new(ConnectionDeadline {
+            permit: Mutex::new(Some(place)),
+            ends: watch::Sender::new(Some(Instant::now() + self.handshake_timeout)),
         }))
     }
 }
 
 /// Holds the deadline at which a connection is closed.
-pub(crate) struct Gate {
+pub(crate) struct ConnectionDeadline {
     /// Held until the handshake completes.
-    place: Mutex<Option<OwnedSemaphorePermit>>,
+    permit: Mutex<Option<OwnedSemaphorePermit>>,
     /// `None`: no deadline.
     ends: watch::Sender<Option<Instant>>,
 }
 
-impl Gate {
+impl ConnectionDeadline {
     /// Releases the permit and clears the deadline after an accepted `Hello`.
     pub(super) fn open(&self) {
-        drop(self.place.lock().take());
+        drop(self.permit.lock().take());
         self.ends.send_replace(None);
     }
 
     /// Schedules the close of a connection whose stream has ended.
     pub(super) fn close(&self) {
-        self.ends.send_replace(Some(Instant::now() + LAST_WORDS));
+        self.ends.send_replace(Some(Instant::now() + CLOSE_GRACE));
     }
 }
 
 /// A TCP stream whose reads time out at its gate's deadline.
-pub(super) struct Gated {
+pub(super) struct DeadlineStream {
     stream: TcpStream,
-    gate: Arc<Gate>,
+    gate: Arc<ConnectionDeadline>,
     ending: Pin<Box<dyn Future<Output = ()> + Send>>,
 }
 
-impl Gated {
-    pub(super) fn new(stream: TcpStream, gate: Arc<Gate>) -> Self {
+impl DeadlineStream {
+    pub(super) fn new(stream: TcpStream, gate: Arc<ConnectionDeadline>) -> Self {
         let ending = Box::pin(ended(gate.ends.subscribe()));
         Self {
             stream,
@@ -107,15 +107,15 @@ async fn ended(mut ends: watch::Receiver<Option<Instant>>) {
     }
 }
 
-impl Connected for Gated {
-    type ConnectInfo = Arc<Gate>;
+impl Connected for DeadlineStream {
+    type ConnectInfo = Arc<ConnectionDeadline>;
 
-    fn connect_info(&self) -> Arc<Gate> {
+    fn connect_info(&self) -> Arc<ConnectionDeadline> {
         self.gate.clone()
     }
 }
 
-impl AsyncRead for Gated {
+impl AsyncRead for DeadlineStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -129,7 +129,7 @@ impl AsyncRead for Gated {
     }
 }
 
-impl AsyncWrite for Gated {
+impl AsyncWrite for DeadlineStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

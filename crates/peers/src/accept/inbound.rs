@@ -6,41 +6,41 @@ use std::sync::atomic::Ordering;
 use model::ReplicaId;
 use tokio::time::timeout;
 
-use super::Turn;
-use super::gate::Gate;
-use crate::link::Link;
-use crate::network::Shared;
+use super::StreamFence;
+use super::gate::ConnectionDeadline;
+use crate::link::PeerLink;
+use crate::network::PeerContext;
 use crate::replies::Replies;
-use crate::stream::{Broken, Incoming};
-use crate::wire::Message;
-use crate::{Hello, PeerRequest, RequestKind, Standing};
+use crate::stream::{Incoming, PeerStreamError};
+use crate::wire::PeerFrame;
+use crate::{Hello, MembershipStatus, PeerRequest, RequestKind};
 
 /// The stream of an accepted peer.
 struct Inbound {
-    shared: Arc<Shared>,
+    shared: Arc<PeerContext>,
     replies: Arc<Replies>,
-    link: Arc<Link>,
+    link: Arc<PeerLink>,
     /// The peer's `Hello`, with its latest membership status.
     hello: Hello,
     /// Set by the first frame after the `Hello`.
-    turn: Option<Turn>,
+    turn: Option<StreamFence>,
 }
 
 /// Why a stream ends.
-enum End {
+enum InboundEnd {
     Refused(String),
     /// The peer violated the protocol.
-    Wrong(String),
+    ProtocolViolation(String),
     /// The same broker opened a newer stream.
     Replaced,
 }
 
 /// Serves a stream until it ends.
 pub(super) async fn run(
-    shared: Arc<Shared>,
+    shared: Arc<PeerContext>,
     mut incoming: Incoming,
     replies: Arc<Replies>,
-    gate: Option<Arc<Gate>>,
+    gate: Option<Arc<ConnectionDeadline>>,
 ) {
     let mut stopped = shared.stop.subscribe();
     tokio::select! {
@@ -54,31 +54,31 @@ pub(super) async fn run(
 }
 
 async fn serve(
-    shared: &Arc<Shared>,
+    shared: &Arc<PeerContext>,
     incoming: &mut Incoming,
     replies: &Arc<Replies>,
-    gate: Option<&Gate>,
+    gate: Option<&ConnectionDeadline>,
 ) {
     let limits = &shared.settings.limits;
     let hello = match timeout(limits.connect_timeout, incoming.next()).await {
-        Ok(Ok(Message::Hello(hello))) => hello,
+        Ok(Ok(PeerFrame::Hello(hello))) => hello,
         // The other side is not a broker.
         Ok(_) | Err(_) => return,
     };
     let me = shared.me();
     if hello.is_same_process(&me) {
         // This broker dialled itself. The dialler detects that from the reply.
-        return replies.note(Message::Hello(me));
+        return replies.send_control(PeerFrame::Hello(me));
     }
-    if let Err(reason) = shared.judge(&hello) {
+    if let Err(reason) = shared.check_peer(&hello) {
         shared.log_refusal(hello.broker, &reason);
-        return replies.note(Message::Refusal { reason });
+        return replies.send_control(PeerFrame::Refusal { reason });
     }
-    replies.note(Message::Hello(me));
+    replies.send_control(PeerFrame::Hello(me));
     if let Some(gate) = gate {
         gate.open();
     }
-    let link = shared.heard(hello.clone());
+    let link = shared.record_hello(hello.clone());
     replies.count(link.counters.clone());
     link.inbound.fetch_add(1, Ordering::AcqRel);
     let mut inbound = Inbound {
@@ -89,14 +89,14 @@ async fn serve(
         turn: None,
     };
     match inbound.read(incoming).await {
-        End::Refused(reason) => {
+        InboundEnd::Refused(reason) => {
             shared.log_refusal(inbound.hello.broker, &reason);
-            replies.note(Message::Refusal { reason });
+            replies.send_control(PeerFrame::Refusal { reason });
         }
-        End::Wrong(reason) => {
+        InboundEnd::ProtocolViolation(reason) => {
             tracing::debug!(broker = %inbound.hello.broker, reason, "inbound peer stream ended");
         }
-        End::Replaced => {}
+        InboundEnd::Replaced => {}
     }
 }
 
@@ -107,12 +107,12 @@ impl Drop for Inbound {
 }
 
 impl Inbound {
-    async fn read(&mut self, incoming: &mut Incoming) -> End {
+    async fn read(&mut self, incoming: &mut Incoming) -> InboundEnd {
         let mut recheck = self.shared.recheck.subscribe();
         let replies = self.replies.clone();
         loop {
             let next = async {
-                replies.room().await;
+                replies.wait_for_capacity().await;
                 incoming.next().await
             };
             let taken = tokio::select! {
@@ -131,10 +131,10 @@ impl Inbound {
         }
     }
 
-    fn take(&mut self, message: Message) -> Result<(), End> {
+    fn take(&mut self, message: PeerFrame) -> Result<(), InboundEnd> {
         let broker = self.hello.broker;
         let shared = self.shared.clone();
-        let turn = self.turn.get_or_insert_with(|| shared.turns.begin(broker));
+        let turn = self.turn.get_or_insert_with(|| shared.fences.begin(broker));
         // Delivering under the turn's lock orders this message before all messages of a newer stream.
         let mut deliver = Ok(());
         let (hello, replies, link) = (&mut self.hello, &self.replies, &self.link);
@@ -144,56 +144,60 @@ impl Inbound {
         if is_current {
             deliver
         } else {
-            Err(End::Replaced)
+            Err(InboundEnd::Replaced)
         }
     }
 
-    fn judge(&self) -> Result<(), End> {
-        self.shared.judge(&self.hello).map_err(End::Refused)
+    fn judge(&self) -> Result<(), InboundEnd> {
+        self.shared
+            .check_peer(&self.hello)
+            .map_err(InboundEnd::Refused)
     }
 }
 
 fn take(
-    shared: &Arc<Shared>,
+    shared: &Arc<PeerContext>,
     hello: &mut Hello,
     replies: &Arc<Replies>,
-    link: &Link,
-    message: Message,
-) -> Result<(), End> {
+    link: &PeerLink,
+    message: PeerFrame,
+) -> Result<(), InboundEnd> {
     match message {
-        Message::Request(number, request) => deliver(shared, hello, replies, number, request),
-        Message::Heartbeats(requests) => {
+        PeerFrame::Request(number, request) => deliver(shared, hello, replies, number, request),
+        PeerFrame::Heartbeats(requests) => {
             for (number, request) in requests {
                 deliver(shared, hello, replies, number, request);
             }
         }
-        Message::Standing { standing, round } => {
+        PeerFrame::Standing { standing, round } => {
             hello.standing = standing;
-            shared.judge(hello).map_err(End::Refused)?;
-            shared.told(hello, round);
+            shared.check_peer(hello).map_err(InboundEnd::Refused)?;
+            shared.record_status(hello, round);
         }
-        Message::PromiseAsked { promise, round } => match shared.standing() {
+        PeerFrame::PromiseAsked { promise, round } => match shared.standing() {
             // This broker has finished bootstrap, so it replies with its membership directly.
-            Standing::Member(_) => shared.answer(hello.broker, round),
-            Standing::Empty | Standing::Promised(_) => {
-                shared.roster.asked(hello.broker, promise, round);
+            MembershipStatus::Member(_) => shared.answer(hello.broker, round),
+            MembershipStatus::Empty | MembershipStatus::Promised(_) => {
+                shared
+                    .roster
+                    .record_promise_request(hello.broker, promise, round);
             }
         },
-        Message::Leaders { begins, leaders } => {
+        PeerFrame::Leaders { begins, leaders } => {
             if is_of_my_cluster(shared, hello) {
-                shared.leaders.hear(hello.broker, begins, leaders);
+                shared.leaders.merge_leaders(hello.broker, begins, leaders);
             }
         }
-        Message::Numbers(numbers) => {
+        PeerFrame::Numbers(numbers) => {
             if is_of_my_cluster(shared, hello) {
-                shared.leaders.hear_numbers(link.broker, numbers);
+                shared.leaders.merge_load(link.broker, numbers);
             }
         }
-        Message::Hello(_)
-        | Message::Refusal { .. }
-        | Message::Reply(..)
-        | Message::HeartbeatReplies(_) => {
-            return Err(End::Wrong(
+        PeerFrame::Hello(_)
+        | PeerFrame::Refusal { .. }
+        | PeerFrame::Reply(..)
+        | PeerFrame::HeartbeatReplies(_) => {
+            return Err(InboundEnd::ProtocolViolation(
                 "unexpected frame on a request stream".to_owned(),
             ));
         }
@@ -202,7 +206,7 @@ fn take(
 }
 
 fn deliver(
-    shared: &Shared,
+    shared: &PeerContext,
     hello: &Hello,
     replies: &Arc<Replies>,
     number: u64,
@@ -220,16 +224,16 @@ fn deliver(
 }
 
 /// The sender's replica id, if it is a member of this broker's cluster.
-fn sender(shared: &Shared, standing: Standing) -> Option<ReplicaId> {
+fn sender(shared: &PeerContext, standing: MembershipStatus) -> Option<ReplicaId> {
     let member = standing.member()?;
     let mine = shared.standing().member()?;
     (member.cluster == mine.cluster).then_some(member.replica)
 }
 
-fn is_of_my_cluster(shared: &Shared, hello: &Hello) -> bool {
+fn is_of_my_cluster(shared: &PeerContext, hello: &Hello) -> bool {
     sender(shared, hello.standing).is_some()
 }
 
-fn wrong(error: &Broken) -> End {
-    End::Wrong(error.to_string())
+fn wrong(error: &PeerStreamError) -> InboundEnd {
+    InboundEnd::ProtocolViolation(error.to_string())
 }

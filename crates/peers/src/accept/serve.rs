@@ -23,16 +23,16 @@ use tonic::server::NamedService;
 use tonic::transport::Server;
 use tower::Service;
 
-use super::gate::{Door, Gate, Gated};
+use super::gate::{ConnectionDeadline, DeadlineStream, HandshakeLimiter};
 use super::inbound;
 use crate::PeerLimits;
 use crate::dial::PATH;
-use crate::network::Shared;
+use crate::network::PeerContext;
 use crate::replies::Replies;
-use crate::stream::{Gather, Incoming, ReplyStream};
+use crate::stream::{HeartbeatTimer, Incoming, ReplyStream};
 
 /// Capacity of each core's queue of accepted connections.
-const HANDED_OVER_MAX: usize = 64;
+const ACCEPT_QUEUE_MAX: usize = 64;
 /// Flow-control window of a request stream. A connection has one stream.
 const STREAM_WINDOW_BYTES: u32 = 8 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
@@ -44,26 +44,26 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// Spawns the listener's tasks on `cores`. They end when the network stops.
 pub(crate) fn serve(
-    shared: &Arc<Shared>,
+    shared: &Arc<PeerContext>,
     listener: TcpListener,
     cores: &[Handle],
 ) -> Vec<JoinHandle<()>> {
     let (mut tasks, mut queues) = (Vec::new(), Vec::new());
     for core in cores {
-        let (queue, accepted) = mpsc::channel(HANDED_OVER_MAX);
+        let (queue, accepted) = mpsc::channel(ACCEPT_QUEUE_MAX);
         let serving = serve_core(shared.clone(), accepted, shared.stop.subscribe());
         tasks.push(core.spawn(serving));
         queues.push(queue);
     }
-    let door = Door::new(shared.settings.limits.connect_timeout);
+    let door = HandshakeLimiter::new(shared.settings.limits.connect_timeout);
     let accepting = accept(listener, queues, door, shared.stop.subscribe());
     tasks.extend(cores.first().map(|core| core.spawn(accepting)));
     tasks
 }
 
 async fn serve_core(
-    shared: Arc<Shared>,
-    accepted: mpsc::Receiver<Arrived>,
+    shared: Arc<PeerContext>,
+    accepted: mpsc::Receiver<PeerConnection>,
     mut stopped: watch::Receiver<bool>,
 ) {
     let limits = &shared.settings.limits;
@@ -75,7 +75,7 @@ async fn serve_core(
     };
     let serving = server
         .add_service(service)
-        .serve_with_incoming_shutdown(Accepted(accepted), stop);
+        .serve_with_incoming_shutdown(CoreConnections(accepted), stop);
     if let Err(error) = serving.await {
         tracing::error!(%error, "peer server stopped on one core");
     }
@@ -95,8 +95,8 @@ fn tuned(server: Server, limits: &PeerLimits) -> Server {
 
 async fn accept(
     listener: TcpListener,
-    queues: Vec<mpsc::Sender<Arrived>>,
-    door: Door,
+    queues: Vec<mpsc::Sender<PeerConnection>>,
+    door: HandshakeLimiter,
     mut stopped: watch::Receiver<bool>,
 ) {
     let listener = match tokio::net::TcpListener::from_std(listener) {
@@ -116,7 +116,7 @@ async fn accept(
     }
 }
 
-async fn next(listener: &tokio::net::TcpListener, door: &Door) -> Arrived {
+async fn next(listener: &tokio::net::TcpListener, door: &HandshakeLimiter) -> PeerConnection {
     loop {
         let (stream, from) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -137,21 +137,22 @@ async fn next(listener: &tokio::net::TcpListener, door: &Door) -> Arrived {
     }
 }
 
-type Arrived = (std::net::TcpStream, Arc<Gate>);
+type PeerConnection = (std::net::TcpStream, Arc<ConnectionDeadline>);
 
 /// The connections assigned to one core.
-struct Accepted(mpsc::Receiver<Arrived>);
+struct CoreConnections(mpsc::Receiver<PeerConnection>);
 
-impl Stream for Accepted {
-    type Item = io::Result<Gated>;
+impl Stream for CoreConnections {
+    type Item = io::Result<DeadlineStream>;
 
     fn poll_next(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
-    ) -> Poll<Option<io::Result<Gated>>> {
+    ) -> Poll<Option<io::Result<DeadlineStream>>> {
         let arrived = self.0.poll_recv(context);
         arrived.map(|arrived| {
-            let gated = |(stream, gate)| Ok(Gated::new(TcpStream::from_std(stream)?, gate));
+            let gated =
+                |(stream, gate)| Ok(DeadlineStream::new(TcpStream::from_std(stream)?, gate));
             arrived.map(gated)
         })
     }
@@ -159,7 +160,7 @@ impl Stream for Accepted {
 
 /// `strandline.internal.v1.Peer`.
 #[derive(Clone)]
-struct PeerService(Arc<Shared>);
+struct PeerService(Arc<PeerContext>);
 
 impl NamedService for PeerService {
     const NAME: &'static str = "strandline.internal.v1.Peer";
@@ -179,14 +180,17 @@ impl Service<Request<Body>> for PeerService {
             let status = Status::unimplemented("brokers call nothing but Connect on this port");
             return ready(Ok(status.into_http()));
         }
-        let gate = request.extensions().get::<Arc<Gate>>().cloned();
+        let gate = request
+            .extensions()
+            .get::<Arc<ConnectionDeadline>>()
+            .cloned();
         let limits = &self.0.settings.limits;
         // Twice the sender's own limit: it may have abandoned requests that are still open here.
         let replies = Replies::new(2 * limits.queue_bytes_max, limits.frame_bytes_max);
         let incoming = Incoming::new(request.into_body(), limits.frame_bytes_max);
         let sent = ReplyStream {
             replies: replies.clone(),
-            gather: Gather::new(limits.heartbeat_gather),
+            gather: HeartbeatTimer::new(limits.heartbeat_gather),
         };
         tokio::spawn(inbound::run(self.0.clone(), incoming, replies, gate));
         ready(Ok(response(sent.map(Ok))))

@@ -8,21 +8,21 @@ use model::{BrokerId, ClusterId, GroupId, ReplicaId};
 use thiserror::Error;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use super::{Action, Event, Forming, Myself};
+use super::{BootstrapAction, BootstrapEvent, BootstrapIdentity, ClusterBootstrap};
 use crate::network::PeerNetwork;
-use crate::{Membership, PeerRequest, Peers, PromiseStore, RequestKind, Standing};
+use crate::{ClusterMembership, MembershipStatus, PeerRequest, Peers, PromiseStore, RequestKind};
 
 /// Retransmission interval.
 const TICK: Duration = Duration::from_millis(200);
 
 /// Interval at which a broker logs what bootstrap is waiting for.
-const SAY_INTERVAL: Duration = Duration::from_secs(5);
+const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Timeout of a request for a replica id.
 const ASK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Encodes a join request and decodes its response, so that this crate need not know the metadata's format.
-pub trait Joining: Send + Sync {
+pub trait JoinCodec: Send + Sync {
     /// The metadata command that requests a new replica id for this broker and disk.
     fn command(&self) -> Bytes;
 
@@ -39,8 +39,8 @@ pub enum FormError {
     Load { source: io::Error },
     /// A new membership status cannot be persisted.
     #[error("cannot persist that this broker is {standing}: {source}")]
-    Keep {
-        standing: Standing,
+    Persist {
+        standing: MembershipStatus,
         source: io::Error,
     },
 }
@@ -53,19 +53,19 @@ pub async fn form(
     network: &PeerNetwork,
     store: &mut dyn PromiseStore,
     fresh: ClusterId,
-    joining: &dyn Joining,
-) -> Result<Membership, FormError> {
+    joining: &dyn JoinCodec,
+) -> Result<ClusterMembership, FormError> {
     let standing = store.load().map_err(|source| FormError::Load { source })?;
-    network.tell_standing(standing);
+    network.broadcast_status(standing);
     let settings = network.settings();
-    let forming = Forming::new(Myself {
+    let forming = ClusterBootstrap::new(BootstrapIdentity {
         broker: settings.broker,
         initial_brokers: settings.initial_brokers,
         standing,
         fresh,
-        sitting: settings.start_counter,
+        start_counter: settings.start_counter,
     });
-    let performer = Performer {
+    let performer = BootstrapDriver {
         network,
         store,
         joining,
@@ -73,14 +73,14 @@ pub async fn form(
     performer.run(forming).await
 }
 
-struct Performer<'a> {
+struct BootstrapDriver<'a> {
     network: &'a PeerNetwork,
     store: &'a mut dyn PromiseStore,
-    joining: &'a dyn Joining,
+    joining: &'a dyn JoinCodec,
 }
 
-impl Performer<'_> {
-    async fn run(mut self, mut forming: Forming) -> Result<Membership, FormError> {
+impl BootstrapDriver<'_> {
+    async fn run(mut self, mut forming: ClusterBootstrap) -> Result<ClusterMembership, FormError> {
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut said = Instant::now();
@@ -89,31 +89,33 @@ impl Performer<'_> {
         loop {
             let event = tokio::select! {
                 _ = tick.tick() => {
-                    self.network.repeat_standing();
-                    Event::Tick
+                    self.network.rebroadcast_status();
+                    BootstrapEvent::Tick
                 }
                 Some(event) = heard.next() => event,
                 given = answer(&mut asking) => {
                     asking = None;
-                    Event::Given(given)
+                    BootstrapEvent::ReplicaIdAssigned(given)
                 }
             };
             let actions = forming.step(event);
             for action in actions {
                 match action {
-                    Action::Keep(standing) => self.keep(standing)?,
-                    Action::TellAll => self.network.tell_standing(forming.standing()),
-                    Action::Ask { to, promise, round } => self.network.ask(to, promise, round),
-                    Action::Answer { to, round } => self.network.answer(to, round),
-                    Action::AskReplica { through, .. } => {
+                    BootstrapAction::Persist(standing) => self.keep(standing)?,
+                    BootstrapAction::Broadcast => self.network.broadcast_status(forming.standing()),
+                    BootstrapAction::RequestPromise { to, promise, round } => {
+                        self.network.request_promise(to, promise, round)
+                    }
+                    BootstrapAction::Answer { to, round } => self.network.answer(to, round),
+                    BootstrapAction::RequestReplicaId { through, .. } => {
                         asking = Some(Box::pin(ask_replica(self.network, self.joining, through)));
                     }
-                    Action::Done(membership) => return Ok(membership),
+                    BootstrapAction::Done(membership) => return Ok(membership),
                 }
             }
-            if said.elapsed() >= SAY_INTERVAL {
+            if said.elapsed() >= LOG_INTERVAL {
                 said = Instant::now();
-                let trouble = self.network.trouble();
+                let trouble = self.network.seed_errors();
                 for reason in forming.waits_for().into_iter().chain(trouble) {
                     tracing::warn!(reason, "not yet in a cluster");
                 }
@@ -121,9 +123,9 @@ impl Performer<'_> {
         }
     }
 
-    fn keep(&mut self, standing: Standing) -> Result<(), FormError> {
+    fn keep(&mut self, standing: MembershipStatus) -> Result<(), FormError> {
         let kept = self.store.keep(&standing);
-        kept.map_err(|source| FormError::Keep { standing, source })
+        kept.map_err(|source| FormError::Persist { standing, source })
     }
 }
 
@@ -137,7 +139,7 @@ async fn answer<F: Future + Unpin>(asking: &mut Option<F>) -> F::Output {
 
 /// Registers this broker through a connected member. For a broker that is already a member, but that the metadata
 /// leader may have lost track of. An error is a sentence for the operator.
-pub async fn announce(network: &PeerNetwork, joining: &dyn Joining) -> Result<(), String> {
+pub async fn announce(network: &PeerNetwork, joining: &dyn JoinCodec) -> Result<(), String> {
     let peers = network.peers().into_iter();
     let members = peers.filter(|peer| peer.connected && peer.hello.standing.member().is_some());
     let mut refused =
@@ -153,7 +155,7 @@ pub async fn announce(network: &PeerNetwork, joining: &dyn Joining) -> Result<()
 
 async fn ask_replica(
     network: &PeerNetwork,
-    joining: &dyn Joining,
+    joining: &dyn JoinCodec,
     through: BrokerId,
 ) -> Result<ReplicaId, String> {
     let Some(member) = network.replica_of(through) else {

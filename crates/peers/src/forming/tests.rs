@@ -14,38 +14,40 @@ enum Flying {
         from: u32,
         disk: u32,
         kept: Kept,
-        round: Option<Round>,
+        round: Option<PromiseRound>,
     },
     Ask {
         to: u32,
         promise: (ClusterId, u32),
-        round: Round,
+        round: PromiseRound,
     },
 }
 
-/// A `Standing` in a form that can be ordered.
+/// A `MembershipStatus` in a form that can be ordered.
 type Kept = (Option<ClusterId>, Option<u64>, Option<u32>);
 
-fn pack(standing: Standing) -> Kept {
+fn pack(standing: MembershipStatus) -> Kept {
     match standing {
-        Standing::Empty => (None, None, None),
-        Standing::Promised(p) => (Some(p.cluster), None, Some(p.initial_brokers)),
-        Standing::Member(m) => (Some(m.cluster), Some(m.replica.get()), m.initial_brokers),
+        MembershipStatus::Empty => (None, None, None),
+        MembershipStatus::Promised(p) => (Some(p.cluster), None, Some(p.initial_brokers)),
+        MembershipStatus::Member(m) => (Some(m.cluster), Some(m.replica.get()), m.initial_brokers),
     }
 }
 
-fn unpack(kept: Kept) -> Standing {
+fn unpack(kept: Kept) -> MembershipStatus {
     match kept {
-        (Some(cluster), Some(replica), initial_brokers) => Standing::Member(Membership {
+        (Some(cluster), Some(replica), initial_brokers) => {
+            MembershipStatus::Member(ClusterMembership {
+                cluster,
+                replica: ReplicaId::new(replica),
+                initial_brokers,
+            })
+        }
+        (Some(cluster), None, Some(initial_brokers)) => MembershipStatus::Promised(Promise {
             cluster,
-            replica: ReplicaId::new(replica),
             initial_brokers,
         }),
-        (Some(cluster), None, Some(initial_brokers)) => Standing::Promised(Promise {
-            cluster,
-            initial_brokers,
-        }),
-        _ => Standing::Empty,
+        _ => MembershipStatus::Empty,
     }
 }
 
@@ -53,11 +55,11 @@ fn unpack(kept: Kept) -> Standing {
 struct Broker {
     disk: u32,
     sitting: u64,
-    kept: Standing,
-    machine: Forming,
+    kept: MembershipStatus,
+    machine: ClusterBootstrap,
     /// Each sender's disk and last answered round, as in the roster.
-    answered: BTreeMap<u32, (u32, Option<Round>)>,
-    done: Option<Membership>,
+    answered: BTreeMap<u32, (u32, Option<PromiseRound>)>,
+    done: Option<ClusterMembership>,
     asks: Option<ClusterId>,
 }
 
@@ -77,13 +79,19 @@ fn id(number: u32, disk: u32) -> ClusterId {
     ClusterId::from_bytes(bytes)
 }
 
-fn machine(number: u32, disk: u32, sitting: u64, initial: u32, kept: Standing) -> Forming {
-    Forming::new(Myself {
+fn machine(
+    number: u32,
+    disk: u32,
+    sitting: u64,
+    initial: u32,
+    kept: MembershipStatus,
+) -> ClusterBootstrap {
+    ClusterBootstrap::new(BootstrapIdentity {
         broker: BrokerId::new(number),
         initial_brokers: initial,
         standing: kept,
         fresh: id(number, disk),
-        sitting,
+        start_counter: sitting,
     })
 }
 
@@ -92,8 +100,8 @@ impl World {
         let broker = |number| Broker {
             disk: 0,
             sitting: 1,
-            kept: Standing::Empty,
-            machine: machine(number, 0, 1, initial, Standing::Empty),
+            kept: MembershipStatus::Empty,
+            machine: machine(number, 0, 1, initial, MembershipStatus::Empty),
             answered: BTreeMap::new(),
             done: None,
             asks: None,
@@ -108,7 +116,7 @@ impl World {
     }
 
     /// Feeds an event to a broker and performs its actions. The broker restarts after `crash_after` actions.
-    fn step(&mut self, number: u32, event: Event, crash_after: Option<usize>) {
+    fn step(&mut self, number: u32, event: BootstrapEvent, crash_after: Option<usize>) {
         let actions = self.brokers[number as usize].machine.step(event);
         for (done, action) in actions.into_iter().enumerate() {
             if crash_after == Some(done) {
@@ -118,12 +126,12 @@ impl World {
         }
     }
 
-    fn perform(&mut self, number: u32, action: Action) {
+    fn perform(&mut self, number: u32, action: BootstrapAction) {
         let initial = self.initial;
         let broker = &mut self.brokers[number as usize];
         match action {
-            Action::Keep(standing) => {
-                if let Standing::Member(member) = standing {
+            BootstrapAction::Persist(standing) => {
+                if let MembershipStatus::Member(member) = standing {
                     assert_member(broker.kept, member, number);
                     if number == 0 && member.initial_brokers.is_some() {
                         self.founded.insert(member.cluster);
@@ -131,19 +139,19 @@ impl World {
                 }
                 broker.kept = standing;
             }
-            Action::TellAll => self.tell(number, None, None),
-            Action::Answer { to, round } => self.tell(number, Some(to.get()), Some(round)),
-            Action::Ask { to, promise, round } => {
+            BootstrapAction::Broadcast => self.tell(number, None, None),
+            BootstrapAction::Answer { to, round } => self.tell(number, Some(to.get()), Some(round)),
+            BootstrapAction::RequestPromise { to, promise, round } => {
                 assert_eq!(promise.initial_brokers, initial);
                 let promise = (promise.cluster, promise.initial_brokers);
                 let to = to.get();
                 self.flying.insert(Flying::Ask { to, promise, round });
             }
-            Action::AskReplica { cluster, .. } => broker.asks = Some(cluster),
-            Action::Done(member) => {
+            BootstrapAction::RequestReplicaId { cluster, .. } => broker.asks = Some(cluster),
+            BootstrapAction::Done(member) => {
                 assert_eq!(
                     broker.kept,
-                    Standing::Member(member),
+                    MembershipStatus::Member(member),
                     "persisted before it is used"
                 );
                 broker.done = Some(member);
@@ -151,7 +159,7 @@ impl World {
         }
     }
 
-    fn tell(&mut self, from: u32, to: Option<u32>, round: Option<Round>) {
+    fn tell(&mut self, from: u32, to: Option<u32>, round: Option<PromiseRound>) {
         let broker = &self.brokers[from as usize];
         let (disk, kept) = (broker.disk, pack(broker.kept));
         for to in 0..self.brokers.len() as u32 {
@@ -199,10 +207,14 @@ impl World {
                     initial_brokers: self.initial,
                     answered: entry.1,
                 };
-                self.step(*to, Event::Heard(BrokerId::new(*from), view), crash_after);
+                self.step(
+                    *to,
+                    BootstrapEvent::PeerReported(BrokerId::new(*from), view),
+                    crash_after,
+                );
             }
             Flying::Ask { to, promise, round } => {
-                let event = Event::Asked {
+                let event = BootstrapEvent::PromiseRequested {
                     from: FOUNDER,
                     promise: Promise {
                         cluster: promise.0,
@@ -226,7 +238,7 @@ impl World {
         } else {
             Err("no quorum".to_owned())
         };
-        self.step(number, Event::Given(given), None);
+        self.step(number, BootstrapEvent::ReplicaIdAssigned(given), None);
     }
 
     fn restart(&mut self, number: u32) {
@@ -242,7 +254,7 @@ impl World {
     fn lose_disk(&mut self, number: u32) {
         let broker = &mut self.brokers[number as usize];
         broker.disk += 1;
-        broker.kept = Standing::Empty;
+        broker.kept = MembershipStatus::Empty;
         self.restart(number);
     }
 
@@ -274,7 +286,7 @@ impl World {
             }
             for number in 0..self.brokers.len() as u32 {
                 self.tell(number, None, None);
-                self.step(number, Event::Tick, None);
+                self.step(number, BootstrapEvent::Tick, None);
             }
             for message in std::mem::take(&mut self.flying) {
                 self.deliver(&message, None);
@@ -286,9 +298,9 @@ impl World {
 }
 
 /// A membership follows from a promise to the same cluster, or was assigned by the cluster.
-fn assert_member(kept: Standing, member: Membership, number: u32) {
+fn assert_member(kept: MembershipStatus, member: ClusterMembership, number: u32) {
     match (kept, member.initial_brokers) {
-        (Standing::Promised(promise), Some(_)) => {
+        (MembershipStatus::Promised(promise), Some(_)) => {
             assert_eq!(promise.cluster, member.cluster);
             assert_eq!(member.replica.get(), u64::from(number));
         }
@@ -331,7 +343,7 @@ fn chaos(seed: u64, disks: bool) -> World {
         let number = random.below(world.brokers.len()) as u32;
         let crash = (random.below(6) == 0).then(|| random.below(5));
         match random.below(12) {
-            0 => world.step(number, Event::Tick, crash),
+            0 => world.step(number, BootstrapEvent::Tick, crash),
             1 | 2 => world.tell(number, None, None),
             3 if random.below(3) == 0 => world.restart(number),
             4 => world.give(number),
@@ -421,7 +433,7 @@ fn two_brokers_form_one_cluster_in_a_thousand_states_of_the_world_with_crashes_a
             open.push((told, crashes));
             for crash in crash_points(crashes) {
                 let mut next = world.clone();
-                next.step(number, Event::Tick, crash);
+                next.step(number, BootstrapEvent::Tick, crash);
                 open.push((next, crashes - u32::from(crash.is_some())));
             }
         }
@@ -436,27 +448,31 @@ fn two_brokers_form_one_cluster_in_a_thousand_states_of_the_world_with_crashes_a
     assert!(seen.len() > 1_000, "only {} states", seen.len());
 }
 
-fn heard(machine: &mut Forming, number: u32, standing: Standing) -> Vec<Action> {
+fn heard(
+    machine: &mut ClusterBootstrap,
+    number: u32,
+    standing: MembershipStatus,
+) -> Vec<BootstrapAction> {
     let view = PeerView {
         standing,
         initial_brokers: 3,
         answered: None,
     };
-    machine.step(Event::Heard(BrokerId::new(number), view))
+    machine.step(BootstrapEvent::PeerReported(BrokerId::new(number), view))
 }
 
 #[test]
 fn broker_0_draws_no_id_before_it_has_heard_from_all() {
-    let mut founder = machine(0, 0, 1, 3, Standing::Empty);
-    assert_eq!(founder.step(Event::Tick), []);
-    assert_eq!(heard(&mut founder, 1, Standing::Empty), []);
+    let mut founder = machine(0, 0, 1, 3, MembershipStatus::Empty);
+    assert_eq!(founder.step(BootstrapEvent::Tick), []);
+    assert_eq!(heard(&mut founder, 1, MembershipStatus::Empty), []);
     assert!(founder.waits_for()[0].contains("broker 2 has not made contact"));
-    let actions = heard(&mut founder, 2, Standing::Empty);
-    let kept = Standing::Promised(Promise {
+    let actions = heard(&mut founder, 2, MembershipStatus::Empty);
+    let kept = MembershipStatus::Promised(Promise {
         cluster: id(0, 0),
         initial_brokers: 3,
     });
-    assert_eq!(actions[0], Action::Keep(kept));
+    assert_eq!(actions[0], BootstrapAction::Persist(kept));
 }
 
 #[test]
@@ -465,21 +481,21 @@ fn a_second_cluster_id_is_refused_and_reported() {
         cluster: id(9, 9),
         initial_brokers: 3,
     };
-    let mut founder = machine(0, 0, 1, 3, Standing::Empty);
-    heard(&mut founder, 1, Standing::Promised(other));
-    assert_eq!(heard(&mut founder, 2, Standing::Empty), []);
+    let mut founder = machine(0, 0, 1, 3, MembershipStatus::Empty);
+    heard(&mut founder, 1, MembershipStatus::Promised(other));
+    assert_eq!(heard(&mut founder, 2, MembershipStatus::Empty), []);
     let reasons = founder.waits_for();
     assert!(
         reasons[0].contains("broker 1 is promised to cluster 0909"),
         "{reasons:?}"
     );
 
-    let mut promised = machine(1, 0, 1, 3, Standing::Promised(other));
-    let round = Round {
+    let mut promised = machine(1, 0, 1, 3, MembershipStatus::Promised(other));
+    let round = PromiseRound {
         sitting: 1,
         number: 1,
     };
-    let asked = Event::Asked {
+    let asked = BootstrapEvent::PromiseRequested {
         from: FOUNDER,
         promise: Promise {
             cluster: id(0, 0),
@@ -489,54 +505,54 @@ fn a_second_cluster_id_is_refused_and_reported() {
     };
     assert_eq!(
         promised.step(asked),
-        [Action::Answer { to: FOUNDER, round }]
+        [BootstrapAction::Answer { to: FOUNDER, round }]
     );
-    assert_eq!(promised.standing(), Standing::Promised(other));
+    assert_eq!(promised.standing(), MembershipStatus::Promised(other));
 }
 
 #[test]
 fn another_number_of_initial_brokers_is_not_promised_to() {
-    let mut machine = machine(1, 0, 1, 4, Standing::Empty);
-    let asked = Event::Asked {
+    let mut machine = machine(1, 0, 1, 4, MembershipStatus::Empty);
+    let asked = BootstrapEvent::PromiseRequested {
         from: FOUNDER,
         promise: Promise {
             cluster: id(0, 0),
             initial_brokers: 3,
         },
-        round: Round {
+        round: PromiseRound {
             sitting: 1,
             number: 1,
         },
     };
     assert_eq!(machine.step(asked).len(), 1);
-    assert_eq!(machine.standing(), Standing::Empty);
+    assert_eq!(machine.standing(), MembershipStatus::Empty);
 }
 
 #[test]
 fn an_empty_broker_that_meets_a_member_asks_for_a_replica_id_and_the_next_member_after_a_refusal() {
     let member = |replica| {
-        Standing::Member(Membership {
+        MembershipStatus::Member(ClusterMembership {
             cluster: id(0, 0),
             replica: ReplicaId::new(replica),
             initial_brokers: Some(3),
         })
     };
-    let mut machine = machine(7, 0, 1, 3, Standing::Empty);
+    let mut machine = machine(7, 0, 1, 3, MembershipStatus::Empty);
     let ask = |number| {
-        vec![Action::AskReplica {
+        vec![BootstrapAction::RequestReplicaId {
             through: BrokerId::new(number),
             cluster: id(0, 0),
         }]
     };
     assert_eq!(heard(&mut machine, 1, member(1)), ask(1));
     assert_eq!(heard(&mut machine, 2, member(2)), []);
-    let refused = Event::Given(Err("no leader".to_owned()));
+    let refused = BootstrapEvent::ReplicaIdAssigned(Err("no leader".to_owned()));
     assert_eq!(machine.step(refused.clone()), []);
-    assert_eq!(machine.step(Event::Tick), ask(2));
+    assert_eq!(machine.step(BootstrapEvent::Tick), ask(2));
     machine.step(refused);
-    assert_eq!(machine.step(Event::Tick), ask(1));
-    let joined = machine.step(Event::Given(Ok(ReplicaId::new(8))));
+    assert_eq!(machine.step(BootstrapEvent::Tick), ask(1));
+    let joined = machine.step(BootstrapEvent::ReplicaIdAssigned(Ok(ReplicaId::new(8))));
     assert!(
-        matches!(joined[..], [Action::Keep(_), Action::TellAll, Action::Done(m)] if m.initial_brokers.is_none())
+        matches!(joined[..], [BootstrapAction::Persist(_), BootstrapAction::Broadcast, BootstrapAction::Done(m)] if m.initial_brokers.is_none())
     );
 }

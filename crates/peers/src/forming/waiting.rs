@@ -2,10 +2,10 @@
 
 use model::BrokerId;
 
-use super::{FOUNDER, Forming, PeerView};
-use crate::Standing;
+use super::{ClusterBootstrap, FOUNDER, PeerView};
+use crate::MembershipStatus;
 
-impl Forming {
+impl ClusterBootstrap {
     /// What this broker waits for; empty once it is a member.
     pub fn waits_for(&self) -> Vec<String> {
         if self.done {
@@ -37,7 +37,7 @@ impl Forming {
     /// What an initial broker other than the founder waits for.
     fn of_founder(&self) -> Option<String> {
         match (self.peers.get(&FOUNDER), self.me.standing) {
-            (None, Standing::Promised(promise)) => Some(format!(
+            (None, MembershipStatus::Promised(promise)) => Some(format!(
                 "broker 0, which is to found cluster {}, has not made contact; if its disk is lost and no broker was \
                  ever a member, empty the data directories of all and start again",
                 promise.cluster
@@ -68,7 +68,7 @@ impl Forming {
             ));
         }
         let Some(theirs) = view.standing.cluster() else {
-            let asked = matches!(self.me.standing, Standing::Promised(_));
+            let asked = matches!(self.me.standing, MembershipStatus::Promised(_));
             return (asked && self.me.broker == FOUNDER)
                 .then(|| format!("broker {broker} has not promised to join yet"));
         };

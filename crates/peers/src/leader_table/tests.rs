@@ -3,8 +3,8 @@ use super::*;
 const ME: BrokerId = BrokerId::new(0);
 const OTHER: BrokerId = BrokerId::new(1);
 
-fn led(term: u64, leader: u64) -> Leadership {
-    Leadership {
+fn led(term: u64, leader: u64) -> GroupLeadership {
+    GroupLeadership {
         term,
         leader: Some(ReplicaId::new(leader)),
         in_sync: vec![ReplicaId::new(leader)],
@@ -20,17 +20,17 @@ fn leader(table: &LeaderTable, group: u16) -> Option<u64> {
 fn a_higher_term_wins_and_a_stale_one_is_ignored() {
     let table = LeaderTable::new(ME);
     let group = GroupId::State(1);
-    table.hear(OTHER, false, [(group, led(5, 1))]);
-    table.hear(BrokerId::new(2), false, [(group, led(4, 2))]);
+    table.merge_leaders(OTHER, false, [(group, led(5, 1))]);
+    table.merge_leaders(BrokerId::new(2), false, [(group, led(4, 2))]);
     assert_eq!(leader(&table, 1), Some(1));
     table.publish(group, led(6, 0));
     assert_eq!(leader(&table, 1), Some(0));
     // The leader of an old term cannot retract a newer leadership.
-    let gone = Leadership {
+    let gone = GroupLeadership {
         leader: None,
         ..led(5, 1)
     };
-    table.hear(OTHER, false, [(group, gone)]);
+    table.merge_leaders(OTHER, false, [(group, gone)]);
     assert_eq!(leader(&table, 1), Some(0));
 }
 
@@ -38,27 +38,30 @@ fn a_higher_term_wins_and_a_stale_one_is_ignored() {
 fn a_full_update_retracts_what_it_does_not_repeat() {
     let table = LeaderTable::new(ME);
     let groups = [1, 2].map(|group| (GroupId::State(group), led(3, 1)));
-    table.hear(OTHER, true, groups.clone());
-    table.hear(OTHER, true, [groups[1].clone()]);
+    table.merge_leaders(OTHER, true, groups.clone());
+    table.merge_leaders(OTHER, true, [groups[1].clone()]);
     assert_eq!((leader(&table, 1), leader(&table, 2)), (None, Some(1)));
 }
 
 #[test]
 fn reports_of_a_disconnected_peer_are_kept_and_marked() {
     let table = LeaderTable::new(ME);
-    table.hear(OTHER, true, [(GroupId::State(1), led(3, 1))]);
-    table.hear_numbers(OTHER, BrokerNumbers::default());
-    table.is_here(OTHER, false);
+    table.merge_leaders(OTHER, true, [(GroupId::State(1), led(3, 1))]);
+    table.merge_load(OTHER, GossipedLoad::default());
+    table.set_connected(OTHER, false);
     assert!(
         table
             .leader_of(GroupId::State(1))
             .unwrap()
-            .gone_for
+            .disconnected_for
             .is_some()
     );
-    assert!(table.numbers_of(OTHER).unwrap().1.is_some());
-    table.is_here(OTHER, true);
-    assert_eq!(table.leader_of(GroupId::State(1)).unwrap().gone_for, None);
+    assert!(table.load_of(OTHER).unwrap().1.is_some());
+    table.set_connected(OTHER, true);
+    assert_eq!(
+        table.leader_of(GroupId::State(1)).unwrap().disconnected_for,
+        None
+    );
 }
 
 #[test]
@@ -91,10 +94,10 @@ fn a_peer_gets_a_full_update_in_parts_and_then_changes() {
 fn changes_are_watched() {
     let table = LeaderTable::new(ME);
     let mut watch = table.watch();
-    table.hear(OTHER, false, [(GroupId::State(1), led(3, 1))]);
+    table.merge_leaders(OTHER, false, [(GroupId::State(1), led(3, 1))]);
     assert!(watch.has_changed().unwrap());
     watch.mark_unchanged();
-    table.hear(OTHER, false, [(GroupId::State(1), led(3, 1))]);
+    table.merge_leaders(OTHER, false, [(GroupId::State(1), led(3, 1))]);
     assert!(!watch.has_changed().unwrap());
 }
 
@@ -103,11 +106,11 @@ async fn sweep_removes_a_late_report_of_a_deleted_group_and_keeps_one_of_a_new_g
     let table = LeaderTable::new(ME);
     let [deleted, own, kept, new] = [1, 2, 3, 4].map(GroupId::State);
     table.forget_everywhere(deleted);
-    table.hear(OTHER, false, [(deleted, led(3, 1)), (kept, led(3, 1))]);
+    table.merge_leaders(OTHER, false, [(deleted, led(3, 1)), (kept, led(3, 1))]);
     table.publish(own, led(3, 0));
     let age = Duration::from_secs(60);
     tokio::time::advance(age).await;
-    table.hear(OTHER, false, [(new, led(3, 1))]);
+    table.merge_leaders(OTHER, false, [(new, led(3, 1))]);
     table.begin(OTHER);
     table.sweep(age, |group| group == kept);
     let mut left: Vec<_> = table

@@ -5,10 +5,10 @@ use super::*;
 const TO: ReplicaId = ReplicaId::new(1);
 const LIMIT: usize = 1 << 20;
 
-type Reply = oneshot::Receiver<Result<PeerReply, CallError>>;
+type Reply = oneshot::Receiver<Result<PeerReply, PeerCallError>>;
 
 struct Test {
-    queue: Queue,
+    queue: PeerQueue,
     replies: HashMap<u64, Reply>,
     room: HashMap<u64, oneshot::Receiver<()>>,
 }
@@ -16,7 +16,7 @@ struct Test {
 impl Test {
     fn new(queue_bytes_max: usize, group_bytes_max: usize) -> Self {
         Self {
-            queue: Queue::new(queue_bytes_max, group_bytes_max),
+            queue: PeerQueue::new(queue_bytes_max, group_bytes_max),
             replies: HashMap::new(),
             room: HashMap::new(),
         }
@@ -51,7 +51,7 @@ impl Test {
     }
 
     fn answer(&mut self, number: u64) {
-        let reply = Answer::Reply(PeerReply::default());
+        let reply = WireOutcome::Reply(PeerReply::default());
         self.queue.answered(number, reply, LIMIT);
     }
 }
@@ -154,8 +154,11 @@ fn a_lost_connection_distinguishes_sent_from_unsent_requests() {
     let queued = test.append(1, 10);
     test.queue.fail(&"cut".into());
     let mut reply = |number| test.replies.get_mut(&number).unwrap().try_recv().unwrap();
-    assert!(matches!(reply(sent), Err(CallError::Lost { .. })));
-    assert!(matches!(reply(queued), Err(CallError::Unreachable { .. })));
+    assert!(matches!(reply(sent), Err(PeerCallError::Lost { .. })));
+    assert!(matches!(
+        reply(queued),
+        Err(PeerCallError::Unreachable { .. })
+    ));
     assert_eq!(test.queue.held_bytes(), 0);
 }
 

@@ -8,11 +8,11 @@ use rpc::internal as wire;
 use rpc::internal::frame::Body;
 use thiserror::Error;
 
-use super::{Answer, Message};
-use crate::forming::Round;
+use super::{PeerFrame, WireOutcome};
+use crate::forming::PromiseRound;
 use crate::{
-    BrokerNumbers, Hello, Leadership, Membership, PeerReply, PeerRequest, Promise, RequestKind,
-    Standing,
+    ClusterMembership, GossipedLoad, GroupLeadership, Hello, MembershipStatus, PeerReply,
+    PeerRequest, Promise, RequestKind,
 };
 
 /// Limit on the entries, heartbeats or leaders in one frame. Each takes more memory decoded than encoded.
@@ -30,37 +30,37 @@ pub(crate) enum Malformed {
     Unknown,
 }
 
-pub(crate) fn decode(bytes: Bytes) -> Result<Message, Malformed> {
+pub(crate) fn decode(bytes: Bytes) -> Result<PeerFrame, Malformed> {
     if has_too_many_parts(&bytes) {
         return Err(Malformed::TooManyParts);
     }
     let body = wire::Frame::decode(bytes)?.body.ok_or(Malformed::Unknown)?;
     Ok(match body {
-        Body::Hello(hello) => Message::Hello(of_hello(hello)?),
-        Body::Refusal(refusal) => Message::Refusal {
+        Body::Hello(hello) => PeerFrame::Hello(of_hello(hello)?),
+        Body::Refusal(refusal) => PeerFrame::Refusal {
             reason: refusal.reason,
         },
         Body::Request(request) => {
             let (correlation, request) = of_request(request)?;
-            Message::Request(correlation, request)
+            PeerFrame::Request(correlation, request)
         }
         Body::Reply(reply) => {
             let (correlation, answer) = of_reply(reply)?;
-            Message::Reply(correlation, answer)
+            PeerFrame::Reply(correlation, answer)
         }
         Body::Heartbeats(all) => {
             let requests = all.requests.into_iter().map(of_request);
-            Message::Heartbeats(requests.collect::<Result<_, _>>()?)
+            PeerFrame::Heartbeats(requests.collect::<Result<_, _>>()?)
         }
         Body::HeartbeatReplies(all) => {
             let replies = all.replies.into_iter().map(of_reply);
-            Message::HeartbeatReplies(replies.collect::<Result<_, _>>()?)
+            PeerFrame::HeartbeatReplies(replies.collect::<Result<_, _>>()?)
         }
-        Body::Standing(told) => Message::Standing {
+        Body::Standing(told) => PeerFrame::Standing {
             standing: of_standing(told.standing)?,
             round: told.round.map(of_round),
         },
-        Body::PromiseAsked(asked) => Message::PromiseAsked {
+        Body::PromiseAsked(asked) => PeerFrame::PromiseAsked {
             promise: Promise {
                 cluster: cluster(&asked.cluster)?,
                 initial_brokers: asked.initial_brokers,
@@ -69,12 +69,12 @@ pub(crate) fn decode(bytes: Bytes) -> Result<Message, Malformed> {
         },
         Body::Leaders(told) => {
             let leaders = told.leaders.into_iter().map(of_leader);
-            Message::Leaders {
+            PeerFrame::Leaders {
                 begins: told.begins,
                 leaders: leaders.collect::<Result<_, _>>()?,
             }
         }
-        Body::Numbers(numbers) => Message::Numbers(BrokerNumbers {
+        Body::Numbers(numbers) => PeerFrame::Numbers(GossipedLoad {
             disk_bytes: numbers.disk_bytes,
             replicas_max: numbers.replicas_max,
             free_bytes: numbers.free_bytes,
@@ -173,19 +173,19 @@ fn of_hello(hello: wire::Hello) -> Result<Hello, Malformed> {
     })
 }
 
-fn of_standing(standing: Option<wire::Standing>) -> Result<Standing, Malformed> {
+fn of_standing(standing: Option<wire::Standing>) -> Result<MembershipStatus, Malformed> {
     let standing = standing.ok_or(Malformed::Field("standing"))?;
     if standing.cluster.is_empty() {
-        return Ok(Standing::Empty);
+        return Ok(MembershipStatus::Empty);
     }
     let cluster = cluster(&standing.cluster)?;
     Ok(match (standing.replica, standing.initial_brokers) {
-        (Some(replica), initial_brokers) => Standing::Member(Membership {
+        (Some(replica), initial_brokers) => MembershipStatus::Member(ClusterMembership {
             cluster,
             replica: ReplicaId::new(replica),
             initial_brokers,
         }),
-        (None, Some(initial_brokers)) => Standing::Promised(Promise {
+        (None, Some(initial_brokers)) => MembershipStatus::Promised(Promise {
             cluster,
             initial_brokers,
         }),
@@ -198,8 +198,8 @@ fn cluster(bytes: &[u8]) -> Result<ClusterId, Malformed> {
     Ok(ClusterId::from_bytes(bytes))
 }
 
-fn of_round(round: wire::Round) -> Round {
-    Round {
+fn of_round(round: wire::Round) -> PromiseRound {
+    PromiseRound {
         sitting: round.sitting,
         number: round.number,
     }
@@ -217,24 +217,24 @@ fn of_request(request: wire::Request) -> Result<(u64, PeerRequest), Malformed> {
     Ok((request.correlation, request_of_group))
 }
 
-fn of_reply(reply: wire::Reply) -> Result<(u64, Answer), Malformed> {
+fn of_reply(reply: wire::Reply) -> Result<(u64, WireOutcome), Malformed> {
     let outcome = wire::Outcome::try_from(reply.outcome);
     let answer = match outcome.map_err(|_| Malformed::Field("outcome"))? {
-        wire::Outcome::Reply => Answer::Reply(PeerReply {
+        wire::Outcome::Reply => WireOutcome::Reply(PeerReply {
             head: reply.head,
             entries: reply.entries,
         }),
-        wire::Outcome::Refused => Answer::Refused(reply.reason.into()),
-        wire::Outcome::NoSuchGroup => Answer::NoSuchGroup,
-        wire::Outcome::Dropped => Answer::Dropped,
-        wire::Outcome::TooLarge => Answer::TooLarge(reply.reason.parse().unwrap_or_default()),
+        wire::Outcome::Refused => WireOutcome::Refused(reply.reason.into()),
+        wire::Outcome::NoSuchGroup => WireOutcome::NoSuchGroup,
+        wire::Outcome::Dropped => WireOutcome::Dropped,
+        wire::Outcome::TooLarge => WireOutcome::TooLarge(reply.reason.parse().unwrap_or_default()),
     };
     Ok((reply.correlation, answer))
 }
 
-fn of_leader(leader: wire::Leader) -> Result<(GroupId, Leadership), Malformed> {
+fn of_leader(leader: wire::Leader) -> Result<(GroupId, GroupLeadership), Malformed> {
     let group = GroupId::decode(&leader.group).ok_or(Malformed::Field("group"))?;
-    let leadership = Leadership {
+    let leadership = GroupLeadership {
         term: leader.term,
         leader: leader.replica.map(ReplicaId::new),
         in_sync: leader.in_sync.into_iter().map(ReplicaId::new).collect(),

@@ -8,9 +8,9 @@ use rpc::framing::{MessageWriter, field_bytes};
 use rpc::internal as wire;
 use rpc::internal::frame::Body;
 
-use super::{Answer, Message};
-use crate::forming::Round;
-use crate::{Hello, Leadership, PeerReply, PeerRequest, Standing};
+use super::{PeerFrame, WireOutcome};
+use crate::forming::PromiseRound;
+use crate::{GroupLeadership, Hello, MembershipStatus, PeerReply, PeerRequest};
 
 /// `entries` of Request and of Reply.
 const ENTRIES_FIELD: u32 = 5;
@@ -19,16 +19,16 @@ const REQUEST_FIELD: u32 = 3;
 /// `reply` of Frame.
 const REPLY_FIELD: u32 = 4;
 
-pub(crate) fn write(writer: &mut MessageWriter, message: Message) {
+pub(crate) fn write(writer: &mut MessageWriter, message: PeerFrame) {
     match message {
-        Message::Request(correlation, mut request) => {
+        PeerFrame::Request(correlation, mut request) => {
             let entries = mem::take(&mut request.entries);
             let request = to_request(correlation, request);
             with_entries(writer, REQUEST_FIELD, &request, entries);
         }
-        Message::Reply(correlation, Answer::Reply(mut reply)) => {
+        PeerFrame::Reply(correlation, WireOutcome::Reply(mut reply)) => {
             let entries = mem::take(&mut reply.entries);
-            let reply = to_reply(correlation, Answer::Reply(reply));
+            let reply = to_reply(correlation, WireOutcome::Reply(reply));
             with_entries(writer, REPLY_FIELD, &reply, entries);
         }
         other => writer.message(&wire::Frame {
@@ -56,38 +56,38 @@ fn with_entries(
     }
 }
 
-fn to_body(message: Message) -> Body {
+fn to_body(message: PeerFrame) -> Body {
     match message {
-        Message::Hello(hello) => Body::Hello(to_hello(hello)),
-        Message::Refusal { reason } => Body::Refusal(wire::Refusal { reason, by: None }),
-        Message::Request(correlation, request) => Body::Request(to_request(correlation, request)),
-        Message::Reply(correlation, answer) => Body::Reply(to_reply(correlation, answer)),
-        Message::Heartbeats(requests) => Body::Heartbeats(wire::Heartbeats {
+        PeerFrame::Hello(hello) => Body::Hello(to_hello(hello)),
+        PeerFrame::Refusal { reason } => Body::Refusal(wire::Refusal { reason, by: None }),
+        PeerFrame::Request(correlation, request) => Body::Request(to_request(correlation, request)),
+        PeerFrame::Reply(correlation, answer) => Body::Reply(to_reply(correlation, answer)),
+        PeerFrame::Heartbeats(requests) => Body::Heartbeats(wire::Heartbeats {
             requests: requests
                 .into_iter()
                 .map(|(correlation, request)| to_request(correlation, request))
                 .collect(),
         }),
-        Message::HeartbeatReplies(replies) => Body::HeartbeatReplies(wire::HeartbeatReplies {
+        PeerFrame::HeartbeatReplies(replies) => Body::HeartbeatReplies(wire::HeartbeatReplies {
             replies: replies
                 .into_iter()
                 .map(|(correlation, answer)| to_reply(correlation, answer))
                 .collect(),
         }),
-        Message::Standing { standing, round } => Body::Standing(wire::StandingTold {
+        PeerFrame::Standing { standing, round } => Body::Standing(wire::StandingTold {
             standing: Some(to_standing(standing)),
             round: round.map(to_round),
         }),
-        Message::PromiseAsked { promise, round } => Body::PromiseAsked(wire::PromiseAsked {
+        PeerFrame::PromiseAsked { promise, round } => Body::PromiseAsked(wire::PromiseAsked {
             cluster: Bytes::copy_from_slice(promise.cluster.as_bytes()),
             initial_brokers: promise.initial_brokers,
             round: Some(to_round(round)),
         }),
-        Message::Leaders { begins, leaders } => Body::Leaders(wire::Leaders {
+        PeerFrame::Leaders { begins, leaders } => Body::Leaders(wire::Leaders {
             begins,
             leaders: leaders.into_iter().map(to_leader).collect(),
         }),
-        Message::Numbers(numbers) => Body::Numbers(wire::BrokerNumbers {
+        PeerFrame::Numbers(numbers) => Body::Numbers(wire::BrokerNumbers {
             disk_bytes: numbers.disk_bytes,
             replicas_max: numbers.replicas_max,
             free_bytes: numbers.free_bytes,
@@ -108,21 +108,21 @@ fn to_request(correlation: u64, request: PeerRequest) -> wire::Request {
     }
 }
 
-fn to_reply(correlation: u64, answer: Answer) -> wire::Reply {
+fn to_reply(correlation: u64, answer: WireOutcome) -> wire::Reply {
     let (outcome, reason, reply) = match answer {
-        Answer::Reply(reply) => (wire::Outcome::Reply, String::new(), reply),
-        Answer::Refused(reason) => (
+        WireOutcome::Reply(reply) => (wire::Outcome::Reply, String::new(), reply),
+        WireOutcome::Refused(reason) => (
             wire::Outcome::Refused,
             reason.to_string(),
             PeerReply::default(),
         ),
-        Answer::NoSuchGroup => (
+        WireOutcome::NoSuchGroup => (
             wire::Outcome::NoSuchGroup,
             String::new(),
             PeerReply::default(),
         ),
-        Answer::Dropped => (wire::Outcome::Dropped, String::new(), PeerReply::default()),
-        Answer::TooLarge(bytes) => (
+        WireOutcome::Dropped => (wire::Outcome::Dropped, String::new(), PeerReply::default()),
+        WireOutcome::TooLarge(bytes) => (
             wire::Outcome::TooLarge,
             bytes.to_string(),
             PeerReply::default(),
@@ -155,14 +155,14 @@ fn to_hello(hello: Hello) -> wire::Hello {
     }
 }
 
-fn to_standing(standing: Standing) -> wire::Standing {
+fn to_standing(standing: MembershipStatus) -> wire::Standing {
     let cluster = standing
         .cluster()
         .map(|cluster| Bytes::copy_from_slice(cluster.as_bytes()));
     let (replica, initial_brokers) = match standing {
-        Standing::Empty => (None, None),
-        Standing::Promised(promise) => (None, Some(promise.initial_brokers)),
-        Standing::Member(member) => (Some(member.replica.get()), member.initial_brokers),
+        MembershipStatus::Empty => (None, None),
+        MembershipStatus::Promised(promise) => (None, Some(promise.initial_brokers)),
+        MembershipStatus::Member(member) => (Some(member.replica.get()), member.initial_brokers),
     };
     wire::Standing {
         cluster: cluster.unwrap_or_default(),
@@ -171,14 +171,14 @@ fn to_standing(standing: Standing) -> wire::Standing {
     }
 }
 
-fn to_round(round: Round) -> wire::Round {
+fn to_round(round: PromiseRound) -> wire::Round {
     wire::Round {
         sitting: round.sitting,
         number: round.number,
     }
 }
 
-fn to_leader((group, leadership): (GroupId, Leadership)) -> wire::Leader {
+fn to_leader((group, leadership): (GroupId, GroupLeadership)) -> wire::Leader {
     wire::Leader {
         group: group_bytes(group),
         term: leadership.term,

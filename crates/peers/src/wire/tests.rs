@@ -3,7 +3,7 @@ use model::{BrokerId, ClusterId, DiskEpoch, DiskId, PartitionIndex, ReplicaId, T
 use rpc::framing::{MessageParser, MessageWriter};
 
 use super::*;
-use crate::{Membership, RequestKind};
+use crate::{ClusterMembership, RequestKind};
 
 const LIMIT: usize = 1 << 20;
 /// The length prefix of a gRPC message.
@@ -24,20 +24,20 @@ fn request(head: usize, entries: &[usize]) -> PeerRequest {
     }
 }
 
-fn messages() -> Vec<Message> {
+fn messages() -> Vec<PeerFrame> {
     let cluster = ClusterId::from_bytes([9; 16]);
     let promise = Promise {
         cluster,
         initial_brokers: 3,
     };
     let member = |initial_brokers| {
-        Standing::Member(Membership {
+        MembershipStatus::Member(ClusterMembership {
             cluster,
             replica: ReplicaId::new(7),
             initial_brokers,
         })
     };
-    let round = Round {
+    let round = PromiseRound {
         sitting: 4,
         number: 2,
     };
@@ -62,51 +62,54 @@ fn messages() -> Vec<Message> {
         head: Bytes::from_static(b"head"),
         entries: vec![Bytes::from(vec![5; 9_000]), Bytes::new()],
     };
-    let leadership = Leadership {
+    let leadership = GroupLeadership {
         term: 3,
         leader: Some(ReplicaId::new(0)),
         in_sync: vec![ReplicaId::new(0), ReplicaId::new(300)],
     };
-    let no_leader = Leadership {
+    let no_leader = GroupLeadership {
         term: 4,
         leader: None,
         in_sync: Vec::new(),
     };
     vec![
-        Message::Hello(hello),
-        Message::Refusal {
+        PeerFrame::Hello(hello),
+        PeerFrame::Refusal {
             reason: "no".to_owned(),
         },
-        Message::Request(1, request(0, &[])),
-        Message::Request(u64::MAX, request(40, &[10, 5_000, 4_096, 4_097, 0])),
-        Message::Reply(2, Answer::Reply(reply)),
-        Message::Reply(3, Answer::Refused("because".into())),
-        Message::Reply(4, Answer::NoSuchGroup),
-        Message::Reply(5, Answer::Dropped),
-        Message::Reply(6, Answer::TooLarge(77)),
-        Message::Heartbeats(vec![(1, request(10, &[])), (2, request(0, &[]))]),
-        Message::HeartbeatReplies(vec![(1, Answer::NoSuchGroup), (2, Answer::Dropped)]),
-        Message::Standing {
-            standing: Standing::Empty,
+        PeerFrame::Request(1, request(0, &[])),
+        PeerFrame::Request(u64::MAX, request(40, &[10, 5_000, 4_096, 4_097, 0])),
+        PeerFrame::Reply(2, WireOutcome::Reply(reply)),
+        PeerFrame::Reply(3, WireOutcome::Refused("because".into())),
+        PeerFrame::Reply(4, WireOutcome::NoSuchGroup),
+        PeerFrame::Reply(5, WireOutcome::Dropped),
+        PeerFrame::Reply(6, WireOutcome::TooLarge(77)),
+        PeerFrame::Heartbeats(vec![(1, request(10, &[])), (2, request(0, &[]))]),
+        PeerFrame::HeartbeatReplies(vec![
+            (1, WireOutcome::NoSuchGroup),
+            (2, WireOutcome::Dropped),
+        ]),
+        PeerFrame::Standing {
+            standing: MembershipStatus::Empty,
             round: None,
         },
-        Message::Standing {
-            standing: Standing::Promised(promise),
+        PeerFrame::Standing {
+            standing: MembershipStatus::Promised(promise),
             round: Some(round),
         },
-        Message::Standing {
+        PeerFrame::Standing {
             standing: member(Some(3)),
             round: None,
         },
-        Message::PromiseAsked { promise, round },
-        Message::Leaders {
+        PeerFrame::PromiseAsked { promise, round },
+        PeerFrame::Leaders {
             begins: true,
             leaders: vec![
                 (GroupId::METADATA, leadership),
                 (GroupId::State(1), no_leader),
             ],
         },
-        Message::Numbers(BrokerNumbers {
+        PeerFrame::Numbers(GossipedLoad {
             disk_bytes: 1,
             replicas_max: None,
             free_bytes: None,
@@ -117,7 +120,7 @@ fn messages() -> Vec<Message> {
     ]
 }
 
-fn written(messages: Vec<Message>) -> Bytes {
+fn written(messages: Vec<PeerFrame>) -> Bytes {
     let mut writer = MessageWriter::default();
     messages
         .into_iter()
@@ -160,11 +163,11 @@ fn no_cut_and_no_flipped_bit_of_a_frame_panics() {
 
 #[test]
 fn a_hello_with_an_oversized_address_is_rejected() {
-    let Some(Message::Hello(mut hello)) = messages().into_iter().next() else {
+    let Some(PeerFrame::Hello(mut hello)) = messages().into_iter().next() else {
         panic!("the first is a Hello");
     };
     hello.advertised_peer = "a".repeat(1 << 20);
-    let frame = written(vec![Message::Hello(hello)]).slice(PREFIX_BYTES..);
+    let frame = written(vec![PeerFrame::Hello(hello)]).slice(PREFIX_BYTES..);
     assert_eq!(decode(frame), Err(Malformed::Field("name or address")));
 }
 
@@ -173,7 +176,7 @@ fn large_entries_are_sent_and_received_without_a_copy() {
     let request = request(10, &[100_000]);
     let entry = request.entries[0].clone();
     let mut writer = MessageWriter::default();
-    write(&mut writer, Message::Request(1, request));
+    write(&mut writer, PeerFrame::Request(1, request));
     let pieces = writer.finish();
     assert!(pieces.iter().any(|piece| piece.as_ptr() == entry.as_ptr()));
 
@@ -182,7 +185,7 @@ fn large_entries_are_sent_and_received_without_a_copy() {
     let mut parser = MessageParser::new(LIMIT);
     parser.feed(stream.clone());
     let frame = parser.take().unwrap().unwrap();
-    let Ok(Message::Request(_, arrived)) = decode(frame) else {
+    let Ok(PeerFrame::Request(_, arrived)) = decode(frame) else {
         panic!("no request");
     };
     let range = stream.as_ptr_range();
@@ -192,14 +195,14 @@ fn large_entries_are_sent_and_received_without_a_copy() {
 #[test]
 fn a_frame_of_too_many_parts_is_refused_before_it_takes_memory() {
     // A request with empty entries: two bytes each on the wire, far more in memory.
-    let many = written(vec![Message::Request(1, request(0, &vec![0; 300_000]))]);
+    let many = written(vec![PeerFrame::Request(1, request(0, &vec![0; 300_000]))]);
     assert_eq!(
         decode(many.slice(PREFIX_BYTES..)),
         Err(Malformed::TooManyParts)
     );
     // The same inside of a heartbeat.
     let many_request = request(0, &vec![0; 300_000]);
-    let nested = written(vec![Message::Heartbeats(vec![(1, many_request)])]);
+    let nested = written(vec![PeerFrame::Heartbeats(vec![(1, many_request)])]);
     assert_eq!(
         decode(nested.slice(PREFIX_BYTES..)),
         Err(Malformed::TooManyParts)

@@ -9,8 +9,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::{BrokerId, ClusterId, DiskId, ReplicaId};
 use peers::{
-    FormError, Joining, Membership, PeerLimits, PeerNetwork, PeerSettings, PromiseStore, Seeds,
-    Standing, form,
+    ClusterMembership, FormError, JoinCodec, MembershipStatus, PeerLimits, PeerNetwork,
+    PeerSettings, PromiseStore, Seeds, form,
 };
 use tokio::sync::oneshot;
 
@@ -19,24 +19,24 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
 /// An in-memory identity file.
 #[derive(Clone, Default)]
-pub(crate) struct Memory(Arc<Mutex<Standing>>);
+pub(crate) struct Memory(Arc<Mutex<MembershipStatus>>);
 
 impl Memory {
-    pub(crate) fn standing(&self) -> Standing {
+    pub(crate) fn standing(&self) -> MembershipStatus {
         *self.0.lock().unwrap()
     }
 
-    pub(crate) fn set(&self, standing: Standing) {
+    pub(crate) fn set(&self, standing: MembershipStatus) {
         *self.0.lock().unwrap() = standing;
     }
 }
 
 impl PromiseStore for Memory {
-    fn load(&mut self) -> io::Result<Standing> {
+    fn load(&mut self) -> io::Result<MembershipStatus> {
         Ok(self.standing())
     }
 
-    fn keep(&mut self, standing: &Standing) -> io::Result<()> {
+    fn keep(&mut self, standing: &MembershipStatus) -> io::Result<()> {
         self.set(*standing);
         Ok(())
     }
@@ -45,7 +45,7 @@ impl PromiseStore for Memory {
 /// Reads a replica id of 8 bytes.
 pub(crate) struct JoinsAs(pub(crate) &'static str);
 
-impl Joining for JoinsAs {
+impl JoinCodec for JoinsAs {
     fn command(&self) -> Bytes {
         Bytes::from_static(self.0.as_bytes())
     }
@@ -95,7 +95,7 @@ pub(crate) fn broker(number: u32, initial_brokers: u32, addresses: &[String]) ->
             disk: DiskId::from_bytes(id),
             start_counter: 1,
             epoch: model::DiskEpoch::default(),
-            standing: Standing::Empty,
+            standing: MembershipStatus::Empty,
             initial_brokers,
             advertised_peer,
             advertised_grpc: format!("clients.of.{number}:7700"),
@@ -119,7 +119,7 @@ impl Broker {
 
     /// Makes the broker an initial member of `cluster`, with its broker id as replica id.
     pub(crate) fn is_member(&mut self, cluster: ClusterId) {
-        let standing = Standing::Member(Membership {
+        let standing = MembershipStatus::Member(ClusterMembership {
             cluster,
             replica: ReplicaId::new(self.settings.broker.get().into()),
             initial_brokers: Some(self.settings.initial_brokers),
@@ -147,7 +147,7 @@ impl Broker {
 }
 
 impl Running {
-    pub(crate) async fn form(&self, broker: &Broker) -> Result<Membership, FormError> {
+    pub(crate) async fn form(&self, broker: &Broker) -> Result<ClusterMembership, FormError> {
         self.form_saying(broker, "let me in").await
     }
 
@@ -156,7 +156,7 @@ impl Running {
         &self,
         broker: &Broker,
         command: &'static str,
-    ) -> Result<Membership, FormError> {
+    ) -> Result<ClusterMembership, FormError> {
         let mut memory = broker.memory.clone();
         let joins = JoinsAs(command);
         let formed = form(&self.network, &mut memory, broker.fresh, &joins);

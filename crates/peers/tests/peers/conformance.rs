@@ -10,7 +10,8 @@ use futures_util::future::BoxFuture;
 use model::{ClusterId, GroupId, ReplicaId};
 use peers::conformance::{ThreeBrokers, test_all};
 use peers::{
-    Answered, CallError, Called, GroupInbox, Inboxes, PeerRequest, Peers, Registration, ReplySlot,
+    Called, GroupInbox, Inboxes, PeerCallError, PeerRequest, Peers, Registration, ReplyOutcome,
+    ReplySlot,
 };
 use tokio::sync::{Semaphore, oneshot, watch};
 
@@ -86,7 +87,7 @@ impl Peers for InProcess {
         };
         let Some((inboxes, mut alive)) = target else {
             let reason = "it is stopped".into();
-            return ready(Err(CallError::Unreachable { to, reason })).boxed();
+            return ready(Err(PeerCallError::Unreachable { to, reason })).boxed();
         };
         let (group, me) = (request.group, self.me);
         let room = {
@@ -100,7 +101,7 @@ impl Peers for InProcess {
             let slot = ReplySlot::new(move |answered| drop(sender.send(answered)));
             inboxes.deliver(Some(me), request, || slot)
         };
-        let timed_out = move |sent| CallError::Timeout {
+        let timed_out = move |sent| PeerCallError::Timeout {
             to,
             after: timeout,
             sent,
@@ -119,7 +120,7 @@ impl Peers for InProcess {
             let answer = async {
                 tokio::select! {
                     answer = answer => Ok(answer),
-                    _ = alive.changed() => Err(CallError::Lost { to, reason: "it is stopped".into() }),
+                    _ = alive.changed() => Err(PeerCallError::Lost { to, reason: "it is stopped".into() }),
                 }
             };
             let answer = match tokio::time::timeout(timeout, answer).await {
@@ -128,10 +129,10 @@ impl Peers for InProcess {
                 Err(late) => Err(late),
             };
             match answer {
-                Ok(Ok(Answered::Reply(reply))) => Ok(reply),
-                Ok(Ok(Answered::Refused(reason))) => Err(CallError::Refused { to, reason }),
-                _ if !found => Err(CallError::NoSuchGroup { to, group }),
-                Ok(_) => Err(CallError::Dropped { to }),
+                Ok(Ok(ReplyOutcome::Reply(reply))) => Ok(reply),
+                Ok(Ok(ReplyOutcome::Refused(reason))) => Err(PeerCallError::Refused { to, reason }),
+                _ if !found => Err(PeerCallError::NoSuchGroup { to, group }),
+                Ok(_) => Err(PeerCallError::Dropped { to }),
                 Err(_) => Err(timed_out(true)),
             }
         };

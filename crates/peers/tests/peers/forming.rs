@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use model::{BrokerId, ClusterId, DiskId, ReplicaId};
-use peers::{Hello, PeerPolicy, Promise, Seeds, Standing, announce};
+use peers::{Hello, MembershipStatus, PeerPolicy, Promise, Seeds, announce};
 
 use crate::cluster::{JoinsAs, PATIENCE, broker, brokers, free_address, until};
 
@@ -54,7 +54,7 @@ async fn a_brief_connection_from_a_foreign_broker_with_the_same_id_and_cluster_n
         let mut foreign = broker(1, 3, &[free_address(), free_address(), free_address()]);
         foreign.settings.disk = DiskId::from_bytes([0xf0; 16]);
         foreign.settings.seeds = Seeds::List(vec![brokers[0].settings.advertised_peer.clone()]);
-        foreign.memory.set(Standing::Promised(Promise {
+        foreign.memory.set(MembershipStatus::Promised(Promise {
             cluster: ClusterId::from_bytes([0xf1; 16]),
             initial_brokers: 3,
         }));

@@ -6,11 +6,11 @@ use openraft::errors::{LinearizableReadError, RaftError};
 use model::ReplicaId;
 use tokio::time::timeout;
 
-use super::Group;
+use super::RaftGroup;
 use crate::error::{ProposeError, ReadIndexError};
 use crate::raft::types::Types;
 
-impl Group {
+impl RaftGroup {
     /// Has a quorum confirm that this replica leads, so its applied state is at least as new as anything a leader has
     /// served before. Does not use the lease, which a restarted voter has forgotten.
     pub(crate) async fn confirm(&self) -> Result<(), ReadIndexError> {

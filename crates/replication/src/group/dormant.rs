@@ -22,17 +22,17 @@ pub(crate) struct Dormant {
 
 pub(crate) enum DormantRole {
     /// Holds all other members, if any.
-    Leads(Box<[Partner]>),
-    Follows(Partner),
+    Leads(Box<[DormantPeer]>),
+    Follows(DormantPeer),
 }
 
 /// A follower as its hibernating leader knows it, or the reverse.
-pub(crate) struct Partner {
+pub(crate) struct DormantPeer {
     pub(crate) contact: Arc<Contact>,
-    known: Mutex<PartnerState>,
+    known: Mutex<DormantPeerState>,
 }
 
-struct PartnerState {
+struct DormantPeerState {
     matched: Option<RaftLogId>,
     /// Last contact, not counting the ticket's pulses.
     heard: Option<Instant>,
@@ -46,7 +46,7 @@ impl Dormant {
     }
 
     /// Empty for a follower.
-    pub(crate) fn followers(&self) -> &[Partner] {
+    pub(crate) fn followers(&self) -> &[DormantPeer] {
         match &self.role {
             DormantRole::Leads(followers) => followers,
             DormantRole::Follows(_) => &[],
@@ -54,7 +54,7 @@ impl Dormant {
     }
 
     /// `None` for the leader.
-    pub(crate) fn followed(&self) -> Option<&Partner> {
+    pub(crate) fn followed(&self) -> Option<&DormantPeer> {
         match &self.role {
             DormantRole::Leads(_) => None,
             DormantRole::Follows(leader) => Some(leader),
@@ -68,7 +68,7 @@ impl Dormant {
 
     /// Send time of the newest request that a quorum acknowledged; `None` without followers.
     pub(crate) fn confirmed_at(&self) -> Option<Instant> {
-        let heard = || self.followers().iter().filter_map(Partner::heard);
+        let heard = || self.followers().iter().filter_map(DormantPeer::heard);
         let has_quorum =
             |at: &Instant| heard().filter(|other| other >= at).count() >= self.followers_needed();
         heard().filter(has_quorum).max()
@@ -96,13 +96,13 @@ impl Dormant {
     }
 }
 
-impl Partner {
+impl DormantPeer {
     pub(crate) fn new(
         contact: Arc<Contact>,
         matched: Option<RaftLogId>,
         heard: Option<Instant>,
     ) -> Self {
-        let known = Mutex::new(PartnerState {
+        let known = Mutex::new(DormantPeerState {
             matched,
             heard,
             ticket: None,
@@ -127,7 +127,7 @@ impl Partner {
     }
 
     /// Records that both replicas had the same vote and log at `at`. With a ticket, each pulse renews that.
-    pub(crate) fn agrees(&self, last: RaftLogId, at: Instant, ticket: Option<Ticket>) {
+    pub(crate) fn record_match(&self, last: RaftLogId, at: Instant, ticket: Option<Ticket>) {
         let mut known = self.known.lock();
         known.end_ticket();
         known.matched = Some(last);
@@ -143,7 +143,7 @@ impl Partner {
     }
 }
 
-impl PartnerState {
+impl DormantPeerState {
     fn end_ticket(&mut self) {
         let renewed = self.ticket.take().map(|ticket| ticket.end());
         self.heard = self.heard.max(renewed);

@@ -5,16 +5,16 @@ use std::time::Duration;
 use model::{LogIndex, ReplicaId};
 use openraft::async_runtime::watch::WatchReceiver;
 
-use super::{Current, Group};
+use super::{InstanceState, RaftGroup};
 use crate::members::Follower;
 use crate::raft::types::RaftLogId;
 
-impl Group {
+impl RaftGroup {
     /// The other members; empty if this replica does not lead.
     pub(crate) fn followers(&self) -> Vec<Follower> {
         let raft = match self.instances.state() {
-            Current::Runs(raft) => raft,
-            Current::Hibernates(dormant) => {
+            InstanceState::Runs(raft) => raft,
+            InstanceState::Hibernates(dormant) => {
                 let followers = dormant.followers().iter().map(|one| {
                     let silent_for = one.heard().map(|sent| sent.elapsed());
                     self.follower(

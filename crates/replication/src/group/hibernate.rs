@@ -13,8 +13,8 @@ use model::{GroupId, ReplicaId};
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::Instant;
 
-use super::dormant::{Dormant, DormantRole, Partner};
-use super::instance::{Current, Instance, Instances};
+use super::dormant::{Dormant, DormantPeer, DormantRole};
+use super::instance::{Instance, InstanceState, Instances};
 use crate::raft::types::{RaftLogId, Vote, to_raft};
 use crate::raft::wire::Hibernate;
 
@@ -40,7 +40,7 @@ impl Instances {
         let hibernated = self.change(async move {
             let _alone = this.replacing.lock().await;
             let contact = this.pulses.contact(asked.leader);
-            let leader = Partner::new(contact.clone(), None, Some(Instant::now()));
+            let leader = DormantPeer::new(contact.clone(), None, Some(Instant::now()));
             let dormant = Dormant {
                 last: asked.last,
                 leader: asked.leader,
@@ -52,7 +52,7 @@ impl Instances {
             let is_held = ticket.is_some();
             dormant
                 .followed()?
-                .agrees(asked.last, Instant::now(), ticket);
+                .record_match(asked.last, Instant::now(), ticket);
             this.changed.notify_waiters();
             Some(is_held)
         });
@@ -80,16 +80,17 @@ impl Instances {
             let heard = self
                 .follower_silence(&metrics, id)
                 .and_then(|silence| now.checked_sub(silence));
-            Partner::new(self.pulses.contact(ReplicaId::new(id)), matched, heard)
+            DormantPeer::new(self.pulses.contact(ReplicaId::new(id)), matched, heard)
         });
         let dormant = Dormant {
             last,
             leader: ReplicaId::new(*raft.node_id()),
             role: DormantRole::Leads(followers.collect()),
         };
-        let needs_nothing = |one: &Partner| {
+        let needs_nothing = |one: &DormantPeer| {
             let is_ready = one.matched() == Some(last) && one.contact.has_session();
-            is_ready || (one.contact.is_away() && !one.was_heard_within(self.election_timeout))
+            is_ready
+                || (one.contact.is_unreachable() && !one.was_heard_within(self.election_timeout))
         };
         // The lease must last until the followers hold their tickets.
         let is_fresh = |at: Instant| at.elapsed() < self.lease() / 2;
@@ -113,7 +114,7 @@ impl Instances {
         if is_idle() {
             self.shared.hibernate();
             *self.replayed.lock() = None;
-            self.set_current(Current::Hibernates(Arc::new(dormant)));
+            self.set_current(InstanceState::Hibernates(Arc::new(dormant)));
             return tracing::debug!(%log, "the group hibernates");
         }
         // A message of a newer term reached the instance just before it shut down.

@@ -17,7 +17,7 @@ use super::dormant::{Dormant, DormantRole};
 use super::lease::Replayed;
 use super::open::open_shared;
 use super::uses::Uses;
-use super::{Opening, Surroundings};
+use super::{GroupContext, OpenGroupSpec};
 use crate::error::OpenGroupError;
 use crate::members::GroupStart;
 use crate::process;
@@ -29,32 +29,32 @@ use crate::raft::machine::Machine;
 use crate::raft::network::Network;
 use crate::raft::persist::persist;
 use crate::raft::recover::stopped_by;
-use crate::raft::shared::Shared;
-use crate::raft::state_machine::StateMachine;
+use crate::raft::shared::GroupShared;
+use crate::raft::state_machine::GroupStateMachine;
 use crate::raft::ticks::Ticks;
 use crate::raft::types::Types;
 
 /// openraft's handle of a group.
-pub(crate) type Instance = Raft<Types, StateMachine>;
+pub(crate) type Instance = Raft<Types, GroupStateMachine>;
 
-pub(crate) enum Current {
+pub(crate) enum InstanceState {
     Runs(Arc<Instance>),
     Hibernates(Arc<Dormant>),
 }
 
 /// A group's instances, of which one runs at a time, or none while the group hibernates.
 pub(crate) struct Instances {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<GroupShared>,
     /// Whether this replica is the initial leader of a new group.
     pub(crate) stands_first: bool,
     pub(crate) election_timeout: Duration,
     pub(crate) ticks: Ticks,
-    pub(super) starter: Starter,
+    pub(super) starter: InstanceFactory,
     pub(super) home: Handle,
     pub(crate) pulses: Arc<Pulses>,
-    /// See [`Surroundings::campaigns`].
+    /// See [`GroupContext::campaigns`].
     pub(crate) campaigns: Arc<Semaphore>,
-    current: RwLock<Current>,
+    current: RwLock<InstanceState>,
     pub(super) replayed: Mutex<Option<Replayed>>,
     /// Notifies its waiters when the group wakes, hibernates, takes a ticket or stops.
     pub(crate) changed: Notify,
@@ -69,15 +69,15 @@ pub(crate) struct Instances {
 
 /// The role in which an instance starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Begins {
+pub(super) enum StartRole {
     Follows,
     /// Resumes the leadership of the previous instance.
-    LeadsOn,
+    ResumesLeading,
 }
 
 /// What an instance is started with.
 #[derive(Clone)]
-pub(super) struct Starter {
+pub(super) struct InstanceFactory {
     group: GroupId,
     configs: Configs,
     replica: ReplicaId,
@@ -89,12 +89,12 @@ pub(super) struct Starter {
 impl Instances {
     /// Opens what the group has on disk, and starts the first instance.
     pub(super) async fn open(
-        around: Surroundings,
+        around: GroupContext,
         home: &Handle,
-        opening: Opening,
+        opening: OpenGroupSpec,
         machine: Machine,
     ) -> Result<Self, OpenGroupError> {
-        let starter = Starter {
+        let starter = InstanceFactory {
             group: opening.id,
             configs: around.configs.clone(),
             replica: around.settings.replica,
@@ -112,15 +112,15 @@ impl Instances {
         let (shared, hibernates) = process::blocking_on(home, open).await.map_err(crashed)??;
         let last = shared.applied.read().position.last;
         let current = match last.filter(|_| hibernates) {
-            Some(last) => Current::Hibernates(Arc::new(Dormant {
+            Some(last) => InstanceState::Hibernates(Arc::new(Dormant {
                 last,
                 leader: starter.replica,
                 role: DormantRole::Leads(Box::default()),
             })),
             None => {
-                let started = starter.clone().start(shared.clone(), Begins::Follows);
+                let started = starter.clone().start(shared.clone(), StartRole::Follows);
                 let raft = process::spawn_on(home, started).await.map_err(crashed)??;
-                Current::Runs(Arc::new(raft))
+                InstanceState::Runs(Arc::new(raft))
             }
         };
         Ok(Self {
@@ -133,7 +133,7 @@ impl Instances {
             pulses,
             campaigns,
             replayed: Mutex::default(),
-            uses: Uses::new(matches!(current, Current::Runs(_))),
+            uses: Uses::new(matches!(current, InstanceState::Runs(_))),
             current: RwLock::new(current),
             changed: Notify::new(),
             replacing: tokio::sync::Mutex::default(),
@@ -142,30 +142,30 @@ impl Instances {
         })
     }
 
-    pub(crate) fn state(&self) -> Current {
+    pub(crate) fn state(&self) -> InstanceState {
         match &*self.current.read() {
-            Current::Runs(raft) => Current::Runs(raft.clone()),
-            Current::Hibernates(dormant) => Current::Hibernates(dormant.clone()),
+            InstanceState::Runs(raft) => InstanceState::Runs(raft.clone()),
+            InstanceState::Hibernates(dormant) => InstanceState::Hibernates(dormant.clone()),
         }
     }
 
     /// The running instance; `None` while the group hibernates. To start one then, see [`Instances::awake`].
     pub(crate) fn current(&self) -> Option<Arc<Instance>> {
         match self.state() {
-            Current::Runs(raft) => Some(raft),
-            Current::Hibernates(_) => None,
+            InstanceState::Runs(raft) => Some(raft),
+            InstanceState::Hibernates(_) => None,
         }
     }
 
     /// `None` while an instance runs.
     pub(crate) fn dormant(&self) -> Option<Arc<Dormant>> {
         match self.state() {
-            Current::Runs(_) => None,
-            Current::Hibernates(dormant) => Some(dormant),
+            InstanceState::Runs(_) => None,
+            InstanceState::Hibernates(dormant) => Some(dormant),
         }
     }
 
-    pub(super) fn set_current(&self, current: Current) {
+    pub(super) fn set_current(&self, current: InstanceState) {
         *self.current.write() = current;
         self.changed.notify_waiters();
     }
@@ -201,7 +201,7 @@ impl Instances {
         // As at startup, the applied state must not be ahead of the durable log.
         let synced = persist(&self.shared, |shared| Ok(shared.log.sync()?)).await;
         synced.map_err(|source| OpenGroupError::Contents { source })?;
-        self.set_current(Current::Runs(self.start(Begins::Follows).await?));
+        self.set_current(InstanceState::Runs(self.start(StartRole::Follows).await?));
         self.uses.open();
         Ok(())
     }
@@ -221,13 +221,13 @@ impl Instances {
         handover.send(&network, self.election_timeout).await;
     }
 
-    /// Counts the keeper's blocking calls, for [`Instances::let_go`].
+    /// Counts the keeper's blocking calls, for [`Instances::wait_for_log_release`].
     pub(super) fn calls(&self) -> TaskTracker {
         self.busy.clone()
     }
 
     /// Waits until no task holds the log, so that it can be reopened.
-    pub(super) async fn let_go(&self) {
+    pub(super) async fn wait_for_log_release(&self) {
         self.busy.close();
         self.busy.wait().await;
     }
@@ -256,15 +256,15 @@ impl Instances {
     }
 
     /// Must run on the group's home core.
-    pub(super) async fn start(&self, begins: Begins) -> Result<Arc<Instance>, OpenGroupError> {
+    pub(super) async fn start(&self, begins: StartRole) -> Result<Arc<Instance>, OpenGroupError> {
         let started = self.starter.clone().start(self.shared.clone(), begins);
         started.await.map(Arc::new)
     }
 
     pub(super) async fn shut_down(&self) {
         let raft = match self.state() {
-            Current::Runs(raft) => raft,
-            Current::Hibernates(dormant) => return dormant.end_tickets(),
+            InstanceState::Runs(raft) => raft,
+            InstanceState::Hibernates(dormant) => return dormant.end_tickets(),
         };
         if let Err(error) = raft.shutdown().await {
             tracing::error!(log = %self.shared.log.path().display(), %error, "Raft has crashed");
@@ -275,8 +275,8 @@ impl Instances {
     }
 }
 
-impl Starter {
-    fn network(&self, shared: &Shared) -> Network {
+impl InstanceFactory {
+    fn network(&self, shared: &GroupShared) -> Network {
         let below = shared.not_sent_below.clone();
         Network::new(
             self.group,
@@ -288,7 +288,11 @@ impl Starter {
     }
 
     /// Must run on the home core, because openraft spawns its tasks on the caller's runtime.
-    async fn start(self, shared: Arc<Shared>, begins: Begins) -> Result<Instance, OpenGroupError> {
+    async fn start(
+        self,
+        shared: Arc<GroupShared>,
+        begins: StartRole,
+    ) -> Result<Instance, OpenGroupError> {
         let log = shared.log.clone();
         let failed = |error: &dyn std::fmt::Display| {
             let reason = error.to_string();
@@ -301,11 +305,11 @@ impl Starter {
         let store = LogStore::new(shared.clone());
         let network = self.network(&shared);
         let is_new = shared.newcomer.is_new();
-        let machine = StateMachine::new(shared, self.machines.token());
+        let machine = GroupStateMachine::new(shared, self.machines.token());
         let id = self.replica.get();
         let config = match begins {
-            Begins::Follows => self.configs.follows,
-            Begins::LeadsOn => self.configs.leads_on,
+            StartRole::Follows => self.configs.follows,
+            StartRole::ResumesLeading => self.configs.resumes_leading,
         };
         let raft = Raft::new(id, config, network, store, machine).await;
         let raft = raft.map_err(|error| failed(&error))?;

@@ -15,7 +15,7 @@ use openraft::raft::TransferLeaderRequest;
 use openraft::{AsyncRuntime, Instant as _};
 
 use super::dormant::Dormant;
-use super::instance::{Current, Instance, Instances};
+use super::instance::{Instance, InstanceState, Instances};
 use crate::keeper::Leadership;
 use crate::pulse::Contact;
 use crate::raft::runtime::Runtime;
@@ -98,7 +98,7 @@ impl Instances {
     }
 
     /// Records that the replay of `before` has just ended.
-    pub(super) fn note_replay(&self, before: Arc<Dormant>) {
+    pub(super) fn record_replay(&self, before: Arc<Dormant>) {
         let ended = RaftInstant::now();
         *self.replayed.lock() = Some(Replayed { ended, before });
     }
@@ -138,8 +138,8 @@ impl Instances {
     /// Age of the newest request that a quorum has acknowledged.
     fn quorum_silence(&self) -> Option<Duration> {
         let raft = match self.state() {
-            Current::Hibernates(dormant) => return Some(dormant.confirmed_at()?.elapsed()),
-            Current::Runs(raft) => raft,
+            InstanceState::Hibernates(dormant) => return Some(dormant.confirmed_at()?.elapsed()),
+            InstanceState::Runs(raft) => raft,
         };
         let sent = *raft.data_metrics().borrow_watched().last_quorum_acked?;
         match self.replayed_at(sent) {

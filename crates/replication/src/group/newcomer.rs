@@ -108,10 +108,10 @@ impl Newcomer {
 
 /// The replicas that have reported to this leader, in its term, that they are no longer newcomers.
 #[derive(Default)]
-pub(crate) struct Settled(Mutex<BTreeMap<ReplicaId, u64>>);
+pub(crate) struct SettledReplicas(Mutex<BTreeMap<ReplicaId, u64>>);
 
-impl Settled {
-    pub(crate) fn say(&self, replica: ReplicaId, term: u64, is_settled: bool) {
+impl SettledReplicas {
+    pub(crate) fn record(&self, replica: ReplicaId, term: u64, is_settled: bool) {
         let mut said = self.0.lock();
         match is_settled {
             true => said.insert(replica, term),
@@ -154,7 +154,7 @@ mod tests {
     use segment_log::disk::SimulatedDisk;
 
     use super::*;
-    use crate::raft::types::Committed;
+    use crate::raft::types::CommittedTerm;
 
     const GROUP: &str = "partitions/t/0";
 
@@ -171,7 +171,7 @@ mod tests {
 
     #[allow(clippy::unnecessary_wraps)]
     fn id(term: u64, index: u64) -> Option<RaftLogId> {
-        let leader_id = Committed::new(term);
+        let leader_id = CommittedTerm::new(term);
         Some(RaftLogId { leader_id, index })
     }
 

@@ -10,23 +10,23 @@ use openraft::EmptyNode;
 use segment_log::{Log, NoSpace, OpenLogError, ReadLogError};
 
 use super::resume::resume;
-use super::{Newcomer, Opening, Surroundings};
+use super::{GroupContext, Newcomer, OpenGroupSpec};
 use crate::error::OpenGroupError;
 use crate::members::GroupStart;
 use crate::raft::machine::Machine;
 use crate::raft::membership;
 use crate::raft::recover::{recover, stopped_by};
-use crate::raft::shared::{GroupVotes, Shared};
+use crate::raft::shared::{GroupShared, GroupVotes};
 use crate::raft::types::{Membership, Vote};
 use crate::recovery::doubt::is_sole_voter;
 
 /// Opens the log and recovers its state. Also returns whether the group may start hibernating, as led by its sole
 /// member.
 pub(super) fn open_shared(
-    around: &Surroundings,
-    opening: Opening,
+    around: &GroupContext,
+    opening: OpenGroupSpec,
     machine: Machine,
-) -> Result<(Arc<Shared>, bool), OpenGroupError> {
+) -> Result<(Arc<GroupShared>, bool), OpenGroupError> {
     let log = around
         .directory
         .open_log(&opening.path, opening.settings.clone());
@@ -41,11 +41,11 @@ pub(super) fn open_shared(
 }
 
 fn open_contents(
-    around: &Surroundings,
-    opening: Opening,
+    around: &GroupContext,
+    opening: OpenGroupSpec,
     machine: Machine,
     log: Log,
-) -> Result<(Arc<Shared>, bool), OpenGroupError> {
+) -> Result<(Arc<GroupShared>, bool), OpenGroupError> {
     if let GroupId::State(_) = opening.id {
         verify(&log)?;
     }
@@ -94,7 +94,7 @@ fn open_contents(
         && resume(&log, vote, replica, &mut applied, &mut checkpoints)
             .map_err(|failure| stopped_by(&log, failure))?;
     let opened = log.clone();
-    let shared = Shared::new(
+    let shared = GroupShared::new(
         log,
         votes,
         around.clock.clone(),
@@ -158,7 +158,7 @@ fn start_in_doubt(
 fn verify(log: &Log) -> Result<(), OpenGroupError> {
     let damage = match log.verify(LogIndex::ZERO..log.ends().end_index) {
         Ok(damages) => damages.into_iter().next(),
-        Err(error) if error.passes() => return Err(stopped_by(log, error.into())),
+        Err(error) if error.is_transient() => return Err(stopped_by(log, error.into())),
         Err(error) => return Err(unreadable(error, log)),
     };
     let Some(damage) = damage else { return Ok(()) };
@@ -184,7 +184,7 @@ fn unreadable(error: ReadLogError, log: &Log) -> OpenGroupError {
 }
 
 /// Writes the initial membership entry. It must be byte-identical on every replica, because no leader replicates it.
-fn found(around: &Surroundings, log: &Log, voters: &[ReplicaId]) -> Result<(), OpenGroupError> {
+fn found(around: &GroupContext, log: &Log, voters: &[ReplicaId]) -> Result<(), OpenGroupError> {
     let failed = |reason: String| OpenGroupError::Raft { reason };
     let ids: BTreeSet<u64> = voters.iter().map(|voter| voter.get()).collect();
     let nodes = ids.iter().map(|id| (*id, EmptyNode {}));
@@ -203,7 +203,7 @@ fn found(around: &Surroundings, log: &Log, voters: &[ReplicaId]) -> Result<(), O
 }
 
 /// Reports a full disk separately, because it is retryable.
-fn open_error(around: &Surroundings, error: OpenLogError) -> OpenGroupError {
+fn open_error(around: &GroupContext, error: OpenLogError) -> OpenGroupError {
     match error {
         OpenLogError::Io { path, source } if source.kind() == ErrorKind::StorageFull => {
             OpenGroupError::NoSpace(no_space(around, path))
@@ -212,7 +212,7 @@ fn open_error(around: &Surroundings, error: OpenLogError) -> OpenGroupError {
     }
 }
 
-fn no_space(around: &Surroundings, path: std::path::PathBuf) -> NoSpace {
+fn no_space(around: &GroupContext, path: std::path::PathBuf) -> NoSpace {
     NoSpace {
         needed: 1,
         free: around.directory.disk().free_bytes().unwrap_or(0),

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::ReplicaId;
-use peers::{CallError, PeerRequest, RequestKind};
+use peers::{PeerCallError, PeerRequest, RequestKind};
 use tokio::sync::oneshot;
 
-use super::{Group, unanswered};
+use super::{RaftGroup, unanswered};
 use crate::error::ProposeError;
-use crate::raft::proposal::{Answer, Proposal};
+use crate::raft::proposal::{ApplyResult, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::state_group::forward;
 
@@ -18,7 +18,7 @@ const ENTRY_BYTES: u64 = 64;
 
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(10);
 
-impl Group {
+impl RaftGroup {
     /// Proposes a command here, or sends it to the leader, once.
     pub(crate) async fn propose_anywhere(&self, command: Bytes) -> Result<Bytes, ProposeError> {
         match self.propose_command(command.clone()).await {
@@ -40,7 +40,7 @@ impl Group {
         let replied = async { called.await?.await };
         match replied.await {
             Ok(reply) => forward::decode(&reply).unwrap_or(Err(ProposeError::Unknown)),
-            Err(CallError::Refused { reason, .. }) => Err(ProposeError::Stopped { reason }),
+            Err(PeerCallError::Refused { reason, .. }) => Err(ProposeError::Stopped { reason }),
             Err(error) if error.is_without_effect() => {
                 tracing::debug!(%leader, %error, "command not forwarded");
                 Err(ProposeError::NotLeader { leader: None })
@@ -65,7 +65,7 @@ impl Group {
         let proposal = Proposal::Command { command, space };
         self.write(term, proposal, proposer).await;
         match answered.await.map_err(unanswered)? {
-            WriteOutcome::Applied(Answer::Command(answer)) => Ok(answer),
+            WriteOutcome::Applied(ApplyResult::Command(answer)) => Ok(answer),
             WriteOutcome::NotLeader(leader) => Err(ProposeError::NotLeader { leader }),
             WriteOutcome::NoQuorum => Err(ProposeError::NoQuorum),
             WriteOutcome::Applied(_) | WriteOutcome::Unknown => Err(ProposeError::Unknown),

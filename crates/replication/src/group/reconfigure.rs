@@ -13,19 +13,19 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{ChangeMembers, EmptyNode};
 
-use super::{Group, Instance};
+use super::{Instance, RaftGroup};
 use crate::error::{ProposeError, ReadIndexError, ReconfigureError, TransferError};
 use crate::members::{Follower, Members, Reconfigured};
 use crate::process;
 use crate::raft::types::Types;
 
-type Change = ChangeMembers<u64, EmptyNode>;
+type MembershipChange = ChangeMembers<u64, EmptyNode>;
 
 enum Step {
     Done,
     /// The last change was interrupted in its joint configuration.
     Finish,
-    Change(Change),
+    Change(MembershipChange),
     HandOver(ReplicaId),
     CatchUp {
         replica: ReplicaId,
@@ -33,7 +33,7 @@ enum Step {
     },
 }
 
-impl Group {
+impl RaftGroup {
     /// Does one step towards the wanted members.
     pub(crate) async fn reconfigure(
         self: &Arc<Self>,
@@ -117,7 +117,9 @@ impl Group {
         let now = self.members();
         // No throttle while the quorum needs a lagging voter.
         let moves = !wanted.voters.is_subset(&now.voters)
-            && self.in_the_way(&now.voters, &self.followers()).is_none();
+            && self
+                .quorum_blocker(&now.voters, &self.followers())
+                .is_none();
         let moves_in_term = if moves { term } else { u64::MAX };
         (self.shared.moves_in_term).store(moves_in_term, std::sync::atomic::Ordering::Relaxed);
         if let Some(step) = self.add_missing(wanted, &now, term) {
@@ -135,7 +137,7 @@ impl Group {
             voters.insert(self.replica);
         }
         if voters != now.voters {
-            let stands = |voters| self.in_the_way(voters, &followers);
+            let stands = |voters| self.quorum_blocker(voters, &followers);
             if let Some(one) = stands(&voters).or_else(|| stands(&wanted.voters)) {
                 let (replica, lag) = (one.replica, one.lag);
                 return Ok(Step::CatchUp { replica, lag });
@@ -168,7 +170,7 @@ impl Group {
         }
         // A report from before a replica's removal is stale.
         for id in missing.keys() {
-            self.shared.settled.say(ReplicaId::new(*id), term, false);
+            self.shared.settled.record(ReplicaId::new(*id), term, false);
         }
         Some(Step::Change(ChangeMembers::AddNodes(missing)))
     }
@@ -199,7 +201,7 @@ impl Group {
 
     /// A replica that must catch up before `voters` have an in-sync quorum. Otherwise a replica that needs a confirmed
     /// leader for repair or readmission would wait for itself.
-    fn in_the_way<'a>(
+    fn quorum_blocker<'a>(
         &self,
         voters: &BTreeSet<ReplicaId>,
         followers: &'a [Follower],
@@ -218,7 +220,7 @@ impl Group {
     async fn change(
         &self,
         raft: &Instance,
-        change: Change,
+        change: MembershipChange,
     ) -> Result<Reconfigured, ReconfigureError> {
         tracing::info!(log = %self.shared.log.path().display(), %change, "changing the members");
         // Removed voters become learners; a later step removes them.

@@ -9,7 +9,7 @@ use segment_log::Log;
 
 use crate::raft::apply::Applied;
 use crate::raft::entry::from_header;
-use crate::raft::persist::Failure;
+use crate::raft::persist::PersistFailure;
 use crate::raft::shared::HEADERS_AT_ONCE;
 use crate::raft::types::Vote;
 use crate::recovery::doubt::is_sole_voter;
@@ -22,7 +22,7 @@ pub(super) fn resume(
     replica: ReplicaId,
     applied: &mut Applied,
     checkpoints: &mut Vec<(LogIndex, Bytes)>,
-) -> Result<bool, Failure> {
+) -> Result<bool, PersistFailure> {
     let ends = log.ends();
     let led = vote.zip(ends.last).is_some_and(|(vote, last)| {
         let leader = vote.leader_id;

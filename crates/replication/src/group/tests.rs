@@ -14,7 +14,7 @@ use segment_log::{LogDirectory, LogDirectorySettings, LogSettings};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Group, Opening, Stop, Surroundings};
+use super::{GroupContext, GroupOccupant, OpenGroupSpec, RaftGroup};
 use crate::answer::{AnswerSink, ProduceOutcome};
 use crate::cores::Cores;
 use crate::log_group::LogGroup;
@@ -22,7 +22,7 @@ use crate::members::GroupStart;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;
 use crate::raft::machine::Machine;
-use crate::raft::pace::Pace;
+use crate::raft::pace::CatchUpLimiter;
 use crate::raft::proposal::Proposal;
 use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::raft::votes::Votes;
@@ -44,7 +44,7 @@ fn records() -> Batch {
     builder.build().unwrap()
 }
 
-async fn open(cores: &Cores) -> (Arc<LogDirectory>, Arc<Group>) {
+async fn open(cores: &Cores) -> (Arc<LogDirectory>, Arc<RaftGroup>) {
     let disk = SimulatedDisk::new(1).mount();
     open_on(cores.handle(0), disk, LogSettings::default()).await
 }
@@ -54,31 +54,31 @@ pub(super) async fn open_on(
     home: &Handle,
     disk: Arc<dyn Disk>,
     settings: LogSettings,
-) -> (Arc<LogDirectory>, Arc<Group>) {
+) -> (Arc<LogDirectory>, Arc<RaftGroup>) {
     let around = surroundings(disk);
     let directory = around.directory.clone();
-    let opening = Opening {
+    let opening = OpenGroupSpec {
         id: GroupId::METADATA,
         path: Path::new("partitions/t/0").to_owned(),
         key: b"p".to_vec(),
         settings,
         start: GroupStart::alone(ReplicaId::new(0)),
     };
-    let group = Group::open(around, home.clone(), opening, Machine::partition());
+    let group = RaftGroup::open(around, home.clone(), opening, Machine::partition());
     (directory, group.await.unwrap())
 }
 
 /// The context of replica 0, without peers.
-pub(crate) fn surroundings(disk: Arc<dyn Disk>) -> Surroundings {
+pub(crate) fn surroundings(disk: Arc<dyn Disk>) -> GroupContext {
     let clock = Arc::new(SimulatedClock::new(Timestamp::from_millis(1)));
     let limits = LogDirectorySettings::default();
     let settings = ReplicationSettings::new(ReplicaId::new(0));
-    Surroundings {
+    GroupContext {
         directory: LogDirectory::open(disk.clone(), clock.clone(), limits).unwrap(),
         clock,
         votes: Arc::new(Votes::open(disk).unwrap()),
         configs: Configs::new(&settings).unwrap(),
-        pace: Arc::new(Pace::new(1 << 30)),
+        pace: Arc::new(CatchUpLimiter::new(1 << 30)),
         pulses: Pulses::open(Arc::new(NoPeers), &settings),
         campaigns: Arc::new(tokio::sync::Semaphore::new(1)),
         settings,

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use model::ReplicaId;
 
-use super::Group;
+use super::RaftGroup;
 use crate::error::{ProposeError, TransferError};
 use crate::process;
 
-impl Group {
+impl RaftGroup {
     /// Transfers leadership; `Ok` means that another replica leads. After an election timeout it gives up and restarts
     /// the instance, because openraft never cancels a transfer and sends no heartbeats during one.
     pub(crate) async fn transfer_leadership(
@@ -28,7 +28,7 @@ impl Group {
         })
     }
 
-    /// Like [`Group::transfer_leadership`]; the caller holds `changing`.
+    /// Like [`RaftGroup::transfer_leadership`]; the caller holds `changing`.
     pub(super) async fn hand_over(&self, to: ReplicaId) -> Result<(), TransferError> {
         // Waking takes a moment; a replacement after a failed handover may wait for disk space.
         let settled =

@@ -8,8 +8,8 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
 use tokio::time::timeout;
 
-use super::dormant::{Dormant, Partner};
-use super::instance::{Begins, Current, Instance, Instances};
+use super::dormant::{Dormant, DormantPeer};
+use super::instance::{Instance, InstanceState, Instances, StartRole};
 use super::uses::InUse;
 use crate::error::OpenGroupError;
 
@@ -52,18 +52,18 @@ impl Instances {
             tracing::warn!(%log, %error, "waking the group failed, the next request retries");
         })?;
         tracing::debug!(%log, "the group wakes");
-        self.set_current(Current::Runs(raft));
+        self.set_current(InstanceState::Runs(raft));
         self.uses.open();
         Ok(())
     }
 
-    async fn start_follower(&self, dormant: &Dormant, leader: &Partner) -> Started {
+    async fn start_follower(&self, dormant: &Dormant, leader: &DormantPeer) -> Started {
         // The ticket confirms the leader, so it must end before the instance can vote.
         dormant.end_tickets();
         if let Some(at) = leader.heard() {
             self.ticks.heard(at);
         }
-        let raft = self.start(Begins::Follows).await?;
+        let raft = self.start(StartRole::Follows).await?;
         if self.holds_lease(dormant) {
             // Replays the last pulse as a heartbeat; otherwise the new instance would vote at once.
             let heartbeat = raft.append_entries(AppendEntriesRequest {
@@ -84,7 +84,7 @@ impl Instances {
         let known = known.filter(|one| one.matched() == last && one.was_heard_within(self.lease()));
         let known: Vec<_> = known.map(|one| one.contact.replica).collect();
         self.shared.replay.begin(dormant.last, known.clone());
-        let started = self.start(Begins::LeadsOn).await;
+        let started = self.start(StartRole::ResumesLeading).await;
         if let Ok(raft) = &started {
             let mut metrics = raft.data_metrics();
             let replayed = metrics.wait_until(|now| {
@@ -95,7 +95,7 @@ impl Instances {
             let _ = timeout(self.lease() / 4, replayed).await;
         }
         self.shared.replay.end();
-        self.note_replay(dormant.clone());
+        self.record_replay(dormant.clone());
         started
     }
 }

@@ -13,24 +13,24 @@ use segment_log::{Log, SpaceReservation};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::{Counted, heartbeats};
+use super::{HeartbeatGuard, heartbeats};
 use crate::group::{Instance, Instances};
 use crate::process;
 use crate::raft::check::{self, Junction, LocalLog};
-use crate::raft::shared::{Shared, blocking};
-use crate::raft::types::{Entry, RaftLogId, Types, Vote};
+use crate::raft::shared::{GroupShared, blocking};
+use crate::raft::types::{RaftLogEntry, RaftLogId, Types, Vote};
 use crate::raft::wire::{self, Append, Appended};
 
-type Answer = Result<StreamAppendResult<Types>, Fatal<Types>>;
+type FollowerAppendResult = Result<StreamAppendResult<Types>, Fatal<Types>>;
 
 /// The appends of one group.
 pub(super) struct Appends {
     instances: Arc<Instances>,
-    shared: Arc<Shared>,
+    shared: Arc<GroupShared>,
     feed: Option<Feed>,
     /// Appends in flight in Raft, in order.
-    unanswered: VecDeque<Unanswered>,
-    newest: Option<Newest>,
+    unanswered: VecDeque<InFlightAppend>,
+    newest: Option<LastSubmitted>,
     /// The vote of the newest append that was acknowledged, so the disk has it.
     synced_vote: Option<Vote>,
 }
@@ -39,22 +39,22 @@ pub(super) struct Appends {
 struct Feed {
     instance: Weak<Instance>,
     requests: mpsc::UnboundedSender<AppendEntriesRequest<Types>>,
-    answers: BoxStream<'static, Answer>,
+    answers: BoxStream<'static, FollowerAppendResult>,
 }
 
-struct Unanswered {
+struct InFlightAppend {
     came: Instant,
     reply: ReplySlot,
     vote: Vote,
     committed: Option<RaftLogId>,
     /// Held until the entries are in the log.
     _space: Option<SpaceReservation>,
-    _counted: Option<Counted>,
+    _counted: Option<HeartbeatGuard>,
 }
 
 /// The last entry of a contiguous run passed to Raft, with its end offset and vote.
 #[derive(Clone, Copy)]
-struct Newest {
+struct LastSubmitted {
     vote: Vote,
     id: RaftLogId,
     end: Offset,
@@ -104,7 +104,7 @@ impl Appends {
         from: ReplicaId,
         request: PeerRequest,
         reply: ReplySlot,
-        counted: Option<Counted>,
+        counted: Option<HeartbeatGuard>,
     ) {
         let came = Instant::now();
         let is_heartbeat = request.kind == RequestKind::Heartbeat && request.entries.is_empty();
@@ -136,7 +136,7 @@ impl Appends {
             leader_commit: append.committed,
         };
         if is_heartbeat && !self.unanswered.is_empty() && self.synced_vote == Some(append.vote) {
-            return self.answer_past_the_disk(request, came, reply, counted);
+            return self.answer_before_sync(request, came, reply, counted);
         }
         let feed = match self.feed.take() {
             Some(feed) => feed,
@@ -152,7 +152,7 @@ impl Appends {
         // If the stream has ended, `answers` reports that.
         let _ = feed.requests.send(request);
         let _space = space;
-        self.unanswered.push_back(Unanswered {
+        self.unanswered.push_back(InFlightAppend {
             came,
             reply,
             vote: append.vote,
@@ -163,12 +163,12 @@ impl Appends {
     }
 
     /// Answers a heartbeat before the entries that the disk is syncing.
-    fn answer_past_the_disk(
+    fn answer_before_sync(
         &self,
         heartbeat: AppendEntriesRequest<Types>,
         came: Instant,
         reply: ReplySlot,
-        counted: Option<Counted>,
+        counted: Option<HeartbeatGuard>,
     ) {
         let instances = self.instances.clone();
         process::spawn(async move {
@@ -190,14 +190,18 @@ impl Appends {
     }
 
     /// Validates the append against the local log and returns the entries for Raft.
-    async fn check(&mut self, from: ReplicaId, append: &Append) -> Result<Vec<Entry>, String> {
+    async fn check(
+        &mut self,
+        from: ReplicaId,
+        append: &Append,
+    ) -> Result<Vec<RaftLogEntry>, String> {
         let refused = |refusal: check::AppendRefusal| refusal.to_string();
         let mut entries = check::entries(append, from.get()).map_err(refused)?;
         if let Some(failed) = self.shared.log.failed() {
             return Err(failed.to_string());
         }
         if entries.is_empty() {
-            let local = Local(&self.shared);
+            let local = SharedLogView(&self.shared);
             check::junction(append, &entries, &local).map_err(refused)?;
             return Ok(entries);
         }
@@ -211,7 +215,7 @@ impl Appends {
         }
         // The appends in flight determine this one's position.
         self.answer_all().await;
-        let local = Local(&self.shared);
+        let local = SharedLogView(&self.shared);
         match check::junction(append, &entries, &local).map_err(refused)? {
             Junction::Gap => entries.clear(),
             Junction::Nothing => {}
@@ -238,9 +242,9 @@ impl Appends {
         }
     }
 
-    fn remember(&mut self, append: &Append, entries: &[Entry]) {
+    fn remember(&mut self, append: &Append, entries: &[RaftLogEntry]) {
         if let (Some(entry), Some(batch)) = (entries.last(), append.batches.last()) {
-            self.newest = Some(Newest {
+            self.newest = Some(LastSubmitted {
                 vote: append.vote,
                 id: entry.log_id,
                 end: batch.header().end_offset(),
@@ -249,7 +253,7 @@ impl Appends {
     }
 
     /// Ends the newcomer state once the replica has caught up.
-    fn catch_up(&self, matched: Option<RaftLogId>, append: &Unanswered) {
+    fn catch_up(&self, matched: Option<RaftLogId>, append: &InFlightAppend) {
         let newcomer = &self.shared.newcomer;
         if !newcomer.is_settled() && newcomer.has_caught_up(matched, append.committed, &append.vote)
         {
@@ -262,7 +266,7 @@ impl Appends {
         }
     }
 
-    fn answered(&mut self, answer: Option<Answer>) {
+    fn answered(&mut self, answer: Option<FollowerAppendResult>) {
         let next = self.unanswered.pop_front();
         let ended = match answer {
             Some(Ok(result)) => {
@@ -309,7 +313,7 @@ impl Feed {
 }
 
 /// The reply to an append.
-fn appended(shared: &Shared, result: StreamAppendResult<Types>) -> PeerReply {
+fn appended(shared: &GroupShared, result: StreamAppendResult<Types>) -> PeerReply {
     let appended = Appended {
         is_settled: shared.newcomer.is_settled(),
         result,
@@ -344,9 +348,9 @@ async fn offset_at(log: &Log, index: LogIndex) -> std::io::Result<Offset> {
 }
 
 /// The local log as the checks see it.
-struct Local<'a>(&'a Shared);
+struct SharedLogView<'a>(&'a GroupShared);
 
-impl LocalLog for Local<'_> {
+impl LocalLog for SharedLogView<'_> {
     fn term_at(&self, index: LogIndex) -> Option<Term> {
         self.0.log.term_at(index)
     }

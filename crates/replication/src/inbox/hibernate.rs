@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use model::ReplicaId;
-use peers::{Answered, PeerRequest, ReplySlot, RequestKind};
+use peers::{PeerRequest, ReplyOutcome, ReplySlot, RequestKind};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -63,9 +63,9 @@ async fn takes_heartbeat(
     appends.take(asked.leader, request, reply, None).await;
     appends.answer_all().await;
     let appended = match answered.await {
-        Ok(Answered::Reply(reply)) => wire::decode_appended(&reply.head),
-        Ok(Answered::Refused(reason)) => return Err(reason.to_string()),
-        Ok(Answered::Dropped) | Err(_) => None,
+        Ok(ReplyOutcome::Reply(reply)) => wire::decode_appended(&reply.head),
+        Ok(ReplyOutcome::Refused(reason)) => return Err(reason.to_string()),
+        Ok(ReplyOutcome::Dropped) | Err(_) => None,
     };
     let is_accepted = appended
         .ok_or("the Raft instance has stopped")?

@@ -8,21 +8,21 @@ use openraft::errors::{Infallible, RaftError};
 use peers::{PeerReply, PeerRequest, ReplySlot, RequestKind};
 
 use crate::error::ProposeError;
-use crate::group::Group;
+use crate::group::RaftGroup;
 use crate::process;
-use crate::raft::checkpoint::Position;
-use crate::raft::types::{Snapshot, Types, Vote};
+use crate::raft::checkpoint::AppliedPosition;
+use crate::raft::types::{RaftSnapshot, Types, Vote};
 use crate::raft::wire::{self, SnapshotPart};
 use crate::state_group::forward;
 
 /// Handles a vote or pre-vote request.
 pub(super) async fn vote(
-    group: Arc<Group>,
+    group: Arc<RaftGroup>,
     from: ReplicaId,
     request: PeerRequest,
     reply: ReplySlot,
 ) {
-    let asked = wire::decode_ask(&request.head);
+    let asked = wire::decode_vote_request(&request.head);
     let Some(ask) = asked.filter(|ask| ask.vote.leader_id.voted_for == from.get()) else {
         return reply.refuse("malformed vote request, or not the sender's");
     };
@@ -49,12 +49,14 @@ pub(super) async fn vote(
         RequestKind::PreVote => raft.pre_vote(ask).await,
         _ => raft.vote(ask).await,
     };
-    give(reply, response, |response| wire::encode_asked(&response));
+    give(reply, response, |response| {
+        wire::encode_vote_response(&response)
+    });
 }
 
 /// Installs a leader's snapshot, sent because the entries that this replica needs are purged.
 pub(super) async fn snapshot(
-    group: Arc<Group>,
+    group: Arc<RaftGroup>,
     from: ReplicaId,
     (head, bytes): (SnapshotPart, Bytes),
     reply: ReplySlot,
@@ -64,7 +66,7 @@ pub(super) async fn snapshot(
         return reply.refuse("the snapshot was damaged on its way, or is not the sender's");
     }
     let mut state = &bytes[..];
-    let position = Position::decode(&mut state);
+    let position = AppliedPosition::decode(&mut state);
     let Some((position, last)) = position.and_then(|p| p.last.map(|last| (p, last))) else {
         return reply.refuse("malformed snapshot position");
     };
@@ -85,7 +87,7 @@ pub(super) async fn snapshot(
         Ok(space) => space,
         Err(full) => return reply.refuse(full.to_string()),
     };
-    let snapshot = Snapshot {
+    let snapshot = RaftSnapshot {
         meta: position.meta(),
         snapshot: bytes.clone(),
     };
@@ -111,7 +113,7 @@ pub(super) async fn snapshot(
 
 /// Handles a leadership transfer to this or another replica.
 pub(super) async fn transfer(
-    group: Arc<Group>,
+    group: Arc<RaftGroup>,
     from: ReplicaId,
     request: PeerRequest,
     reply: ReplySlot,
@@ -128,14 +130,16 @@ pub(super) async fn transfer(
         Err(error) => return reply.refuse(error.to_string()),
     };
     match raft.handle_transfer_leader(ask).await {
-        Ok(response) => reply.answer(PeerReply::of_head(wire::encode_handed(&response))),
+        Ok(response) => reply.answer(PeerReply::of_head(wire::encode_transfer_response(
+            &response,
+        ))),
         Err(error) => reply.refuse(error.to_string()),
     }
 }
 
 /// Handles a state group command. One in `entries` was forwarded by a member, and only a leader accepts it. One in the
 /// head comes from a broker that is not yet a member, and any member proposes or forwards it.
-pub(super) async fn propose(group: Arc<Group>, request: PeerRequest, reply: ReplySlot) {
+pub(super) async fn propose(group: Arc<RaftGroup>, request: PeerRequest, reply: ReplySlot) {
     if !matches!(request.group, GroupId::State(_)) {
         return reply.refuse("only a state group takes commands");
     }

@@ -8,17 +8,17 @@ use crate::raft::wire::SnapshotPart;
 
 /// The parts received of the most recently started snapshot.
 #[derive(Default)]
-pub(super) struct Parts {
-    begun: Option<Begun>,
+pub(super) struct SnapshotAssembler {
+    begun: Option<PartialSnapshot>,
 }
 
-struct Begun {
+struct PartialSnapshot {
     from: ReplicaId,
     first: SnapshotPart,
     bytes: BytesMut,
 }
 
-impl Parts {
+impl SnapshotAssembler {
     /// Whether no snapshot is under way.
     pub(super) fn is_empty(&self) -> bool {
         self.begun.is_none()
@@ -36,7 +36,7 @@ impl Parts {
             return Err("malformed snapshot part");
         };
         let first = SnapshotPart { at: 0, ..head };
-        let is_deposed = |begun: &Begun| head.vote < begun.first.vote;
+        let is_deposed = |begun: &PartialSnapshot| head.vote < begun.first.vote;
         if self.begun.as_ref().is_some_and(is_deposed) {
             return Err("a newer leader sends its own snapshot");
         }
@@ -46,11 +46,11 @@ impl Parts {
                 return Ok(Some((first, part.clone())));
             }
             let bytes = BytesMut::new();
-            self.begun = Some(Begun { from, first, bytes });
+            self.begun = Some(PartialSnapshot { from, first, bytes });
         }
         // Any error below discards the parts.
         let begun = self.begun.take();
-        let follows = |begun: &Begun| {
+        let follows = |begun: &PartialSnapshot| {
             (begun.from, begun.first) == (from, first) && begun.bytes.len() as u64 == head.at
         };
         let Some(mut begun) = begun.filter(follows) else {
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn parts_make_a_whole_and_one_that_is_missing_is_told() {
-        let mut parts = Parts::default();
+        let mut parts = SnapshotAssembler::default();
         let (leader, other) = (ReplicaId::new(2), ReplicaId::new(3));
         assert_eq!(whole(parts.take(leader, &part(0, 13))).unwrap(), WHOLE);
         assert_eq!(whole(parts.take(leader, &part(0, 5))), None);

@@ -7,7 +7,7 @@ use futures_util::future::{OptionFuture, select_all};
 use peers::{PeerRequest, RequestKind};
 use tokio::time::{Instant, sleep};
 
-use crate::group::{Dormant, Instances, Partner};
+use crate::group::{Dormant, DormantPeer, Instances};
 use crate::pulse::TicketId;
 use crate::raft::wire::{Hibernate, Hibernated};
 
@@ -36,7 +36,7 @@ impl Drop for EndTickets<'_> {
 }
 
 /// Returns once the group needs a running leader.
-async fn keep_one(instances: &Instances, dormant: &Dormant, follower: &Partner) {
+async fn keep_one(instances: &Instances, dormant: &Dormant, follower: &DormantPeer) {
     loop {
         let is_held = tokio::select! {
             is_held = Box::pin(issue(instances, dormant, follower)) => is_held,
@@ -57,16 +57,16 @@ async fn loses_quorum(instances: &Instances, dormant: &Dormant) {
 }
 
 /// Tries until the follower holds a ticket. False if it has another log or vote, or its version cannot hibernate.
-async fn issue(instances: &Instances, dormant: &Dormant, follower: &Partner) -> bool {
+async fn issue(instances: &Instances, dormant: &Dormant, follower: &DormantPeer) -> bool {
     while let Some(ticket) = follower.contact.issue().await {
         let sent = Instant::now();
         match ask(instances, dormant, follower, ticket.id()).await {
             Some(Hibernated::Differs) => break,
             Some(Hibernated::HoldsTicket) => {
-                follower.agrees(dormant.last, sent, Some(ticket));
+                follower.record_match(dormant.last, sent, Some(ticket));
                 return true;
             }
-            Some(Hibernated::NotYet) => follower.agrees(dormant.last, sent, None),
+            Some(Hibernated::NotYet) => follower.record_match(dormant.last, sent, None),
             None => {}
         }
         drop(ticket);
@@ -78,7 +78,7 @@ async fn issue(instances: &Instances, dormant: &Dormant, follower: &Partner) -> 
 async fn ask(
     instances: &Instances,
     dormant: &Dormant,
-    follower: &Partner,
+    follower: &DormantPeer,
     ticket: TicketId,
 ) -> Option<Hibernated> {
     let asked = Hibernate {

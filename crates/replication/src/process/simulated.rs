@@ -65,7 +65,7 @@ impl SimulatedProcess {
         F: Future + Send + 'static,
         F::Output: Send + 'static,
     {
-        let handle = tokio::spawn(Belonging {
+        let handle = tokio::spawn(SimulatedTask {
             process: self.clone(),
             task: Some(Box::pin(task)),
         });
@@ -153,12 +153,12 @@ impl Inner {
 }
 
 /// A task of a simulated process.
-struct Belonging<F> {
+struct SimulatedTask<F> {
     process: SimulatedProcess,
     task: Option<Pin<Box<F>>>,
 }
 
-impl<F: Future> Future for Belonging<F> {
+impl<F: Future> Future for SimulatedTask<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
@@ -177,7 +177,7 @@ impl<F: Future> Future for Belonging<F> {
     }
 }
 
-impl<F> Drop for Belonging<F> {
+impl<F> Drop for SimulatedTask<F> {
     fn drop(&mut self) {
         // Destructors may spawn or use randomness, so run them as this process.
         let _entered = Entered::new(self.process.clone());

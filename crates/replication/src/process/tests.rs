@@ -43,7 +43,7 @@ async fn what_blocks_takes_simulated_time_and_chance_repeats_itself_in_a_simulat
         process.set_device_delay(Duration::from_millis(5)..Duration::from_millis(9));
         let drawn = process.spawn(async {
             let began = Instant::now();
-            let drawn = blocking(chance).await.unwrap();
+            let drawn = blocking(random_u64).await.unwrap();
             (drawn, began.elapsed())
         });
         drawn.await.unwrap()
@@ -51,5 +51,5 @@ async fn what_blocks_takes_simulated_time_and_chance_repeats_itself_in_a_simulat
     let first = draw().await;
     assert_eq!(draw().await, first);
     assert!(first.1 >= Duration::from_millis(10));
-    assert_ne!(chance(), chance());
+    assert_ne!(random_u64(), random_u64());
 }

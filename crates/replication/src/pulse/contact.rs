@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use model::{GroupId, ReplicaId};
 use parking_lot::Mutex;
-use peers::{CallError, PeerRequest, Peers, RequestKind};
+use peers::{PeerCallError, PeerRequest, Peers, RequestKind};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -74,7 +74,7 @@ impl Contact {
     }
 
     /// Whether the last pulse was neither answered nor refused.
-    pub(crate) fn is_away(&self) -> bool {
+    pub(crate) fn is_unreachable(&self) -> bool {
         matches!(
             self.state.lock().outgoing,
             Outgoing::Unanswered | Outgoing::Disconnected
@@ -168,9 +168,9 @@ impl Contact {
 
     async fn send_sessions(&self, peers: &dyn Peers) -> Infallible {
         loop {
-            let session = PulseSession::new(process::chance());
+            let session = PulseSession::new(process::random_u64());
             let Err(failed) = self.send_session(peers, &session).await;
-            self.note(failed);
+            self.set_outgoing(failed);
             session.close();
             sleep(self.interval).await;
         }
@@ -191,7 +191,7 @@ impl Contact {
                 ended: session.report(),
             };
             session.renew(&self.send(peers, &pulse).await?, sent);
-            self.note(Outgoing::Answered(session.clone()));
+            self.set_outgoing(Outgoing::Answered(session.clone()));
             is_first = false;
             let _ = timeout_at(sent + self.interval, session.hurry.notified()).await;
         }
@@ -208,8 +208,8 @@ impl Contact {
         let called = peers.call(self.replica, request, self.election_timeout * 2);
         let reply = async { called.await?.await }.await;
         let reply = reply.map_err(|error| match error {
-            CallError::Unreachable { .. } => Outgoing::Disconnected,
-            CallError::Refused { .. } => Outgoing::Refused,
+            PeerCallError::Unreachable { .. } => Outgoing::Disconnected,
+            PeerCallError::Refused { .. } => Outgoing::Refused,
             _ => Outgoing::Unanswered,
         })?;
         let fits =
@@ -220,7 +220,7 @@ impl Contact {
             .ok_or(Outgoing::Unanswered)
     }
 
-    fn note(&self, outgoing: Outgoing) {
+    fn set_outgoing(&self, outgoing: Outgoing) {
         let mut state = self.state.lock();
         state.outgoing = outgoing;
         if matches!(state.outgoing, Outgoing::Answered(_) | Outgoing::Refused) {

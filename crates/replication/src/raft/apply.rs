@@ -7,29 +7,29 @@ use model::Offset;
 use model::batch::BatchHeader;
 use model::batch::control::{self, ControlKind};
 
-use super::checkpoint::Position;
+use super::checkpoint::AppliedPosition;
 use super::machine::Machine;
 use super::payload::Whole;
-use super::proposal::{Answer, LogStart, Proposal, Stored};
-use super::types::{Entry, Payload, StoredMembership};
+use super::proposal::{ApplyResult, LogStartChange, Proposal, Stored};
+use super::types::{Payload, RaftLogEntry, StoredMembership};
 use crate::answer::{self, ProduceOutcome};
 
 /// The state built from a replica's applied entries.
 pub(crate) struct Applied {
-    pub(crate) position: Position,
+    pub(crate) position: AppliedPosition,
     pub(crate) machine: Machine,
 }
 
 impl Applied {
     pub(crate) fn new(machine: Machine) -> Self {
         Self {
-            position: Position::default(),
+            position: AppliedPosition::default(),
             machine,
         }
     }
 
     /// Applies the next entry and returns its result. Fails if this version cannot decode it.
-    pub(crate) fn apply(&mut self, entry: &Entry) -> io::Result<Answer> {
+    pub(crate) fn apply(&mut self, entry: &RaftLogEntry) -> io::Result<ApplyResult> {
         // A replaced instance may still have had entries queued.
         if let Some(last) = self
             .position
@@ -43,11 +43,11 @@ impl Applied {
             return Err(io::Error::other(text));
         }
         let answer = match &entry.payload {
-            Payload::Blank => Answer::Nothing,
+            Payload::Blank => ApplyResult::Nothing,
             Payload::Membership(members) => {
                 self.position.membership =
                     StoredMembership::new(Some(entry.log_id), members.clone());
-                Answer::Nothing
+                ApplyResult::Nothing
             }
             Payload::Normal(Proposal::Stored(Stored::Header(header))) => self.batch(header)?,
             Payload::Normal(Proposal::Stored(Stored::Internal(kind, payload))) => {
@@ -74,12 +74,12 @@ impl Applied {
         Ok(answer)
     }
 
-    fn batch(&mut self, header: &BatchHeader) -> io::Result<Answer> {
+    fn batch(&mut self, header: &BatchHeader) -> io::Result<ApplyResult> {
         let unstamped = || io::Error::other("a stored batch has no term");
         let term = header.term().ok_or_else(unstamped)?;
         self.position.high_watermark = header.end_offset();
         self.machine.batch(header);
-        Ok(Answer::Produced(ProduceOutcome::Appended {
+        Ok(ApplyResult::Produced(ProduceOutcome::Appended {
             base_offset: header.base_offset(),
             records: u32::try_from(header.end_offset().since(header.base_offset()))
                 .unwrap_or(u32::MAX),
@@ -87,18 +87,20 @@ impl Applied {
         }))
     }
 
-    fn internal(&mut self, kind: ControlKind, payload: &Bytes) -> io::Result<Answer> {
+    fn internal(&mut self, kind: ControlKind, payload: &Bytes) -> io::Result<ApplyResult> {
         let senseless = || io::Error::other(format!("malformed {kind:?} entry"));
         Ok(match kind {
-            ControlKind::Blank | ControlKind::Membership => Answer::Nothing,
-            ControlKind::Answer => Answer::Produced(answer::decode(payload).ok_or_else(senseless)?),
+            ControlKind::Blank | ControlKind::Membership => ApplyResult::Nothing,
+            ControlKind::Answer => {
+                ApplyResult::Produced(answer::decode(payload).ok_or_else(senseless)?)
+            }
             ControlKind::LogStart => {
-                let start = LogStart::decode(payload).ok_or_else(senseless)?;
+                let start = LogStartChange::decode(payload).ok_or_else(senseless)?;
                 let high_watermark = self.position.high_watermark;
-                Answer::LogStart(self.machine.log_start(start, high_watermark))
+                ApplyResult::LogStart(self.machine.log_start(start, high_watermark))
             }
             ControlKind::Command => {
-                Answer::Command(self.machine.command(payload).map_err(io::Error::other)?)
+                ApplyResult::Command(self.machine.command(payload).map_err(io::Error::other)?)
             }
         })
     }
@@ -113,7 +115,7 @@ impl Applied {
 
     /// Replaces the state with an encoded one. The entries that it covers may be purged. Fails on malformed bytes.
     pub(crate) fn restore(&mut self, mut bytes: &[u8]) -> Result<(), String> {
-        let position = Position::decode(&mut bytes).ok_or("malformed position")?;
+        let position = AppliedPosition::decode(&mut bytes).ok_or("malformed position")?;
         self.machine.restore(bytes)?;
         self.position = position;
         Ok(())

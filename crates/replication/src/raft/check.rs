@@ -7,8 +7,8 @@ use segment_log::planted::{self, Bug};
 use thiserror::Error;
 
 use super::entry;
-use super::proposal::LogStart;
-use super::types::{Entry, RaftLogId, from_raft};
+use super::proposal::LogStartChange;
+use super::types::{RaftLogEntry, RaftLogId, from_raft};
 use super::wire::Append;
 use crate::answer;
 
@@ -73,7 +73,7 @@ pub(crate) fn first_index(append: &Append) -> u64 {
 }
 
 /// Runs the checks that need no local log, and converts the batches to entries.
-pub(crate) fn entries(append: &Append, from: u64) -> Result<Vec<Entry>, AppendRefusal> {
+pub(crate) fn entries(append: &Append, from: u64) -> Result<Vec<RaftLogEntry>, AppendRefusal> {
     let leader = append.vote.leader_id;
     if !append.vote.committed || leader.voted_for != from {
         return Err(AppendRefusal::NotOfTheLeader {
@@ -147,7 +147,7 @@ fn check_contents(index: u64, batch: &Batch) -> Result<(), AppendRefusal> {
         // Members are decoded with the entry.
         ControlKind::Blank | ControlKind::Membership | ControlKind::Command => true,
         ControlKind::Answer => answer::decode(&payload).is_some(),
-        ControlKind::LogStart => LogStart::decode(&payload).is_some(),
+        ControlKind::LogStart => LogStartChange::decode(&payload).is_some(),
     };
     let refusal = || senseless(index, format!("the payload of a {kind:?}"));
     makes_sense.then_some(()).ok_or_else(refusal)
@@ -171,7 +171,7 @@ pub(crate) enum Junction {
 /// Finds where the append joins the local log. Fails if it conflicts with a committed entry.
 pub(crate) fn junction(
     append: &Append,
-    entries: &[Entry],
+    entries: &[RaftLogEntry],
     local: &impl LocalLog,
 ) -> Result<Junction, AppendRefusal> {
     let committed = local.committed();

@@ -13,19 +13,19 @@ use bytes::{Buf, BufMut, BytesMut};
 use model::{LogIndex, Offset};
 
 use super::membership;
-use super::types::{Committed, RaftLogId, SnapshotMeta, StoredMembership};
+use super::types::{CommittedTerm, RaftLogId, SnapshotMeta, StoredMembership};
 
 const VERSION: u8 = 1;
 
 /// The last applied entry, with the high watermark and membership at that entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Position {
+pub(crate) struct AppliedPosition {
     pub(crate) last: Option<RaftLogId>,
     pub(crate) high_watermark: Offset,
     pub(crate) membership: StoredMembership,
 }
 
-impl Position {
+impl AppliedPosition {
     /// The first entry that was not applied.
     pub(crate) fn next(&self) -> LogIndex {
         self.last
@@ -76,7 +76,7 @@ pub(super) fn get_id(bytes: &mut impl Buf) -> Option<Option<RaftLogId>> {
     match bytes.try_get_u8().ok()? {
         0 => Some(None),
         1 => Some(Some(openraft::LogId {
-            leader_id: Committed::new(bytes.try_get_u64().ok()?),
+            leader_id: CommittedTerm::new(bytes.try_get_u64().ok()?),
             index: bytes.try_get_u64().ok()?,
         })),
         _ => None,
@@ -95,12 +95,12 @@ mod tests {
     #[test]
     fn a_position_reads_back_and_no_cut_of_it_panics() {
         let id = |term, index| openraft::LogId {
-            leader_id: Committed::new(term),
+            leader_id: CommittedTerm::new(term),
             index,
         };
         let nodes = BTreeMap::from([(7, EmptyNode {})]);
         let members = Membership::new(vec![BTreeSet::from([7])], nodes).unwrap();
-        let position = Position {
+        let position = AppliedPosition {
             last: Some(id(3, 9)),
             high_watermark: Offset::new(5),
             membership: StoredMembership::new(Some(id(0, 0)), members),
@@ -108,7 +108,7 @@ mod tests {
         let mut bytes = BytesMut::new();
         position.encode(&mut bytes);
         assert_eq!(bytes[..2], [1, 1]);
-        assert_eq!(Position::decode(&mut &bytes[..]), Some(position));
-        assert!((0..bytes.len()).all(|cut| Position::decode(&mut &bytes[..cut]).is_none()));
+        assert_eq!(AppliedPosition::decode(&mut &bytes[..]), Some(position));
+        assert!((0..bytes.len()).all(|cut| AppliedPosition::decode(&mut &bytes[..cut]).is_none()));
     }
 }

@@ -17,7 +17,7 @@ pub(crate) struct Configs {
     /// The instance begins as a follower, even if this replica led before.
     pub(crate) follows: Arc<Config>,
     /// The instance resumes its predecessor's leadership in the same term. Only for a log that has lost nothing.
-    pub(crate) leads_on: Arc<Config>,
+    pub(crate) resumes_leading: Arc<Config>,
 }
 
 impl Configs {
@@ -36,7 +36,7 @@ impl Configs {
         };
         Ok(Self {
             follows: Arc::new(follows),
-            leads_on: Arc::new(leads_on),
+            resumes_leading: Arc::new(leads_on),
         })
     }
 }

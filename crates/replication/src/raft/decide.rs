@@ -13,20 +13,20 @@ use segment_log::{HeaderAt, SpaceReservation};
 use super::entry::internal_batch;
 use super::membership;
 use super::payload::Whole;
-use super::proposal::{LogStart, Proposal};
+use super::proposal::{LogStartChange, Proposal};
 use super::types::Payload;
 use crate::answer::{self, ProduceRefusal};
 use crate::producers::{Producers, Verdict};
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Place {
+pub(crate) struct EntryPosition {
     pub(crate) offset: Offset,
     pub(crate) term: Term,
 }
 
 /// An entry ready to append, and its reserved disk space.
 #[derive(Debug)]
-pub(crate) struct Decided {
+pub(crate) struct PreparedEntry {
     pub(crate) batch: Batch,
     pub(crate) space: Option<SpaceReservation>,
 }
@@ -35,9 +35,9 @@ pub(crate) struct Decided {
 pub(crate) fn decide(
     tail: &mut Producers,
     payload: Payload,
-    place: Place,
+    place: EntryPosition,
     now: impl Fn() -> Timestamp,
-) -> io::Result<Decided> {
+) -> io::Result<PreparedEntry> {
     let internal = |kind, payload: &[u8]| {
         let mut batch = control::encode(kind, payload, now());
         batch.stamp(place.offset, place.term);
@@ -76,7 +76,7 @@ pub(crate) fn decide(
             internal(ControlKind::Command, &command)
         }
         Payload::Whole(Whole { batch, .. }) => {
-            note_batch(tail, &batch)?;
+            record_batch(tail, &batch)?;
             batch
         }
         Payload::Normal(Proposal::Stored(_)) => {
@@ -85,11 +85,16 @@ pub(crate) fn decide(
             ));
         }
     };
-    Ok(Decided { batch, space })
+    Ok(PreparedEntry { batch, space })
 }
 
 /// A duplicate is reported as such, regardless of `expected`.
-fn judge(tail: &Producers, batch: &Batch, expected: Option<Offset>, place: Place) -> Verdict {
+fn judge(
+    tail: &Producers,
+    batch: &Batch,
+    expected: Option<Offset>,
+    place: EntryPosition,
+) -> Verdict {
     if planted::has(Bug::AppendDuplicates) {
         return Verdict::Append;
     }
@@ -105,9 +110,9 @@ fn judge(tail: &Producers, batch: &Batch, expected: Option<Offset>, place: Place
 }
 
 /// Updates `tail` with an entry that is already in the log.
-pub(crate) fn note(tail: &mut Producers, at: &HeaderAt) -> io::Result<()> {
+pub(crate) fn record(tail: &mut Producers, at: &HeaderAt) -> io::Result<()> {
     match internal_batch(at)? {
-        Some(batch) => note_batch(tail, &batch),
+        Some(batch) => record_batch(tail, &batch),
         None => {
             tail.record(&at.header);
             Ok(())
@@ -115,13 +120,13 @@ pub(crate) fn note(tail: &mut Producers, at: &HeaderAt) -> io::Result<()> {
     }
 }
 
-fn note_batch(tail: &mut Producers, batch: &Batch) -> io::Result<()> {
+fn record_batch(tail: &mut Producers, batch: &Batch) -> io::Result<()> {
     if !batch.header().is_internal() {
         tail.record(batch.header());
         return Ok(());
     }
     if let (ControlKind::LogStart, payload) = control::decode(batch).map_err(io::Error::other)? {
-        let start = LogStart::decode(&payload)
+        let start = LogStartChange::decode(&payload)
             .ok_or_else(|| io::Error::other("malformed log start entry"))?;
         tail.expire(start.producers_below);
     }

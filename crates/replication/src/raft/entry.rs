@@ -12,13 +12,13 @@ use segment_log::HeaderAt;
 use super::membership;
 use super::payload::Whole;
 use super::proposal::{Proposal, Stored};
-use super::types::{Entry, Payload, RaftLogId, to_raft};
+use super::types::{Payload, RaftLogEntry, RaftLogId, to_raft};
 
 /// An entry of which the header was read, and the payload if it is an internal one.
 ///
 /// # Errors
 /// An internal entry of a kind, or with a payload, that this version does not know.
-pub(crate) fn from_header(at: HeaderAt) -> io::Result<Entry> {
+pub(crate) fn from_header(at: HeaderAt) -> io::Result<RaftLogEntry> {
     let payload = match internal_batch(&at)? {
         None => Payload::Normal(Proposal::Stored(Stored::Header(at.header))),
         Some(batch) => internal(&batch)?,
@@ -27,7 +27,7 @@ pub(crate) fn from_header(at: HeaderAt) -> io::Result<Entry> {
 }
 
 /// Like [`from_header`], with the entry's body.
-pub(crate) fn from_batch(index: LogIndex, batch: Batch) -> io::Result<Entry> {
+pub(crate) fn from_batch(index: LogIndex, batch: Batch) -> io::Result<RaftLogEntry> {
     let header = *batch.header();
     let members = match header.is_internal() {
         true => internal(&batch)?.get_membership(),
@@ -73,7 +73,7 @@ fn internal(batch: &Batch) -> io::Result<Payload> {
     })
 }
 
-fn entry(index: LogIndex, header: &BatchHeader, payload: Payload) -> io::Result<Entry> {
+fn entry(index: LogIndex, header: &BatchHeader, payload: Payload) -> io::Result<RaftLogEntry> {
     let log_id = log_id(index, header)?;
     Ok(openraft::Entry { log_id, payload })
 }

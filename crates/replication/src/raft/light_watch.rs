@@ -39,16 +39,16 @@ struct Channel<T> {
 }
 
 /// Counts a receiver as waiting until it is dropped, which also happens when the caller gives up the wait.
-struct Waiting<'a>(&'a AtomicUsize);
+struct WatchWaitGuard<'a>(&'a AtomicUsize);
 
-impl<'a> Waiting<'a> {
+impl<'a> WatchWaitGuard<'a> {
     fn new(waiting: &'a AtomicUsize) -> Self {
         waiting.fetch_add(1, SeqCst);
         Self(waiting)
     }
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for WatchWaitGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, SeqCst);
     }
@@ -145,7 +145,7 @@ impl<T: Send + Sync> WatchReceiver<LightWatch, T> for LightWatchReceiver<T> {
             }
             // Woken by every `notify_waiters` from here on, also before it is polled.
             let changed = channel.changed.notified();
-            let _waiting = Waiting::new(&channel.waiting);
+            let _waiting = WatchWaitGuard::new(&channel.waiting);
             if let Some(news) = channel.news(seen) {
                 return news;
             }

@@ -15,10 +15,10 @@ use segment_log::{HeaderAt, Log, LogEnds, ReadLogError};
 use thiserror::Error;
 
 use super::entry;
-use super::pace::Pace;
+use super::pace::CatchUpLimiter;
 use super::replay::Replay;
-use super::shared::{GroupVotes, HEADERS_AT_ONCE, Shared, blocking};
-use super::types::{Entry, Payload, RaftLogId, Types, Vote, to_raft};
+use super::shared::{GroupShared, GroupVotes, HEADERS_AT_ONCE, blocking};
+use super::types::{Payload, RaftLogEntry, RaftLogId, Types, Vote, to_raft};
 
 /// Byte limit of one append; a single larger entry is still sent.
 const ENTRIES_BYTES_MAX: usize = 1 << 20;
@@ -40,9 +40,9 @@ pub(crate) struct LogReader {
     /// Entries below were applied in the state that the group was opened or has hibernated with.
     opened_at: LogIndex,
     /// A header cache: at startup openraft scans the log in small steps, in both directions.
-    near: Option<Near>,
+    near: Option<HeaderCache>,
     stopping: Arc<AtomicBool>,
-    pace: Arc<Pace>,
+    pace: Arc<CatchUpLimiter>,
     moves_in_term: Arc<AtomicU64>,
     committed: Arc<parking_lot::Mutex<Option<RaftLogId>>>,
     replay: Arc<Replay>,
@@ -50,13 +50,13 @@ pub(crate) struct LogReader {
 
 /// Consecutive headers, and the log ends at the time of the read. The same last entry means the same log.
 #[derive(Clone)]
-struct Near {
+struct HeaderCache {
     headers: Arc<[HeaderAt]>,
     ends: LogEnds,
 }
 
 impl LogReader {
-    pub(crate) fn new(shared: &Shared) -> Self {
+    pub(crate) fn new(shared: &GroupShared) -> Self {
         Self {
             log: shared.log.clone(),
             votes: shared.votes.clone(),
@@ -86,8 +86,10 @@ impl LogReader {
         let wide = around(&range);
         let wide = wide.start.max(self.opened_at.min(range.start))..wide.end;
         let read = move |log: &Log| read_all(log, wide.clone());
-        let headers = patiently(&self.log, &self.stopping, read).await?.into();
-        let near = self.near.insert(Near { headers, ends });
+        let headers = read_with_retry(&self.log, &self.stopping, read)
+            .await?
+            .into();
+        let near = self.near.insert(HeaderCache { headers, ends });
         Ok(near.get(&range).unwrap_or_default().to_vec())
     }
 }
@@ -95,7 +97,7 @@ impl LogReader {
 impl LogReader {
     /// Id-only entries from the term table. openraft needs no more of old segments at startup, so they need not be read
     /// or intact.
-    fn ids(&self, range: Range<LogIndex>) -> Vec<Entry> {
+    fn ids(&self, range: Range<LogIndex>) -> Vec<RaftLogEntry> {
         let indices = (range.start.get()..range.end.get()).map(LogIndex::new);
         let entries = indices.filter_map(|index| {
             let term = self.log.term_at(index)?;
@@ -107,7 +109,7 @@ impl LogReader {
     }
 }
 
-impl Near {
+impl HeaderCache {
     /// The headers of `range`; `None` if not all of them are here.
     fn get(&self, range: &Range<LogIndex>) -> Option<&[HeaderAt]> {
         let first = self.headers.first()?.index;
@@ -128,17 +130,19 @@ fn around(range: &Range<LogIndex>) -> Range<LogIndex> {
 
 /// Reads on a blocking thread and retries transient errors until the group stops, because every error is fatal to
 /// openraft.
-async fn patiently<T: Send + 'static>(
+async fn read_with_retry<T: Send + 'static>(
     log: &Log,
     stopping: &AtomicBool,
-    read: impl Fn(&Log) -> Result<T, Unread> + Clone + Send + 'static,
+    read: impl Fn(&Log) -> Result<T, RaftReadError> + Clone + Send + 'static,
 ) -> io::Result<T> {
     loop {
         let (log, read) = (log.clone(), read.clone());
         let path = log.path().to_owned();
         match blocking(move || Ok(read(&log))).await? {
             Ok(found) => return Ok(found),
-            Err(Unread::Stored(error)) if error.passes() && !stopping.load(Ordering::Acquire) => {
+            Err(RaftReadError::Stored(error))
+                if error.is_transient() && !stopping.load(Ordering::Acquire) =>
+            {
                 tracing::warn!(log = %path.display(), %error, "log read failed, retrying in 100 ms");
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
@@ -148,14 +152,14 @@ async fn patiently<T: Send + 'static>(
 }
 
 #[derive(Debug, Error)]
-pub(super) enum Unread {
+pub(super) enum RaftReadError {
     #[error(transparent)]
     Stored(#[from] ReadLogError),
     #[error("entry {0} cannot be read")]
     CutAcross(LogIndex),
 }
 
-fn read_all(log: &Log, mut range: Range<LogIndex>) -> Result<Vec<HeaderAt>, Unread> {
+fn read_all(log: &Log, mut range: Range<LogIndex>) -> Result<Vec<HeaderAt>, RaftReadError> {
     range.start = range.start.max(log.ends().first_index);
     let mut found: Vec<HeaderAt> = Vec::new();
     while range.start < range.end {
@@ -169,14 +173,17 @@ fn read_all(log: &Log, mut range: Range<LogIndex>) -> Result<Vec<HeaderAt>, Unre
 
 /// Headers from the start of `range`, at least one if that entry exists. Retries a read that races a purge or
 /// truncation, which returns nothing even for retained entries.
-pub(super) fn read_there(log: &Log, range: &Range<LogIndex>) -> Result<Vec<HeaderAt>, Unread> {
+pub(super) fn read_there(
+    log: &Log,
+    range: &Range<LogIndex>,
+) -> Result<Vec<HeaderAt>, RaftReadError> {
     for _ in 0..READS_MAX {
         let found = log.read_headers(range.clone(), HEADERS_AT_ONCE)?;
         if !found.is_empty() || !is_there(log, range) {
             return Ok(found);
         }
     }
-    Err(Unread::CutAcross(range.start))
+    Err(RaftReadError::CutAcross(range.start))
 }
 
 /// Whether the first entry of `range` is there.
@@ -205,7 +212,7 @@ impl RaftLogReader<Types> for LogReader {
     async fn entries_stream<RB>(
         &mut self,
         range: RB,
-    ) -> impl futures_util::Stream<Item = io::Result<Entry>> + Send
+    ) -> impl futures_util::Stream<Item = io::Result<RaftLogEntry>> + Send
     where
         RB: RangeBounds<u64> + Clone + Debug + Send,
     {
@@ -214,16 +221,16 @@ impl RaftLogReader<Types> for LogReader {
         if recent.len() as u64 == range.end.since(range.start) {
             return stream::iter(recent.into_iter().map(entry::from_header)).left_stream();
         }
-        let rest = Rest {
+        let rest = RemainingEntries {
             log: self.log.clone(),
             range,
             read: Vec::new().into_iter(),
             stopping: self.stopping.clone(),
         };
-        stream::unfold(rest, Rest::next).right_stream()
+        stream::unfold(rest, RemainingEntries::next).right_stream()
     }
 
-    async fn try_get_log_entries<RB>(&mut self, range: RB) -> Result<Vec<Entry>, io::Error>
+    async fn try_get_log_entries<RB>(&mut self, range: RB) -> Result<Vec<RaftLogEntry>, io::Error>
     where
         RB: RangeBounds<u64> + Clone + Debug + Send,
     {
@@ -243,7 +250,7 @@ impl RaftLogReader<Types> for LogReader {
         &mut self,
         start: u64,
         end: u64,
-    ) -> Result<Vec<Entry>, io::Error> {
+    ) -> Result<Vec<RaftLogEntry>, io::Error> {
         if self.replay.is_on() {
             let end = end.min(start + REPLAYED_AT_ONCE);
             return Ok(self.ids(LogIndex::new(start)..LogIndex::new(end)));
@@ -262,7 +269,7 @@ impl RaftLogReader<Types> for LogReader {
             let is_throttled = (self.committed.lock())
                 .is_some_and(|last| start < last.index && *last.leader_id == moves_in_term);
             let read = move |log: &Log| Ok(log.read_entries(range.clone(), ENTRIES_BYTES_MAX)?);
-            batches = patiently(&self.log, &self.stopping, read).await?;
+            batches = read_with_retry(&self.log, &self.stopping, read).await?;
             let bytes = batches.iter().map(|(_, batch)| batch.total_bytes() as u64);
             let bytes = bytes.sum();
             if is_far_behind {
@@ -297,19 +304,19 @@ impl RaftLogReader<Types> for LogReader {
 }
 
 /// What is left to be read of a range.
-struct Rest {
+struct RemainingEntries {
     log: Log,
     range: Range<LogIndex>,
     read: vec::IntoIter<HeaderAt>,
     stopping: Arc<AtomicBool>,
 }
 
-impl Rest {
-    async fn next(mut self) -> Option<(io::Result<Entry>, Self)> {
+impl RemainingEntries {
+    async fn next(mut self) -> Option<(io::Result<RaftLogEntry>, Self)> {
         if self.read.len() == 0 && self.range.start < self.range.end {
             let range = self.range.clone();
             let read = move |log: &Log| read_there(log, &range);
-            match patiently(&self.log, &self.stopping, read).await {
+            match read_with_retry(&self.log, &self.stopping, read).await {
                 Ok(read) => self.read = read.into_iter(),
                 Err(error) => return Some((Err(error), self)),
             }

@@ -9,19 +9,19 @@ use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use segment_log::ReadLogError;
 use segment_log::planted::{self, Bug};
 
-use super::decide::{Decided, Place, decide};
+use super::decide::{EntryPosition, PreparedEntry, decide};
 use super::log_reader::LogReader;
 use super::persist::persist;
-use super::shared::Shared;
-use super::types::{Entry, RaftLogId, Types, Vote, from_raft, to_raft, to_term};
+use super::shared::GroupShared;
+use super::types::{RaftLogEntry, RaftLogId, Types, Vote, from_raft, to_raft, to_term};
 
 /// The log of one group.
 pub(crate) struct LogStore {
-    shared: Arc<Shared>,
+    shared: Arc<GroupShared>,
 }
 
 impl LogStore {
-    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+    pub(crate) fn new(shared: Arc<GroupShared>) -> Self {
         Self { shared }
     }
 }
@@ -82,7 +82,7 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> Result<(), io::Error>
     where
-        I: IntoIterator<Item = Entry> + Send,
+        I: IntoIterator<Item = RaftLogEntry> + Send,
         I::IntoIter: Send,
     {
         let shared = &*self.shared;
@@ -98,12 +98,12 @@ impl RaftLogStorage<Types> for LogStore {
                 let id = from_raft(entry.log_id)?;
                 changes_members |= entry.payload.get_membership().is_some();
                 first.get_or_insert(id.index);
-                let place = Place {
+                let place = EntryPosition {
                     offset,
                     term: id.term,
                 };
                 let now = || shared.clock.now();
-                let Decided { batch, space } = decide(&mut tail, entry.payload, place, now)?;
+                let PreparedEntry { batch, space } = decide(&mut tail, entry.payload, place, now)?;
                 offset = batch.header().end_offset();
                 promised.extend(space);
                 batches.push(batch);
@@ -153,7 +153,7 @@ impl RaftLogStorage<Types> for LogStore {
         let upto = from_raft(upto)?;
         let is_reset = upto.index >= self.shared.log.ends().end_index;
         persist(&self.shared, move |shared| {
-            let offset = offset_behind(shared, upto.index)?;
+            let offset = end_offset_of(shared, upto.index)?;
             shared.log.purge(upto, offset)?;
             if is_reset {
                 shared.forget_bases();
@@ -166,13 +166,13 @@ impl RaftLogStorage<Types> for LogStore {
 }
 
 /// Uses the applied membership, because a change starts only after the previous one is applied.
-fn has_one_member(shared: &Shared) -> bool {
+fn has_one_member(shared: &GroupShared) -> bool {
     let applied = shared.applied.read();
     applied.position.membership.membership().nodes().count() == 1
 }
 
 /// The end offset of an entry that is about to be purged. Blocks.
-fn offset_behind(shared: &Shared, index: LogIndex) -> Result<Offset, ReadLogError> {
+fn end_offset_of(shared: &GroupShared, index: LogIndex) -> Result<Offset, ReadLogError> {
     {
         // A purge usually ends at the snapshot. Its position avoids a read, for which there may be no file handle left.
         let snapshot = shared.snapshot.lock();

@@ -7,14 +7,14 @@ use model::Offset;
 use model::batch::BatchHeader;
 use parking_lot::RwLock;
 
-use super::proposal::LogStart;
+use super::proposal::LogStartChange;
 use crate::producers::Producers;
 use crate::state_group::StateMachine;
 
 /// The part of a group's state that differs between the kinds.
 pub(crate) enum Machine {
     Partition {
-        state: Partition,
+        state: PartitionMachine,
         /// Producers evicted since the last [`Machine::take_forgotten`]. A `u32` here shares a word with the enum's tag, so
         /// the tag costs a partition no memory.
         forgotten: u32,
@@ -26,7 +26,7 @@ impl Machine {
     /// An empty partition.
     pub(crate) fn partition() -> Self {
         Self::Partition {
-            state: Partition::default(),
+            state: PartitionMachine::default(),
             forgotten: 0,
         }
     }
@@ -53,7 +53,7 @@ impl Machine {
     }
 
     /// A log start was committed, with the high watermark there; returns the log start now in force.
-    pub(crate) fn log_start(&mut self, start: LogStart, high_watermark: Offset) -> Offset {
+    pub(crate) fn log_start(&mut self, start: LogStartChange, high_watermark: Offset) -> Offset {
         if let Self::Partition { state, .. } = self {
             state.producers.expire(start.producers_below);
             state.log_start = state.log_start.max(start.to.min(high_watermark));
@@ -129,12 +129,12 @@ impl Machine {
 /// A partition: `u64 log start`, then the producers, then the manifest of settled segments: `u32 count`, 0 until there are
 /// any. What was written before there was a manifest ends where it would begin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Partition {
+pub(crate) struct PartitionMachine {
     log_start: Offset,
     producers: Producers,
 }
 
-impl Partition {
+impl PartitionMachine {
     fn encode(&self, bytes: &mut BytesMut) {
         bytes.put_u64(self.log_start.get());
         self.producers.encode(bytes);
@@ -189,12 +189,12 @@ mod tests {
 
     #[test]
     fn the_tag_shares_a_word_with_the_count_of_forgotten_producers() {
-        assert!(size_of::<Machine>() <= size_of::<Partition>() + size_of::<u64>());
+        assert!(size_of::<Machine>() <= size_of::<PartitionMachine>() + size_of::<u64>());
     }
 
     #[test]
     fn a_partition_reads_back_with_and_without_a_manifest_and_no_cut_of_it_panics() {
-        let partition = Partition {
+        let partition = PartitionMachine {
             log_start: Offset::new(7),
             producers: Producers::default(),
         };
@@ -202,12 +202,12 @@ mod tests {
         partition.encode(&mut bytes);
         assert_eq!(bytes[..], [0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 0]);
         for (kept, reads) in [(16, true), (12, true), (15, false), (11, false), (0, false)] {
-            let mut found = Partition::default();
+            let mut found = PartitionMachine::default();
             assert_eq!(found.restore(&bytes[..kept]).is_ok(), reads, "{kept}");
             assert_eq!(found == partition, reads, "{kept}");
         }
         bytes[15] = 1;
-        let settled = Partition::default().restore(&bytes).unwrap_err();
+        let settled = PartitionMachine::default().restore(&bytes).unwrap_err();
         assert!(settled.contains("settled segments"), "{settled}");
     }
 }

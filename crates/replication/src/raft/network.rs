@@ -16,13 +16,13 @@ use openraft::raft::{
     StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{AnyError, EmptyNode};
-use peers::{CallError, PeerReply, PeerRequest, Peers, RequestKind};
+use peers::{PeerCallError, PeerReply, PeerRequest, Peers, RequestKind};
 
 use super::pipeline::Pipeline;
 use super::replay::Replay;
-use super::types::{RaftLogId, Snapshot, Types, Vote};
+use super::types::{RaftLogId, RaftSnapshot, Types, Vote};
 use super::wire::{self, SnapshotPart};
-use crate::group::Settled;
+use crate::group::SettledReplicas;
 
 /// How long a follower may take to answer an append: its disk may be slow, and a retry makes it no faster.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
@@ -39,7 +39,7 @@ pub(crate) struct Network {
     group: GroupId,
     peers: Arc<dyn Peers>,
     not_sent_below: Arc<AtomicU64>,
-    settled: Arc<Settled>,
+    settled: Arc<SettledReplicas>,
     replay: Arc<Replay>,
 }
 
@@ -50,7 +50,7 @@ impl Network {
         group: GroupId,
         peers: Arc<dyn Peers>,
         not_sent_below: Arc<AtomicU64>,
-        settled: Arc<Settled>,
+        settled: Arc<SettledReplicas>,
         replay: Arc<Replay>,
     ) -> Self {
         Self {
@@ -62,9 +62,9 @@ impl Network {
         }
     }
 
-    pub(super) fn client(&self, target: u64, appends: RequestKind) -> Client {
-        Client {
-            link: Link {
+    pub(super) fn client(&self, target: u64, appends: RequestKind) -> ReplicaClient {
+        ReplicaClient {
+            link: ReplicaLink {
                 group: self.group,
                 peers: self.peers.clone(),
                 to: ReplicaId::new(target),
@@ -80,31 +80,31 @@ impl Network {
 }
 
 impl RaftNetworkFactory<Types> for Network {
-    type Network = Client;
+    type Network = ReplicaClient;
 
-    async fn new_client(&mut self, target: u64, _node: &EmptyNode) -> Client {
+    async fn new_client(&mut self, target: u64, _node: &EmptyNode) -> ReplicaClient {
         self.client(target, RequestKind::Append)
     }
 
-    async fn new_heartbeat_client(&mut self, target: u64, _node: &EmptyNode) -> Client {
+    async fn new_heartbeat_client(&mut self, target: u64, _node: &EmptyNode) -> ReplicaClient {
         self.client(target, RequestKind::Heartbeat)
     }
 }
 
 /// One group's link to one replica.
 #[derive(Clone)]
-pub(super) struct Link {
+pub(super) struct ReplicaLink {
     group: GroupId,
     peers: Arc<dyn Peers>,
     pub(super) to: ReplicaId,
     not_sent_below: Arc<AtomicU64>,
-    pub(super) settled: Arc<Settled>,
+    pub(super) settled: Arc<SettledReplicas>,
     pub(super) replay: Arc<Replay>,
     /// One past the index of the acknowledged entry that the replica was last found to lack.
     missed: Arc<AtomicU64>,
 }
 
-impl Link {
+impl ReplicaLink {
     pub(super) fn group(&self) -> GroupId {
         self.group
     }
@@ -145,11 +145,11 @@ impl Link {
     }
 
     /// Whether an entry is due to be purged. openraft delays the purge while it is being sent.
-    pub(super) fn is_about_to_go(&self, index: u64) -> bool {
+    pub(super) fn is_due_for_purge(&self, index: u64) -> bool {
         index < self.not_sent_below.load(Ordering::Acquire)
     }
 
-    pub(super) fn nonsense(&self, what: &str) -> Unreachable<Types> {
+    pub(super) fn invalid_response(&self, what: &str) -> Unreachable<Types> {
         let to = self.to;
         Unreachable::new(&AnyError::error(format!(
             "invalid response from replica {to}: {what}"
@@ -158,19 +158,19 @@ impl Link {
 }
 
 /// Maps every error to one that openraft retries with backoff.
-pub(super) fn unreachable(error: CallError) -> Unreachable<Types> {
+pub(super) fn unreachable(error: PeerCallError) -> Unreachable<Types> {
     Unreachable::new(&error)
 }
 
 /// openraft's client of one replica, for one purpose.
-pub(crate) struct Client {
-    link: Link,
+pub(crate) struct ReplicaClient {
+    link: ReplicaLink,
     appends: RequestKind,
     /// The newest entry that the replica has acknowledged to this client.
     acknowledged: Option<RaftLogId>,
 }
 
-impl RaftNetworkV2<Types> for Client {
+impl RaftNetworkV2<Types> for ReplicaClient {
     type SnapshotData = Bytes;
 
     async fn append_entries(
@@ -187,7 +187,7 @@ impl RaftNetworkV2<Types> for Client {
                 Ok(AppendEntriesResponse::HigherVote(vote))
             }
             Some(Err(error)) => Err(error),
-            None => Err(self.link.nonsense("empty append stream").into()),
+            None => Err(self.link.invalid_response("empty append stream").into()),
         }
     }
 
@@ -232,7 +232,7 @@ impl RaftNetworkV2<Types> for Client {
     async fn full_snapshot(
         &mut self,
         vote: Vote,
-        snapshot: Snapshot,
+        snapshot: RaftSnapshot,
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
@@ -252,8 +252,11 @@ impl RaftNetworkV2<Types> for Client {
             .link
             .ask(RequestKind::TransferLeader, message, option.hard_ttl());
         let reply = sent.await?;
-        let handed = wire::decode_handed(&reply.head);
-        Ok(handed.ok_or_else(|| self.link.nonsense("malformed leadership transfer result"))?)
+        let handed = wire::decode_transfer_response(&reply.head);
+        Ok(handed.ok_or_else(|| {
+            self.link
+                .invalid_response("malformed leadership transfer result")
+        })?)
     }
 
     fn backoff(&self) -> Option<Backoff> {
@@ -264,7 +267,7 @@ impl RaftNetworkV2<Types> for Client {
     }
 }
 
-impl Client {
+impl ReplicaClient {
     /// Sends a snapshot in parts; the receiver installs it after the last.
     async fn send_snapshot(
         &self,
@@ -287,7 +290,8 @@ impl Client {
             let reply = sent.await?;
             if rest.is_empty() {
                 let installed = wire::decode_installed(&reply.head);
-                return installed.ok_or_else(|| self.link.nonsense("malformed snapshot result"));
+                return installed
+                    .ok_or_else(|| self.link.invalid_response("malformed snapshot result"));
             }
             part.at += bytes;
         }
@@ -299,9 +303,9 @@ impl Client {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let message = (wire::encode_ask(&request), Vec::new());
+        let message = (wire::encode_vote_request(&request), Vec::new());
         let reply = self.link.ask(kind, message, option.hard_ttl()).await?;
-        let asked = wire::decode_asked(&reply.head);
-        Ok(asked.ok_or_else(|| self.link.nonsense("malformed vote"))?)
+        let asked = wire::decode_vote_response(&reply.head);
+        Ok(asked.ok_or_else(|| self.link.invalid_response("malformed vote"))?)
     }
 }

@@ -11,7 +11,7 @@ const BURST: Duration = Duration::from_millis(100);
 
 /// A bound on bytes per second, shared by all groups of a data directory.
 #[derive(Debug)]
-pub(crate) struct Pace {
+pub(crate) struct CatchUpLimiter {
     bytes_per_second: u64,
     /// When the rate limit catches up with the bytes read so far.
     paid_at: Mutex<Option<Instant>>,
@@ -20,7 +20,7 @@ pub(crate) struct Pace {
     throttle_paid_at: Mutex<Option<Instant>>,
 }
 
-impl Pace {
+impl CatchUpLimiter {
     pub(crate) fn new(bytes_per_second: u64) -> Self {
         Self {
             bytes_per_second,
@@ -71,7 +71,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_throttle_holds_until_it_is_taken_back() {
-        let pace = Pace::new(1 << 30);
+        let pace = CatchUpLimiter::new(1 << 30);
         pace.set_throttle(Some(10));
         let start = Instant::now();
         tokio::join!(pace.take_throttled(1_000), async {
@@ -85,7 +85,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_burst_passes_and_what_follows_is_held_back() {
-        let pace = Pace::new(1_000);
+        let pace = CatchUpLimiter::new(1_000);
         let start = Instant::now();
         pace.take(100).await;
         let burst = start.elapsed();

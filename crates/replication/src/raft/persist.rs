@@ -10,12 +10,12 @@ use segment_log::{
 };
 use thiserror::Error;
 
-use super::shared::{Shared, blocking};
+use super::shared::{GroupShared, blocking};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Error)]
-pub(crate) enum Failure {
+pub(crate) enum PersistFailure {
     /// Nothing is lost; the operation can be retried.
     #[error(transparent)]
     Passing(io::Error),
@@ -25,17 +25,17 @@ pub(crate) enum Failure {
 
 /// Retries `act` on a blocking thread until it succeeds, fails permanently, or the group stops.
 pub(crate) async fn persist(
-    shared: &Arc<Shared>,
-    act: impl Fn(&Shared) -> Result<(), Failure> + Clone + Send + 'static,
+    shared: &Arc<GroupShared>,
+    act: impl Fn(&GroupShared) -> Result<(), PersistFailure> + Clone + Send + 'static,
 ) -> io::Result<()> {
     loop {
         let (shared_there, act) = (shared.clone(), act.clone());
         let outcome = blocking(move || Ok(act(&shared_there))).await?;
         match outcome {
             Ok(()) => return Ok(()),
-            Err(Failure::Final(error)) => return Err(error),
-            Err(Failure::Passing(error)) if shared.is_stopping() => return Err(error),
-            Err(Failure::Passing(error)) => {
+            Err(PersistFailure::Final(error)) => return Err(error),
+            Err(PersistFailure::Passing(error)) if shared.is_stopping() => return Err(error),
+            Err(PersistFailure::Passing(error)) => {
                 tracing::warn!(log = %shared.log.path().display(), %error, "disk operation failed, retrying in 100 ms");
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
@@ -43,7 +43,7 @@ pub(crate) async fn persist(
     }
 }
 
-impl Failure {
+impl PersistFailure {
     fn of(error: impl std::error::Error + Send + Sync + 'static, passes: bool) -> Self {
         let error = io::Error::other(error);
         match passes {
@@ -53,21 +53,21 @@ impl Failure {
     }
 }
 
-impl From<SyncFailed> for Failure {
+impl From<SyncFailed> for PersistFailure {
     fn from(failed: SyncFailed) -> Self {
         let passes = !failed.is_final;
         Self::of(failed, passes)
     }
 }
 
-impl From<ReadLogError> for Failure {
+impl From<ReadLogError> for PersistFailure {
     fn from(error: ReadLogError) -> Self {
-        let passes = error.passes();
+        let passes = error.is_transient();
         Self::of(error, passes)
     }
 }
 
-impl From<JournalError> for Failure {
+impl From<JournalError> for PersistFailure {
     fn from(error: JournalError) -> Self {
         match error {
             JournalError::Failed(failed) => failed.into(),
@@ -76,12 +76,12 @@ impl From<JournalError> for Failure {
     }
 }
 
-impl From<CheckpointError> for Failure {
+impl From<CheckpointError> for PersistFailure {
     fn from(error: CheckpointError) -> Self {
         match error {
             CheckpointError::Stopped(failed) => failed.into(),
             CheckpointError::Io { ref source, .. } => {
-                let passes = segment_log::passes(source);
+                let passes = segment_log::is_transient(source);
                 Self::of(error, passes)
             }
             error => Self::of(error, false),
@@ -89,7 +89,7 @@ impl From<CheckpointError> for Failure {
     }
 }
 
-impl From<PurgeError> for Failure {
+impl From<PurgeError> for PersistFailure {
     fn from(error: PurgeError) -> Self {
         match error {
             PurgeError::Failed(failed) => failed.into(),
@@ -97,7 +97,7 @@ impl From<PurgeError> for Failure {
     }
 }
 
-impl From<TruncateError> for Failure {
+impl From<TruncateError> for PersistFailure {
     fn from(error: TruncateError) -> Self {
         match error {
             TruncateError::Failed(failed) => failed.into(),
@@ -107,15 +107,15 @@ impl From<TruncateError> for Failure {
     }
 }
 
-impl From<io::Error> for Failure {
+impl From<io::Error> for PersistFailure {
     fn from(error: io::Error) -> Self {
         Self::Final(error)
     }
 }
 
-impl From<Failure> for io::Error {
-    fn from(failure: Failure) -> Self {
-        let (Failure::Passing(error) | Failure::Final(error)) = failure;
+impl From<PersistFailure> for io::Error {
+    fn from(failure: PersistFailure) -> Self {
+        let (PersistFailure::Passing(error) | PersistFailure::Final(error)) = failure;
         error
     }
 }
@@ -137,19 +137,19 @@ mod tests {
             source: no_handle(),
         };
         let passing = [
-            Failure::from(unread()),
-            Failure::from(TruncateError::Read(unread())),
-            Failure::from(not_stored),
+            PersistFailure::from(unread()),
+            PersistFailure::from(TruncateError::Read(unread())),
+            PersistFailure::from(not_stored),
         ];
         for failure in passing {
-            assert!(matches!(failure, Failure::Passing(_)), "{failure:?}");
+            assert!(matches!(failure, PersistFailure::Passing(_)), "{failure:?}");
         }
         let damaged = ReadLogError::Damaged {
             file,
             byte: 7,
             reason: "a wrong checksum".to_owned(),
         };
-        let failure = Failure::from(TruncateError::Read(damaged));
-        assert!(matches!(failure, Failure::Final(_)), "{failure:?}");
+        let failure = PersistFailure::from(TruncateError::Read(damaged));
+        assert!(matches!(failure, PersistFailure::Final(_)), "{failure:?}");
     }
 }

@@ -14,9 +14,9 @@ use openraft::AnyError;
 use openraft::entry::RaftEntry;
 use openraft::errors::{RPCError, Unreachable};
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
-use peers::{CallError, Called, PeerReply, Replied, RequestKind};
+use peers::{Called, PeerCallError, PeerReply, Replied, RequestKind};
 
-use super::network::{Link, unreachable};
+use super::network::{ReplicaLink, unreachable};
 use super::types::{Payload, RaftLogId, Types};
 use super::wire::{self, Append, Appended};
 
@@ -24,11 +24,11 @@ use super::wire::{self, Append, Appended};
 const REQUESTS_MAX: usize = 128;
 const BYTES_MAX: usize = 8 << 20;
 
-type Answer = Result<StreamAppendResult<Types>, RPCError<Types>>;
+type PipelineResult = Result<StreamAppendResult<Types>, RPCError<Types>>;
 
 /// Answers to a stream of requests. It ends with the first one that is not plain success.
 pub(super) struct Pipeline<'s, S> {
-    link: Link,
+    link: ReplicaLink,
     kind: RequestKind,
     timeout: Duration,
     /// `None` once there are no more.
@@ -38,8 +38,8 @@ pub(super) struct Pipeline<'s, S> {
     /// The last entry sent, or acknowledged earlier.
     sent: Option<RaftLogId>,
     /// The request that waits for capacity in the peer's queue.
-    leaving: Option<(Sent, Called)>,
-    unanswered: VecDeque<(Sent, Replied)>,
+    leaving: Option<(SentAppend, Called)>,
+    unanswered: VecDeque<(SentAppend, Replied)>,
     bytes: usize,
     /// A local error, returned after the responses to earlier requests.
     failed: Option<Unreachable<Types>>,
@@ -48,7 +48,7 @@ pub(super) struct Pipeline<'s, S> {
 }
 
 #[derive(Clone, Copy)]
-struct Sent {
+struct SentAppend {
     term: u64,
     prev: Option<RaftLogId>,
     last: Option<RaftLogId>,
@@ -60,7 +60,7 @@ where
     S: Stream<Item = AppendEntriesRequest<Types>> + Unpin,
 {
     pub(super) fn new(
-        link: Link,
+        link: ReplicaLink,
         kind: RequestKind,
         timeout: Duration,
         input: S,
@@ -129,12 +129,12 @@ where
     fn send(&mut self, request: AppendEntriesRequest<Types>) {
         let prev = request.prev_log_id;
         let first = request.entries.first().map(RaftEntry::log_id);
-        if first.is_some_and(|first| self.link.is_about_to_go(first.index)) {
+        if first.is_some_and(|first| self.link.is_due_for_purge(first.index)) {
             return self.fail("it lacks entries that are about to be deleted");
         }
         let last = request.entries.last().map(RaftEntry::log_id).or(prev);
         let term = request.vote.leader_id.term;
-        let mut sent = Sent {
+        let mut sent = SentAppend {
             term,
             prev,
             last,
@@ -169,7 +169,7 @@ where
     }
 
     /// Answers a request as the follower did before the group hibernated.
-    fn replay(&mut self, sent: Sent) {
+    fn replay(&mut self, sent: SentAppend) {
         let reply = PeerReply::of_head(wire::encode_appended(&Appended {
             is_settled: self.link.settled.is_settled(self.link.to, sent.term),
             result: Ok(sent.last),
@@ -185,12 +185,17 @@ where
     }
 
     /// Converts a reply for openraft, which trusts it, so impossible replies become errors here.
-    fn answer(&mut self, sent: Sent, reply: Result<PeerReply, CallError>) -> Answer {
+    fn answer(
+        &mut self,
+        sent: SentAppend,
+        reply: Result<PeerReply, PeerCallError>,
+    ) -> PipelineResult {
         let reply = reply.map_err(unreachable)?;
         let appended = wire::decode_appended(&reply.head);
-        let appended = appended.ok_or_else(|| self.link.nonsense("malformed append result"))?;
+        let appended =
+            appended.ok_or_else(|| self.link.invalid_response("malformed append result"))?;
         let (to, settled) = (self.link.to, &self.link.settled);
-        settled.say(to, sent.term, appended.is_settled);
+        settled.record(to, sent.term, appended.is_settled);
         match appended.result {
             Ok(matched) if matched == sent.last => {
                 *self.acknowledged = (*self.acknowledged).max(matched);
@@ -203,9 +208,10 @@ where
             Err(StreamAppendError::HigherVote(vote)) => {
                 Ok(Err(StreamAppendError::HigherVote(vote)))
             }
-            Ok(_) | Err(StreamAppendError::Conflict(_)) => {
-                Err(self.link.nonsense("append result for other entries").into())
-            }
+            Ok(_) | Err(StreamAppendError::Conflict(_)) => Err(self
+                .link
+                .invalid_response("append result for other entries")
+                .into()),
         }
     }
 
@@ -232,9 +238,9 @@ impl<S> Stream for Pipeline<'_, S>
 where
     S: Stream<Item = AppendEntriesRequest<Types>> + Unpin,
 {
-    type Item = Answer;
+    type Item = PipelineResult;
 
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Answer>> {
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<PipelineResult>> {
         let this = &mut *self;
         if this.ended {
             return Poll::Ready(None);

@@ -23,7 +23,7 @@ pub(crate) enum Proposal {
         space: SpaceReservation,
     },
     /// A new log start.
-    LogStart(LogStart),
+    LogStart(LogStartChange),
     /// A state group's command.
     Command {
         /// What the state machine gets.
@@ -37,7 +37,7 @@ pub(crate) enum Proposal {
 
 /// A change of the log start, as its entry holds it: `u64 offset, u64 offset`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct LogStart {
+pub(crate) struct LogStartChange {
     /// The first offset that is kept.
     pub to: Offset,
     /// Producers whose last batch is below this offset expire.
@@ -55,7 +55,7 @@ pub(crate) enum Stored {
 
 /// The result of an applied entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Answer {
+pub(crate) enum ApplyResult {
     /// Raft's own entries answer nothing.
     Nothing,
     /// To a produced batch.
@@ -66,7 +66,7 @@ pub(crate) enum Answer {
     Command(Bytes),
 }
 
-impl LogStart {
+impl LogStartChange {
     pub(crate) fn encode(self) -> Bytes {
         let mut bytes = BytesMut::with_capacity(16);
         bytes.put_u64(self.to.get());
@@ -94,7 +94,7 @@ impl fmt::Display for Proposal {
     }
 }
 
-impl fmt::Display for Answer {
+impl fmt::Display for ApplyResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{self:?}")
     }
@@ -106,12 +106,12 @@ mod tests {
 
     #[test]
     fn a_log_start_reads_back_and_no_cut_of_it_panics() {
-        let start = LogStart {
+        let start = LogStartChange {
             to: Offset::new(12),
             producers_below: Offset::new(u64::MAX),
         };
         let bytes = start.encode();
-        assert_eq!(LogStart::decode(&bytes), Some(start));
-        assert!((0..bytes.len()).all(|cut| LogStart::decode(&bytes[..cut]).is_none()));
+        assert_eq!(LogStartChange::decode(&bytes), Some(start));
+        assert!((0..bytes.len()).all(|cut| LogStartChange::decode(&bytes[..cut]).is_none()));
     }
 }

@@ -7,7 +7,7 @@ use segment_log::{Log, ReadLogError, TruncateError};
 
 use super::apply::Applied;
 use super::machine::Machine;
-use super::persist::Failure;
+use super::persist::PersistFailure;
 use super::shared::StoredSnapshot;
 use super::types::from_raft;
 use crate::error::OpenGroupError;
@@ -92,7 +92,7 @@ fn not_cut(log: &Log, error: TruncateError) -> OpenGroupError {
         TruncateError::Read(
             ref
             unread @ (ReadLogError::Damaged { ref file, .. } | ReadLogError::Io { ref file, .. }),
-        ) if !unread.passes() => OpenGroupError::Damaged {
+        ) if !unread.is_transient() => OpenGroupError::Damaged {
             file: file.clone(),
             source: io::Error::other(error),
         },
@@ -101,11 +101,11 @@ fn not_cut(log: &Log, error: TruncateError) -> OpenGroupError {
 }
 
 /// Classifies a failure to open: transient, repairable damage, or undecodable contents.
-pub(crate) fn stopped_by(log: &Log, failure: Failure) -> OpenGroupError {
+pub(crate) fn stopped_by(log: &Log, failure: PersistFailure) -> OpenGroupError {
     match (failure, log.damaged_files().into_iter().next()) {
-        (Failure::Passing(source), _) => OpenGroupError::UsedUp { source },
-        (Failure::Final(source), Some(file)) => OpenGroupError::Damaged { file, source },
-        (Failure::Final(source), None) => OpenGroupError::Contents { source },
+        (PersistFailure::Passing(source), _) => OpenGroupError::UsedUp { source },
+        (PersistFailure::Final(source), Some(file)) => OpenGroupError::Damaged { file, source },
+        (PersistFailure::Final(source), None) => OpenGroupError::Contents { source },
     }
 }
 

@@ -7,15 +7,15 @@ use openraft::errors::{ClientWriteError, ForwardReason, ForwardToLeader};
 use openraft::raft::ClientWriteResult;
 use tokio::sync::oneshot;
 
-use super::proposal::Answer;
+use super::proposal::ApplyResult;
 use super::types::Types;
-use super::waiting::{Place, Waiting};
+use super::waiting::{PendingProposals, ProposalPosition};
 use crate::answer::{AnswerSink, ProduceOutcome};
 use crate::byte_budget::ByteShare;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum WriteOutcome {
-    Applied(Answer),
+    Applied(ApplyResult),
     NotLeader(Option<ReplicaId>),
     /// The leader cannot reach a quorum: not written.
     NoQuorum,
@@ -53,7 +53,7 @@ impl Proposer {
 
 fn produced(outcome: WriteOutcome) -> ProduceOutcome {
     match outcome {
-        WriteOutcome::Applied(Answer::Produced(outcome)) => outcome,
+        WriteOutcome::Applied(ApplyResult::Produced(outcome)) => outcome,
         WriteOutcome::NotLeader(leader) => ProduceOutcome::NotLeader { leader },
         WriteOutcome::NoQuorum => ProduceOutcome::NoQuorum,
         WriteOutcome::Applied(_) | WriteOutcome::Unknown => ProduceOutcome::Unknown,
@@ -62,14 +62,14 @@ fn produced(outcome: WriteOutcome) -> ProduceOutcome {
 
 /// openraft's responder.
 pub(crate) struct AckResponder<T> {
-    waiting: Arc<Waiting>,
+    waiting: Arc<PendingProposals>,
     /// `None` once it is answered.
-    place: Option<Place>,
+    place: Option<ProposalPosition>,
     convert: fn(T) -> WriteOutcome,
 }
 
 impl AckResponder<ClientWriteResult<Types>> {
-    pub(crate) fn new(waiting: Arc<Waiting>, place: Place) -> Self {
+    pub(crate) fn new(waiting: Arc<PendingProposals>, place: ProposalPosition) -> Self {
         Self {
             waiting,
             place: Some(place),

@@ -14,25 +14,25 @@ use crate::process;
 #[derive(Debug)]
 pub(crate) struct Runtime(TokioRuntime);
 
-/// A random number generator backed by [`process::chance`].
+/// A random number generator backed by [`process::random_u64`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ChanceOfProcess;
+pub(crate) struct ProcessRng;
 
-impl TryRng for ChanceOfProcess {
+impl TryRng for ProcessRng {
     type Error = Infallible;
 
     fn try_next_u32(&mut self) -> Result<u32, Infallible> {
         // The upper half is as good as any.
-        Ok((process::chance() >> 32) as u32)
+        Ok((process::random_u64() >> 32) as u32)
     }
 
     fn try_next_u64(&mut self) -> Result<u64, Infallible> {
-        Ok(process::chance())
+        Ok(process::random_u64())
     }
 
     fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
         for part in bytes.chunks_mut(8) {
-            let number = process::chance().to_le_bytes();
+            let number = process::random_u64().to_le_bytes();
             part.iter_mut()
                 .zip(number)
                 .for_each(|(to, byte)| *to = byte);
@@ -48,7 +48,7 @@ impl AsyncRuntime for Runtime {
     type Instant = <TokioRuntime as AsyncRuntime>::Instant;
     type TimeoutError = tokio::time::error::Elapsed;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = tokio::time::Timeout<T>;
-    type ThreadLocalRng = ChanceOfProcess;
+    type ThreadLocalRng = ProcessRng;
     type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
     type Watch = LightWatch;
     type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
@@ -89,7 +89,7 @@ impl AsyncRuntime for Runtime {
     }
 
     fn thread_rng() -> Self::ThreadLocalRng {
-        ChanceOfProcess
+        ProcessRng
     }
 
     fn new(threads: usize) -> Self {

@@ -12,16 +12,16 @@ use segment_log::{CheckpointError, HeaderAt, Log};
 use tokio::sync::{Notify, watch};
 
 use super::apply::Applied;
-use super::checkpoint::Position;
+use super::checkpoint::AppliedPosition;
 use super::decide;
 use super::entry;
-use super::pace::Pace;
-use super::persist::Failure;
+use super::pace::CatchUpLimiter;
+use super::persist::PersistFailure;
 use super::replay::Replay;
 use super::types::{RaftLogId, to_raft};
 use super::votes::Votes;
-use super::waiting::Waiting;
-use crate::group::{Newcomer, Settled};
+use super::waiting::PendingProposals;
+use crate::group::{Newcomer, SettledReplicas};
 use crate::process;
 use crate::producers::Producers;
 use crate::status::GroupEnds;
@@ -39,14 +39,14 @@ pub(crate) struct GroupVotes {
 /// The snapshot as it is stored.
 #[derive(Clone)]
 pub(crate) struct StoredSnapshot {
-    pub(crate) position: Position,
+    pub(crate) position: AppliedPosition,
     pub(crate) bytes: Bytes,
 }
 
 impl StoredSnapshot {
     /// Returns `None` for malformed bytes.
     pub(crate) fn read(bytes: Bytes) -> Option<Self> {
-        let position = Position::decode(&mut &bytes[..])?;
+        let position = AppliedPosition::decode(&mut &bytes[..])?;
         Some(Self { position, bytes })
     }
 
@@ -64,7 +64,7 @@ impl StoredSnapshot {
 }
 
 /// A group's state.
-pub(crate) struct Shared {
+pub(crate) struct GroupShared {
     pub(crate) log: Log,
     pub(crate) votes: GroupVotes,
     pub(crate) clock: Arc<dyn Clock>,
@@ -89,14 +89,14 @@ pub(crate) struct Shared {
     pub(crate) log_failed: Arc<Notify>,
     pub(crate) newcomer: Arc<Newcomer>,
     /// As a leader: which of the others are no newcomers.
-    pub(crate) settled: Arc<Settled>,
+    pub(crate) settled: Arc<SettledReplicas>,
     pub(crate) replay: Arc<Replay>,
     /// Entries below this index are no longer sent; followers that lack them get the snapshot.
     pub(crate) not_sent_below: Arc<AtomicU64>,
-    pub(crate) pace: Arc<Pace>,
+    pub(crate) pace: Arc<CatchUpLimiter>,
     /// The term in which this leader replicates to future voters; `u64::MAX` if there are none.
     pub(crate) moves_in_term: Arc<AtomicU64>,
-    pub(crate) waiting: Arc<Waiting>,
+    pub(crate) waiting: Arc<PendingProposals>,
     pub(crate) ends: watch::Sender<GroupEnds>,
     /// The term of the last applied entry.
     term: AtomicU64,
@@ -106,16 +106,16 @@ pub(crate) struct Shared {
     commands: OnceLock<watch::Sender<u64>>,
 }
 
-impl Shared {
+impl GroupShared {
     pub(crate) fn new(
         log: Log,
         votes: GroupVotes,
         clock: Arc<dyn Clock>,
         applied: Applied,
         snapshot: Option<StoredSnapshot>,
-        pace: Arc<Pace>,
+        pace: Arc<CatchUpLimiter>,
         newcomer: Newcomer,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, PersistFailure> {
         let (log_start, high_watermark) = applied.readable();
         let term = applied.position.last.map_or(0, |last| *last.leader_id);
         let mut committed = votes.votes.committed(&votes.key)?;
@@ -164,7 +164,7 @@ impl Shared {
 
     /// Folds the producer state over the unapplied entries, and infers commits from membership changes. Fails if the
     /// log does not continue where the state ends. Blocks.
-    pub(crate) fn rebuild_tail(&self) -> Result<(), Failure> {
+    pub(crate) fn rebuild_tail(&self) -> Result<(), PersistFailure> {
         let (mut tail, from, behind) = {
             let applied = self.applied.read();
             let position = &applied.position;
@@ -189,8 +189,8 @@ impl Shared {
                 adjoins(from, behind, next.header.base_offset())?;
             }
             for header in &headers {
-                decide::note(&mut tail, header)?;
-                changes.note(header)?;
+                decide::record(&mut tail, header)?;
+                changes.record(header)?;
             }
         }
         *self.tail.lock() = tail;
@@ -278,7 +278,7 @@ struct Changes {
 }
 
 impl Changes {
-    fn note(&mut self, at: &HeaderAt) -> io::Result<()> {
+    fn record(&mut self, at: &HeaderAt) -> io::Result<()> {
         if let Some(id) = entry::change_of_members(at)? {
             self.settled = self.newest.replace(id);
         }

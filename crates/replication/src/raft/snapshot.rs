@@ -9,12 +9,12 @@ use model::LogIndex;
 use segment_log::CheckpointError;
 use segment_log::planted::{self, Bug};
 
-use super::checkpoint::Position;
-use super::persist::Failure;
-use super::shared::{Shared, StoredSnapshot};
+use super::checkpoint::AppliedPosition;
+use super::persist::PersistFailure;
+use super::shared::{GroupShared, StoredSnapshot};
 use super::types::{RaftLogId, from_raft};
 
-impl Shared {
+impl GroupShared {
     /// Stores the state at a segment's base. Returns false if the caller should retry. A failure slows the next start
     /// and delays purges.
     pub(crate) fn store_checkpoint(&self, base: LogIndex, state: &[u8]) -> bool {
@@ -32,7 +32,7 @@ impl Shared {
         }
         if let Some(committed) = *self.committed.lock() {
             let row = &self.votes;
-            if let Err(error) = row.votes.note_committed(&row.key, committed) {
+            if let Err(error) = row.votes.record_committed(&row.key, committed) {
                 tracing::warn!(log = %self.log.path().display(), %error, "committed hint not journaled");
             }
         }
@@ -99,9 +99,9 @@ impl Shared {
 
     /// Replaces the state with a leader's snapshot. Retryable after a disk error. Fails if the snapshot is malformed or
     /// older than the applied state.
-    pub(crate) fn install_snapshot(&self, bytes: Bytes) -> Result<(), Failure> {
+    pub(crate) fn install_snapshot(&self, bytes: Bytes) -> Result<(), PersistFailure> {
         let senseless = |reason| io::Error::other(format!("the leader's snapshot: {reason}"));
-        let position = Position::decode(&mut &bytes[..])
+        let position = AppliedPosition::decode(&mut &bytes[..])
             .ok_or_else(|| senseless("malformed position".to_owned()))?;
         let (last, behind) = (position.last, position.high_watermark);
         let applied = self.applied.read().position.clone();

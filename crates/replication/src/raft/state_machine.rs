@@ -10,17 +10,17 @@ use model::LogIndex;
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use super::forgotten::Forgotten;
+use super::evictions::EvictionReporter;
 use super::persist::persist;
-use super::proposal::Answer;
-use super::shared::{Shared, blocking};
-use super::types::{RaftLogId, Snapshot, SnapshotMeta, StoredMembership, Types};
+use super::proposal::ApplyResult;
+use super::shared::{GroupShared, blocking};
+use super::types::{RaftLogId, RaftSnapshot, SnapshotMeta, StoredMembership, Types};
 
 /// The state machine of one group.
-pub(crate) struct StateMachine {
-    shared: Arc<Shared>,
+pub(crate) struct GroupStateMachine {
+    shared: Arc<GroupShared>,
     bases: Bases,
-    forgotten: Forgotten,
+    forgotten: EvictionReporter,
     /// Signals on drop that nothing more is applied.
     _alive: TaskTrackerToken,
 }
@@ -32,12 +32,12 @@ struct Bases {
     last: Option<LogIndex>,
 }
 
-impl StateMachine {
-    pub(crate) fn new(shared: Arc<Shared>, alive: TaskTrackerToken) -> Self {
+impl GroupStateMachine {
+    pub(crate) fn new(shared: Arc<GroupShared>, alive: TaskTrackerToken) -> Self {
         Self {
             shared,
             bases: Bases::default(),
-            forgotten: Forgotten::new(),
+            forgotten: EvictionReporter::new(),
             _alive: alive,
         }
     }
@@ -71,7 +71,7 @@ impl StateMachine {
     }
 }
 
-impl RaftStateMachine<Types> for StateMachine {
+impl RaftStateMachine<Types> for GroupStateMachine {
     type SnapshotData = Bytes;
     type SnapshotBuilder = SnapshotBuilder;
 
@@ -95,7 +95,7 @@ impl RaftStateMachine<Types> for StateMachine {
                 forgotten += applied.machine.take_forgotten();
                 answer
             };
-            commands += u64::from(matches!(answer, Answer::Command(_)));
+            commands += u64::from(matches!(answer, ApplyResult::Command(_)));
             if let Some(responder) = responder {
                 answers.push((responder, answer));
             }
@@ -110,7 +110,7 @@ impl RaftStateMachine<Types> for StateMachine {
         for (responder, answer) in answers {
             responder.send(answer);
         }
-        self.forgotten.note(forgotten, self.shared.log.path());
+        self.forgotten.record(forgotten, self.shared.log.path());
         Ok(())
     }
 
@@ -143,14 +143,14 @@ impl RaftStateMachine<Types> for StateMachine {
         .await
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
+    async fn get_current_snapshot(&mut self) -> Result<Option<RaftSnapshot>, io::Error> {
         Ok(current(&self.shared))
     }
 }
 
-fn current(shared: &Shared) -> Option<Snapshot> {
+fn current(shared: &GroupShared) -> Option<RaftSnapshot> {
     let stored = shared.snapshot.lock().clone()?;
-    Some(Snapshot {
+    Some(RaftSnapshot {
         meta: stored.position.meta(),
         snapshot: stored.bytes,
     })
@@ -158,14 +158,14 @@ fn current(shared: &Shared) -> Option<Snapshot> {
 
 /// Returns the stored snapshot, so that failing to write a new one does not stop Raft.
 pub(crate) struct SnapshotBuilder {
-    shared: Arc<Shared>,
+    shared: Arc<GroupShared>,
     of_applied: bool,
 }
 
 impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     type SnapshotData = Bytes;
 
-    async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
+    async fn build_snapshot(&mut self) -> Result<RaftSnapshot, io::Error> {
         if self.of_applied {
             let shared = self.shared.clone();
             blocking(move || shared.snapshot_applied()).await?;

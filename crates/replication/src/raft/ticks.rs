@@ -48,7 +48,7 @@ impl Ticks {
     /// Triggers a leader's heartbeats.
     pub(crate) async fn lead<F: Future>(&self, beat: impl Fn() -> F) -> Infallible {
         // Jitter, to spread out groups that were elected at the same time.
-        let early = self.heartbeat / 2 * (process::chance() % 100) as u32 / 100;
+        let early = self.heartbeat / 2 * (process::random_u64() % 100) as u32 / 100;
         beat().await;
         sleep(self.heartbeat - early).await;
         loop {

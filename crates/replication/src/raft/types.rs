@@ -8,19 +8,19 @@ use openraft::impls::{BoxedErrorSource, InlineBatch, leader_id_std};
 use openraft::{EmptyNode, RaftTypeConfig, Vote as RaftVote};
 
 pub(crate) use super::payload::Payload;
-use super::proposal::{Answer, Proposal};
+use super::proposal::{ApplyResult, Proposal};
 use super::responder::AckResponder;
 use super::runtime::Runtime;
 
 pub(crate) type Leader = leader_id_std::LeaderId<u64, u64>;
-pub(crate) type Committed = <Leader as openraft::vote::RaftLeaderId>::Committed;
-pub(crate) type RaftLogId = openraft::LogId<Committed>;
+pub(crate) type CommittedTerm = <Leader as openraft::vote::RaftLeaderId>::Committed;
+pub(crate) type RaftLogId = openraft::LogId<CommittedTerm>;
 pub(crate) type Vote = RaftVote<Leader>;
-pub(crate) type Entry = openraft::Entry<Committed, Payload>;
+pub(crate) type RaftLogEntry = openraft::Entry<CommittedTerm, Payload>;
 pub(crate) type Membership = openraft::Membership<u64, EmptyNode>;
-pub(crate) type StoredMembership = openraft::StoredMembership<Committed, u64, EmptyNode>;
-pub(crate) type Snapshot = openraft::storage::Snapshot<Committed, u64, EmptyNode, Bytes>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<Committed, u64, EmptyNode>;
+pub(crate) type StoredMembership = openraft::StoredMembership<CommittedTerm, u64, EmptyNode>;
+pub(crate) type RaftSnapshot = openraft::storage::Snapshot<CommittedTerm, u64, EmptyNode, Bytes>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedTerm, u64, EmptyNode>;
 
 /// openraft's type configuration.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,14 +28,14 @@ pub(crate) struct Types;
 
 impl RaftTypeConfig for Types {
     type D = Proposal;
-    type R = Answer;
+    type R = ApplyResult;
     type NodeId = u64;
     type Node = EmptyNode;
     type Term = u64;
     type LeaderId = Leader;
     type Vote = Vote;
     type Payload = Payload;
-    type Entry = Entry;
+    type Entry = RaftLogEntry;
     type AsyncRuntime = Runtime;
     type Responder<T>
         = AckResponder<T>
@@ -51,7 +51,7 @@ impl RaftTypeConfig for Types {
 /// openraft's form of a log id.
 pub(crate) fn to_raft(id: LogId) -> RaftLogId {
     openraft::LogId {
-        leader_id: Committed::new(id.term.get()),
+        leader_id: CommittedTerm::new(id.term.get()),
         index: id.index.get(),
     }
 }

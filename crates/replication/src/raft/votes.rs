@@ -19,7 +19,7 @@ use segment_log::planted::{self, Bug};
 use segment_log::{JournalError, KeyedJournal};
 use tokio::sync::watch;
 
-use super::types::{Committed, RaftLogId, Vote};
+use super::types::{CommittedTerm, RaftLogId, Vote};
 
 /// The journal's name in the data directory.
 const FILE: &str = "votes";
@@ -94,7 +94,7 @@ impl Votes {
     }
 
     /// Records the committed hint, which becomes durable with the next vote of any group.
-    pub(crate) fn note_committed(&self, key: &[u8], committed: RaftLogId) -> io::Result<()> {
+    pub(crate) fn record_committed(&self, key: &[u8], committed: RaftLogId) -> io::Result<()> {
         // Held, so that a vote that is saved meanwhile is not overwritten with the old one.
         let mut rows = self.rows.lock();
         let Some(stored) = rows.get(key) else {
@@ -148,7 +148,7 @@ impl Votes {
 }
 
 /// For fuzzing: whether the bytes decode as a vote. Asserts the round trip.
-pub(crate) fn is_sound(bytes: &[u8]) -> bool {
+pub(crate) fn round_trips(bytes: &[u8]) -> bool {
     let row = decode(bytes);
     row.inspect(|row| assert_eq!(encode(*row), bytes)).is_some()
 }
@@ -179,7 +179,7 @@ fn decode(mut bytes: &[u8]) -> Option<Row> {
     let committed = match bytes.remaining() {
         0 => None,
         _ => Some(openraft::LogId {
-            leader_id: Committed::new(bytes.try_get_u64().ok()?),
+            leader_id: CommittedTerm::new(bytes.try_get_u64().ok()?),
             index: bytes.try_get_u64().ok()?,
         }),
     };
@@ -193,7 +193,7 @@ mod tests {
     #[test]
     fn a_row_reads_back_and_no_cut_of_it_panics_or_is_taken_for_another_vote() {
         let id = openraft::LogId {
-            leader_id: Committed::new(3),
+            leader_id: CommittedTerm::new(3),
             index: 77,
         };
         for committed in [None, Some(id)] {
@@ -233,7 +233,7 @@ mod tests {
         let disk = Arc::new(segment_log::disk::SimulatedDisk::new(1)).mount();
         let votes = Votes::open(disk).unwrap();
         let committed = Some(openraft::LogId {
-            leader_id: Committed::new(3),
+            leader_id: CommittedTerm::new(3),
             index: 77,
         });
         votes.save(b"p", Vote::new(4, 1), committed).unwrap();

@@ -14,18 +14,18 @@ use super::responder::{Proposer, WriteOutcome};
 
 /// A position in the proposal queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Place(u64);
+pub(crate) struct ProposalPosition(u64);
 
 /// The proposers that wait, in the order of their proposals.
 #[derive(Default)]
-pub(crate) struct Waiting {
-    queue: Mutex<Queue>,
+pub(crate) struct PendingProposals {
+    queue: Mutex<ProposalQueue>,
     /// Notified when the queue becomes non-empty.
     came: Notify,
 }
 
 #[derive(Default)]
-struct Queue {
+struct ProposalQueue {
     /// The position of the first waiter.
     first: u64,
     waiters: VecDeque<Option<Waiter>>,
@@ -37,15 +37,15 @@ struct Waiter {
     since: Instant,
 }
 
-impl Waiting {
-    pub(crate) fn add(&self, proposer: Proposer, term: u64) -> Place {
+impl PendingProposals {
+    pub(crate) fn add(&self, proposer: Proposer, term: u64) -> ProposalPosition {
         let waiter = Waiter {
             proposer,
             term,
             since: Instant::now(),
         };
         let mut queue = self.queue.lock();
-        let place = Place(queue.first + queue.waiters.len() as u64);
+        let place = ProposalPosition(queue.first + queue.waiters.len() as u64);
         queue.waiters.push_back(Some(waiter));
         if queue.waiters.len() == 1 {
             self.came.notify_one();
@@ -54,7 +54,7 @@ impl Waiting {
     }
 
     /// Completes a proposal, unless it has timed out.
-    pub(crate) fn answer(&self, place: Place, outcome: WriteOutcome) {
+    pub(crate) fn answer(&self, place: ProposalPosition, outcome: WriteOutcome) {
         let waiter = self.queue.lock().take(place);
         if let Some(waiter) = waiter {
             waiter.proposer.answer(outcome);
@@ -62,7 +62,7 @@ impl Waiting {
     }
 
     /// Resolves after the queue became non-empty. It may be empty again by then.
-    pub(crate) async fn came(&self) {
+    pub(crate) async fn wait_non_empty(&self) {
         self.came.notified().await;
     }
 
@@ -116,8 +116,8 @@ impl Waiting {
     }
 }
 
-impl Queue {
-    fn take(&mut self, place: Place) -> Option<Waiter> {
+impl ProposalQueue {
+    fn take(&mut self, place: ProposalPosition) -> Option<Waiter> {
         let at = usize::try_from(place.0.checked_sub(self.first)?).ok()?;
         let waiter = self.waiters.get_mut(at)?.take();
         self.drop_answered();
@@ -149,7 +149,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn each_is_answered_once_and_only_the_old_ones_of_a_term_not_led_are_given_up() {
-        let waiting = Waiting::default();
+        let waiting = PendingProposals::default();
         let mut answers = Vec::new();
         let mut places = Vec::new();
         for term in [1, 1, 2, 2] {

@@ -65,7 +65,7 @@ impl Append {
     pub(crate) fn decode(mut head: Bytes, records: Vec<Bytes>) -> Option<Self> {
         version(&mut head)?;
         let vote = get_vote(&mut head)?;
-        let (prev, committed) = (get_sound_id(&mut head)?, get_sound_id(&mut head)?);
+        let (prev, committed) = (get_valid_id(&mut head)?, get_valid_id(&mut head)?);
         let count = usize::try_from(head.try_get_u32().ok()?).ok()?;
         if count != records.len() || head.len() != count.checked_mul(HEADER_BYTES)? {
             return None;
@@ -116,15 +116,15 @@ pub(crate) fn decode_appended(mut bytes: &[u8]) -> Option<Appended> {
     version(&mut bytes)?;
     let is_settled = get_flag(&mut bytes)?;
     let result = match bytes.try_get_u8().ok()? {
-        0 => Ok(get_sound_id(&mut bytes)?),
-        1 => Err(StreamAppendError::Conflict(get_sound_id(&mut bytes)??)),
+        0 => Ok(get_valid_id(&mut bytes)?),
+        1 => Err(StreamAppendError::Conflict(get_valid_id(&mut bytes)??)),
         2 => Err(StreamAppendError::HigherVote(get_vote(&mut bytes)?)),
         _ => return None,
     };
     bytes.is_empty().then_some(Appended { is_settled, result })
 }
 
-pub(crate) fn encode_ask(request: &VoteRequest<Types>) -> Bytes {
+pub(crate) fn encode_vote_request(request: &VoteRequest<Types>) -> Bytes {
     let mut bytes = BytesMut::new();
     bytes.put_u8(VERSION);
     put_vote(&mut bytes, &request.vote);
@@ -133,14 +133,14 @@ pub(crate) fn encode_ask(request: &VoteRequest<Types>) -> Bytes {
     bytes.freeze()
 }
 
-pub(crate) fn decode_ask(mut bytes: &[u8]) -> Option<VoteRequest<Types>> {
+pub(crate) fn decode_vote_request(mut bytes: &[u8]) -> Option<VoteRequest<Types>> {
     version(&mut bytes)?;
-    let mut request = VoteRequest::new(get_vote(&mut bytes)?, get_sound_id(&mut bytes)?);
+    let mut request = VoteRequest::new(get_vote(&mut bytes)?, get_valid_id(&mut bytes)?);
     request.leadership_transfer = get_flag(&mut bytes)?;
     bytes.is_empty().then_some(request)
 }
 
-pub(crate) fn encode_asked(response: &VoteResponse<Types>) -> Bytes {
+pub(crate) fn encode_vote_response(response: &VoteResponse<Types>) -> Bytes {
     let mut bytes = BytesMut::new();
     bytes.put_u8(VERSION);
     put_vote(&mut bytes, &response.vote);
@@ -149,11 +149,11 @@ pub(crate) fn encode_asked(response: &VoteResponse<Types>) -> Bytes {
     bytes.freeze()
 }
 
-pub(crate) fn decode_asked(mut bytes: &[u8]) -> Option<VoteResponse<Types>> {
+pub(crate) fn decode_vote_response(mut bytes: &[u8]) -> Option<VoteResponse<Types>> {
     version(&mut bytes)?;
     let vote = get_vote(&mut bytes)?;
     let granted = get_flag(&mut bytes)?;
-    let last = get_sound_id(&mut bytes)?;
+    let last = get_valid_id(&mut bytes)?;
     bytes
         .is_empty()
         .then(|| VoteResponse::new(vote, last, granted))
@@ -221,13 +221,13 @@ pub(crate) fn decode_transfer(mut bytes: &[u8]) -> Option<TransferLeaderRequest<
     version(&mut bytes)?;
     let from = get_vote(&mut bytes)?;
     let to = bytes.try_get_u64().ok()?;
-    let last = get_sound_id(&mut bytes)?;
+    let last = get_valid_id(&mut bytes)?;
     bytes
         .is_empty()
         .then(|| TransferLeaderRequest::new(from, to, last))
 }
 
-pub(crate) fn encode_handed(response: &TransferLeaderResponse<Types>) -> Bytes {
+pub(crate) fn encode_transfer_response(response: &TransferLeaderResponse<Types>) -> Bytes {
     let mut bytes = BytesMut::new();
     bytes.put_u8(VERSION);
     match response {
@@ -246,7 +246,7 @@ pub(crate) fn encode_handed(response: &TransferLeaderResponse<Types>) -> Bytes {
     bytes.freeze()
 }
 
-pub(crate) fn decode_handed(mut bytes: &[u8]) -> Option<TransferLeaderResponse<Types>> {
+pub(crate) fn decode_transfer_response(mut bytes: &[u8]) -> Option<TransferLeaderResponse<Types>> {
     version(&mut bytes)?;
     let response = match bytes.try_get_u8().ok()? {
         0 => Ok(()),
@@ -255,8 +255,8 @@ pub(crate) fn decode_handed(mut bytes: &[u8]) -> Option<TransferLeaderResponse<T
             actual: get_vote(&mut bytes)?,
         }),
         2 => Err(TransferLeaderError::LogNotFlushed {
-            expected: get_sound_id(&mut bytes)?,
-            actual: get_sound_id(&mut bytes)?,
+            expected: get_valid_id(&mut bytes)?,
+            actual: get_valid_id(&mut bytes)?,
         }),
         _ => return None,
     };
@@ -291,7 +291,7 @@ impl Hibernate {
                 number: bytes.try_get_u64().ok()?,
             },
             leader: ReplicaId::new(bytes.try_get_u64().ok()?),
-            last: get_sound_id(&mut bytes)??,
+            last: get_valid_id(&mut bytes)??,
         };
         bytes.is_empty().then_some(asked)
     }
@@ -338,7 +338,7 @@ fn get_vote(bytes: &mut impl Buf) -> Option<Vote> {
     })
 }
 
-fn get_sound_id(bytes: &mut impl Buf) -> Option<Option<RaftLogId>> {
+fn get_valid_id(bytes: &mut impl Buf) -> Option<Option<RaftLogId>> {
     let id = get_id(bytes)?;
     if let Some(id) = id {
         Term::new(*id.leader_id)?;
@@ -355,16 +355,16 @@ fn get_flag(bytes: &mut impl Buf) -> Option<bool> {
 }
 
 /// For fuzzing: counts the message kinds that the bytes decode as, and asserts their round trips.
-pub(crate) fn sound(bytes: &[u8]) -> usize {
+pub(crate) fn count_round_trips(bytes: &[u8]) -> usize {
     let again = [
         Append::decode(Bytes::copy_from_slice(bytes), Vec::new()).map(|append| append.encode().0),
         decode_appended(bytes).map(|appended| encode_appended(&appended)),
-        decode_ask(bytes).map(|request| encode_ask(&request)),
-        decode_asked(bytes).map(|response| encode_asked(&response)),
+        decode_vote_request(bytes).map(|request| encode_vote_request(&request)),
+        decode_vote_response(bytes).map(|response| encode_vote_response(&response)),
         SnapshotPart::decode(bytes).map(|part| part.encode()),
         decode_installed(bytes).map(|response| encode_installed(&response)),
         decode_transfer(bytes).map(|request| encode_transfer(&request)),
-        decode_handed(bytes).map(|response| encode_handed(&response)),
+        decode_transfer_response(bytes).map(|response| encode_transfer_response(&response)),
         Hibernate::decode(bytes).map(|asked| asked.encode()),
         Hibernated::decode(bytes).map(Hibernated::encode),
     ];

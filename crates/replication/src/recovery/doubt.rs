@@ -38,8 +38,8 @@
 //!                 └──── inbox: serves other replicas' reads of the local log
 //! ```
 
-mod door;
 mod follow;
+mod inbox;
 mod sole;
 mod task;
 

@@ -14,17 +14,17 @@
 //!                 └──── inbox: serves other replicas' reads of intact entries (a running group does so in `serve`)
 //! ```
 
-pub(crate) mod ask;
-mod door;
+pub(crate) mod client;
+mod inbox;
 mod pass;
 pub(crate) mod serve;
 mod task;
 pub(crate) mod wire;
 
-pub use ask::OtherReplicas;
+pub use client::OtherReplicas;
 pub(crate) use task::RepairTask;
 
 /// For fuzzing: counts the message kinds that the bytes decode as.
-pub(crate) fn sound(bytes: &[u8]) -> usize {
-    wire::sound(bytes)
+pub(crate) fn count_round_trips(bytes: &[u8]) -> usize {
+    wire::count_round_trips(bytes)
 }

@@ -78,7 +78,7 @@ async fn a_replica_that_was_down_too_long_catches_up_from_the_snapshot() {
 async fn a_follower_too_slow_for_log_trimming_is_sent_the_snapshot() {
     let impatient = |settings: &mut ReplicationSettings| {
         calm(settings);
-        settings.follower_patience = Duration::from_millis(1);
+        settings.slow_follower_timeout = Duration::from_millis(1);
     };
     let cluster = Cluster::found_with(&[0, 1, 2], small_segments(), impatient).await;
     let leader = cluster.leader().await;

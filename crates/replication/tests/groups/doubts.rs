@@ -83,7 +83,7 @@ impl Cluster {
     async fn readmitted(&mut self, replica: u64) {
         let give_up = std::time::Instant::now() + PATIENCE;
         while let Err(error) = self.reopen(replica).await {
-            let passes = matches!(error, OpenGroupError::InDoubt { .. }) || error.passes();
+            let passes = matches!(error, OpenGroupError::InDoubt { .. }) || error.is_transient();
             assert!(
                 passes && std::time::Instant::now() < give_up,
                 "replica {replica}: {error}"

@@ -142,7 +142,7 @@ pub(crate) fn delete_purged(disk: &SimulatedDisk, log: &std::path::Path) {
     let directory = LogDirectory::open(disk.mount(), clock, settings).expect("opens");
     let log = directory.open_log(log, LogSettings::default());
     let _open = log.expect("is sound");
-    directory.note_ends();
+    directory.record_ends();
     directory.close().expect("everything is synced");
 }
 

@@ -134,7 +134,7 @@ async fn reopened(process: &Process) -> LogGroup {
         loop {
             match process.open(&LogSettings::default()).await {
                 Ok(group) => return group,
-                Err(error) if error.passes() => tokio::time::sleep(SOON).await,
+                Err(error) if error.is_transient() => tokio::time::sleep(SOON).await,
                 Err(error) => panic!("{error}"),
             }
         }

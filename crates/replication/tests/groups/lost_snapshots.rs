@@ -57,7 +57,7 @@ async fn start_repair(cluster: &mut Cluster, replica: u64) {
         matches!(&error, OpenGroupError::StateLost { file, .. } if file.ends_with("snapshot")),
         "{error}"
     );
-    assert!(error.is_damage() && !error.passes());
+    assert!(error.is_damage() && !error.is_transient());
     let suspects = error.suspect().map(PathBuf::from).into_iter().collect();
     cluster.repair(replica, suspects).await;
 }

@@ -18,13 +18,13 @@ async fn a_replica_with_entries_of_a_leader_and_without_its_vote_does_not_open()
     let votes = Path::new("votes");
     let disk = cluster.members[&2].disk.mount();
     disk.remove_file(votes).unwrap();
-    drop(KeyedJournal::open_or_begin(disk, votes).unwrap());
+    drop(KeyedJournal::open_or_create(disk, votes).unwrap());
     let error = cluster.start_damaged(2).await;
     assert!(
         matches!(&error, OpenGroupError::VoteLost { term, .. } if term.get() > 0),
         "{error}"
     );
-    assert!(!error.is_damage() && !error.passes(), "{error}");
+    assert!(!error.is_damage() && !error.is_transient(), "{error}");
     cluster.produce(batch("b", 1)).await;
     cluster.stop_all().await;
 }

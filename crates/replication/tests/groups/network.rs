@@ -8,7 +8,7 @@ use futures_util::FutureExt;
 use model::{GroupId, ReplicaId};
 use parking_lot::Mutex;
 use peers::{
-    Answered, CallError, Called, GroupInbox, PeerReply, PeerRequest, Peers, Registration,
+    Called, GroupInbox, PeerCallError, PeerReply, PeerRequest, Peers, Registration, ReplyOutcome,
     ReplySlot, RequestKind,
 };
 use tokio::sync::oneshot;
@@ -80,7 +80,7 @@ impl Network {
         from: u64,
         to: u64,
         request: PeerRequest,
-    ) -> Result<PeerReply, CallError> {
+    ) -> Result<PeerReply, PeerCallError> {
         let from = self.of(ReplicaId::new(from));
         from.call(ReplicaId::new(to), request, Duration::from_secs(10))
             .await?
@@ -102,7 +102,7 @@ impl Peers for Place {
         let from = self.replica;
         let unreachable = |reason: &str| {
             let reason = reason.into();
-            std::future::ready(Err(CallError::Unreachable { to, reason })).boxed()
+            std::future::ready(Err(PeerCallError::Unreachable { to, reason })).boxed()
         };
         if self.network.is_cut(from, to) {
             return unreachable("it is cut off");
@@ -114,34 +114,34 @@ impl Peers for Place {
         let group = request.group;
         let inbox = self.network.inboxes.lock().get(&(to, group)).cloned();
         let Some((_, inbox)) = inbox else {
-            return std::future::ready(Err(CallError::NoSuchGroup { to, group })).boxed();
+            return std::future::ready(Err(PeerCallError::NoSuchGroup { to, group })).boxed();
         };
         let (sender, receiver) = oneshot::channel();
         let network = self.network.clone();
         let slot = ReplySlot::new(move |answered| {
-            let lost = || CallError::Lost {
+            let lost = || PeerCallError::Lost {
                 to,
                 reason: "it is cut off".into(),
             };
             let reply = match answered {
                 _ if network.is_cut(to, from) => Err(lost()),
-                Answered::Reply(reply) => Ok(reply),
-                Answered::Refused(reason) => Err(CallError::Refused { to, reason }),
-                Answered::Dropped => Err(CallError::Dropped { to }),
+                ReplyOutcome::Reply(reply) => Ok(reply),
+                ReplyOutcome::Refused(reason) => Err(PeerCallError::Refused { to, reason }),
+                ReplyOutcome::Dropped => Err(PeerCallError::Dropped { to }),
             };
             let _ = sender.send(reply);
         });
         let is_append = request.kind == RequestKind::Append;
         inbox.deliver(Some(from), request, slot);
         let replied = async move {
-            let late = CallError::Timeout {
+            let late = PeerCallError::Timeout {
                 to,
                 after: timeout,
                 sent: true,
             };
             match tokio::time::timeout(timeout, receiver).await {
                 Ok(Ok(reply)) => reply,
-                Ok(Err(_)) => Err(CallError::Dropped { to }),
+                Ok(Err(_)) => Err(PeerCallError::Dropped { to }),
                 Err(_) => Err(late),
             }
         };

@@ -267,7 +267,7 @@ async fn a_newcomer_for_whose_mark_there_is_no_handle_can_be_opened_later() {
     disk.refuse(Some(".joining"));
     let refused = process.open_as(&settings, GroupStart::Join).await;
     let error = refused.map(drop).unwrap_err();
-    assert!(error.passes() && !error.is_damage(), "{error}");
+    assert!(error.is_transient() && !error.is_damage(), "{error}");
     disk.refuse(None);
     let opened = process.open_as(&settings, GroupStart::Join).await;
     assert_eq!(opened.unwrap().leader().0, None);
@@ -333,7 +333,7 @@ async fn open_without(call: u64) -> bool {
         Ok(group) => group,
         Err(error) => {
             assert!(
-                error.passes() && !error.is_damage(),
+                error.is_transient() && !error.is_damage(),
                 "call {call}: {error:?}"
             );
             process.open(&settings).await.unwrap()

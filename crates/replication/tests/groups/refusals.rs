@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use model::Offset;
-use peers::{CallError, PeerRequest, RequestKind};
+use peers::{PeerCallError, PeerRequest, RequestKind};
 
 use crate::harness::{TOPIC, batch, read_all};
 use crate::trio::Cluster;
@@ -96,7 +96,7 @@ async fn an_append_from_a_non_leader() {
     let append = caught.lock().clone().expect("something was sent");
     let refused = cluster.network.send(1, 2, append.clone()).await;
     assert!(
-        matches!(refused, Err(CallError::Refused { .. })),
+        matches!(refused, Err(PeerCallError::Refused { .. })),
         "{refused:?}"
     );
     // From the real leader it is only a duplicate.
@@ -120,7 +120,7 @@ async fn nothing_gets_from_one_incarnation_of_a_topic_to_another() {
     assert_ne!(TOPIC.as_bytes(), &[8; 16]);
     let refused = cluster.network.send(0, 2, request).await;
     assert!(
-        matches!(refused, Err(CallError::NoSuchGroup { .. })),
+        matches!(refused, Err(PeerCallError::NoSuchGroup { .. })),
         "{refused:?}"
     );
     cluster.stop_all().await;
@@ -145,7 +145,7 @@ async fn an_empty_replica_grants_no_vote() {
     cluster.start(9).await;
     let refused = cluster.network.send(next, 9, vote).await;
     assert!(
-        matches!(refused, Err(CallError::Refused { .. })),
+        matches!(refused, Err(PeerCallError::Refused { .. })),
         "{refused:?}"
     );
     cluster.stop_all().await;

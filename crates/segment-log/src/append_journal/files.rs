@@ -10,7 +10,7 @@ use model::FilePosition;
 
 use super::frame::{FrameMark, FrameWriter};
 use crate::disk::{Disk, DiskFile, durable};
-use crate::error::passes;
+use crate::error::is_transient;
 use crate::log::LogInner;
 use crate::space::SpaceBudget;
 
@@ -131,7 +131,7 @@ impl JournalFiles {
     }
 
     /// Durably invalidates a log's records, in a new file if the last one has failed.
-    pub(super) fn forget(&mut self, disk: &dyn Disk, log: &Path) -> io::Result<()> {
+    pub(super) fn invalidate(&mut self, disk: &dyn Disk, log: &Path) -> io::Result<()> {
         let has_failed = |files: &Self| files.list.back().is_some_and(|last| last.has_failed);
         if has_failed(self) {
             self.begin(disk)?;
@@ -149,7 +149,7 @@ impl JournalFiles {
     }
 
     /// Records that the last file may hold records of `log`. Call it before writing them.
-    pub(super) fn note(&mut self, log: &Arc<LogInner>) {
+    pub(super) fn add_log(&mut self, log: &Arc<LogInner>) {
         if let Some(last) = self.list.back_mut()
             && !last.logs.contains_key(&log.path)
         {
@@ -157,7 +157,7 @@ impl JournalFiles {
         }
     }
 
-    pub(super) fn knows(&self, log: &Path) -> bool {
+    pub(super) fn has_records_of(&self, log: &Path) -> bool {
         self.list.iter().any(|file| file.logs.contains_key(log))
     }
 
@@ -203,7 +203,7 @@ impl JournalFile {
         if let Err(error) = self.file.write_at(at, &[IoSlice::new(frame)]) {
             // A partial write to a full disk must not remain after a later, shorter frame.
             let is_cut = self.file.set_length(self.end).is_ok();
-            self.has_failed = !is_cut || !passes(&error);
+            self.has_failed = !is_cut || !is_transient(&error);
             return Err(error);
         }
         if let Err(error) = self.file.sync() {

@@ -16,9 +16,9 @@ use model::batch::Batch;
 use model::{LogIndex, Offset};
 
 use crate::journal::JournalDamaged;
-use crate::noted_ends::End;
+use crate::recorded_ends::EndPosition;
 use crate::segment::SegmentName;
-use crate::small_file::{self, FRAME_BYTES, Fields};
+use crate::small_file::{self, FRAME_BYTES, PayloadReader};
 
 const MAGIC: [u8; 4] = *b"SLa1";
 const MARK_BYTES: usize = 8;
@@ -50,7 +50,7 @@ impl FrameWriter {
         &mut self,
         log: &Path,
         segment: SegmentName,
-        end: End,
+        end: EndPosition,
         position: u64,
         batches: impl Iterator<Item = &'a Batch>,
     ) {
@@ -103,7 +103,7 @@ pub(super) enum AppendRecord<'a> {
         log: PathBuf,
         segment: SegmentName,
         /// The log's end after these batches.
-        end: End,
+        end: EndPosition,
         position: u64,
         bytes: &'a [u8],
     },
@@ -123,11 +123,11 @@ pub(super) fn read<'a>(
         file: path.to_owned(),
         byte: at as u64,
     };
-    let (first, mut at) = sound_frame(bytes).ok_or_else(|| damaged(0))?;
+    let (first, mut at) = valid_frame(bytes).ok_or_else(|| damaged(0))?;
     let mark = first.get(..MARK_BYTES).ok_or_else(|| damaged(0))?;
     let (mut records, mut frames) = (Vec::new(), 0);
     while let Some(rest) = bytes.get(at..) {
-        let frame = sound_frame(rest);
+        let frame = valid_frame(rest);
         let of_frame = frame.and_then(|(payload, _)| payload.strip_prefix(mark));
         let (Some((_, length)), Some(mut of_frame)) = (frame, of_frame) else {
             // Each frame is synced before the next one is written.
@@ -147,7 +147,7 @@ pub(super) fn read<'a>(
 }
 
 /// The payload and length of the frame at the start of `bytes`, if it is valid.
-fn sound_frame(bytes: &[u8]) -> Option<(&[u8], usize)> {
+fn valid_frame(bytes: &[u8]) -> Option<(&[u8], usize)> {
     let length = bytes.get(4..8)?.first_chunk::<4>()?;
     let length = (u32::from_be_bytes(*length) as usize).checked_add(FRAME_BYTES)?;
     let payload = small_file::decode(MAGIC, bytes.get(..length)?).ok()?;
@@ -163,12 +163,12 @@ fn record<'a>(rest: &mut &'a [u8]) -> Option<AppendRecord<'a>> {
         *rest = after;
         return Some(AppendRecord::Forgotten { log });
     }
-    let mut fields = Fields(after);
+    let mut fields = PayloadReader(after);
     let segment = SegmentName {
         base_offset: Offset::new(fields.u64()?),
         base_index: LogIndex::new(fields.u64()?),
     };
-    let end = End {
+    let end = EndPosition {
         offset: Offset::new(fields.u64()?),
         index: LogIndex::new(fields.u64()?),
     };

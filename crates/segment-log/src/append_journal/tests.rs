@@ -6,7 +6,7 @@ use model::batch::{Batch, BatchBuilder, Codec};
 use model::{LogIndex, Offset, Timestamp};
 
 use super::frame::{AppendRecord, FrameWriter, read};
-use crate::noted_ends::End;
+use crate::recorded_ends::EndPosition;
 use crate::segment::SegmentName;
 
 const MARK: [u8; 8] = *b"the mark";
@@ -15,7 +15,7 @@ const SEGMENT: SegmentName = SegmentName {
     base_offset: Offset::new(5),
 };
 
-const END: End = End {
+const END: EndPosition = EndPosition {
     index: LogIndex::new(9),
     offset: Offset::new(8),
 };

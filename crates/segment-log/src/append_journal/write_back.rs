@@ -10,9 +10,9 @@ use model::FilePosition;
 use super::files::StoredJournal;
 use super::frame::{self, AppendRecord};
 use crate::disk::{Disk, durable};
-use crate::error::passes;
+use crate::error::is_transient;
 use crate::journal::{JournalDamaged, JournalError};
-use crate::noted_ends::{End, NotedEnds};
+use crate::recorded_ends::{EndPosition, RecordedEnds};
 use crate::space::{Ballast, is_full};
 
 /// Limits the read caused by a damaged length, in bytes.
@@ -28,14 +28,14 @@ type RecordNumber = (usize, usize);
 struct SegmentWrites<'a> {
     log: PathBuf,
     /// The log's end after these writes.
-    end: End,
+    end: EndPosition,
     writes: Vec<(u64, &'a [u8])>,
 }
 
 /// Writes to the segment files of closed and failed logs.
 pub(super) struct SegmentWriter {
     pub(super) disk: Arc<dyn Disk>,
-    pub(super) noted: Arc<NotedEnds>,
+    pub(super) noted: Arc<RecordedEnds>,
     pub(super) ballast: Arc<Ballast>,
 }
 
@@ -146,12 +146,12 @@ impl SegmentWriter {
         }
         match written {
             Ok(()) => Ok(()),
-            Err(source) if passes(&source) => Err(JournalError::Io { file: path, source }),
+            Err(source) if is_transient(&source) => Err(JournalError::Io { file: path, source }),
             Err(error) => {
                 tracing::error!(file = %path.display(), %error, "acknowledged entries cannot be written back, their log is damaged");
                 // Entries missing below the recorded end are fetched from other replicas.
                 if self.noted.of(log).is_none_or(|noted| noted < *end) {
-                    self.noted.note(log, *end)?;
+                    self.noted.record(log, *end)?;
                 }
                 self.noted.sync()
             }

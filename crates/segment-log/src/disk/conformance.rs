@@ -12,7 +12,7 @@ use super::durable::{
     TEMPORARY_SUFFIX, create_file_durably, read_small_file, remove_file_durably,
     replace_file_durably,
 };
-use super::seam::{Disk, DiskFile};
+use super::traits::{Disk, DiskFile};
 
 /// One conformance check.
 pub type Check = fn(&dyn Disk) -> io::Result<()>;

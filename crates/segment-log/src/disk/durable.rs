@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use model::FilePosition;
 
-use super::seam::{Disk, DiskFile};
+use super::traits::{Disk, DiskFile};
 
 /// Suffix of the temporary file that holds a file's next content. Leftovers can be deleted.
 pub const TEMPORARY_SUFFIX: &str = ".tmp";

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, IoSlice};
 use std::path::Path;
 
-use super::seam::CacheId;
+use super::traits::CacheId;
 
 /// Writes some of the parts at `position`, in one call where the system has one. Returns how many bytes.
 #[cfg(target_os = "linux")]

@@ -13,7 +13,7 @@ const FREE: u8 = 0;
 const CHANGING: u8 = 1;
 const NAMED: u8 = 2;
 
-struct Slot {
+struct RangeSlot {
     state: AtomicU8,
     name_length: AtomicU8,
     start: AtomicUsize,
@@ -21,8 +21,8 @@ struct Slot {
     name: [AtomicU8; NAME_BYTES],
 }
 
-static TABLE: [Slot; SLOTS] = [const {
-    Slot {
+static TABLE: [RangeSlot; SLOTS] = [const {
+    RangeSlot {
         state: AtomicU8::new(FREE),
         name_length: AtomicU8::new(0),
         start: AtomicUsize::new(0),
@@ -35,7 +35,7 @@ static TABLE: [Slot; SLOTS] = [const {
 static NEXT: AtomicUsize = AtomicUsize::new(0);
 
 /// A named address range. Dropping it frees its slot.
-pub(super) struct NamedRange(&'static Slot);
+pub(super) struct NamedRange(&'static RangeSlot);
 
 impl NamedRange {
     /// Names a range of addresses; `None` when the table is full.

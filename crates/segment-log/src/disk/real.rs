@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use self::file::RealFile;
 pub(super) use self::open_files::OpenFile;
 use self::open_files::OpenFiles;
-use super::seam::{CacheId, DirectoryEntry, Disk, DiskFile};
+use super::traits::{CacheId, DirectoryEntry, Disk, DiskFile};
 use super::{inner_path, linux};
 
 /// Large files are truncated in steps at multiples of this, in bytes, because a filesystem syncs nothing during a

@@ -4,10 +4,10 @@
 //! 512-byte sectors survive a power cut independently and in any order.
 
 mod calls;
-mod chance;
 mod content;
 mod handle;
 mod names;
+mod rng;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -20,8 +20,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use self::state::State;
-use super::seam::Disk;
+use self::state::SimulatedDiskState;
+use super::traits::Disk;
 
 /// A handle to a simulated disk. Clones share the disk.
 ///
@@ -29,7 +29,7 @@ use super::seam::Disk;
 /// they are called on and its later clones. Earlier clones and open files then fail with `EIO`, because a dead process
 /// cannot write. Give the code under test a clone ([`mount`](Self::mount)) and keep this handle to inject faults.
 pub struct SimulatedDisk {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<SimulatedDiskState>>,
     epoch: AtomicU64,
 }
 
@@ -46,7 +46,7 @@ impl SimulatedDisk {
     /// An empty disk without a limit; `seed` decides what a power cut leaves.
     pub fn new(seed: u64) -> Self {
         Self {
-            state: Arc::new(Mutex::new(State::new(seed))),
+            state: Arc::new(Mutex::new(SimulatedDiskState::new(seed))),
             epoch: AtomicU64::new(0),
         }
     }
@@ -60,7 +60,7 @@ impl SimulatedDisk {
     /// sectors of 512 bytes; each change of names since its directory's last sync survives or not.
     pub fn crash(&self) {
         let mut state = self.state.lock();
-        let State { names, chance, .. } = &mut *state;
+        let SimulatedDiskState { names, chance, .. } = &mut *state;
         names.lose_power(chance);
         state.boot += 1;
         self.epoch.store(state.reboot(), Ordering::Release);

@@ -57,7 +57,7 @@ fn a_journal_that_is_missing_or_empty_is_not_recreated() {
     let gone = open(&disk).map(drop).unwrap_err();
     assert!(matches!(gone, JournalError::Lost { .. }), "{gone}");
     assert!(gone.to_string().starts_with("votes is missing"), "{gone}");
-    KeyedJournal::open_or_begin(disk.mount(), path()).unwrap();
+    KeyedJournal::open_or_create(disk.mount(), path()).unwrap();
     let file = disk.mount().open(path()).unwrap();
     file.set_length(0).unwrap();
     let empty = open(&disk).map(drop).unwrap_err();

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use model::batch::Batch;
 use model::{Durability, LogId, LogIndex, Timestamp};
 
-use super::state::{Staged, State, Waiting};
-use super::{Appended, Log, LogInner, OnDurable};
+use super::state::{FlushWaiter, LogMemoryState, StagedEntry};
+use super::{AppendedEnd, Log, LogInner, OnDurable};
 use crate::error::AppendError;
-use crate::noted_ends::End;
-use crate::segment::{ActiveSegment, SegmentFacts, SegmentFile, SegmentName, SparseIndex};
+use crate::recorded_ends::EndPosition;
+use crate::segment::{ActiveSegment, SegmentFile, SegmentName, SegmentSummary, SparseIndex};
 use crate::space::{NoSpace, SpaceReservation};
 use crate::term_table::TermStart;
 
@@ -34,7 +34,7 @@ impl Log {
         first_index: LogIndex,
         batches: Vec<Batch>,
         on_durable: OnDurable,
-    ) -> Result<Appended, AppendError> {
+    ) -> Result<AppendedEnd, AppendError> {
         self.append_as(first_index, batches, on_durable, false)
     }
 
@@ -44,7 +44,7 @@ impl Log {
         first_index: LogIndex,
         batches: Vec<Batch>,
         on_durable: OnDurable,
-    ) -> Result<Appended, AppendError> {
+    ) -> Result<AppendedEnd, AppendError> {
         self.append_as(first_index, batches, on_durable, true)
     }
 
@@ -54,7 +54,7 @@ impl Log {
         batches: Vec<Batch>,
         on_durable: OnDurable,
         is_synced: bool,
-    ) -> Result<Appended, AppendError> {
+    ) -> Result<AppendedEnd, AppendError> {
         let now = self.inner.shared.clock.now();
         let mut state = self.inner.state.lock();
         state.check()?;
@@ -64,27 +64,32 @@ impl Log {
         }
         let is_first = state.facts().next().is_none();
         for batch in batches {
-            self.inner.place(&mut state, batch, now);
+            self.inner.stage(&mut state, batch, now);
         }
         let begins = state.terms_dirty || is_first;
         let is_open = state.closed.is_none() && !state.is_closing;
         state.debug_check();
-        let appended = Appended {
+        let appended = AppendedEnd {
             end_index: state.end.index,
             end_offset: state.end.offset,
         };
         let is_lax = !is_synced && state.settings.durability == Durability::PageCache;
         let keeps_up = state.unsynced_bytes < UNSYNCED_BYTES_MAX;
-        if is_lax && state.may_be_lax && state.waiting.is_empty() && !begins && is_open && keeps_up
+        if is_lax
+            && state.may_ack_before_sync
+            && state.waiting.is_empty()
+            && !begins
+            && is_open
+            && keeps_up
         {
             drop(state);
             self.inner.write_inline(appended.end_index, on_durable);
         } else {
-            state.waiting.push_back(Waiting {
+            state.waiting.push_back(FlushWaiter {
                 end_index: appended.end_index,
                 call: on_durable,
             });
-            self.inner.kick(&mut state);
+            self.inner.schedule_flush(&mut state);
         }
         Ok(appended)
     }
@@ -102,7 +107,11 @@ impl Log {
 }
 
 /// Checks that the batches continue the log's indexes, offsets and terms.
-fn check(state: &State, first_index: LogIndex, batches: &[Batch]) -> Result<(), AppendError> {
+fn check(
+    state: &LogMemoryState,
+    first_index: LogIndex,
+    batches: &[Batch],
+) -> Result<(), AppendError> {
     let untouched = state.start.is_none() && state.first.index == state.end.index;
     if first_index != state.end.index && !untouched {
         return Err(AppendError::WrongIndex {
@@ -138,8 +147,8 @@ fn check(state: &State, first_index: LogIndex, batches: &[Batch]) -> Result<(), 
 }
 
 /// Lets an empty log begin at any index.
-fn begin_at(state: &mut State, index: LogIndex) {
-    let end = End {
+fn begin_at(state: &mut LogMemoryState, index: LogIndex) {
+    let end = EndPosition {
         index,
         offset: state.end.offset,
     };
@@ -149,7 +158,7 @@ fn begin_at(state: &mut State, index: LogIndex) {
 
 impl LogInner {
     /// Stages a batch: assigns its segment and position, and updates the index and the term table.
-    fn place(&self, state: &mut State, batch: Batch, now: Timestamp) {
+    fn stage(&self, state: &mut LogMemoryState, batch: Batch, now: Timestamp) {
         let header = *batch.header();
         let index = state.end.index;
         self.roll_for(state, batch.total_bytes() as u64);
@@ -159,7 +168,7 @@ impl LogInner {
             base_offset: state.end.offset,
         };
         let active = state.active.get_or_insert_with(|| ActiveSegment {
-            facts: SegmentFacts::empty(base),
+            facts: SegmentSummary::empty(base),
             index: SparseIndex::default(),
             file: Arc::new(SegmentFile::new(&self.path, base, 0)),
         });
@@ -181,11 +190,11 @@ impl LogInner {
             state.last = Some(LogId { term, index });
         }
         state.tail.push(batch.clone());
-        state.end = End {
+        state.end = EndPosition {
             index: index.next(),
             offset: header.end_offset(),
         };
-        state.staged.push(Staged {
+        state.staged.push(StagedEntry {
             segment,
             position,
             batch,
@@ -195,7 +204,7 @@ impl LogInner {
     }
 
     /// Seals the active segment if a batch of `bytes` does not fit it.
-    fn roll_for(&self, state: &mut State, bytes: u64) {
+    fn roll_for(&self, state: &mut LogMemoryState, bytes: u64) {
         let full = state.active.as_ref().is_some_and(|active| {
             active.facts.bytes > 0 && active.facts.bytes + bytes > state.settings.segment_bytes
         });
@@ -213,25 +222,27 @@ impl LogInner {
         match outcome {
             Err(failed) if !failed.is_final => {
                 let mut state = self.state.lock();
-                state.waiting.push_back(Waiting {
+                state.waiting.push_back(FlushWaiter {
                     end_index,
                     call: on_durable,
                 });
-                return self.kick(&mut state);
+                return self.schedule_flush(&mut state);
             }
             outcome => on_durable(outcome.map(|_| ())),
         }
         let mut state = self.state.lock();
         if state.unsynced_bytes >= BACKGROUND_SYNC_BYTES {
-            self.kick(&mut state);
+            self.schedule_flush(&mut state);
         }
     }
 
     /// Adds the log to the flush queue, unless it is queued already.
-    pub(super) fn kick(self: &Arc<Self>, state: &mut State) {
+    pub(super) fn schedule_flush(self: &Arc<Self>, state: &mut LogMemoryState) {
         if !state.queued {
             state.queued = true;
-            self.shared.queue.push(self.clone(), state.writes_little());
+            self.shared
+                .queue
+                .push(self.clone(), state.has_small_write());
         }
     }
 }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use model::LogIndex;
 
 use super::{Log, LogInner};
-use crate::directory::Shared;
+use crate::directory::DirectoryContext;
 use crate::disk::durable;
 use crate::error::CheckpointError;
 use crate::small_file;
@@ -68,7 +68,7 @@ impl Log {
     /// Replaces the snapshot durably. Blocks.
     pub fn write_snapshot(&self, bytes: &[u8]) -> Result<(), CheckpointError> {
         // Keeps the log from being released concurrently; its directory might then have a new owner.
-        let _round = self.inner.round.lock();
+        let _round = self.inner.flushing.lock();
         self.inner.state.lock().check()?;
         self.inner
             .write_state_file(SNAPSHOT_FILE, LogIndex::ZERO, bytes)
@@ -97,7 +97,7 @@ impl LogInner {
 
 /// Replaces a checkpoint or the snapshot of the log in `directory`.
 pub(crate) fn write_state_file(
-    shared: &Shared,
+    shared: &DirectoryContext,
     directory: &Path,
     name: &str,
     at: LogIndex,
@@ -113,7 +113,7 @@ pub(crate) fn write_state_file(
 
 /// Reads a checkpoint or the snapshot of the log in `directory`.
 pub(crate) fn read_state_file(
-    shared: &Shared,
+    shared: &DirectoryContext,
     directory: &Path,
     name: &str,
     at: LogIndex,

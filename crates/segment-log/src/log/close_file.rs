@@ -5,12 +5,12 @@
 use std::sync::Arc;
 
 use super::LogInner;
-use super::write::{Current, Writer};
+use super::write::{LogWriter, WritableSegment};
 use crate::error::SyncFailed;
 
 impl LogInner {
     /// Counts the log among those with a file open for writing.
-    pub(super) fn count_file(&self, writer: &mut Writer) {
+    pub(super) fn count_file(&self, writer: &mut LogWriter) {
         if !std::mem::replace(&mut writer.is_counted, true) {
             self.shared.writable.add(self.this.clone());
         }
@@ -18,10 +18,10 @@ impl LogInner {
 
     /// Syncs and closes the file. Returns false where it could not be synced to its end: the log stays counted. Blocks.
     pub(crate) fn close_file(self: &Arc<Self>) -> bool {
-        let _round = self.round.lock();
+        let _round = self.flushing.lock();
         self.state.lock().is_closing = true;
         // A failure is visible in the state below.
-        let _ = self.sync_in_round(true);
+        let _ = self.flush_locked(true);
         let mut writer = self.writer.lock();
         let mut state = self.state.lock();
         state.is_closing = false;
@@ -46,7 +46,7 @@ impl LogInner {
     }
 
     /// Reopens a closed file before a write, truncation or seal.
-    pub(super) fn reopen_file(&self, writer: &mut Writer) -> Result<(), SyncFailed> {
+    pub(super) fn reopen_file(&self, writer: &mut LogWriter) -> Result<(), SyncFailed> {
         let state = self.state.lock();
         let Some(segment) = state.closed.clone() else {
             return Ok(());
@@ -55,7 +55,7 @@ impl LogInner {
         drop(state);
         let file = segment.open_to_write(&*self.shared.disk);
         let file = file.map_err(|error| SyncFailed::of_write(&segment.path, error))?;
-        writer.current = Some(Current::new(segment, file));
+        writer.current = Some(WritableSegment::new(segment, file));
         self.state.lock().closed = None;
         self.count_file(writer);
         Ok(())

@@ -9,21 +9,21 @@ use std::sync::atomic::Ordering;
 use model::{LogIndex, Offset, Timestamp};
 
 use super::LogInner;
-use super::state::State;
+use super::state::LogMemoryState;
 use crate::disk::DiskFile;
-use crate::error::{ReadLogError, passes};
-use crate::segment::scan::{Cursor, Depth, Visited, Walked, walk};
-use crate::segment::{IndexEntry, SegmentFacts, SegmentFile, SparseIndex};
+use crate::error::{ReadLogError, is_transient};
+use crate::segment::scan::{ScanCursor, ScanDepth, ScanOutcome, ScannedBatch, walk};
+use crate::segment::{IndexEntry, SegmentFile, SegmentSummary, SparseIndex};
 use crate::term_table::TermTable;
 
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Wanted {
+pub(super) enum SeekTarget {
     Index(LogIndex),
     Offset(Offset),
     Timestamp(Timestamp),
 }
 
-impl Wanted {
+impl SeekTarget {
     fn entry(self, index: &SparseIndex) -> Option<IndexEntry> {
         match self {
             Self::Index(wanted) => index.at_or_before_index(wanted),
@@ -34,8 +34,8 @@ impl Wanted {
 }
 
 /// A segment selected under the state lock, to be read outside it.
-pub(super) struct Located {
-    pub(super) facts: SegmentFacts,
+pub(super) struct LocatedSegment {
+    pub(super) facts: SegmentSummary,
     pub(super) segment: Arc<SegmentFile>,
     /// The sparse index entry, if the segment is active.
     active_entry: Option<Option<IndexEntry>>,
@@ -45,14 +45,14 @@ pub(super) struct Located {
 }
 
 /// An open segment and the position to read from.
-pub(super) struct Opened {
+pub(super) struct SegmentReadRange {
     pub(super) file: Arc<dyn DiskFile>,
-    pub(super) from: Cursor,
+    pub(super) from: ScanCursor,
     /// End position of the written batches.
     pub(super) limit: u64,
 }
 
-impl Located {
+impl LocatedSegment {
     /// Whether the segment can be read without opening anything.
     pub(super) fn is_open(&self) -> bool {
         self.segment.is_open(self.active_entry.is_some())
@@ -66,7 +66,7 @@ impl Located {
                 self.segment.verified.lock().forget_from(*byte);
                 tracing::error!(file = %file.display(), byte, reason, "read found a damaged segment");
             }
-            ReadLogError::Io { source, .. } if passes(source) => return,
+            ReadLogError::Io { source, .. } if is_transient(source) => return,
             ReadLogError::Io { file, source } => {
                 tracing::error!(file = %file.display(), error = %source, "a file cannot be read");
             }
@@ -75,18 +75,18 @@ impl Located {
     }
 }
 
-impl State {
+impl LogMemoryState {
     /// The last segment that begins at or before `wanted`; for a timestamp, the first that may hold it
     /// and ends above `above`.
-    pub(super) fn locate(&self, wanted: Wanted, above: Offset) -> Option<Located> {
-        let before = |facts: &SegmentFacts| match wanted {
-            Wanted::Index(index) => facts.name.base_index <= index,
-            Wanted::Offset(offset) => facts.name.base_offset <= offset,
-            Wanted::Timestamp(wanted) => {
+    pub(super) fn locate(&self, wanted: SeekTarget, above: Offset) -> Option<LocatedSegment> {
+        let before = |facts: &SegmentSummary| match wanted {
+            SeekTarget::Index(index) => facts.name.base_index <= index,
+            SeekTarget::Offset(offset) => facts.name.base_offset <= offset,
+            SeekTarget::Timestamp(wanted) => {
                 facts.max_timestamp < Some(wanted) || facts.end_offset <= above
             }
         };
-        let at = if let Wanted::Timestamp(_) = wanted {
+        let at = if let SeekTarget::Timestamp(_) = wanted {
             self.sealed
                 .iter()
                 .position(|s| !before(&s.facts))
@@ -102,14 +102,15 @@ impl State {
                 .partition_point(|s| before(&s.facts))
                 .checked_sub(1)?
         };
-        let located = |facts: &SegmentFacts, segment: &Arc<SegmentFile>, active_entry| Located {
-            facts: *facts,
-            segment: segment.clone(),
-            active_entry,
-            terms: self.terms.clone(),
-            interval: self.settings.index_interval_bytes,
-            cuts: self.cuts,
-        };
+        let located =
+            |facts: &SegmentSummary, segment: &Arc<SegmentFile>, active_entry| LocatedSegment {
+                facts: *facts,
+                segment: segment.clone(),
+                active_entry,
+                terms: self.terms.clone(),
+                interval: self.settings.index_interval_bytes,
+                cuts: self.cuts,
+            };
         match (self.sealed.get(at), &self.active) {
             (Some(sealed), _) => Some(located(&sealed.facts, &sealed.file, None)),
             (None, Some(active)) => {
@@ -125,9 +126,9 @@ impl LogInner {
     /// Opens the located segment; `None` if nothing is written to it yet.
     pub(super) fn open(
         &self,
-        at: &Located,
-        wanted: Wanted,
-    ) -> Result<Option<Opened>, ReadLogError> {
+        at: &LocatedSegment,
+        wanted: SeekTarget,
+    ) -> Result<Option<SegmentReadRange>, ReadLogError> {
         let io = |source: io::Error| ReadLogError::Io {
             file: at.segment.path.clone(),
             source: Arc::new(source),
@@ -156,12 +157,12 @@ impl LogInner {
         }
         let base = at.facts.name;
         let from = entry.map_or(
-            Cursor {
+            ScanCursor {
                 index: base.base_index,
                 offset: base.base_offset,
                 position: 0,
             },
-            |entry| Cursor {
+            |entry| ScanCursor {
                 index: entry.index,
                 offset: entry.offset,
                 position: entry.position,
@@ -175,17 +176,17 @@ impl LogInner {
                 "the file ends before its batches do".to_owned(),
             ));
         }
-        Ok(Some(Opened { file, from, limit }))
+        Ok(Some(SegmentReadRange { file, from, limit }))
     }
 
     /// Scans the opened segment up to the first invalid batch.
     pub(super) fn walk(
         &self,
-        at: &Located,
-        opened: &Opened,
-        depth: Depth<'_>,
-        visit: impl FnMut(Visited) -> ControlFlow<()>,
-    ) -> Result<Walked, ReadLogError> {
+        at: &LocatedSegment,
+        opened: &SegmentReadRange,
+        depth: ScanDepth<'_>,
+        visit: impl FnMut(ScannedBatch) -> ControlFlow<()>,
+    ) -> Result<ScanOutcome, ReadLogError> {
         walk(
             &*opened.file,
             opened.from,
@@ -200,7 +201,7 @@ impl LogInner {
         })
     }
 
-    pub(super) fn damage(&self, at: &Located, byte: u64, reason: String) -> ReadLogError {
+    pub(super) fn damage(&self, at: &LocatedSegment, byte: u64, reason: String) -> ReadLogError {
         ReadLogError::Damaged {
             file: at.segment.path.clone(),
             byte,
@@ -212,7 +213,7 @@ impl LogInner {
     /// segment on error.
     pub(super) fn unless_cut<T: Default>(
         &self,
-        at: &Located,
+        at: &LocatedSegment,
         outcome: Result<T, ReadLogError>,
     ) -> Result<T, ReadLogError> {
         match outcome {
@@ -227,12 +228,12 @@ impl LogInner {
     }
 
     /// Whether a truncation or purge happened since `at` was located.
-    pub(super) fn is_cut(&self, at: &Located) -> bool {
+    pub(super) fn is_cut(&self, at: &LocatedSegment) -> bool {
         self.state.lock().cuts != at.cuts
     }
 
     /// The path of a file in the log's directory.
-    pub(super) fn beside(&self, name: &str) -> PathBuf {
+    pub(super) fn file_path(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 }

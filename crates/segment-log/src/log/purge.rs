@@ -6,12 +6,12 @@ use std::sync::Arc;
 use model::{LogId, Offset};
 
 use super::seal::Unsealed;
-use super::write::Writer;
+use super::write::LogWriter;
 use super::{Log, LogInner};
 use crate::error::{PurgeError, SyncFailed, lacks_handle};
-use crate::noted_ends::End;
+use crate::recorded_ends::EndPosition;
 use crate::segment::SegmentFile;
-use crate::start_file::{LogStart, START_FILE};
+use crate::start_file::{START_FILE, StoredLogStart};
 use crate::term_table::TermTable;
 
 impl Log {
@@ -22,7 +22,7 @@ impl Log {
     /// # Errors
     /// A final failure stops the log; after any other, nothing has changed.
     pub fn purge(&self, upto: LogId, offset_after: Offset) -> Result<(), PurgeError> {
-        let start = LogStart {
+        let start = StoredLogStart {
             purged: upto,
             offset: offset_after,
         };
@@ -37,7 +37,7 @@ impl Log {
 
 impl LogInner {
     /// Moves the log start. Appends, writes and syncs continue concurrently, unless the log ends below it.
-    fn move_start(&self, start: LogStart) -> Result<(), SyncFailed> {
+    fn move_start(&self, start: StoredLogStart) -> Result<(), SyncFailed> {
         let (is_done, is_written) = {
             let state = self.state.lock();
             state.check()?;
@@ -58,16 +58,16 @@ impl LogInner {
         Ok(())
     }
 
-    fn write_start(&self, start: LogStart) -> Result<(), SyncFailed> {
+    fn write_start(&self, start: StoredLogStart) -> Result<(), SyncFailed> {
         self.shared
             .with_ballast(|| start.write(&*self.shared.disk, &self.path))
-            .map_err(|error| SyncFailed::of_write(&self.beside(START_FILE), error))
+            .map_err(|error| SyncFailed::of_write(&self.file_path(START_FILE), error))
     }
 
     /// Moves the start to or beyond the written end. Writes staged entries first; beyond the log's end, drops
     /// everything.
-    fn move_start_beyond(&self, start: LogStart) -> Result<(), SyncFailed> {
-        let _round = self.round.lock();
+    fn move_start_beyond(&self, start: StoredLogStart) -> Result<(), SyncFailed> {
+        let _round = self.flushing.lock();
         let mut writer = self.writer.lock();
         let written = self.write_staged(&mut writer);
         let is_reset = start.purged.index >= self.state.lock().end.index;
@@ -84,8 +84,8 @@ impl LogInner {
         }
         // Delete purged segments before a later end is recorded: they are not part of the new log.
         let finished = self.shared.deletions.finish(&self.path);
-        finished.map_err(|error| SyncFailed::of_names(&self.path, error))?;
-        self.lower_noted(&writer, None)?;
+        finished.map_err(|error| SyncFailed::of_directory_sync(&self.path, error))?;
+        self.lower_recorded_end(&writer, None)?;
         self.write_start(start)?;
         writer.current = None;
         writer.unsealed = Unsealed::default();
@@ -105,9 +105,9 @@ impl LogInner {
         Ok(())
     }
 
-    fn reset(&self, start: LogStart) -> Vec<Arc<SegmentFile>> {
+    fn reset(&self, start: StoredLogStart) -> Vec<Arc<SegmentFile>> {
         let mut state = self.state.lock();
-        let end = behind(start);
+        let end = end_after(start);
         state.cuts += 1;
         state.start = Some(start);
         state.closed = None;
@@ -125,9 +125,9 @@ impl LogInner {
     }
 
     /// Drops the segments below a start that is durable.
-    fn trim(&self, writer: &mut Writer, start: LogStart) {
+    fn trim(&self, writer: &mut LogWriter, start: StoredLogStart) {
         let mut state = self.state.lock();
-        let first = behind(start);
+        let first = end_after(start);
         state.cuts += 1;
         state.start = Some(start);
         state.first = first;
@@ -152,12 +152,12 @@ impl LogInner {
             writer.unsealed.forget(gone.iter());
         }
         drop(state);
-        self.shared.doom(gone);
+        self.shared.delete_later(gone);
     }
 }
 
-fn behind(start: LogStart) -> End {
-    End {
+fn end_after(start: StoredLogStart) -> EndPosition {
+    EndPosition {
         index: start.purged.index.next(),
         offset: start.offset,
     }

@@ -9,10 +9,10 @@ use bytes::Bytes;
 use model::batch::{Batch, HEADER_BYTES};
 use model::{FilePosition, LogIndex, Offset};
 
-use super::locate::{Located, Opened, Wanted};
+use super::locate::{LocatedSegment, SeekTarget, SegmentReadRange};
 use super::{HeaderAt, Log, LogInner};
 use crate::error::ReadLogError;
-use crate::segment::scan::{Depth, Visited};
+use crate::segment::scan::{ScanDepth, ScannedBatch};
 
 impl Log {
     /// Reads up to `max` contiguous headers from `range.start`, at least one if that entry exists. A concurrent
@@ -32,7 +32,7 @@ impl Log {
             if !cached.is_empty() {
                 return Ok(cached);
             }
-            state.locate(Wanted::Index(range.start), Offset::ZERO)
+            state.locate(SeekTarget::Index(range.start), Offset::ZERO)
         };
         let Some(at) = located else {
             return Ok(Vec::new());
@@ -84,7 +84,7 @@ impl Log {
             if !cached.is_empty() {
                 return Ok(cached);
             }
-            state.locate(Wanted::Index(range.start), Offset::ZERO)
+            state.locate(SeekTarget::Index(range.start), Offset::ZERO)
         };
         let Some(at) = located else {
             return Ok(Vec::new());
@@ -149,17 +149,17 @@ fn entries_in_memory(
 impl LogInner {
     fn headers_from_file(
         &self,
-        at: &Located,
+        at: &LocatedSegment,
         range: &Range<LogIndex>,
         max: usize,
     ) -> Result<Vec<HeaderAt>, ReadLogError> {
-        let Some(opened) = self.open(at, Wanted::Index(range.start))? else {
+        let Some(opened) = self.open(at, SeekTarget::Index(range.start))? else {
             return Ok(Vec::new());
         };
         let mut found = Vec::new();
         let mut internal = Vec::new();
-        let depth = Depth::Checked(&at.segment.verified);
-        let walked = self.walk(at, &opened, depth, |visited: Visited| {
+        let depth = ScanDepth::Checked(&at.segment.verified);
+        let walked = self.walk(at, &opened, depth, |visited: ScannedBatch| {
             if visited.index >= range.end || found.len() >= max {
                 return ControlFlow::Break(());
             }
@@ -186,8 +186,8 @@ impl LogInner {
     /// An internal entry's payload, checked against its checksum.
     fn payload(
         &self,
-        at: &Located,
-        opened: &Opened,
+        at: &LocatedSegment,
+        opened: &SegmentReadRange,
         position: u64,
         header: &HeaderAt,
     ) -> Result<Bytes, ReadLogError> {
@@ -207,15 +207,15 @@ impl LogInner {
 
     fn entries_from_file(
         &self,
-        at: &Located,
+        at: &LocatedSegment,
         range: &Range<LogIndex>,
         max_bytes: usize,
     ) -> Result<Vec<(LogIndex, Batch)>, ReadLogError> {
-        let Some(mut opened) = self.open(at, Wanted::Index(range.start))? else {
+        let Some(mut opened) = self.open(at, SeekTarget::Index(range.start))? else {
             return Ok(Vec::new());
         };
         // Skip the bodies before the wanted entry.
-        let skipped = self.walk(at, &opened, Depth::Headers, |visited| {
+        let skipped = self.walk(at, &opened, ScanDepth::Headers, |visited| {
             if visited.index >= range.start {
                 return ControlFlow::Break(());
             }
@@ -227,7 +227,7 @@ impl LogInner {
             return self.at_least_one(at, found, &skipped, range.start);
         }
         let mut bytes = 0;
-        let walked = self.walk(at, &opened, Depth::Batches, |visited| {
+        let walked = self.walk(at, &opened, ScanDepth::Batches, |visited| {
             bytes += visited.header.total_bytes();
             let enough = bytes > max_bytes && !found.is_empty();
             if visited.index >= range.end || enough {
@@ -244,9 +244,9 @@ impl LogInner {
     /// Returns `found`. An empty result is damage, unless the entry is not written yet.
     fn at_least_one<T>(
         &self,
-        at: &Located,
+        at: &LocatedSegment,
         found: Vec<T>,
-        walked: &crate::segment::scan::Walked,
+        walked: &crate::segment::scan::ScanOutcome,
         wanted: LogIndex,
     ) -> Result<Vec<T>, ReadLogError> {
         if !found.is_empty() || wanted >= at.facts.end_index {

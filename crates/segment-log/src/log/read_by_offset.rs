@@ -9,12 +9,12 @@ use bytes::Bytes;
 use model::Offset;
 use model::batch::{Batch, BatchHeader, HEADER_BYTES};
 
-use super::locate::{Located, Opened, Wanted};
-use super::state::State;
-use super::{Fetched, Log, LogInner};
+use super::locate::{LocatedSegment, SeekTarget, SegmentReadRange};
+use super::state::LogMemoryState;
+use super::{FetchedBatches, Log, LogInner};
 use crate::error::{ReadFromError, ReadLogError};
 use crate::file_part::FilePart;
-use crate::segment::scan::{Cursor, mismatch};
+use crate::segment::scan::{ScanCursor, mismatch};
 
 impl Log {
     /// Reads about `max_bytes` of record batches, from the one containing `from` up to `up_to` (the high watermark).
@@ -24,10 +24,10 @@ impl Log {
         from: Offset,
         up_to: Offset,
         max_bytes: usize,
-    ) -> Result<Fetched, ReadFromError> {
-        let mut fetched = Fetched {
+    ) -> Result<FetchedBatches, ReadFromError> {
+        let mut fetched = FetchedBatches {
             next_offset: from,
-            ..Fetched::default()
+            ..FetchedBatches::default()
         };
         loop {
             let (located, up_to) = {
@@ -54,7 +54,10 @@ impl Log {
                     return Ok(fetched);
                 }
                 let up_to = up_to.min(state.written.offset);
-                (state.locate(Wanted::Offset(wanted), Offset::ZERO), up_to)
+                (
+                    state.locate(SeekTarget::Offset(wanted), Offset::ZERO),
+                    up_to,
+                )
             };
             let Some(at) = located else {
                 return Ok(fetched);
@@ -86,7 +89,12 @@ impl Log {
 }
 
 /// Adds entries that are not written yet; the tail cache holds all of them.
-fn add_unwritten(state: &State, up_to: Offset, max_bytes: usize, fetched: &mut Fetched) {
+fn add_unwritten(
+    state: &LogMemoryState,
+    up_to: Offset,
+    max_bytes: usize,
+    fetched: &mut FetchedBatches,
+) {
     let mut index = state.written.index;
     while let Some(batch) = state.tail.get(index).and_then(|entry| entry.batch.as_ref()) {
         index = index.next();
@@ -109,13 +117,13 @@ impl LogInner {
     /// Adds one segment's batches to what was fetched.
     fn fetch(
         &self,
-        at: &Located,
+        at: &LocatedSegment,
         up_to: Offset,
         max_bytes: usize,
-        fetched: &mut Fetched,
+        fetched: &mut FetchedBatches,
     ) -> Result<(), ReadLogError> {
         let wanted = fetched.next_offset;
-        let Some(opened) = self.open(at, Wanted::Offset(wanted))? else {
+        let Some(opened) = self.open(at, SeekTarget::Offset(wanted))? else {
             return Ok(());
         };
         let mut window = MappedWindow {
@@ -142,17 +150,17 @@ impl LogInner {
         &self,
         window: &mut MappedWindow<'_>,
         (wanted, up_to, max_bytes): (Offset, Offset, usize),
-        fetched: &mut Fetched,
-        run: &mut Option<Run>,
+        fetched: &mut FetchedBatches,
+        run: &mut Option<FetchRun>,
     ) -> Result<u64, ReadLogError> {
         let opened = window.opened;
         let mut cursor = opened.from;
         while cursor.position < opened.limit {
-            let gathered = fetched.bytes + run.as_ref().map_or(0, Run::bytes);
+            let gathered = fetched.bytes + run.as_ref().map_or(0, FetchRun::bytes);
             let budget = max_bytes.saturating_sub(gathered);
             let header = window.header(&cursor, budget)?;
             let total = header.total_bytes();
-            let next = Cursor {
+            let next = ScanCursor {
                 index: cursor.index.next(),
                 offset: header.end_offset(),
                 position: cursor.position + total as u64,
@@ -165,7 +173,7 @@ impl LogInner {
                     break;
                 }
                 window.check(&cursor, &header)?;
-                *run = Some(Run {
+                *run = Some(FetchRun {
                     start: run.as_ref().map_or(cursor.position, |run| run.start),
                     end: next.position,
                     next_offset: next.offset,
@@ -180,13 +188,13 @@ impl LogInner {
 }
 
 /// The byte range and end offset of contiguous batches.
-struct Run {
+struct FetchRun {
     start: u64,
     end: u64,
     next_offset: Offset,
 }
 
-impl Run {
+impl FetchRun {
     fn bytes(&self) -> usize {
         (self.end - self.start) as usize
     }
@@ -195,8 +203,8 @@ impl Run {
 /// A slice of the map that moves along a segment.
 struct MappedWindow<'a> {
     log: &'a LogInner,
-    at: &'a Located,
-    opened: &'a Opened,
+    at: &'a LocatedSegment,
+    opened: &'a SegmentReadRange,
     start: u64,
     bytes: Bytes,
 }
@@ -226,7 +234,7 @@ impl MappedWindow<'_> {
             .slice(from..from + (range.end - range.start) as usize))
     }
 
-    fn header(&mut self, cursor: &Cursor, ahead: usize) -> Result<BatchHeader, ReadLogError> {
+    fn header(&mut self, cursor: &ScanCursor, ahead: usize) -> Result<BatchHeader, ReadLogError> {
         let room = self.opened.limit - cursor.position;
         let end = cursor.position + room.min(HEADER_BYTES as u64);
         let ahead = (ahead as u64).saturating_add(HEADER_BYTES as u64);
@@ -240,7 +248,7 @@ impl MappedWindow<'_> {
     }
 
     /// Reads a batch in and verifies its checksum, unless it was verified since it was loaded from disk.
-    fn check(&mut self, cursor: &Cursor, header: &BatchHeader) -> Result<(), ReadLogError> {
+    fn check(&mut self, cursor: &ScanCursor, header: &BatchHeader) -> Result<(), ReadLogError> {
         let range = cursor.position..cursor.position + header.total_bytes() as u64;
         // Read per batch, not per run: an unreadable batch must not fail the ones before it.
         let bytes = self.get(range.clone(), 0)?;
@@ -254,7 +262,7 @@ impl MappedWindow<'_> {
     }
 
     /// Adds a run to `fetched`, as a slice that outlives this window.
-    fn serve(&mut self, run: Run, fetched: &mut Fetched) -> Result<(), ReadLogError> {
+    fn serve(&mut self, run: FetchRun, fetched: &mut FetchedBatches) -> Result<(), ReadLogError> {
         fetched.batches.push(self.get(run.start..run.end, 0)?);
         fetched.files.push(Some(FilePart {
             file: self.opened.file.clone(),

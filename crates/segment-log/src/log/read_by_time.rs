@@ -5,9 +5,9 @@ use std::ops::ControlFlow;
 use model::{Offset, Timestamp};
 
 use super::Log;
-use super::locate::Wanted;
+use super::locate::SeekTarget;
 use crate::error::ReadLogError;
-use crate::segment::scan::Depth;
+use crate::segment::scan::ScanDepth;
 
 impl Log {
     /// Finds the first record batch between the log start and `up_to` whose largest timestamp is at least `wanted`.
@@ -21,7 +21,7 @@ impl Log {
         loop {
             let (located, up_to) = {
                 let state = self.inner.state.lock();
-                let located = state.locate(Wanted::Timestamp(wanted), above);
+                let located = state.locate(SeekTarget::Timestamp(wanted), above);
                 (located, up_to.min(state.written.offset))
             };
             let Some(at) = located.filter(|at| at.facts.name.base_offset < up_to) else {
@@ -30,10 +30,10 @@ impl Log {
             let mut found = None;
             let outcome = self
                 .inner
-                .open(&at, Wanted::Timestamp(wanted))
+                .open(&at, SeekTarget::Timestamp(wanted))
                 .and_then(|opened| {
                     let Some(opened) = opened else { return Ok(()) };
-                    let depth = Depth::Checked(&at.segment.verified);
+                    let depth = ScanDepth::Checked(&at.segment.verified);
                     let walked = self.inner.walk(&at, &opened, depth, |visited| {
                         let header = visited.header;
                         if header.end_offset() > up_to {

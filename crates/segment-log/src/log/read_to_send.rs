@@ -5,16 +5,16 @@ use std::sync::atomic::Ordering;
 use model::batch::{BatchHeader, HEADER_BYTES};
 use model::{FilePosition, Offset};
 
-use super::locate::{Located, Opened, Wanted};
-use super::{Fetched, Log, LogInner};
+use super::locate::{LocatedSegment, SeekTarget, SegmentReadRange};
+use super::{FetchedBatches, Log, LogInner};
 use crate::file_part::FilePart;
-use crate::segment::scan::{Cursor, mismatch};
+use crate::segment::scan::{ScanCursor, mismatch};
 
 /// Each header costs a system call here, so smaller batches are cheaper to read through the mapping.
 const BATCH_BYTES_MIN: usize = 16 << 10;
 
 /// The byte range and end offset of contiguous batches.
-struct Run {
+struct SendRun {
     start: u64,
     end: u64,
     next_offset: Offset,
@@ -26,10 +26,15 @@ impl Log {
     ///
     /// The slices in `batches` give the lengths of the runs, which must be sent from `files`. They are not read in:
     /// touching them may block on the disk or raise SIGBUS.
-    pub fn read_to_send(&self, from: Offset, up_to: Offset, max_bytes: usize) -> Option<Fetched> {
-        let mut fetched = Fetched {
+    pub fn read_to_send(
+        &self,
+        from: Offset,
+        up_to: Offset,
+        max_bytes: usize,
+    ) -> Option<FetchedBatches> {
+        let mut fetched = FetchedBatches {
             next_offset: from,
-            ..Fetched::default()
+            ..FetchedBatches::default()
         };
         loop {
             let wanted = fetched.next_offset;
@@ -42,7 +47,7 @@ impl Log {
                 if wanted < state.offset_after_start() || up_to > state.written.offset {
                     return None;
                 }
-                state.locate(Wanted::Offset(wanted), Offset::ZERO)?
+                state.locate(SeekTarget::Offset(wanted), Offset::ZERO)?
             };
             let limits = (up_to, max_bytes);
             let is_full = self.inner.add_to_send(&at, limits, &mut fetched)?;
@@ -62,23 +67,23 @@ impl LogInner {
     /// Adds one segment's batches. Returns whether the next batch exceeds `max_bytes` or `up_to`.
     fn add_to_send(
         &self,
-        at: &Located,
+        at: &LocatedSegment,
         (up_to, max_bytes): (Offset, usize),
-        fetched: &mut Fetched,
+        fetched: &mut FetchedBatches,
     ) -> Option<bool> {
         // In a damaged segment, only a read of every byte can report the damage.
         if !at.is_open() || at.segment.damaged.load(Ordering::Relaxed) {
             return None;
         }
         let wanted = fetched.next_offset;
-        let opened = self.open(at, Wanted::Offset(wanted)).ok()??;
+        let opened = self.open(at, SeekTarget::Offset(wanted)).ok()??;
         let mut cursor = opened.from;
-        let mut run: Option<Run> = None;
+        let mut run: Option<SendRun> = None;
         let mut is_full = false;
         while cursor.position < opened.limit {
             let header = cached_header(at, &opened, &cursor)?;
             let total = header.total_bytes();
-            let next = Cursor {
+            let next = ScanCursor {
                 index: cursor.index.next(),
                 offset: header.end_offset(),
                 position: cursor.position + total as u64,
@@ -98,7 +103,7 @@ impl LogInner {
                 if total < BATCH_BYTES_MIN {
                     return None;
                 }
-                run = Some(Run {
+                run = Some(SendRun {
                     start: run.map_or(range.start, |run| run.start),
                     end: range.end,
                     next_offset: next.offset,
@@ -120,7 +125,11 @@ impl LogInner {
 }
 
 /// The header at `cursor`, if it is cached and has the expected offset, term and size.
-fn cached_header(at: &Located, opened: &Opened, cursor: &Cursor) -> Option<BatchHeader> {
+fn cached_header(
+    at: &LocatedSegment,
+    opened: &SegmentReadRange,
+    cursor: &ScanCursor,
+) -> Option<BatchHeader> {
     let room = opened.limit - cursor.position;
     let mut bytes = [0; HEADER_BYTES];
     let at_byte = FilePosition::new(cursor.position);
@@ -134,7 +143,12 @@ fn cached_header(at: &Located, opened: &Opened, cursor: &Cursor) -> Option<Batch
 }
 
 /// Adds a run if it is cached and was verified since it was loaded.
-fn add_run(at: &Located, opened: &Opened, run: &Run, fetched: &mut Fetched) -> Option<()> {
+fn add_run(
+    at: &LocatedSegment,
+    opened: &SegmentReadRange,
+    run: &SendRun,
+    fetched: &mut FetchedBatches,
+) -> Option<()> {
     let range = run.start..run.end;
     let bytes = opened.file.slice_unread(range.clone()).ok()?;
     if !(at.segment.verified.lock()).still_covers(&range, &*opened.file) {

@@ -15,21 +15,21 @@ use model::{Durability, LogIndex, Offset, Timestamp};
 use parking_lot::Mutex;
 
 use super::spare::SPARE_FILE;
-use super::state::State;
+use super::state::LogMemoryState;
 use super::truncate::remove_if_there;
-use super::write::{Current, Writer};
+use super::write::{LogWriter, WritableSegment};
 use super::{Log, LogInner, LogSettings};
-use crate::directory::Shared;
+use crate::directory::DirectoryContext;
 use crate::disk::DiskFile;
-use crate::error::{OpenLogError, passes};
-use crate::noted_ends::End;
+use crate::error::{OpenLogError, is_transient};
 use crate::planted::{self, Bug};
+use crate::recorded_ends::EndPosition;
 use crate::segment::file::read_index;
-use crate::segment::scan::{Cursor, Depth, walk};
+use crate::segment::scan::{ScanCursor, ScanDepth, walk};
 use crate::segment::{
-    IndexEntry, SealedSegment, SegmentFacts, SegmentFile, SegmentName, SparseIndex,
+    IndexEntry, SealedSegment, SegmentFile, SegmentName, SegmentSummary, SparseIndex,
 };
-use crate::start_file::{LogStart, START_FILE};
+use crate::start_file::{START_FILE, StoredLogStart};
 use crate::tail_cache::TailCache;
 use crate::term_table::{TERM_FILE, TermTable};
 
@@ -37,20 +37,25 @@ mod last_segment;
 
 /// A log being opened.
 struct Recovery<'a> {
-    shared: &'a Shared,
+    shared: &'a DirectoryContext,
     path: &'a Path,
     settings: &'a LogSettings,
-    start: Option<LogStart>,
+    start: Option<StoredLogStart>,
     terms: TermTable,
-    noted: Option<End>,
+    noted: Option<EndPosition>,
     /// The end of the segments validated so far.
-    end: Option<End>,
+    end: Option<EndPosition>,
     /// Whether the log did not exist.
     is_new: bool,
 }
 
 /// Records whether the log may acknowledge before syncing, and returns that.
-fn may_be_lax(shared: &Shared, path: &Path, durability: Durability, is_new: bool) -> bool {
+fn may_ack_before_sync(
+    shared: &DirectoryContext,
+    path: &Path,
+    durability: Durability,
+    is_new: bool,
+) -> bool {
     let runs = &shared.runs;
     let is_in_doubt = !is_new && runs.doubt_of(path).is_some();
     match durability {
@@ -60,9 +65,9 @@ fn may_be_lax(shared: &Shared, path: &Path, durability: Durability, is_new: bool
             false
         }
         Durability::Fsync => false,
-        Durability::PageCache if runs.is_lax(path) && !is_new => true,
+        Durability::PageCache if runs.acks_before_sync(path) && !is_new => true,
         Durability::PageCache => {
-            let noted = runs.settle(path, true);
+            let noted = runs.mark_complete(path, true);
             if let Err(error) = &noted {
                 tracing::warn!(log = %path.display(), %error, "recording page-cache mode failed, syncing every append");
             }
@@ -72,15 +77,15 @@ fn may_be_lax(shared: &Shared, path: &Path, durability: Durability, is_new: bool
 }
 
 /// The state of a segment that has a successor.
-enum Found {
+enum RecoveredSegment {
     Whole(SealedSegment),
     /// Valid at least up to the recorded end, but not up to its successor: the log ends here.
-    Torn(Box<Scanned>),
+    Torn(Box<ScannedSegment>),
 }
 
 /// The result of scanning a whole segment.
-struct Scanned {
-    facts: SegmentFacts,
+struct ScannedSegment {
+    facts: SegmentSummary,
     index: SparseIndex,
     file: Arc<dyn DiskFile>,
     /// Why the scan stopped, unless at zeros or the end of the file.
@@ -93,33 +98,33 @@ struct Scanned {
 
 impl Log {
     pub(crate) fn recover(
-        shared: Arc<Shared>,
+        shared: Arc<DirectoryContext>,
         path: &Path,
         settings: LogSettings,
     ) -> Result<Self, OpenLogError> {
         let durability = settings.durability;
-        shared.deletions.forget(path);
-        shared.appends.settle(path)?;
+        shared.deletions.cancel(path);
+        shared.appends.replay_and_invalidate(path)?;
         let mut recovery = Recovery::read(&shared, path, &settings)?;
         let (sealed, last) = recovery.segments()?;
         let is_new = recovery.is_new;
         let (mut state, writer) = recovery.finish(sealed, last)?;
         let synced = state.synced;
         let was_left_unsynced = shared.runs.opened(path);
-        state.may_be_lax = may_be_lax(&shared, path, durability, is_new);
+        state.may_ack_before_sync = may_ack_before_sync(&shared, path, durability, is_new);
         shared.budget.log_opened();
         let inner = Arc::new_cyclic(|this| LogInner {
             this: this.clone(),
             path: path.to_owned(),
             was_left_unsynced,
             cutting: Mutex::new(()),
-            round: Mutex::new(()),
+            flushing: Mutex::new(()),
             writer: Mutex::new(writer),
             state: Mutex::new(state),
             shared,
         });
         if synced.index > LogIndex::ZERO {
-            inner.note(synced);
+            inner.record_end(synced);
         }
         inner.count_file(&mut inner.writer.lock());
         Ok(Self { inner })
@@ -129,7 +134,7 @@ impl Log {
 impl<'a> Recovery<'a> {
     /// Reads the small files; creates the directory of a new log.
     fn read(
-        shared: &'a Shared,
+        shared: &'a DirectoryContext,
         path: &'a Path,
         settings: &'a LogSettings,
     ) -> Result<Self, OpenLogError> {
@@ -141,7 +146,7 @@ impl<'a> Recovery<'a> {
             terms: TermTable::default(),
             noted: match planted::has(Bug::TruncateOnDamage) {
                 true => None,
-                false => shared.noted.of(path),
+                false => shared.recorded_ends.of(path),
             },
             end: None,
             is_new: false,
@@ -156,7 +161,7 @@ impl<'a> Recovery<'a> {
         // A killed process may have left removals or renames unsynced; make the visible state durable.
         disk.sync_directory(path)
             .map_err(|error| recovery.io(error))?;
-        let start = LogStart::read(disk, path).map_err(|error| recovery.io(error))?;
+        let start = StoredLogStart::read(disk, path).map_err(|error| recovery.io(error))?;
         recovery.start = start
             .transpose()
             .map_err(|error| recovery.damaged(START_FILE, 0, error.to_string()))?;
@@ -170,15 +175,17 @@ impl<'a> Recovery<'a> {
     }
 
     /// The log start according to the start file.
-    fn first(&self) -> Option<End> {
-        self.start.map(|start| End {
+    fn first(&self) -> Option<EndPosition> {
+        self.start.map(|start| EndPosition {
             index: start.purged.index.next(),
             offset: start.offset,
         })
     }
 
     /// Returns the sealed segments and the scan of the last one.
-    fn segments(&mut self) -> Result<(VecDeque<SealedSegment>, Option<Scanned>), OpenLogError> {
+    fn segments(
+        &mut self,
+    ) -> Result<(VecDeque<SealedSegment>, Option<ScannedSegment>), OpenLogError> {
         let mut names = self.names()?;
         self.drop_purged(&mut names)?;
         self.check_first(&names)?;
@@ -193,11 +200,11 @@ impl<'a> Recovery<'a> {
                 return Ok((sealed, Some(self.scan(name)?)));
             };
             match self.before(*next, name)? {
-                Found::Whole(segment) => {
+                RecoveredSegment::Whole(segment) => {
                     self.end = Some(segment.facts.end());
                     sealed.push_back(segment);
                 }
-                Found::Torn(scanned) => {
+                RecoveredSegment::Torn(scanned) => {
                     self.remove(after)?;
                     return Ok((sealed, Some(*scanned)));
                 }
@@ -245,7 +252,7 @@ impl<'a> Recovery<'a> {
         let first = self.first().map(|first| first.index).or(of_term);
         match (first, names.first()) {
             (Some(first), Some(name))
-                if name.base_index > first && (is_whole || self.is_noted(name)) =>
+                if name.base_index > first && (is_whole || self.is_below_recorded_end(name)) =>
             {
                 let reason = format!(
                     "the log starts at entry {first}, its first segment at {}",
@@ -257,7 +264,7 @@ impl<'a> Recovery<'a> {
         }
     }
 
-    fn is_noted(&self, name: &SegmentName) -> bool {
+    fn is_below_recorded_end(&self, name: &SegmentName) -> bool {
         self.noted
             .is_some_and(|noted| noted.index > name.base_index)
     }
@@ -276,7 +283,7 @@ impl<'a> Recovery<'a> {
         }
         let needed = self.first().map_or(end, |first| end.max(first));
         let is_missing = self.noted.is_some_and(|noted| noted.index > needed.index);
-        if is_missing || self.is_noted(&name) {
+        if is_missing || self.is_below_recorded_end(&name) {
             let reason = format!(
                 "it starts at entry {}, the one before ends at {}",
                 base.index, end.index
@@ -287,7 +294,11 @@ impl<'a> Recovery<'a> {
     }
 
     /// Checks the segment `name` that precedes `next`, using its index if valid, otherwise a full scan.
-    fn before(&self, next: SegmentName, name: SegmentName) -> Result<Found, OpenLogError> {
+    fn before(
+        &self,
+        next: SegmentName,
+        name: SegmentName,
+    ) -> Result<RecoveredSegment, OpenLogError> {
         let path = self.path.join(name.log_file());
         let index_path = self.path.join(name.index_file());
         let disk = &*self.shared.disk;
@@ -309,35 +320,35 @@ impl<'a> Recovery<'a> {
                         return Err(self.damaged_at(&name.log_file(), byte, reason, end));
                     }
                 } else if facts.end() != next.base() {
-                    return Ok(Found::Torn(Box::new(scanned)));
+                    return Ok(RecoveredSegment::Torn(Box::new(scanned)));
                 } else {
                     // After a failed sync, the page cache shows a truncation that the disk lacks.
                     let cut = scanned.file.set_length(facts.bytes);
                     cut.map_err(|error| self.io(error))?;
                     // A process that was killed may have left it unsynced.
-                    self.make_sound(&*scanned.file, facts.bytes, scanned.noted_position)
+                    self.truncate_and_sync(&*scanned.file, facts.bytes, scanned.noted_position)
                         .map_err(|error| self.io(error))?;
                 }
                 facts
             }
         };
         let file = SegmentFile::new(self.path, name, facts.bytes);
-        Ok(Found::Whole(SealedSegment {
+        Ok(RecoveredSegment::Whole(SealedSegment {
             facts,
             file: Arc::new(file),
         }))
     }
 
     /// Scans a segment up to the first invalid batch, verifying checksums.
-    fn scan(&self, name: SegmentName) -> Result<Scanned, OpenLogError> {
+    fn scan(&self, name: SegmentName) -> Result<ScannedSegment, OpenLogError> {
         let file = self.shared.disk.open(&self.path.join(name.log_file()));
         let file = file.map_err(|error| self.io(error))?;
-        let from = Cursor {
+        let from = ScanCursor {
             index: name.base_index,
             offset: name.base_offset,
             position: 0,
         };
-        let mut facts = SegmentFacts::empty(name);
+        let mut facts = SegmentSummary::empty(name);
         let mut index = SparseIndex::default();
         let noted = self.noted.map_or(LogIndex::ZERO, |noted| noted.index);
         let mut first_time = None;
@@ -348,7 +359,7 @@ impl<'a> Recovery<'a> {
             from,
             file.length(),
             &self.terms,
-            Depth::Batches,
+            ScanDepth::Batches,
             |at| {
                 let entry = IndexEntry {
                     index: at.index,
@@ -356,7 +367,7 @@ impl<'a> Recovery<'a> {
                     position: at.position,
                     max_timestamp_before: facts.max_timestamp,
                 };
-                index.note(entry, interval);
+                index.add_if_due(entry, interval);
                 first_time = first_time.or(Some(at.header.max_timestamp()));
                 facts.count(&at.header);
                 if facts.end_index == noted {
@@ -365,7 +376,7 @@ impl<'a> Recovery<'a> {
                 ControlFlow::Continue(())
             },
         );
-        let walked = walked.map_err(|error| match passes(&error) {
+        let walked = walked.map_err(|error| match is_transient(&error) {
             true => self.io(error),
             // Name the file with the unreadable sector: a repair might otherwise trust its index.
             false => {
@@ -373,7 +384,7 @@ impl<'a> Recovery<'a> {
                 self.damaged_at(&name.log_file(), at, error.to_string(), first_missing)
             }
         })?;
-        Ok(Scanned {
+        Ok(ScannedSegment {
             facts,
             index,
             file,
@@ -430,13 +441,13 @@ impl<'a> Recovery<'a> {
     fn finish(
         mut self,
         mut sealed: VecDeque<SealedSegment>,
-        last: Option<Scanned>,
-    ) -> Result<(State, Writer), OpenLogError> {
+        last: Option<ScannedSegment>,
+    ) -> Result<(LogMemoryState, LogWriter), OpenLogError> {
         let mut active = match last {
             Some(scanned) => self.last_segment(scanned)?,
             None => None,
         };
-        let none = End {
+        let none = EndPosition {
             index: LogIndex::ZERO,
             offset: Offset::ZERO,
         };
@@ -465,14 +476,14 @@ impl<'a> Recovery<'a> {
     fn state(
         mut self,
         sealed: VecDeque<SealedSegment>,
-        active: Option<last_segment::ToGoOn>,
-        end: End,
-    ) -> (State, Writer) {
-        let mut writer = Writer::default();
+        active: Option<last_segment::ResumedSegment>,
+        end: EndPosition,
+    ) -> (LogMemoryState, LogWriter) {
+        let mut writer = LogWriter::default();
         let mut first_segment = sealed.front().map(|segment| segment.facts.name);
         let active = active.map(|(active, file)| {
             first_segment = first_segment.or(Some(active.facts.name));
-            writer.current = Some(Current::new(active.file.clone(), file));
+            writer.current = Some(WritableSegment::new(active.file.clone(), file));
             active
         });
         let begins = first_segment.map(SegmentName::base);
@@ -494,7 +505,7 @@ impl<'a> Recovery<'a> {
         }
         let mut tail = TailCache::default();
         tail.restart(end.index);
-        let mut state = State {
+        let mut state = LogMemoryState {
             settings: self.settings.clone(),
             start: self.start,
             first,
@@ -515,7 +526,7 @@ impl<'a> Recovery<'a> {
             waiting: VecDeque::new(),
             queued: false,
             cuts: 0,
-            may_be_lax: false,
+            may_ack_before_sync: false,
             unsynced_bytes: 0,
             failed: None,
             on_failure: None,

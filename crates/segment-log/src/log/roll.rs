@@ -23,7 +23,7 @@ impl Log {
     /// Seals the active segment, if there is one. Blocks.
     pub fn roll(&self) -> Result<bool, SyncFailed> {
         let inner = &self.inner;
-        let _round = inner.round.lock();
+        let _round = inner.flushing.lock();
         let rolled = match inner.end_active() {
             Ok(None) => Ok(false),
             Ok(Some(unsealed)) => match inner.seal_all(unsealed) {

@@ -7,11 +7,11 @@ use model::FilePosition;
 
 use super::LogInner;
 use super::append::BACKGROUND_SYNC_BYTES;
-use super::state::State;
+use super::state::LogMemoryState;
 use super::truncate::remove_if_there;
 use crate::disk::{Disk, DiskFile};
 use crate::error::SyncFailed;
-use crate::segment::{SegmentFacts, SegmentFile};
+use crate::segment::{SegmentFile, SegmentSummary};
 
 /// Full segments that are not synced yet, ascending. No end above them may be recorded until they are sealed.
 #[derive(Default)]
@@ -54,7 +54,7 @@ impl LogInner {
         if unsealed.names {
             let synced = self.shared.disk.sync_directory(&self.path);
             if let Err(error) = synced {
-                let failed = SyncFailed::of_names(&self.path, error);
+                let failed = SyncFailed::of_directory_sync(&self.path, error);
                 if !failed.is_final {
                     let mut writer = self.writer.lock();
                     unsealed.segments.append(&mut writer.unsealed.segments);
@@ -103,8 +103,8 @@ impl LogInner {
     }
 }
 
-impl State {
-    fn sealed_facts(&self, segment: &Arc<SegmentFile>) -> Option<SegmentFacts> {
+impl LogMemoryState {
+    fn sealed_facts(&self, segment: &Arc<SegmentFile>) -> Option<SegmentSummary> {
         let mut sealed = self.sealed.iter().rev();
         sealed
             .find(|known| Arc::ptr_eq(&known.file, segment))

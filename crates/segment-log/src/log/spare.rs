@@ -8,7 +8,7 @@ use model::Durability;
 
 use super::LogInner;
 use super::truncate::remove_if_there;
-use super::write::Writer;
+use super::write::LogWriter;
 use crate::disk::DiskFile;
 
 /// The file's name until it becomes a segment. Recovery deletes a leftover.
@@ -45,7 +45,7 @@ impl LogInner {
         if let Some(quiet) = quiet.flatten().and_then(|log| log.upgrade()) {
             quiet.drop_spare(&mut quiet.writer.lock());
         }
-        let path = self.beside(SPARE_FILE);
+        let path = self.file_path(SPARE_FILE);
         let made = shared
             .budget
             .take_ahead(&*shared.disk, bytes)
@@ -62,7 +62,7 @@ impl LogInner {
     /// Turns the spare file into a segment; `None` if there is none.
     pub(super) fn begin_in_spare(
         &self,
-        writer: &mut Writer,
+        writer: &mut LogWriter,
         path: &Path,
     ) -> Option<Arc<dyn DiskFile>> {
         if !std::mem::take(&mut writer.has_spare) {
@@ -70,7 +70,7 @@ impl LogInner {
         }
         self.forget_spare();
         let disk = &*self.shared.disk;
-        let spare = self.beside(SPARE_FILE);
+        let spare = self.file_path(SPARE_FILE);
         // Opened under its new name, so that errors name it.
         let opened = disk.rename(&spare, path).and_then(|()| disk.open(path));
         if opened.is_err() {
@@ -82,7 +82,7 @@ impl LogInner {
     }
 
     /// Deletes the spare file, if any.
-    pub(super) fn drop_spare(&self, writer: &mut Writer) {
+    pub(super) fn drop_spare(&self, writer: &mut LogWriter) {
         if std::mem::take(&mut writer.has_spare) {
             self.remove_spare();
         }
@@ -90,7 +90,7 @@ impl LogInner {
 
     fn remove_spare(&self) {
         self.forget_spare();
-        let path = self.beside(SPARE_FILE);
+        let path = self.file_path(SPARE_FILE);
         if let Err(error) = remove_if_there(&*self.shared.disk, &path) {
             tracing::debug!(file = %path.display(), %error, "deleting the spare file failed, the next open retries");
         }

@@ -9,10 +9,10 @@ use model::{Durability, LogId, LogIndex, Offset, Term};
 
 use super::{LogEnds, LogSettings, OnDurable, OnFailure, SegmentInfo};
 use crate::error::SyncFailed;
-use crate::noted_ends::End;
-use crate::segment::{ActiveSegment, SealedSegment, SegmentFacts, SegmentFile};
+use crate::recorded_ends::EndPosition;
+use crate::segment::{ActiveSegment, SealedSegment, SegmentFile, SegmentSummary};
 use crate::space::Unwritten;
-use crate::start_file::LogStart;
+use crate::start_file::StoredLogStart;
 use crate::tail_cache::TailCache;
 use crate::term_table::TermTable;
 
@@ -20,26 +20,26 @@ use crate::term_table::TermTable;
 pub(super) const JOURNALED_BYTES_MAX: usize = 64 << 10;
 
 /// An entry that has a position but is not written yet.
-pub(super) struct Staged {
+pub(super) struct StagedEntry {
     pub(super) segment: Arc<SegmentFile>,
     pub(super) position: u64,
     pub(super) batch: Batch,
     /// The log's end after this entry.
-    pub(super) end: End,
+    pub(super) end: EndPosition,
     /// Counts the bytes as used space until they are written.
     pub(super) _unwritten: Unwritten,
 }
 
 /// A callback waiting for `end_index` to become durable. Truncating its entries drops it.
-pub(super) struct Waiting {
+pub(super) struct FlushWaiter {
     pub(super) end_index: LogIndex,
     pub(super) call: OnDurable,
 }
 
-pub(super) struct State {
+pub(super) struct LogMemoryState {
     pub(super) settings: LogSettings,
-    pub(super) start: Option<LogStart>,
-    pub(super) first: End,
+    pub(super) start: Option<StoredLogStart>,
+    pub(super) first: EndPosition,
     pub(super) sealed: VecDeque<SealedSegment>,
     pub(super) active: Option<ActiveSegment>,
     /// The last written segment, while its file is [closed](super::close_file). Changed under the `writer` lock.
@@ -47,34 +47,34 @@ pub(super) struct State {
     /// The file is being synced for closing. Appends go through a sync thread meanwhile, or a busy log would never
     /// catch up.
     pub(super) is_closing: bool,
-    pub(super) end: End,
+    pub(super) end: EndPosition,
     pub(super) last: Option<LogId>,
-    pub(super) written: End,
+    pub(super) written: EndPosition,
     /// Entries below this survive a power cut or are purged.
-    pub(super) durable: End,
+    pub(super) durable: EndPosition,
     /// The end of the synced files. Only this may be recorded, because a purge raises `durable` without a sync.
-    pub(super) synced: End,
+    pub(super) synced: EndPosition,
     /// Entries below this are synced in the segment files or in the append journal.
-    pub(super) journaled: End,
+    pub(super) journaled: EndPosition,
     pub(super) terms: Arc<TermTable>,
     /// Whether the term table must be written before the next batch.
     pub(super) terms_dirty: bool,
     pub(super) tail: TailCache,
-    pub(super) staged: Vec<Staged>,
-    pub(super) waiting: VecDeque<Waiting>,
+    pub(super) staged: Vec<StagedEntry>,
+    pub(super) waiting: VecDeque<FlushWaiter>,
     /// Whether the log is in the flush queue or being flushed.
     pub(super) queued: bool,
     /// Counts truncations and purges. A read that fails concurrently with one does not indicate damage.
     pub(super) cuts: u64,
     /// Whether it is durably recorded that the log may acknowledge before syncing.
-    pub(super) may_be_lax: bool,
+    pub(super) may_ack_before_sync: bool,
     /// Written and not yet synced, in bytes: `page-cache` only.
     pub(super) unsynced_bytes: u64,
     pub(super) failed: Option<SyncFailed>,
     pub(super) on_failure: Option<OnFailure>,
 }
 
-impl State {
+impl LogMemoryState {
     pub(super) fn ends(&self) -> LogEnds {
         LogEnds {
             first_index: self.first.index,
@@ -97,7 +97,7 @@ impl State {
     }
 
     /// All segments' facts, ascending.
-    pub(super) fn facts(&self) -> impl DoubleEndedIterator<Item = &SegmentFacts> {
+    pub(super) fn facts(&self) -> impl DoubleEndedIterator<Item = &SegmentSummary> {
         let sealed = self.sealed.iter().map(|segment| &segment.facts);
         sealed.chain(self.active.as_ref().map(|active| &active.facts))
     }
@@ -152,7 +152,7 @@ impl State {
     }
 
     /// Whether a flush only has to write a few batches to the last segment.
-    pub(super) fn writes_little(&self) -> bool {
+    pub(super) fn has_small_write(&self) -> bool {
         let bytes = self.staged.iter().map(|staged| staged.batch.total_bytes());
         self.settings.durability == Durability::Fsync
             && self.written == self.journaled

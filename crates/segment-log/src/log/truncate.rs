@@ -7,22 +7,22 @@ use std::sync::Arc;
 
 use model::{FilePosition, LogId, LogIndex, Offset, Timestamp};
 
-use super::locate::{Located, Wanted};
-use super::state::State;
-use super::write::{Current, Writer};
+use super::locate::{LocatedSegment, SeekTarget};
+use super::state::LogMemoryState;
+use super::write::{LogWriter, WritableSegment};
 use super::{Log, LogInner};
 use crate::disk::{Disk, DiskFile};
 use crate::error::{ReadLogError, SyncFailed, TruncateError};
 use crate::journal::JournalError;
-use crate::noted_ends::End;
-use crate::segment::scan::Depth;
+use crate::recorded_ends::EndPosition;
+use crate::segment::scan::ScanDepth;
 use crate::segment::{ActiveSegment, SegmentFile, SparseIndex};
 
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 
 /// The truncation point within a segment, and the metadata of the remaining part.
-struct Cut {
-    end: End,
+struct TruncationPoint {
+    end: EndPosition,
     position: u64,
     max_timestamp: Option<Timestamp>,
     /// The index of a sealed segment, which becomes active again.
@@ -31,7 +31,7 @@ struct Cut {
 }
 
 /// The disk work that remains for a truncation.
-pub(super) struct Leftovers {
+pub(super) struct PendingTruncation {
     removed: Vec<Arc<SegmentFile>>,
     kept: Option<(Arc<SegmentFile>, Arc<dyn DiskFile>, u64)>,
 }
@@ -43,7 +43,7 @@ impl Log {
     /// A [`TruncateError::Failed`] that is not final can be retried.
     pub fn truncate_after(&self, last: Option<LogIndex>) -> Result<(), TruncateError> {
         let _cut = self.inner.cutting.lock();
-        let _round = self.inner.round.lock();
+        let _round = self.inner.flushing.lock();
         let mut writer = self.inner.writer.lock();
         self.inner.truncate(&mut writer, last).inspect_err(|error| {
             if let TruncateError::Failed(failed) = error {
@@ -54,7 +54,11 @@ impl Log {
 }
 
 impl LogInner {
-    fn truncate(&self, writer: &mut Writer, last: Option<LogIndex>) -> Result<(), TruncateError> {
+    fn truncate(
+        &self,
+        writer: &mut LogWriter,
+        last: Option<LogIndex>,
+    ) -> Result<(), TruncateError> {
         self.reopen_file(writer)?;
         let written = self.write_staged(writer);
         if let (Err(failed), Some(_)) = (&written, &writer.leftovers) {
@@ -80,7 +84,7 @@ impl LogInner {
                 false => Err(failed),
             })?;
             state
-                .locate(Wanted::Index(end), Offset::ZERO)
+                .locate(SeekTarget::Index(end), Offset::ZERO)
                 .zip(Some(end))
         };
         let Some((at, end)) = located else {
@@ -88,14 +92,14 @@ impl LogInner {
         };
         let cut = self.find_cut(&at, end);
         let cut = cut.inspect_err(|error| at.mark(error))?;
-        self.lower_noted(writer, Some(cut.end))?;
+        self.lower_recorded_end(writer, Some(cut.end))?;
         writer.leftovers = Some(self.state.lock().cut(cut, writer));
         self.count_file(writer);
         Ok(self.finish_cut(writer)?)
     }
 
     /// Completes a pending truncation on disk, before any other write.
-    pub(super) fn finish_cut(&self, writer: &mut Writer) -> Result<(), SyncFailed> {
+    pub(super) fn finish_cut(&self, writer: &mut LogWriter) -> Result<(), SyncFailed> {
         if let Some(leftovers) = &writer.leftovers {
             self.clear(leftovers)?;
             writer.leftovers = None;
@@ -104,16 +108,20 @@ impl LogInner {
     }
 
     /// Durably lowers the recorded end and invalidates the log's append journal records, before bytes above it change.
-    pub(super) fn lower_noted(&self, writer: &Writer, end: Option<End>) -> Result<(), SyncFailed> {
+    pub(super) fn lower_recorded_end(
+        &self,
+        writer: &LogWriter,
+        end: Option<EndPosition>,
+    ) -> Result<(), SyncFailed> {
         let shared = &self.shared;
-        if shared.appends.knows(&self.path) {
+        if shared.appends.has_records_of(&self.path) {
             self.sync_written(writer)?;
-            shared.forget_appends(&self.path)?;
+            shared.invalidate_appends(&self.path)?;
         }
-        let lowered = shared.noted.lower(&self.path, end);
+        let lowered = shared.recorded_ends.lower(&self.path, end);
         let lowered = match lowered {
             Err(JournalError::Failed(failed)) if !failed.is_final && shared.release_ballast() => {
-                shared.noted.lower(&self.path, end)
+                shared.recorded_ends.lower(&self.path, end)
             }
             lowered => lowered,
         };
@@ -123,9 +131,13 @@ impl LogInner {
         })
     }
 
-    fn find_cut(&self, at: &Located, end: LogIndex) -> Result<Cut, ReadLogError> {
+    fn find_cut(
+        &self,
+        at: &LocatedSegment,
+        end: LogIndex,
+    ) -> Result<TruncationPoint, ReadLogError> {
         let base = at.facts.name;
-        let whole = Cut {
+        let whole = TruncationPoint {
             end: base.base(),
             position: 0,
             max_timestamp: None,
@@ -135,17 +147,17 @@ impl LogInner {
         if base.base_index == end {
             return Ok(whole);
         }
-        let Some(mut opened) = self.open(at, Wanted::Index(end))? else {
+        let Some(mut opened) = self.open(at, SeekTarget::Index(end))? else {
             return Ok(whole);
         };
         // Scan from the start, to recompute the largest timestamp of the remaining entries.
-        opened.from = crate::segment::scan::Cursor {
+        opened.from = crate::segment::scan::ScanCursor {
             index: base.base_index,
             offset: base.base_offset,
             position: 0,
         };
         let mut max_timestamp = None;
-        let walked = self.walk(at, &opened, Depth::Headers, |visited| {
+        let walked = self.walk(at, &opened, ScanDepth::Headers, |visited| {
             if visited.index >= end {
                 return ControlFlow::Break(());
             }
@@ -158,8 +170,8 @@ impl LogInner {
             let reason = walked.bad.unwrap_or_else(|| "zeros".to_owned());
             return Err(self.damage(at, walked.at.position, reason));
         }
-        Ok(Cut {
-            end: End {
+        Ok(TruncationPoint {
+            end: EndPosition {
                 index: walked.at.index,
                 offset: walked.at.offset,
             },
@@ -171,16 +183,16 @@ impl LogInner {
     }
 
     /// Removes whole segments, newest first, then zeroes the tail of the truncated one.
-    fn clear(&self, leftovers: &Leftovers) -> Result<(), SyncFailed> {
+    fn clear(&self, leftovers: &PendingTruncation) -> Result<(), SyncFailed> {
         let disk = &*self.shared.disk;
         let sync_names = || {
             let synced = disk.sync_directory(&self.path);
-            synced.map_err(|error| SyncFailed::of_names(&self.path, error))
+            synced.map_err(|error| SyncFailed::of_directory_sync(&self.path, error))
         };
         if self.state.lock().facts().next().is_none() {
             // No later segment name will mark them as purged.
             let finished = self.shared.deletions.finish(&self.path);
-            finished.map_err(|error| SyncFailed::of_names(&self.path, error))?;
+            finished.map_err(|error| SyncFailed::of_directory_sync(&self.path, error))?;
             sync_names()?;
         }
         for segment in leftovers.removed.iter().rev() {
@@ -209,9 +221,9 @@ impl LogInner {
     }
 }
 
-impl State {
+impl LogMemoryState {
     /// Drops all in-memory state at and above the truncation point.
-    fn cut(&mut self, cut: Cut, writer: &mut Writer) -> Leftovers {
+    fn cut(&mut self, cut: TruncationPoint, writer: &mut LogWriter) -> PendingTruncation {
         self.cuts += 1;
         self.staged.clear();
         self.waiting
@@ -246,14 +258,17 @@ impl State {
         let kept_segment = kept.iter().map(|(segment, _, _)| segment);
         writer.unsealed.forget(removed.iter().chain(kept_segment));
         if let (Some((segment, file, _)), None) = (&kept, &writer.current) {
-            writer.current = Some(Current::new(segment.clone(), file.clone()));
+            writer.current = Some(WritableSegment::new(segment.clone(), file.clone()));
         }
         self.debug_check();
-        Leftovers { removed, kept }
+        PendingTruncation { removed, kept }
     }
 
     /// Shortens the segment containing the truncation point, if any. A sealed one becomes active again.
-    fn shorten(&mut self, cut: Cut) -> Option<(Arc<SegmentFile>, Arc<dyn DiskFile>, u64)> {
+    fn shorten(
+        &mut self,
+        cut: TruncationPoint,
+    ) -> Option<(Arc<SegmentFile>, Arc<dyn DiskFile>, u64)> {
         let file = cut.file?;
         if self.active.is_none() {
             let sealed = self.sealed.pop_back()?;

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use model::{LogIndex, Offset};
 
 use super::Log;
-use super::locate::Wanted;
+use super::locate::SeekTarget;
 use crate::error::ReadLogError;
-use crate::segment::scan::{Cursor, Depth};
+use crate::segment::scan::{ScanCursor, ScanDepth};
 
 /// Damage that a scrub has found.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl Log {
             .inner
             .state
             .lock()
-            .locate(Wanted::Index(base), Offset::ZERO);
+            .locate(SeekTarget::Index(base), Offset::ZERO);
         let Some(at) = located.filter(|at| at.facts.name.base_index == base) else {
             return Ok(None);
         };
@@ -57,19 +57,19 @@ impl Log {
         }
         let outcome = self
             .inner
-            .open(&at, Wanted::Index(base))
+            .open(&at, SeekTarget::Index(base))
             .and_then(|opened| {
                 let Some(mut opened) = opened else {
                     return Ok(());
                 };
-                opened.from = Cursor {
+                opened.from = ScanCursor {
                     index: base,
                     offset: at.facts.name.base_offset,
                     position: 0,
                 };
-                let walked = self
-                    .inner
-                    .walk(&at, &opened, Depth::Batches, |_| ControlFlow::Continue(()))?;
+                let walked = self.inner.walk(&at, &opened, ScanDepth::Batches, |_| {
+                    ControlFlow::Continue(())
+                })?;
                 if walked.at.index == at.facts.end_index && walked.at.offset == at.facts.end_offset
                 {
                     return Ok(());

@@ -10,8 +10,8 @@ use model::{Durability, FilePosition};
 use super::LogInner;
 use super::append::BACKGROUND_SYNC_BYTES;
 use super::seal::Unsealed;
-use super::state::Staged;
-use super::truncate::Leftovers;
+use super::state::StagedEntry;
+use super::truncate::PendingTruncation;
 use crate::disk::DiskFile;
 use crate::error::SyncFailed;
 use crate::segment::SegmentFile;
@@ -22,18 +22,18 @@ use crate::term_table::{TERM_FILE, TermTable};
 /// The first zero-fill step, in bytes: the disk usage of an almost empty log.
 const RESERVE_STEP_MIN: u64 = 64 << 10;
 /// Larger flushes are limited by bandwidth, and zero-filling would double their writes.
-const RESERVE_ROUND_BYTES_MAX: u64 = 256 << 10;
+const RESERVE_FLUSH_BYTES_MAX: u64 = 256 << 10;
 /// The largest write that may use the ballast on a full disk, in bytes. Raft's own entries have no reservation and are
 /// small.
 const BALLAST_WRITE_BYTES_MAX: u64 = 64 << 10;
 
 /// The log's write state.
 #[derive(Default)]
-pub(super) struct Writer {
+pub(super) struct LogWriter {
     /// The segment whose file is open for writing.
-    pub(super) current: Option<Current>,
+    pub(super) current: Option<WritableSegment>,
     /// A truncation left unfinished for lack of a file handle. It must complete before the next write.
-    pub(super) leftovers: Option<Leftovers>,
+    pub(super) leftovers: Option<PendingTruncation>,
     pub(super) unsealed: Unsealed,
     /// Whether the spare file exists.
     pub(super) has_spare: bool,
@@ -43,16 +43,16 @@ pub(super) struct Writer {
     pub(super) is_counted: bool,
 }
 
-impl Writer {
+impl LogWriter {
     /// Queues the current segment for sealing by a sync thread.
     pub(super) fn leave(&mut self) {
-        if let Some(Current { segment, file, .. }) = self.current.take() {
+        if let Some(WritableSegment { segment, file, .. }) = self.current.take() {
             self.unsealed.push(segment, file);
         }
     }
 }
 
-pub(super) struct Current {
+pub(super) struct WritableSegment {
     pub(super) segment: Arc<SegmentFile>,
     pub(super) file: Arc<dyn DiskFile>,
     /// The end of the zero-filled part. `step` is the size of the next extension.
@@ -60,7 +60,7 @@ pub(super) struct Current {
     step: u64,
 }
 
-impl Current {
+impl WritableSegment {
     pub(super) fn new(segment: Arc<SegmentFile>, file: Arc<dyn DiskFile>) -> Self {
         Self {
             segment,
@@ -76,7 +76,10 @@ impl LogInner {
     ///
     /// A final failure is latched before `writer` is released, so that the next caller does not assume the entries were
     /// written. After a transient failure, unwritten entries stay staged.
-    pub(super) fn write_staged(&self, writer: &mut Writer) -> Result<Vec<Staged>, SyncFailed> {
+    pub(super) fn write_staged(
+        &self,
+        writer: &mut LogWriter,
+    ) -> Result<Vec<StagedEntry>, SyncFailed> {
         let (mut staged, terms, settings) = {
             let mut state = self.state.lock();
             state.check()?;
@@ -131,13 +134,13 @@ impl LogInner {
         let shared = &self.shared;
         shared
             .with_ballast(|| terms.write(&*shared.disk, &self.path))
-            .map_err(|error| SyncFailed::of_write(&self.beside(TERM_FILE), error))
+            .map_err(|error| SyncFailed::of_write(&self.file_path(TERM_FILE), error))
     }
 
     fn write_run(
         &self,
-        writer: &mut Writer,
-        run: &[Staged],
+        writer: &mut LogWriter,
+        run: &[StagedEntry],
         (durability, step_max): (Durability, u64),
     ) -> Result<u64, SyncFailed> {
         let (Some(first), Some(last)) = (run.first(), run.last()) else {
@@ -163,7 +166,7 @@ impl LogInner {
         } else {
             write()
         };
-        self.shared.budget.note_write(&self.path, &written);
+        self.shared.budget.record_write(&self.path, &written);
         written.map_err(|error| {
             // A partial write would take space from smaller ones, and no reader has seen it.
             let _ = current.file.set_length(length);
@@ -175,8 +178,8 @@ impl LogInner {
     }
 
     /// Zero-fills ahead of a busy log, so that its syncs need not write the file's size too.
-    fn zero_fill(&self, current: &mut Current, from: u64, end: u64, step_max: u64) {
-        if end <= current.reserved_end || end - from > RESERVE_ROUND_BYTES_MAX {
+    fn zero_fill(&self, current: &mut WritableSegment, from: u64, end: u64, step_max: u64) {
+        if end <= current.reserved_end || end - from > RESERVE_FLUSH_BYTES_MAX {
             return;
         }
         let budget = &self.shared.budget;
@@ -207,9 +210,9 @@ impl LogInner {
     /// Switches the writer to `segment`: creates its file and queues the previous one for sealing.
     fn enter<'w>(
         &self,
-        writer: &'w mut Writer,
+        writer: &'w mut LogWriter,
         segment: &Arc<SegmentFile>,
-    ) -> Result<&'w mut Current, SyncFailed> {
+    ) -> Result<&'w mut WritableSegment, SyncFailed> {
         if writer.current.is_none() {
             self.reopen_file(writer)?;
         }
@@ -229,7 +232,7 @@ impl LogInner {
             if !is_first {
                 writer.unsealed.name_created();
             }
-            writer.current = Some(Current::new(segment.clone(), file));
+            writer.current = Some(WritableSegment::new(segment.clone(), file));
             self.count_file(writer);
         }
         match &mut writer.current {
@@ -242,7 +245,7 @@ impl LogInner {
     /// Later names become durable before their entries are acknowledged.
     fn create(
         &self,
-        writer: &mut Writer,
+        writer: &mut LogWriter,
         path: &Path,
         is_first: bool,
     ) -> Result<Arc<dyn DiskFile>, SyncFailed> {
@@ -265,6 +268,6 @@ impl LogInner {
     }
 
     pub(super) fn failure(&self, file: &Path, error: io::Error) -> SyncFailed {
-        SyncFailed::for_good(file, error)
+        SyncFailed::fatal(file, error)
     }
 }

@@ -7,11 +7,11 @@ use thiserror::Error;
 
 use super::LogRepair;
 use super::error::RepairError;
-use super::survey::{PieceState, io_error};
+use super::survey::{SegmentCondition, io_error};
 use crate::log::remove_if_there;
-use crate::noted_ends::End;
+use crate::recorded_ends::EndPosition;
 use crate::segment::SegmentName;
-use crate::start_file::{LogStart, START_FILE};
+use crate::start_file::{START_FILE, StoredLogStart};
 use crate::term_table::{TERM_FILE, TermStart, TermTable};
 
 /// Why another replica's terms are rejected.
@@ -41,25 +41,25 @@ impl LogRepair {
                 ),
             });
         };
-        let end = End {
+        let end = EndPosition {
             index,
             offset: range.first_offset,
         };
-        self.shared.noted.lower(&self.path, Some(end))?;
+        self.shared.recorded_ends.lower(&self.path, Some(end))?;
         self.noted = self.noted.map(|noted| noted.min(end));
         self.reached = self.reached.map(|reached| reached.min(index));
         // Newest first: a crash must not leave a later segment without the ones before.
-        while let Some(last) = self.pieces.last()
+        while let Some(last) = self.segments.last()
             && last.name.base_index >= index
         {
             if last.is_there {
                 self.remove_files(last.name)?;
             }
-            self.pieces.pop();
+            self.segments.pop();
         }
         let _ = self.terms.truncate(index);
-        if let Some(last) = self.pieces.last_mut()
-            && let PieceState::Damaged(damaged) = &mut last.state
+        if let Some(last) = self.segments.last_mut()
+            && let SegmentCondition::Damaged(damaged) = &mut last.state
         {
             damaged.end = None;
             damaged
@@ -68,21 +68,21 @@ impl LogRepair {
             damaged.next_run = damaged.next_run.min(damaged.runs.len());
         }
         self.index = None;
-        self.mend_what_needs_no_copies()
+        self.rebuild_without_copies()
     }
 
     /// Whether a segment that the copies do not connect to is a leftover of an interrupted truncation: it lies entirely
     /// above the recorded end.
     pub(super) fn is_leftover(&self, at: usize, begins: LogIndex) -> bool {
         let noted = self.noted.map_or(LogIndex::ZERO, |noted| noted.index);
-        let piece = self.pieces.get(at);
+        let piece = self.segments.get(at);
         piece.is_some_and(|piece| piece.name.base_index == begins && begins >= noted)
     }
 
     /// Drops all segments after the given one, whose end is then unknown.
     pub(super) fn drop_leftovers(&mut self, behind: usize) -> Result<(), RepairError> {
-        while self.pieces.len() > behind + 1
-            && let Some(last) = self.pieces.pop()
+        while self.segments.len() > behind + 1
+            && let Some(last) = self.segments.pop()
         {
             if last.is_there {
                 let file = self.path.join(last.name.log_file());
@@ -90,8 +90,8 @@ impl LogRepair {
                 self.remove_files(last.name)?;
             }
         }
-        if let Some(last) = self.pieces.last_mut()
-            && let PieceState::Damaged(damaged) = &mut last.state
+        if let Some(last) = self.segments.last_mut()
+            && let SegmentCondition::Damaged(damaged) = &mut last.state
         {
             damaged.end = None;
         }
@@ -108,7 +108,7 @@ impl LogRepair {
             }
             return Ok(());
         }
-        let start = LogStart {
+        let start = StoredLogStart {
             purged: upto,
             offset: offset_after,
         };
@@ -120,7 +120,7 @@ impl LogRepair {
         let is_beyond = self.lost_terms.is_none() && upto.index.next() >= self.end_index();
         if is_other || is_beyond {
             // A reset: the recorded end refers to entries that are no longer needed.
-            self.shared.noted.lower(&self.path, None)?;
+            self.shared.recorded_ends.lower(&self.path, None)?;
             self.noted = None;
         }
         if is_other {
@@ -128,7 +128,7 @@ impl LogRepair {
             for name in self.names()?.into_iter().rev() {
                 self.remove_files(name)?;
             }
-            self.pieces.clear();
+            self.segments.clear();
         }
         let path = self.path.join(START_FILE);
         start.write(&*disk, &self.path).map_err(io_error(&path))?;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use model::{LogIndex, Offset, Term};
 use thiserror::Error;
 
-use crate::error::passes;
+use crate::error::is_transient;
 use crate::journal::JournalError;
 
 /// Why a damaged log cannot be surveyed or changed.
@@ -35,8 +35,8 @@ pub enum RepairError {
 
 impl RepairError {
     /// Whether the error is transient, such as a full disk or running out of file handles.
-    pub fn passes(&self) -> bool {
-        matches!(self, Self::Io { source, .. } if passes(source))
+    pub fn is_transient(&self) -> bool {
+        matches!(self, Self::Io { source, .. } if is_transient(source))
     }
 }
 

@@ -10,15 +10,15 @@ use model::LogIndex;
 use model::batch::{Batch, BatchHeader};
 
 use super::error::{FillError, RepairError};
-use super::patient::Patient;
-use super::runs::{Run, Search};
-use super::survey::{Damaged, Piece, PieceState, io_error};
+use super::runs::{RunSearch, ValidRun};
+use super::survey::{DamagedSegment, SegmentCondition, SurveyedSegment, io_error};
+use super::tolerant_file::TolerantFile;
 use super::{LogRepair, MissingRange};
-use crate::directory::Shared;
+use crate::directory::DirectoryContext;
 use crate::disk::DiskFile;
-use crate::noted_ends::End;
-use crate::segment::scan::Window;
-use crate::segment::{SegmentFacts, SegmentName, SparseIndex};
+use crate::recorded_ends::EndPosition;
+use crate::segment::scan::ScanBuffer;
+use crate::segment::{SegmentName, SegmentSummary, SparseIndex};
 use crate::term_table::TermTable;
 
 /// Suffix of a segment file being rebuilt. Leftovers can be deleted.
@@ -36,37 +36,37 @@ pub struct Filled {
 }
 
 /// A segment file being rebuilt.
-pub(super) struct Build {
+pub(super) struct RebuiltFile {
     path: PathBuf,
     out: Arc<dyn DiskFile>,
-    facts: SegmentFacts,
+    facts: SegmentSummary,
     index: SparseIndex,
 }
 
 /// The parts of the log's state that a rebuild needs.
-struct Around<'a> {
-    shared: &'a Shared,
+struct RebuildContext<'a> {
+    shared: &'a DirectoryContext,
     path: &'a Path,
     terms: &'a TermTable,
-    ends: [Option<End>; 2],
+    ends: [Option<EndPosition>; 2],
     /// The index that the last segment must reach.
     durable: LogIndex,
     /// Whether `durable` covers all acknowledged entries, even if the tail is hidden.
-    is_told: bool,
+    is_end_known: bool,
     interval: u64,
     segment_bytes: u64,
 }
 
-/// Borrows a repair's fields other than `pieces`.
+/// Borrows a repair's fields other than `segments`.
 macro_rules! around {
     ($repair:expr) => {
-        Around {
+        RebuildContext {
             shared: &$repair.shared,
             path: &$repair.path,
             terms: &$repair.terms,
             ends: [$repair.first(), $repair.noted],
             durable: $repair.durable_index(),
-            is_told: $repair.reached.is_some(),
+            is_end_known: $repair.reached.is_some(),
             interval: $repair.settings.index_interval_bytes,
             segment_bytes: $repair.settings.segment_bytes,
         }
@@ -74,12 +74,12 @@ macro_rules! around {
 }
 
 /// The outcome for one copied entry.
-enum Taken {
+enum CopyOutcome {
     Copied,
     /// The undamaged rest begins with it.
     Met,
     /// The file was full and became a separate segment.
-    Rolled(Box<Piece>),
+    Rolled(Box<SurveyedSegment>),
 }
 
 impl LogRepair {
@@ -89,22 +89,22 @@ impl LogRepair {
     /// # Errors
     /// The copies do not match the missing entries, or I/O failed, which restarts that file's repair.
     pub fn fill(&mut self, first: LogIndex, batches: &[Batch]) -> Result<Filled, FillError> {
-        let begins_there = |piece: &Piece| match &piece.state {
-            PieceState::Damaged(damaged) => damaged.first_missing() == first,
-            PieceState::Sound(_) => false,
+        let begins_there = |piece: &SurveyedSegment| match &piece.state {
+            SegmentCondition::Damaged(damaged) => damaged.first_missing() == first,
+            SegmentCondition::Intact(_) => false,
         };
-        let Some(mut at) = self.pieces.iter().position(begins_there) else {
+        let Some(mut at) = self.segments.iter().position(begins_there) else {
             return Err(FillError::NotMissing { first });
         };
         let mut taken = 0;
         for batch in batches {
             match self.fill_one(at, first.plus(taken as u64), batch)? {
-                Some(Taken::Copied) => taken += 1,
-                Some(Taken::Met) | None => break,
-                Some(Taken::Rolled(full)) => {
-                    self.pieces.insert(at, *full);
+                Some(CopyOutcome::Copied) => taken += 1,
+                Some(CopyOutcome::Met) | None => break,
+                Some(CopyOutcome::Rolled(full)) => {
+                    self.segments.insert(at, *full);
                     at += 1;
-                    if let Some(Taken::Copied) =
+                    if let Some(CopyOutcome::Copied) =
                         self.fill_one(at, first.plus(taken as u64), batch)?
                     {
                         taken += 1;
@@ -112,7 +112,7 @@ impl LogRepair {
                 }
             }
         }
-        let piece = self.pieces.get(at);
+        let piece = self.segments.get(at);
         let next = piece.and_then(|piece| piece.missing(self).into_iter().next());
         Ok(Filled { taken, next })
     }
@@ -122,12 +122,12 @@ impl LogRepair {
     /// Returns false if that entry is not in a damaged file. Blocks.
     pub fn distrust_before(&mut self, first: LogIndex) -> Result<bool, RepairError> {
         let around = around!(self);
-        for piece in &mut self.pieces {
+        for piece in &mut self.segments {
             let name = piece.name;
-            let PieceState::Damaged(damaged) = &mut piece.state else {
+            let SegmentCondition::Damaged(damaged) = &mut piece.state else {
                 continue;
             };
-            let ends_there = |run: &Run| run.end_index() == Some(first);
+            let ends_there = |run: &ValidRun| run.end_index() == Some(first);
             let Some(at) = damaged.runs.iter().position(ends_there) else {
                 continue;
             };
@@ -148,7 +148,7 @@ impl LogRepair {
         at: usize,
         index: LogIndex,
         batch: &Batch,
-    ) -> Result<Option<Taken>, FillError> {
+    ) -> Result<Option<CopyOutcome>, FillError> {
         let taken = self.take_one(at, index, batch);
         match taken {
             Err(FillError::DoesNotMeet { index: end, .. }) if self.is_leftover(at + 1, end) => {
@@ -164,13 +164,13 @@ impl LogRepair {
         at: usize,
         index: LogIndex,
         batch: &Batch,
-    ) -> Result<Option<Taken>, FillError> {
+    ) -> Result<Option<CopyOutcome>, FillError> {
         let around = around!(self);
-        let Some(piece) = self.pieces.get_mut(at) else {
+        let Some(piece) = self.segments.get_mut(at) else {
             return Ok(None);
         };
         let taken = around.open(piece).and_then(|()| match &piece.state {
-            PieceState::Damaged(damaged) if damaged.at().index == index => {
+            SegmentCondition::Damaged(damaged) if damaged.at().index == index => {
                 around.take(piece, batch).map(Some)
             }
             _ => Ok(None),
@@ -182,19 +182,19 @@ impl LogRepair {
     }
 
     /// Rebuilds and installs the files that lack no entries, because their damaged part is garbage or purged.
-    pub(super) fn mend_what_needs_no_copies(&mut self) -> Result<(), RepairError> {
+    pub(super) fn rebuild_without_copies(&mut self) -> Result<(), RepairError> {
         let nothing_missing: Vec<usize> = (0..)
-            .zip(&self.pieces)
-            .filter(|(_, piece)| !piece.is_sound() && piece.missing(self).is_empty())
+            .zip(&self.segments)
+            .filter(|(_, piece)| !piece.is_intact() && piece.missing(self).is_empty())
             .filter(|(_, piece)| self.reached.is_some() || !piece.hides_tail())
             .map(|(at, _)| at)
             .collect();
         for at in nothing_missing {
             let around = around!(self);
-            let Some(piece) = self.pieces.get_mut(at) else {
+            let Some(piece) = self.segments.get_mut(at) else {
                 continue;
             };
-            match around.open(piece).and_then(|()| around.go_on(piece)) {
+            match around.open(piece).and_then(|()| around.advance(piece)) {
                 Ok(()) => {}
                 Err(FillError::Repair(error)) => {
                     around.give_up(piece);
@@ -203,21 +203,21 @@ impl LogRepair {
                 Err(_) => around.give_up(piece),
             }
         }
-        self.pieces.retain(|piece| match &piece.state {
-            PieceState::Sound(facts) => facts.bytes > 0 || piece.is_there,
-            PieceState::Damaged(_) => true,
+        self.segments.retain(|piece| match &piece.state {
+            SegmentCondition::Intact(facts) => facts.bytes > 0 || piece.is_there,
+            SegmentCondition::Damaged(_) => true,
         });
         Ok(())
     }
 }
 
-impl Build {
-    pub(super) fn at(&self) -> End {
+impl RebuiltFile {
+    pub(super) fn at(&self) -> EndPosition {
         self.facts.end()
     }
 }
 
-impl Damaged {
+impl DamagedSegment {
     /// The first missing entry: after the new file and the runs that directly follow it.
     fn first_missing(&self) -> LogIndex {
         let mut at = self.at();
@@ -225,9 +225,9 @@ impl Damaged {
             match run.end_index() {
                 Some(index) if run.index == Some(at.index) => {
                     let offset = run.end_offset;
-                    at = End { index, offset };
+                    at = EndPosition { index, offset };
                 }
-                _ if run.is_behind(at) => {}
+                _ if run.starts_before(at) => {}
                 _ => break,
             }
         }
@@ -235,18 +235,18 @@ impl Damaged {
     }
 }
 
-impl Around<'_> {
+impl RebuildContext<'_> {
     /// Takes one copied entry.
-    fn take(&self, piece: &mut Piece, batch: &Batch) -> Result<Taken, FillError> {
+    fn take(&self, piece: &mut SurveyedSegment, batch: &Batch) -> Result<CopyOutcome, FillError> {
         let (name, is_there) = (piece.name, piece.is_there);
-        let PieceState::Damaged(damaged) = &mut piece.state else {
-            return Ok(Taken::Met);
+        let SegmentCondition::Damaged(damaged) = &mut piece.state else {
+            return Ok(CopyOutcome::Met);
         };
         let at = damaged.at();
         self.check(at, batch)?;
         if self.meets(name, damaged, at, batch)? {
-            self.go_on(piece)?;
-            return Ok(Taken::Met);
+            self.advance(piece)?;
+            return Ok(CopyOutcome::Met);
         }
         damaged.check_end(at, batch.header())?;
         let bytes = batch.total_bytes() as u64;
@@ -257,11 +257,11 @@ impl Around<'_> {
             }
             self.write(build, &batch.parts(), std::slice::from_ref(batch.header()))?;
         }
-        self.go_on(piece)?;
-        Ok(Taken::Copied)
+        self.advance(piece)?;
+        Ok(CopyOutcome::Copied)
     }
 
-    fn check(&self, at: End, batch: &Batch) -> Result<(), FillError> {
+    fn check(&self, at: EndPosition, batch: &Batch) -> Result<(), FillError> {
         let index = at.index;
         let header = batch.header();
         let (expected, found) = (self.terms.term_at(index), header.term());
@@ -289,8 +289,8 @@ impl Around<'_> {
     fn meets(
         &self,
         name: SegmentName,
-        damaged: &mut Damaged,
-        at: End,
+        damaged: &mut DamagedSegment,
+        at: EndPosition,
         batch: &Batch,
     ) -> Result<bool, FillError> {
         while let Some(run) = damaged.runs.get_mut(damaged.next_run) {
@@ -314,23 +314,27 @@ impl Around<'_> {
         Ok(false)
     }
 
-    fn first_of(&self, name: SegmentName, run: &Run) -> Result<Option<Batch>, RepairError> {
+    fn first_of(&self, name: SegmentName, run: &ValidRun) -> Result<Option<Batch>, RepairError> {
         let path = self.path.join(name.log_file());
-        let file = Patient::new(self.shared.disk.open(&path).map_err(io_error(&path))?);
+        let file = TolerantFile::new(self.shared.disk.open(&path).map_err(io_error(&path))?);
         let search = self.search(&file, name);
-        let first = search.batch(&mut Window::default(), run.start);
+        let first = search.batch(&mut ScanBuffer::default(), run.start);
         Ok(first.map_err(io_error(&path))?.ok())
     }
 
-    fn without_last(&self, name: SegmentName, run: Run) -> Result<Option<Run>, RepairError> {
+    fn without_last(
+        &self,
+        name: SegmentName,
+        run: ValidRun,
+    ) -> Result<Option<ValidRun>, RepairError> {
         let path = self.path.join(name.log_file());
-        let file = Patient::new(self.shared.disk.open(&path).map_err(io_error(&path))?);
+        let file = TolerantFile::new(self.shared.disk.open(&path).map_err(io_error(&path))?);
         let shorter = self.search(&file, name).without_last(run);
         shorter.map_err(io_error(&path))
     }
 
-    fn search<'a>(&'a self, file: &'a dyn DiskFile, name: SegmentName) -> Search<'a> {
-        Search {
+    fn search<'a>(&'a self, file: &'a dyn DiskFile, name: SegmentName) -> RunSearch<'a> {
+        RunSearch {
             file,
             name,
             terms: self.terms,
@@ -342,9 +346,9 @@ impl Around<'_> {
     }
 
     /// Appends the runs that follow without a gap, and installs the file once nothing is missing.
-    fn go_on(&self, piece: &mut Piece) -> Result<(), FillError> {
+    fn advance(&self, piece: &mut SurveyedSegment) -> Result<(), FillError> {
         let name = piece.name;
-        let PieceState::Damaged(damaged) = &mut piece.state else {
+        let SegmentCondition::Damaged(damaged) = &mut piece.state else {
             return Ok(());
         };
         let Some(build) = &mut damaged.build else {
@@ -357,7 +361,7 @@ impl Around<'_> {
                 // The run has become damaged since the survey.
                 let fell_short = run.end_index().is_some_and(|end| build.at().index < end);
                 damaged.is_unclear |= fell_short;
-            } else if !run.is_behind(at) {
+            } else if !run.starts_before(at) {
                 break;
             }
             damaged.next_run += 1;
@@ -367,7 +371,7 @@ impl Around<'_> {
             Some(end) => at.index >= end.index,
             // Valid entries after the recorded end may have been acknowledged, so the copies must reach them.
             None => {
-                let is_known = self.is_told || !damaged.hides_tail();
+                let is_known = self.is_end_known || !damaged.hides_tail();
                 is_known && at.index >= self.durable && damaged.next_run >= damaged.runs.len()
             }
         };
@@ -378,9 +382,9 @@ impl Around<'_> {
     }
 }
 
-impl Damaged {
+impl DamagedSegment {
     /// Checks that an entry does not overlap the undamaged rest.
-    fn check_end(&self, at: End, header: &BatchHeader) -> Result<(), FillError> {
+    fn check_end(&self, at: EndPosition, header: &BatchHeader) -> Result<(), FillError> {
         let run = self.runs.get(self.next_run);
         let run = run.and_then(|run| Some((run.index?, run.offset)));
         let bounds = run

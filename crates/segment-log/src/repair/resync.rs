@@ -5,9 +5,9 @@ use std::io;
 use model::batch::{BatchHeader, HEADER_BYTES};
 use model::{LogIndex, Offset};
 
-use super::runs::{Search, Start, Stop};
+use super::runs::{RunSearch, RunStart, RunStop};
 use crate::segment::IndexEntry;
-use crate::segment::scan::Window;
+use crate::segment::scan::ScanBuffer;
 
 /// Position of the magic byte in a batch header.
 const MAGIC_AT: usize = 16;
@@ -16,18 +16,22 @@ const CHUNK_BYTES: u64 = 64 << 10;
 
 /// Searches after one damaged range.
 pub(super) struct Resync<'a> {
-    pub(super) search: &'a Search<'a>,
+    pub(super) search: &'a RunSearch<'a>,
     /// End offset of the records before the damage.
     pub(super) offset_min: Offset,
 }
 
 impl Resync<'_> {
     /// The start of the next run; `None` if no valid batch follows.
-    pub(super) fn behind(&self, window: &mut Window, stop: &Stop) -> io::Result<Option<Start>> {
+    pub(super) fn next_run(
+        &self,
+        window: &mut ScanBuffer,
+        stop: &RunStop,
+    ) -> io::Result<Option<RunStart>> {
         let mut from = stop.position + 1;
         let length = self.search.file.length();
         loop {
-            let anchor = self.anchor_behind(from);
+            let anchor = self.anchor_from(from);
             let until = anchor.map_or(length, |anchor| anchor.position.min(length));
             if let Some(found) = self.scan(window, from..until, stop)? {
                 return Ok(Some(found));
@@ -35,8 +39,8 @@ impl Resync<'_> {
             let Some(anchor) = anchor else {
                 return Ok(None);
             };
-            if self.is_sound(window, &anchor)? {
-                return Ok(Some(Start {
+            if self.is_valid(window, &anchor)? {
+                return Ok(Some(RunStart {
                     position: anchor.position,
                     offset: anchor.offset,
                     index: Some(anchor.index),
@@ -46,13 +50,13 @@ impl Resync<'_> {
         }
     }
 
-    fn anchor_behind(&self, position: u64) -> Option<IndexEntry> {
+    fn anchor_from(&self, position: u64) -> Option<IndexEntry> {
         let anchors = self.search.anchors;
         let at = anchors.partition_point(|anchor| anchor.position < position);
         anchors.get(at).copied()
     }
 
-    fn is_sound(&self, window: &mut Window, anchor: &IndexEntry) -> io::Result<bool> {
+    fn is_valid(&self, window: &mut ScanBuffer, anchor: &IndexEntry) -> io::Result<bool> {
         let batch = self.search.batch(window, anchor.position)?;
         Ok(batch.is_ok_and(|batch| {
             let term = self.search.terms.term_at(anchor.index);
@@ -65,10 +69,10 @@ impl Resync<'_> {
     /// has no offset of its own to identify it.
     fn scan(
         &self,
-        window: &mut Window,
+        window: &mut ScanBuffer,
         range: std::ops::Range<u64>,
-        stop: &Stop,
-    ) -> io::Result<Option<Start>> {
+        stop: &RunStop,
+    ) -> io::Result<Option<RunStart>> {
         let mut is_first = range.start == stop.position + 1;
         let mut at = range.start;
         while at < range.end {
@@ -87,7 +91,7 @@ impl Resync<'_> {
                 let index = stop.linked(position, header).filter(|_| is_first);
                 is_first = false;
                 if index.is_some() || !header.is_internal() {
-                    return Ok(Some(Start {
+                    return Ok(Some(RunStart {
                         position,
                         offset: header.base_offset(),
                         index,
@@ -109,7 +113,7 @@ impl Resync<'_> {
     }
 }
 
-impl Stop {
+impl RunStop {
     /// The index of a batch located exactly where the bad batch's header says that one ends. The caller found nothing
     /// valid in between, so that header is correct.
     fn linked(&self, position: u64, header: &BatchHeader) -> Option<LogIndex> {

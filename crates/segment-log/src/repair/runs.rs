@@ -12,14 +12,14 @@ use model::{LogIndex, Offset, Term};
 
 use super::resync::Resync;
 use crate::disk::DiskFile;
-use crate::noted_ends::End;
-use crate::segment::scan::{Window, checked};
+use crate::recorded_ends::EndPosition;
+use crate::segment::scan::{ScanBuffer, checked};
 use crate::segment::{IndexEntry, SegmentName};
 use crate::term_table::TermTable;
 
 /// The known position of a batch within a run.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Mark {
+pub(super) struct RunMark {
     /// The number of batches before it in the run.
     pub(super) nth: u64,
     pub(super) position: u64,
@@ -28,7 +28,7 @@ pub(super) struct Mark {
 
 /// Contiguous valid batches of a file.
 #[derive(Clone, Debug)]
-pub(super) struct Run {
+pub(super) struct ValidRun {
     /// Its first entry; `None` while only the offset is known.
     pub(super) index: Option<LogIndex>,
     pub(super) offset: Offset,
@@ -36,17 +36,17 @@ pub(super) struct Run {
     pub(super) count: u64,
     pub(super) start: u64,
     pub(super) end: u64,
-    pub(super) marks: Vec<Mark>,
+    pub(super) marks: Vec<RunMark>,
 }
 
-impl Run {
+impl ValidRun {
     /// The end index (exclusive), if the first index is known.
     pub(super) fn end_index(&self) -> Option<LogIndex> {
         self.index.map(|index| index.plus(self.count))
     }
 
     /// Whether the run starts before `at`, which makes it spurious.
-    pub(super) fn is_behind(&self, at: End) -> bool {
+    pub(super) fn starts_before(&self, at: EndPosition) -> bool {
         match self.index {
             Some(index) => index < at.index,
             None => self.offset < at.offset,
@@ -54,7 +54,7 @@ impl Run {
     }
 
     /// The mark from which to scan for an entry.
-    pub(super) fn mark_before(&self, index: LogIndex) -> Option<(LogIndex, Mark)> {
+    pub(super) fn mark_before(&self, index: LogIndex) -> Option<(LogIndex, RunMark)> {
         let first = self.index?;
         let nth = index.get().checked_sub(first.get())?;
         let behind = self.marks.partition_point(|mark| mark.nth <= nth);
@@ -64,45 +64,45 @@ impl Run {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Found {
-    pub(super) runs: Vec<Run>,
+pub(super) struct FoundRuns {
+    pub(super) runs: Vec<ValidRun>,
     /// Position and description of the first damage.
     pub(super) damage: Option<(u64, String)>,
 }
 
 /// The input of a search for runs in one file.
-pub(super) struct Search<'a> {
+pub(super) struct RunSearch<'a> {
     pub(super) file: &'a dyn DiskFile,
     pub(super) name: SegmentName,
     pub(super) terms: &'a TermTable,
     /// The entries of the stored sparse index, ascending.
     pub(super) anchors: &'a [IndexEntry],
     /// The log start and the recorded end.
-    pub(super) ends: [Option<End>; 2],
+    pub(super) ends: [Option<EndPosition>; 2],
     /// Upper bound on the file's offsets, if known.
     pub(super) offset_max: Option<Offset>,
     pub(super) interval: u64,
 }
 
-pub(super) struct Start {
+pub(super) struct RunStart {
     pub(super) position: u64,
     pub(super) offset: Offset,
     pub(super) index: Option<LogIndex>,
 }
 
-pub(super) struct Stop {
+pub(super) struct RunStop {
     pub(super) position: u64,
     pub(super) reason: String,
     /// The bad batch's header and presumed index, if the header parses and continues the run.
     pub(super) header: Option<(BatchHeader, Option<LogIndex>)>,
 }
 
-impl Search<'_> {
+impl RunSearch<'_> {
     /// Reads the whole file.
-    pub(super) fn run(&self) -> io::Result<Found> {
-        let mut found = Found::default();
-        let mut window = Window::default();
-        let mut start = Some(Start {
+    pub(super) fn run(&self) -> io::Result<FoundRuns> {
+        let mut found = FoundRuns::default();
+        let mut window = ScanBuffer::default();
+        let mut start = Some(RunStart {
             position: 0,
             offset: self.name.base_offset,
             index: Some(self.name.base_index),
@@ -129,15 +129,19 @@ impl Search<'_> {
                 search: self,
                 offset_min: offset,
             };
-            start = resync.behind(&mut window, &stop)?;
+            start = resync.next_run(&mut window, &stop)?;
         }
         found.runs = consistent(std::mem::take(&mut found.runs));
         Ok(found)
     }
 
     /// Collects the valid, contiguous batches starting at `from`.
-    fn one_run(&self, window: &mut Window, from: Start) -> io::Result<(Run, Option<Stop>)> {
-        let mut run = Run {
+    fn one_run(
+        &self,
+        window: &mut ScanBuffer,
+        from: RunStart,
+    ) -> io::Result<(ValidRun, Option<RunStop>)> {
+        let mut run = ValidRun {
             index: from.index,
             offset: from.offset,
             end_offset: from.offset,
@@ -164,7 +168,7 @@ impl Search<'_> {
                     let header = self.header(window, run.end)?;
                     let adjoining =
                         header.filter(|h| self.misfit(h, run.end_offset, index, before).is_none());
-                    let stop = Stop {
+                    let stop = RunStop {
                         position: run.end,
                         reason,
                         header: adjoining.map(|header| (header, index)),
@@ -179,7 +183,7 @@ impl Search<'_> {
             }
             let due = run.marks.last();
             if due.is_none_or(|last| run.end - last.position >= self.interval) {
-                run.marks.push(Mark {
+                run.marks.push(RunMark {
                     nth: run.count,
                     position: run.end,
                     offset: header.base_offset(),
@@ -194,14 +198,14 @@ impl Search<'_> {
     }
 
     /// The run without its last batch; `None` if that leaves it empty.
-    pub(super) fn without_last(&self, mut run: Run) -> io::Result<Option<Run>> {
+    pub(super) fn without_last(&self, mut run: ValidRun) -> io::Result<Option<ValidRun>> {
         let last = run.count.saturating_sub(1);
         run.marks.retain(|mark| mark.nth < last);
         let from = run.marks.last().copied();
         let (mut nth, mut position, mut offset) = from.map_or((0, run.start, run.offset), |mark| {
             (mark.nth, mark.position, mark.offset)
         });
-        let mut window = Window::default();
+        let mut window = ScanBuffer::default();
         while nth < last {
             let Some(header) = self.header(&mut window, position)? else {
                 break;
@@ -218,7 +222,7 @@ impl Search<'_> {
     /// The batch at `position`, or what is wrong there.
     pub(super) fn batch(
         &self,
-        window: &mut Window,
+        window: &mut ScanBuffer,
         position: u64,
     ) -> io::Result<Result<Batch, String>> {
         let length = self.file.length();
@@ -243,7 +247,7 @@ impl Search<'_> {
     /// The header at `position`, if it is one and its batch fits into the file.
     pub(super) fn header(
         &self,
-        window: &mut Window,
+        window: &mut ScanBuffer,
         position: u64,
     ) -> io::Result<Option<BatchHeader>> {
         let length = self.file.length();
@@ -333,8 +337,8 @@ impl Search<'_> {
 
 /// Drops implausible runs: record bytes may look like a batch, and a misdirected write brings in foreign batches. Runs
 /// with a known index take precedence.
-fn consistent(runs: Vec<Run>) -> Vec<Run> {
-    let mut kept: Vec<Run> = Vec::with_capacity(runs.len());
+fn consistent(runs: Vec<ValidRun>) -> Vec<ValidRun> {
+    let mut kept: Vec<ValidRun> = Vec::with_capacity(runs.len());
     for run in runs {
         let Some(first) = run.index else {
             let ends = kept.last().map(|before| before.end_offset);
@@ -343,7 +347,7 @@ fn consistent(runs: Vec<Run>) -> Vec<Run> {
             }
             continue;
         };
-        let before = kept.iter().rev().find_map(Run::end_index);
+        let before = kept.iter().rev().find_map(ValidRun::end_index);
         if before.is_none_or(|end| first >= end) {
             while kept
                 .pop_if(|other| other.index.is_none() && other.end_offset > run.offset)

@@ -8,15 +8,15 @@ use model::{LogIndex, Offset};
 
 use super::LogRepair;
 use super::error::RepairError;
-use super::patient::Patient;
-use super::runs::Search;
-use super::survey::{Piece, PieceState, io_error};
+use super::runs::RunSearch;
+use super::survey::{SegmentCondition, SurveyedSegment, io_error};
+use super::tolerant_file::TolerantFile;
 use crate::segment::file::read_index;
-use crate::segment::scan::Window;
-use crate::segment::{SegmentFacts, SparseIndex};
+use crate::segment::scan::ScanBuffer;
+use crate::segment::{SegmentSummary, SparseIndex};
 
 /// The start and end of a read.
-struct Place {
+struct RepairReadRange {
     index: LogIndex,
     offset: Offset,
     position: u64,
@@ -32,21 +32,21 @@ impl LogRepair {
         max_bytes: usize,
     ) -> Result<Vec<(LogIndex, Batch)>, RepairError> {
         let behind = self
-            .pieces
+            .segments
             .partition_point(|piece| piece.name.base_index <= range.start);
         let Some(at) = behind.checked_sub(1) else {
             return Ok(Vec::new());
         };
         let is_below = range.start < self.first_index();
-        let place = self.place(at, range.start)?;
-        let (Some(place), Some(piece), false) = (place, self.pieces.get(at), is_below) else {
+        let place = self.locate(at, range.start)?;
+        let (Some(place), Some(piece), false) = (place, self.segments.get(at), is_below) else {
             return Ok(Vec::new());
         };
         let name = piece.name;
         let path = self.path.join(name.log_file());
         let file = self.shared.disk.open(&path).map_err(io_error(&path))?;
-        let search = Search {
-            file: &Patient::new(file),
+        let search = RunSearch {
+            file: &TolerantFile::new(file),
             name,
             terms: &self.terms,
             anchors: &[],
@@ -55,7 +55,7 @@ impl LogRepair {
             interval: self.settings.index_interval_bytes,
         };
         let (mut index, mut offset, mut position) = (place.index, place.offset, place.position);
-        let mut window = Window::default();
+        let mut window = ScanBuffer::default();
         let (mut found, mut bytes) = (Vec::new(), 0);
         while index < place.end.min(range.end) {
             let batch = search
@@ -67,7 +67,7 @@ impl LogRepair {
             });
             let Some(batch) = sound else {
                 // The index was valid but the data is not.
-                self.look_again(at)?;
+                self.rescan(at)?;
                 break;
             };
             position += batch.total_bytes() as u64;
@@ -84,12 +84,16 @@ impl LogRepair {
         Ok(found)
     }
 
-    fn place(&mut self, at: usize, index: LogIndex) -> Result<Option<Place>, RepairError> {
-        let Some(piece) = self.pieces.get(at) else {
+    fn locate(
+        &mut self,
+        at: usize,
+        index: LogIndex,
+    ) -> Result<Option<RepairReadRange>, RepairError> {
+        let Some(piece) = self.segments.get(at) else {
             return Ok(None);
         };
         match &piece.state {
-            PieceState::Sound(facts) if index < facts.end_index => {
+            SegmentCondition::Intact(facts) if index < facts.end_index => {
                 let facts = *facts;
                 let stored = self.stored_index(piece, &facts)?;
                 let base = facts.name;
@@ -101,21 +105,21 @@ impl LogRepair {
                     .map_or((base.base_index, base.base_offset, 0), |entry| {
                         (entry.index, entry.offset, entry.position)
                     });
-                Ok(Some(Place {
+                Ok(Some(RepairReadRange {
                     index: first,
                     offset,
                     position,
                     end: facts.end_index,
                 }))
             }
-            PieceState::Sound(_) => Ok(None),
-            PieceState::Damaged(damaged) => {
+            SegmentCondition::Intact(_) => Ok(None),
+            SegmentCondition::Damaged(damaged) => {
                 let holds = |end: Option<LogIndex>| end.is_some_and(|end| index < end);
                 let mut runs = damaged.runs.iter();
                 let place = runs.find_map(|run| {
                     let (first, mark) = run.mark_before(index)?;
                     let end = run.end_index().filter(|_| holds(run.end_index()))?;
-                    Some(Place {
+                    Some(RepairReadRange {
                         index: first,
                         offset: mark.offset,
                         position: mark.position,
@@ -129,8 +133,8 @@ impl LogRepair {
 
     fn stored_index(
         &self,
-        piece: &Piece,
-        facts: &SegmentFacts,
+        piece: &SurveyedSegment,
+        facts: &SegmentSummary,
     ) -> Result<Option<Arc<SparseIndex>>, RepairError> {
         let base = piece.name.base_index;
         if let Some((_, known)) = self.index.as_ref().filter(|(known, _)| *known == base) {

@@ -11,7 +11,7 @@ use super::survey::io_error;
 use crate::disk::durable::remove_file_durably;
 use crate::error::CheckpointError;
 use crate::log::{SNAPSHOT_FILE, read_state_file, write_state_file};
-use crate::start_file::{LogStart, START_FILE};
+use crate::start_file::{START_FILE, StoredLogStart};
 use crate::term_table::{TERM_FILE, TermStart, TermTable};
 
 impl LogRepair {
@@ -61,7 +61,7 @@ impl LogRepair {
         let written = table.write(&*disk, &self.path);
         written.map_err(io_error(&terms_file))?;
         self.terms = table;
-        self.start = start.map(|(purged, offset)| LogStart { purged, offset });
+        self.start = start.map(|(purged, offset)| StoredLogStart { purged, offset });
         let moved = match self.start {
             Some(start) => start.write(&*disk, &self.path),
             None => remove_file_durably(&*disk, &start_file),

@@ -9,60 +9,60 @@ use std::path::{Path, PathBuf};
 use model::{LogIndex, Offset};
 
 use super::error::RepairError;
-use super::patient::Patient;
-use super::rebuild::Build;
-use super::runs::{Found, Run, Search};
+use super::rebuild::RebuiltFile;
+use super::runs::{FoundRuns, RunSearch, ValidRun};
+use super::tolerant_file::TolerantFile;
 use super::{LogRepair, MissingRange};
 use crate::disk::DiskFile;
-use crate::error::passes;
-use crate::noted_ends::End;
+use crate::error::is_transient;
+use crate::recorded_ends::EndPosition;
 use crate::segment::file::read_index;
-use crate::segment::{SegmentFacts, SegmentName, SparseIndex};
-use crate::start_file::{LogStart, START_FILE};
+use crate::segment::{SegmentName, SegmentSummary, SparseIndex};
+use crate::start_file::{START_FILE, StoredLogStart};
 use crate::term_table::{TERM_FILE, TermTable};
 
-pub(super) struct Piece {
+pub(super) struct SurveyedSegment {
     pub(super) name: SegmentName,
     /// Whether there is a file of this name.
     pub(super) is_there: bool,
-    pub(super) state: PieceState,
+    pub(super) state: SegmentCondition,
 }
 
-pub(super) enum PieceState {
+pub(super) enum SegmentCondition {
     /// No damage is known.
-    Sound(SegmentFacts),
-    Damaged(Damaged),
+    Intact(SegmentSummary),
+    Damaged(DamagedSegment),
 }
 
 /// The remains of a damaged segment, and the progress of its repair.
-pub(super) struct Damaged {
-    pub(super) runs: Vec<Run>,
+pub(super) struct DamagedSegment {
+    pub(super) runs: Vec<ValidRun>,
     pub(super) damage: (u64, String),
     /// Its required end; `None` for the last segment, which must reach the recorded end.
-    pub(super) end: Option<End>,
+    pub(super) end: Option<EndPosition>,
     /// Where its new file begins.
-    pub(super) base: End,
-    pub(super) build: Option<Build>,
+    pub(super) base: EndPosition,
+    pub(super) build: Option<RebuiltFile>,
     /// The first run that is not in the new file yet.
     pub(super) next_run: usize,
     /// Part of it is unreadable, or holds entries that cannot be identified.
     pub(super) is_unclear: bool,
 }
 
-impl Piece {
-    pub(super) fn is_sound(&self) -> bool {
-        matches!(self.state, PieceState::Sound(_))
+impl SurveyedSegment {
+    pub(super) fn is_intact(&self) -> bool {
+        matches!(self.state, SegmentCondition::Intact(_))
     }
 
     pub(super) fn hides_tail(&self) -> bool {
-        matches!(&self.state, PieceState::Damaged(damaged) if damaged.hides_tail())
+        matches!(&self.state, SegmentCondition::Damaged(damaged) if damaged.hides_tail())
     }
 
     pub(super) fn end_index(&self, of: &LogRepair) -> LogIndex {
         match &self.state {
-            PieceState::Sound(facts) => facts.end_index,
-            PieceState::Damaged(damaged) => {
-                let ends = damaged.runs.iter().filter_map(Run::end_index);
+            SegmentCondition::Intact(facts) => facts.end_index,
+            SegmentCondition::Damaged(damaged) => {
+                let ends = damaged.runs.iter().filter_map(ValidRun::end_index);
                 let found = ends.max().unwrap_or(damaged.base.index);
                 found.max(damaged.end_index_min(of))
             }
@@ -71,12 +71,12 @@ impl Piece {
 
     /// Its missing ranges, ascending.
     pub(super) fn missing(&self, of: &LogRepair) -> Vec<MissingRange> {
-        let PieceState::Damaged(damaged) = &self.state else {
+        let SegmentCondition::Damaged(damaged) = &self.state else {
             return Vec::new();
         };
         let file = of.path.join(self.name.log_file());
         let (byte, reason) = damaged.damage.clone();
-        let range = |from: End, end: LogIndex| MissingRange {
+        let range = |from: EndPosition, end: LogIndex| MissingRange {
             file: file.clone(),
             byte,
             reason: reason.clone(),
@@ -88,13 +88,13 @@ impl Piece {
         let mut found = Vec::new();
         let mut from = Some(damaged.at());
         for run in damaged.runs.iter().skip(damaged.next_run) {
-            if from.is_some_and(|from| run.is_behind(from)) {
+            if from.is_some_and(|from| run.starts_before(from)) {
                 continue;
             }
             if let Some(from) = from.filter(|from| run.index.is_none_or(|i| i > from.index)) {
                 found.push(range(from, run.index.unwrap_or(all).max(from.index.next())));
             }
-            from = run.end_index().map(|index| End {
+            from = run.end_index().map(|index| EndPosition {
                 index,
                 offset: run.end_offset,
             });
@@ -106,7 +106,7 @@ impl Piece {
     }
 }
 
-impl Damaged {
+impl DamagedSegment {
     /// Its minimum end index.
     pub(super) fn end_index_min(&self, of: &LogRepair) -> LogIndex {
         self.end.map_or(of.durable_index(), |end| end.index)
@@ -118,8 +118,8 @@ impl Damaged {
     }
 
     /// The current end of its new file.
-    pub(super) fn at(&self) -> End {
-        self.build.as_ref().map_or(self.base, Build::at)
+    pub(super) fn at(&self) -> EndPosition {
+        self.build.as_ref().map_or(self.base, RebuiltFile::at)
     }
 }
 
@@ -127,7 +127,7 @@ impl LogRepair {
     pub(super) fn read_small_files(&mut self) -> Result<(), RepairError> {
         let disk = self.shared.disk.clone();
         let of = |name: &str| self.path.join(name);
-        let start = LogStart::read(&*disk, &self.path);
+        let start = StoredLogStart::read(&*disk, &self.path);
         let terms = TermTable::read(&*disk, &self.path);
         (self.start, self.lost_start) = stored(start).map_err(io_error(&of(START_FILE)))?;
         let (terms, lost_terms) = stored(terms).map_err(io_error(&of(TERM_FILE)))?;
@@ -146,7 +146,7 @@ impl LogRepair {
 
     /// Surveys all segments. Does nothing while the start file or the term table is lost.
     pub(super) fn survey(&mut self, suspects: &[PathBuf]) -> Result<(), RepairError> {
-        self.pieces.clear();
+        self.segments.clear();
         if self.lost_start.is_some() || self.lost_terms.is_some() {
             return Ok(());
         }
@@ -155,49 +155,49 @@ impl LogRepair {
         for (at, name) in names.iter().enumerate() {
             let base = name.base();
             if let Some(end) = self.not_purged(end).filter(|end| *end < base) {
-                let begins_log = self.pieces.is_empty() && self.start.is_none();
+                let begins_log = self.segments.is_empty() && self.start.is_none();
                 if self.durable_index() <= end.index && !begins_log {
                     // Left by an interrupted reset or truncation; recovery removes it.
                     break;
                 }
-                self.pieces.push(self.absent(end, Some(base)));
+                self.segments.push(self.absent(end, Some(base)));
             }
             self.check_order(*name, end)?;
             let next = names.get(at + 1).map(|next| next.base());
             let is_suspect = suspects.contains(&self.path.join(name.log_file()));
-            let piece = self.look_at(*name, next, is_suspect)?;
-            if !piece.is_sound() && next.is_some_and(|next| next.index > self.durable_index()) {
-                let as_last = self.look_at(*name, None, is_suspect)?;
-                if let PieceState::Sound(facts) = &as_last.state {
+            let piece = self.inspect(*name, next, is_suspect)?;
+            if !piece.is_intact() && next.is_some_and(|next| next.index > self.durable_index()) {
+                let as_last = self.inspect(*name, None, is_suspect)?;
+                if let SegmentCondition::Intact(facts) = &as_last.state {
                     // Torn by a power cut before it was sealed; recovery removes the later segments.
                     end = Some(facts.end());
-                    self.pieces.push(as_last);
+                    self.segments.push(as_last);
                     break;
                 }
             }
             end = match &piece.state {
-                PieceState::Sound(facts) => Some(facts.end()),
-                PieceState::Damaged(damaged) => damaged.end,
+                SegmentCondition::Intact(facts) => Some(facts.end()),
+                SegmentCondition::Damaged(damaged) => damaged.end,
             };
-            self.pieces.push(piece);
+            self.segments.push(piece);
         }
-        let is_open_end = self.pieces.last().is_some_and(
-            |piece| matches!(&piece.state, PieceState::Damaged(damaged) if damaged.end.is_none()),
+        let is_open_end = self.segments.last().is_some_and(
+            |piece| matches!(&piece.state, SegmentCondition::Damaged(damaged) if damaged.end.is_none()),
         );
-        let none = End {
+        let none = EndPosition {
             index: LogIndex::ZERO,
             offset: Offset::ZERO,
         };
         let end = self.not_purged(end).unwrap_or(none);
         if !is_open_end && end.index < self.durable_index() {
-            self.pieces.push(self.absent(end, None));
+            self.segments.push(self.absent(end, None));
         }
-        self.mend_what_needs_no_copies()
+        self.rebuild_without_copies()
     }
 
     /// Where the first segment must begin: at the start, or where the first term does.
-    fn begins(&self, first: Option<&SegmentName>) -> Option<End> {
-        let of_term = self.terms.starts().first().map(|start| End {
+    fn begins(&self, first: Option<&SegmentName>) -> Option<EndPosition> {
+        let of_term = self.terms.starts().first().map(|start| EndPosition {
             index: start.index,
             offset: start.offset,
         });
@@ -207,11 +207,11 @@ impl LogRepair {
     }
 
     /// The later of `end` and the log start.
-    fn not_purged(&self, end: Option<End>) -> Option<End> {
+    fn not_purged(&self, end: Option<EndPosition>) -> Option<EndPosition> {
         end.map(|end| self.first().map_or(end, |first| end.max(first)))
     }
 
-    fn check_order(&self, name: SegmentName, end: Option<End>) -> Result<(), RepairError> {
+    fn check_order(&self, name: SegmentName, end: Option<EndPosition>) -> Result<(), RepairError> {
         match end {
             Some(end) if end.index > name.base_index || end.offset > name.base_offset => {
                 Err(RepairError::Contradiction {
@@ -246,9 +246,9 @@ impl LogRepair {
     /// The files of segments that are known to be damaged.
     pub(super) fn suspects(&self) -> Vec<PathBuf> {
         let damaged = self
-            .pieces
+            .segments
             .iter()
-            .filter(|piece| piece.is_there && !piece.is_sound());
+            .filter(|piece| piece.is_there && !piece.is_intact());
         damaged
             .map(|piece| self.path.join(piece.name.log_file()))
             .collect()
@@ -260,15 +260,15 @@ impl LogRepair {
     }
 
     /// Scans a segment that had only appeared intact.
-    pub(super) fn look_again(&mut self, at: usize) -> Result<(), RepairError> {
-        let Some(piece) = self.pieces.get(at) else {
+    pub(super) fn rescan(&mut self, at: usize) -> Result<(), RepairError> {
+        let Some(piece) = self.segments.get(at) else {
             return Ok(());
         };
-        let (name, is_sound) = (piece.name, piece.is_sound());
-        let next = self.pieces.get(at + 1).map(|next| next.name.base());
+        let (name, is_sound) = (piece.name, piece.is_intact());
+        let next = self.segments.get(at + 1).map(|next| next.name.base());
         if is_sound {
-            let found = self.look_at(name, next, true)?;
-            if let Some(piece) = self.pieces.get_mut(at) {
+            let found = self.inspect(name, next, true)?;
+            if let Some(piece) = self.segments.get_mut(at) {
                 *piece = found;
             }
         }
@@ -276,15 +276,15 @@ impl LogRepair {
     }
 
     /// A segment whose file is missing.
-    fn absent(&self, from: End, end: Option<End>) -> Piece {
+    fn absent(&self, from: EndPosition, end: Option<EndPosition>) -> SurveyedSegment {
         let reason = "the file is missing".to_owned();
-        Piece {
+        SurveyedSegment {
             name: SegmentName {
                 base_index: from.index,
                 base_offset: from.offset,
             },
             is_there: false,
-            state: PieceState::Damaged(Damaged {
+            state: SegmentCondition::Damaged(DamagedSegment {
                 runs: Vec::new(),
                 damage: (0, reason),
                 end,
@@ -296,12 +296,12 @@ impl LogRepair {
         }
     }
 
-    fn look_at(
+    fn inspect(
         &self,
         name: SegmentName,
-        next: Option<End>,
+        next: Option<EndPosition>,
         is_suspect: bool,
-    ) -> Result<Piece, RepairError> {
+    ) -> Result<SurveyedSegment, RepairError> {
         let disk = &*self.shared.disk;
         let path = self.path.join(name.log_file());
         let file = disk.open(&path).map_err(io_error(&path))?;
@@ -312,18 +312,18 @@ impl LogRepair {
             && facts.bytes == length
             && !is_suspect
         {
-            return Ok(Piece {
+            return Ok(SurveyedSegment {
                 name,
                 is_there: true,
-                state: PieceState::Sound(*facts),
+                state: SegmentCondition::Intact(*facts),
             });
         }
         // An index stored before the segment was truncated and extended describes only the old part.
         let stored_end = stored.as_ref().map(|(facts, _)| *facts);
         let stored_end = stored_end.filter(|facts| facts.bytes >= length);
         let end = stored_end.map(|facts| facts.end()).or(next);
-        let file = Patient::new(file);
-        let search = Search {
+        let file = TolerantFile::new(file);
+        let search = RunSearch {
             file: &file,
             name,
             terms: &self.terms,
@@ -333,7 +333,7 @@ impl LogRepair {
             interval: self.settings.index_interval_bytes,
         };
         let found = search.run().map_err(io_error(&path))?;
-        Ok(Piece {
+        Ok(SurveyedSegment {
             name,
             is_there: true,
             state: self.state_of(name, &file, end, found),
@@ -343,18 +343,18 @@ impl LogRepair {
     fn state_of(
         &self,
         name: SegmentName,
-        file: &Patient,
-        end: Option<End>,
-        found: Found,
-    ) -> PieceState {
+        file: &TolerantFile,
+        end: Option<EndPosition>,
+        found: FoundRuns,
+    ) -> SegmentCondition {
         if let ([run], None) = (&found.runs[..], &found.damage)
             && end.is_some()
         {
             // Valid to the last byte: any entries missing before its successor were in another file.
-            return PieceState::Sound(run_facts(name, run));
+            return SegmentCondition::Intact(run_facts(name, run));
         }
         let base = name.base();
-        let mut damaged = Damaged {
+        let mut damaged = DamagedSegment {
             runs: found.runs,
             damage: found
                 .damage
@@ -363,7 +363,7 @@ impl LogRepair {
             base,
             build: None,
             next_run: 0,
-            is_unclear: file.was_refused(),
+            is_unclear: file.had_bad_sector(),
         };
         if let Some(first) = self.first() {
             damaged.clip(first);
@@ -371,29 +371,29 @@ impl LogRepair {
         let run = damaged.runs.first();
         let sound_end = run.filter(|run| run.index == Some(damaged.base.index));
         let sound_end = sound_end
-            .and_then(Run::end_index)
+            .and_then(ValidRun::end_index)
             .unwrap_or(damaged.base.index);
         // Reads cannot skip a bad sector, so the file must be rebuilt even if no entry is lost.
         let is_torn_tail = end.is_none()
-            && !file.was_refused()
+            && !file.had_bad_sector()
             && damaged.base == base
             && sound_end >= self.durable_index().max(base.index);
         match damaged.runs.first() {
             // Recovery truncates the rest.
-            Some(run) if is_torn_tail => PieceState::Sound(run_facts(name, run)),
-            None if is_torn_tail => PieceState::Sound(SegmentFacts::empty(name)),
-            _ => PieceState::Damaged(damaged),
+            Some(run) if is_torn_tail => SegmentCondition::Intact(run_facts(name, run)),
+            None if is_torn_tail => SegmentCondition::Intact(SegmentSummary::empty(name)),
+            _ => SegmentCondition::Damaged(damaged),
         }
     }
 }
 
-impl Damaged {
+impl DamagedSegment {
     /// Drops purged runs. The new file starts with the run that holds the log's first entry, or with that entry.
-    fn clip(&mut self, first: End) {
+    fn clip(&mut self, first: EndPosition) {
         if self.base.index >= first.index {
             return;
         }
-        let holds = |run: &Run| {
+        let holds = |run: &ValidRun| {
             let range = run.index.zip(run.end_index());
             range.is_some_and(|(from, end)| from <= first.index && first.index <= end)
         };
@@ -402,27 +402,27 @@ impl Damaged {
             if let Some((index, offset)) =
                 self.runs.first().and_then(|r| Some((r.index?, r.offset)))
             {
-                self.base = End { index, offset };
+                self.base = EndPosition { index, offset };
             }
             return;
         }
-        let is_behind = |run: &Run| match run.index {
+        let is_behind = |run: &ValidRun| match run.index {
             Some(index) => index > first.index,
             None => run.offset >= first.offset,
         };
-        let left_out: Vec<Run>;
+        let left_out: Vec<ValidRun>;
         (self.runs, left_out) = self.runs.drain(..).partition(is_behind);
         self.is_unclear |= left_out.iter().any(|run| run.end_offset > first.offset);
         self.base = first;
     }
 }
 
-fn run_facts(name: SegmentName, run: &Run) -> SegmentFacts {
-    SegmentFacts {
+fn run_facts(name: SegmentName, run: &ValidRun) -> SegmentSummary {
+    SegmentSummary {
         end_index: name.base_index.plus(run.count),
         end_offset: run.end_offset,
         bytes: run.end,
-        ..SegmentFacts::empty(name)
+        ..SegmentSummary::empty(name)
     }
 }
 
@@ -434,16 +434,16 @@ fn stored<T, E: ToString>(
         Ok(None) => (None, None),
         Ok(Some(Ok(value))) => (Some(value), None),
         Ok(Some(Err(error))) => (None, Some(error.to_string())),
-        Err(error) if passes(&error) => return Err(error),
+        Err(error) if is_transient(&error) => return Err(error),
         Err(error) => (None, Some(error.to_string())),
     })
 }
 
 /// Ignores an unreadable index, which can be rebuilt.
 fn stored_index(
-    read: io::Result<Option<(SegmentFacts, SparseIndex)>>,
+    read: io::Result<Option<(SegmentSummary, SparseIndex)>>,
     name: SegmentName,
-) -> Option<(SegmentFacts, SparseIndex)> {
+) -> Option<(SegmentSummary, SparseIndex)> {
     let stored = read.ok().flatten();
     stored.filter(|(facts, _)| facts.name == name)
 }

@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use super::scan::{Cursor, Depth, walk};
+use super::scan::{ScanCursor, ScanDepth, walk};
 use super::verified::VerifiedRanges;
-use super::{IndexEntry, SegmentFacts, SegmentName, SparseIndex};
+use super::{IndexEntry, SegmentName, SegmentSummary, SparseIndex};
 use crate::disk::{Disk, DiskFile, durable};
-use crate::error::passes;
+use crate::error::is_transient;
 use crate::term_table::TermTable;
 
 /// Limits the read caused by a damaged length. The index of a 128 MiB segment is about 1 MiB.
@@ -26,7 +26,7 @@ pub(crate) struct OpenSegment {
 }
 
 #[derive(Default)]
-struct Held {
+struct SegmentHandle {
     file: Option<Arc<dyn DiskFile>>,
     /// `None` while the segment is active; the log's state then holds the index.
     index: Option<Arc<SparseIndex>>,
@@ -36,7 +36,7 @@ struct Held {
     is_detached: bool,
 }
 
-impl Held {
+impl SegmentHandle {
     /// Returns the handle and whether this call opened it. Readers and the writer share it, because each handle caches
     /// its own length.
     fn open(&mut self, disk: &dyn Disk, path: &Path) -> io::Result<(Arc<dyn DiskFile>, bool)> {
@@ -67,7 +67,7 @@ impl Held {
 pub(crate) struct SegmentFile {
     pub(crate) name: SegmentName,
     pub(crate) path: PathBuf,
-    held: Mutex<Held>,
+    held: Mutex<SegmentHandle>,
     pub(crate) verified: Mutex<VerifiedRanges>,
     pub(crate) damaged: AtomicBool,
     /// Bytes of batches written to the file, excluding staged ones.
@@ -196,7 +196,7 @@ impl SegmentFile {
     pub(crate) fn open_sealed(
         &self,
         disk: &dyn Disk,
-        facts: &SegmentFacts,
+        facts: &SegmentSummary,
         terms: &TermTable,
         interval: u64,
     ) -> io::Result<(OpenSegment, bool)> {
@@ -226,9 +226,9 @@ impl SegmentFile {
 pub(crate) fn read_index(
     disk: &dyn Disk,
     path: &Path,
-) -> io::Result<Option<(SegmentFacts, SparseIndex)>> {
+) -> io::Result<Option<(SegmentSummary, SparseIndex)>> {
     let bytes = match durable::read_small_file(disk, path, INDEX_BYTES_MAX) {
-        Err(error) if !passes(&error) => {
+        Err(error) if !is_transient(&error) => {
             tracing::warn!(file = %path.display(), %error, "index cannot be read, rebuilding it");
             None
         }
@@ -246,13 +246,13 @@ pub(crate) fn read_index(
 /// Rebuilds the index by scanning the batches. Stops at damage, which the reader then detects.
 pub(crate) fn rebuild_index(
     file: &dyn DiskFile,
-    facts: &SegmentFacts,
+    facts: &SegmentSummary,
     terms: &TermTable,
     interval: u64,
 ) -> io::Result<SparseIndex> {
     let mut index = SparseIndex::default();
-    let mut counted = SegmentFacts::empty(facts.name);
-    let from = Cursor {
+    let mut counted = SegmentSummary::empty(facts.name);
+    let from = ScanCursor {
         index: facts.name.base_index,
         offset: facts.name.base_offset,
         position: 0,
@@ -262,7 +262,7 @@ pub(crate) fn rebuild_index(
         from,
         facts.bytes.min(file.length()),
         terms,
-        Depth::Batches,
+        ScanDepth::Batches,
         |at| {
             let entry = IndexEntry {
                 index: at.index,
@@ -270,7 +270,7 @@ pub(crate) fn rebuild_index(
                 position: at.position,
                 max_timestamp_before: counted.max_timestamp,
             };
-            index.note(entry, interval);
+            index.add_if_due(entry, interval);
             counted.count(&at.header);
             ControlFlow::Continue(())
         },

@@ -4,7 +4,7 @@
 
 use model::{LogIndex, Offset};
 
-use crate::noted_ends::End;
+use crate::recorded_ends::EndPosition;
 
 /// Where a segment begins, which is also its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -23,8 +23,8 @@ impl SegmentName {
     }
 
     /// The segment's first index and offset.
-    pub(crate) const fn base(self) -> End {
-        End {
+    pub(crate) const fn base(self) -> EndPosition {
+        EndPosition {
             index: self.base_index,
             offset: self.base_offset,
         }

@@ -17,7 +17,7 @@ const WINDOW_BYTES: u64 = 256 << 10;
 
 /// The position of the next batch, and its expected index and offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Cursor {
+pub(crate) struct ScanCursor {
     pub(crate) index: LogIndex,
     pub(crate) offset: Offset,
     pub(crate) position: u64,
@@ -25,7 +25,7 @@ pub(crate) struct Cursor {
 
 /// How much of each batch a scan verifies.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Depth<'a> {
+pub(crate) enum ScanDepth<'a> {
     /// Headers only. For finding positions, never for data returned to a caller.
     Headers,
     /// Headers, and the checksums of batches that these ranges do not hold yet.
@@ -34,7 +34,7 @@ pub(crate) enum Depth<'a> {
     Batches,
 }
 
-pub(crate) struct Visited {
+pub(crate) struct ScannedBatch {
     pub(crate) index: LogIndex,
     pub(crate) position: u64,
     pub(crate) header: BatchHeader,
@@ -44,8 +44,8 @@ pub(crate) struct Visited {
 
 /// The outcome of a scan. `at` points after the last valid batch.
 #[derive(Debug)]
-pub(crate) struct Walked {
-    pub(crate) at: Cursor,
+pub(crate) struct ScanOutcome {
+    pub(crate) at: ScanCursor,
     /// Why the scan stopped early; `None` at the limit, at zeros, or if the visitor stopped it.
     pub(crate) bad: Option<String>,
 }
@@ -53,15 +53,15 @@ pub(crate) struct Walked {
 /// Scans from `from` up to position `limit`, zeros, or the first invalid batch.
 pub(crate) fn walk(
     file: &dyn DiskFile,
-    from: Cursor,
+    from: ScanCursor,
     limit: u64,
     terms: &TermTable,
-    depth: Depth<'_>,
-    mut visit: impl FnMut(Visited) -> ControlFlow<()>,
-) -> io::Result<Walked> {
+    depth: ScanDepth<'_>,
+    mut visit: impl FnMut(ScannedBatch) -> ControlFlow<()>,
+) -> io::Result<ScanOutcome> {
     let mut at = from;
-    let mut window = Window::default();
-    let done = |at, bad| Ok(Walked { at, bad });
+    let mut window = ScanBuffer::default();
+    let done = |at, bad| Ok(ScanOutcome { at, bad });
     while at.position < limit {
         let room = limit - at.position;
         let head = window.get(file, at.position, HEADER_BYTES as u64, limit)?;
@@ -81,9 +81,9 @@ pub(crate) fn walk(
         let total = header.total_bytes() as u64;
         let range = at.position..at.position + total;
         let reads_body = match depth {
-            Depth::Headers => false,
-            Depth::Checked(ranges) => !ranges.lock().still_covers(&range, file),
-            Depth::Batches => true,
+            ScanDepth::Headers => false,
+            ScanDepth::Checked(ranges) => !ranges.lock().still_covers(&range, file),
+            ScanDepth::Batches => true,
         };
         let mut batch = None;
         if reads_body {
@@ -91,11 +91,11 @@ pub(crate) fn walk(
                 Ok(whole) => batch = Some(whole),
                 Err(bad) => return done(at, Some(bad)),
             }
-            if let Depth::Checked(ranges) = depth {
+            if let ScanDepth::Checked(ranges) = depth {
                 ranges.lock().add(range);
             }
         }
-        let visited = Visited {
+        let visited = ScannedBatch {
             index: at.index,
             position: at.position,
             header,
@@ -105,7 +105,7 @@ pub(crate) fn walk(
         if went.is_break() {
             return done(at, None);
         }
-        at = Cursor {
+        at = ScanCursor {
             index: at.index.next(),
             offset: header.end_offset(),
             position: at.position + total,
@@ -117,7 +117,7 @@ pub(crate) fn walk(
 /// Describes a mismatch in the header fields that the CRC does not cover.
 pub(crate) fn mismatch(
     header: &BatchHeader,
-    at: &Cursor,
+    at: &ScanCursor,
     room: u64,
     terms: &TermTable,
 ) -> Option<String> {
@@ -149,12 +149,12 @@ pub(crate) fn checked(bytes: Bytes) -> Result<Batch, String> {
 
 /// A read buffer over part of a file.
 #[derive(Default)]
-pub(crate) struct Window {
+pub(crate) struct ScanBuffer {
     start: u64,
     bytes: Bytes,
 }
 
-impl Window {
+impl ScanBuffer {
     /// Returns `length` bytes at `position`, cut short at `limit`.
     pub(crate) fn get(
         &mut self,

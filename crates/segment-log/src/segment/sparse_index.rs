@@ -13,8 +13,8 @@
 
 use model::{LogIndex, Offset, Timestamp};
 
-use super::{SegmentFacts, SegmentName};
-use crate::small_file::{self, Fields, Unsound};
+use super::{SegmentName, SegmentSummary};
+use crate::small_file::{self, PayloadReader, SmallFileError};
 
 const MAGIC: [u8; 4] = *b"SLi1";
 
@@ -36,7 +36,7 @@ pub(crate) struct SparseIndex {
 
 impl SparseIndex {
     /// Adds the entry if it is at least `interval` bytes after the last one.
-    pub(crate) fn note(&mut self, entry: IndexEntry, interval: u64) {
+    pub(crate) fn add_if_due(&mut self, entry: IndexEntry, interval: u64) {
         let due = self
             .entries
             .last()
@@ -75,7 +75,7 @@ impl SparseIndex {
         self.entries.retain(|entry| entry.position < position);
     }
 
-    pub(crate) fn encode(&self, facts: &SegmentFacts) -> Vec<u8> {
+    pub(crate) fn encode(&self, facts: &SegmentSummary) -> Vec<u8> {
         let mut payload = Vec::with_capacity(64 + self.entries.len() * 33);
         let numbers = [
             facts.name.base_offset.get(),
@@ -97,12 +97,12 @@ impl SparseIndex {
         small_file::encode(MAGIC, &payload)
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<(SegmentFacts, Self), Unsound> {
-        let mut fields = Fields(small_file::decode(MAGIC, bytes)?);
-        let facts = take_facts(&mut fields).ok_or(Unsound::Malformed)?;
+    pub(crate) fn decode(bytes: &[u8]) -> Result<(SegmentSummary, Self), SmallFileError> {
+        let mut fields = PayloadReader(small_file::decode(MAGIC, bytes)?);
+        let facts = take_facts(&mut fields).ok_or(SmallFileError::Malformed)?;
         let mut entries = Vec::new();
         while !fields.0.is_empty() {
-            entries.push(take_entry(&mut fields).ok_or(Unsound::Malformed)?);
+            entries.push(take_entry(&mut fields).ok_or(SmallFileError::Malformed)?);
         }
         let sound = entries.is_sorted_by(|a: &IndexEntry, b| {
             a.position < b.position && a.index < b.index && a.offset <= b.offset
@@ -110,7 +110,7 @@ impl SparseIndex {
         if sound {
             Ok((facts, Self { entries }))
         } else {
-            Err(Unsound::Malformed)
+            Err(SmallFileError::Malformed)
         }
     }
 }
@@ -127,14 +127,14 @@ fn put_time(payload: &mut Vec<u8>, time: Option<Timestamp>) {
     );
 }
 
-fn take_time(fields: &mut Fields<'_>) -> Option<Option<Timestamp>> {
+fn take_time(fields: &mut PayloadReader<'_>) -> Option<Option<Timestamp>> {
     let known = fields.u8()?;
     let millis = fields.i64()?;
     Some((known == 1).then(|| Timestamp::from_millis(millis)))
 }
 
-fn take_facts(fields: &mut Fields<'_>) -> Option<SegmentFacts> {
-    Some(SegmentFacts {
+fn take_facts(fields: &mut PayloadReader<'_>) -> Option<SegmentSummary> {
+    Some(SegmentSummary {
         name: SegmentName {
             base_offset: Offset::new(fields.u64()?),
             base_index: LogIndex::new(fields.u64()?),
@@ -148,7 +148,7 @@ fn take_facts(fields: &mut Fields<'_>) -> Option<SegmentFacts> {
     })
 }
 
-fn take_entry(fields: &mut Fields<'_>) -> Option<IndexEntry> {
+fn take_entry(fields: &mut PayloadReader<'_>) -> Option<IndexEntry> {
     Some(IndexEntry {
         index: LogIndex::new(fields.u64()?),
         offset: Offset::new(fields.u64()?),
@@ -176,14 +176,14 @@ mod tests {
             base_offset: Offset::new(1),
             base_index: LogIndex::new(2),
         };
-        let facts = SegmentFacts {
+        let facts = SegmentSummary {
             max_timestamp: Some(Timestamp::from_millis(-5)),
-            ..SegmentFacts::empty(name)
+            ..SegmentSummary::empty(name)
         };
         let mut index = SparseIndex::default();
-        index.note(entry(2, 0, None), 10);
-        index.note(entry(3, 9, Some(4)), 10);
-        index.note(entry(4, 19, Some(7)), 10);
+        index.add_if_due(entry(2, 0, None), 10);
+        index.add_if_due(entry(3, 9, Some(4)), 10);
+        index.add_if_due(entry(4, 19, Some(7)), 10);
         assert_eq!(index.entries.len(), 2);
         let bytes = index.encode(&facts);
         assert_eq!(&bytes[..4], b"SLi1");
@@ -196,7 +196,7 @@ mod tests {
 
     #[test]
     fn golden_bytes() {
-        let facts = SegmentFacts {
+        let facts = SegmentSummary {
             name: SegmentName {
                 base_offset: Offset::new(1),
                 base_index: LogIndex::new(2),
@@ -209,8 +209,8 @@ mod tests {
             last_append: Some(Timestamp::from_millis(8)),
         };
         let mut index = SparseIndex::default();
-        index.note(entry(2, 0, None), 10);
-        index.note(entry(3, 0x0910, Some(4)), 10);
+        index.add_if_due(entry(2, 0, None), 10);
+        index.add_if_due(entry(3, 0x0910, Some(4)), 10);
         let bytes = index.encode(&facts);
         assert_eq!(&bytes[..8], b"SLi1\0\0\0\x85");
         #[rustfmt::skip]
@@ -231,9 +231,9 @@ mod tests {
     #[test]
     fn a_timestamp_search_starts_at_the_last_entry_preceded_only_by_earlier_timestamps() {
         let mut index = SparseIndex::default();
-        index.note(entry(0, 0, None), 1);
-        index.note(entry(1, 10, Some(5)), 1);
-        index.note(entry(2, 20, Some(9)), 1);
+        index.add_if_due(entry(0, 0, None), 1);
+        index.add_if_due(entry(1, 10, Some(5)), 1);
+        index.add_if_due(entry(2, 20, Some(9)), 1);
         let at = |ts| {
             index
                 .before_timestamp(Timestamp::from_millis(ts))

@@ -74,7 +74,7 @@ fn opened(directory: &LogDirectory, count: usize, settings: &LogSettings) -> Vec
 /// Appends to each log and runs the flush work.
 fn append_to_all(logs: &mut [Subject], directory: &LogDirectory, time: u64) {
     logs.iter_mut().for_each(|log| log.append(time));
-    directory.run_round();
+    directory.run_flush();
 }
 
 /// Opens the logs again, and checks what each has kept.
@@ -140,8 +140,8 @@ fn whatever_happens_to_its_neighbours_a_log_keeps_what_it_acknowledged_and_nothi
             let log = &mut logs[number];
             match chance.below(30) {
                 0..=14 => log.append(step),
-                15..=20 => directory.run_round(),
-                21 => directory.note_ends(),
+                15..=20 => directory.run_flush(),
+                21 => directory.record_ends(),
                 22 => log.truncate(chance.below(log.entries.len() as u64 + 1)),
                 23 => log.log().sync().unwrap(),
                 24 => {
@@ -155,7 +155,7 @@ fn whatever_happens_to_its_neighbours_a_log_keeps_what_it_acknowledged_and_nothi
                 }
                 26 => {
                     // Dropped without being released: its file is not synced.
-                    directory.run_round();
+                    directory.run_flush();
                     log.log = None;
                     log.adopt(Subject::open(&directory, number, &settings));
                 }
@@ -220,7 +220,7 @@ fn a_frame_whose_sync_failed_brings_nothing_back_and_the_journal_begins_again() 
     logs[2].truncate(1);
     logs[2].append(3);
     logs[2].log().sync().unwrap();
-    first.note_ends();
+    first.record_ends();
     assert!(!journal(&disk).contains(&failed), "all files are synced");
     append_to_all(&mut logs, &first, 4);
     assert_eq!(journal(&disk).len(), 1);
@@ -346,7 +346,7 @@ fn freeing_a_file_whose_first_frame_failed_leaves_its_successor() {
         append_to_all(&mut logs, &first, 2);
         logs[0].truncate(1);
         assert_eq!(journal(&disk).len(), 3, "the cut has begun a third file");
-        first.note_ends();
+        first.record_ends();
         append_to_all(&mut logs[1..], &first, 3);
         disk.crash();
         adopt_all(&mut logs, &directory(disk.mount()), &LogSettings::default());
@@ -366,7 +366,7 @@ fn a_file_that_could_not_be_begun_is_no_damage_after_a_crash() {
         logs[1].truncate(1);
         append_to_all(&mut logs, &first, 3);
         append_to_all(&mut logs, &first, 4);
-        first.note_ends();
+        first.record_ends();
         disk.crash();
         adopt_all(&mut logs, &directory(disk.mount()), &LogSettings::default());
     }

@@ -20,7 +20,7 @@ fn written(is_noted: bool) -> (SimulatedDisk, u64, u64) {
     fill(&log, 2);
     log.sync().unwrap();
     if is_noted {
-        directory.note_ends();
+        directory.record_ends();
     }
     let two = log.segments()[0].bytes;
     fill(&log, 3);
@@ -141,7 +141,7 @@ fn sealed() -> SimulatedDisk {
     fill(&log, 30);
     log.sync().unwrap();
     assert!(log.segments().len() > 3);
-    directory.note_ends();
+    directory.record_ends();
     disk.kill();
     disk
 }

@@ -349,7 +349,7 @@ fn a_segment_whose_sealing_has_failed_is_cut_again_when_the_log_is_opened() {
     let again = directory(disk.mount());
     let log = again.open_log(path(), settings.clone()).unwrap();
     let kept = entries(&log);
-    again.note_ends();
+    again.record_ends();
     disk.crash();
     assert_eq!(entries(&open(&disk, &settings).unwrap()), kept);
 }

@@ -120,7 +120,7 @@ fn a_log_is_reset_on_a_full_disk_though_entries_wait_for_space() {
     let log = directory.open_log(path(), small_segments()).unwrap();
     fill(&log, 60);
     log.sync().unwrap();
-    directory.note_ends();
+    directory.record_ends();
     disk.set_capacity(used_bytes(&disk));
     let batch = records(60, 1, 1, 4 << 20, 0);
     log.append(LogIndex::new(60), vec![batch], ignore())
@@ -142,7 +142,7 @@ fn segments_are_purged_and_cut_on_a_disk_without_a_byte_left() {
     let log = directory.open_log(path(), small_segments()).unwrap();
     fill(&log, 60);
     log.sync().unwrap();
-    directory.note_ends();
+    directory.record_ends();
     disk.set_capacity(used_bytes(&disk));
     // Exceeds the free space, so it waits.
     log.append(
@@ -179,7 +179,7 @@ fn a_directory_opens_on_a_full_disk_and_so_does_its_log() {
     let log = first.open_log(path(), small_segments()).unwrap();
     fill(&log, 30);
     log.sync().unwrap();
-    first.note_ends();
+    first.record_ends();
     let whole = entries(&log);
     drop((log, first));
     disk.set_capacity(1);

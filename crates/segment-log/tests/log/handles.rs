@@ -41,7 +41,7 @@ fn truncate(calls: &Range<u64>, log: &segment_log::Log, last: u64) {
     while let Err(error) = log.truncate_after(Some(LogIndex::new(last))) {
         let passes = match &error {
             TruncateError::Failed(failed) => !failed.is_final,
-            TruncateError::Read(unread) => unread.passes(),
+            TruncateError::Read(unread) => unread.is_transient(),
             TruncateError::BelowPurge { .. } => false,
         };
         assert!(passes, "{calls:?}: {error}");
@@ -55,7 +55,7 @@ fn live_without(calls: Range<u64>, is_closed: bool) -> bool {
     let log = directory.open_log(path(), small_segments()).unwrap();
     fill(&log, 50);
     log.sync().unwrap();
-    directory.note_ends();
+    directory.record_ends();
     if is_closed {
         crowd_out(&directory);
     }
@@ -69,7 +69,7 @@ fn live_without(calls: Range<u64>, is_closed: bool) -> bool {
         truncate(&calls, &log, end - 5);
         fill(&log, end + 10);
         until_done(&calls, || log.sync());
-        directory.note_ends();
+        directory.record_ends();
     }
     let is_met = !disk.will_lack_handles();
     disk.heal();
@@ -150,7 +150,7 @@ fn a_closed_segment_that_is_purged_before_its_successor_is_written_is_not_opened
     log.append(LogIndex::new(5), vec![next.clone()], ignore())
         .unwrap();
     purge(&(0..0), &log, 4);
-    directory.note_ends();
+    directory.record_ends();
     log.sync().unwrap();
     disk.crash();
     assert_eq!(entries(&open(&disk, &small_segments()).unwrap()), [next]);

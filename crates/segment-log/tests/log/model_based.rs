@@ -138,11 +138,11 @@ impl Run {
             12 => self.purge(),
             13 => self.log().roll().is_ok(),
             14 => {
-                self.directory.as_ref().unwrap().0.note_ends();
+                self.directory.as_ref().unwrap().0.record_ends();
                 true
             }
             16 | 17 => {
-                self.directory.as_ref().unwrap().0.run_round();
+                self.directory.as_ref().unwrap().0.run_flush();
                 true
             }
             18 => {

@@ -23,7 +23,7 @@ fn run(disk: &SimulatedDisk, settings: &LogSettings, more: u64) -> (Arc<LogDirec
     let log = directory.open_log(path(), settings.clone()).unwrap();
     let end = log.ends().end_index.get();
     fill(&log, end + more.min(1));
-    directory.run_round();
+    directory.run_flush();
     fill(&log, end + more);
     (directory, log)
 }
@@ -103,7 +103,7 @@ fn what_the_topic_says_now_does_not_matter_but_what_was_acknowledged() {
     drop(run(&disk, &page_cache(), 5));
     disk.kill();
     let (directory, log) = run(&disk, &LogSettings::default(), 5);
-    directory.note_ends();
+    directory.record_ends();
     drop((directory, log));
     disk.crash();
     assert_eq!(doubt(&disk, &LogSettings::default()), None);
@@ -124,7 +124,7 @@ fn a_log_switched_to_page_cache_records_that_before_it_acknowledges_what_is_not_
     };
     // No acknowledgement until the record, and with it the append, is durable.
     assert_eq!(append(5), 0);
-    directory.run_round();
+    directory.run_flush();
     assert_eq!(acknowledged.load(Ordering::SeqCst), 6);
     assert_eq!(append(6), 7);
     drop((directory, log));
@@ -147,7 +147,7 @@ fn what_must_be_synced_is_acknowledged_once_it_is() {
     let batch = records(2, 1, 1, 10, 0);
     log.append(LogIndex::new(2), vec![batch], done).unwrap();
     assert_eq!(acknowledged.load(Ordering::SeqCst), 0);
-    directory.run_round();
+    directory.run_flush();
     assert_eq!(acknowledged.load(Ordering::SeqCst), 3);
     drop((directory, log));
     disk.crash();
@@ -249,7 +249,7 @@ fn what_was_purged_before_its_sync_is_not_noted_as_synced() {
             directory.release_log(path());
         } else {
             log.sync().unwrap();
-            directory.note_ends();
+            directory.record_ends();
         }
         drop((directory, log));
         disk.crash();
@@ -331,7 +331,7 @@ fn a_log_reset_while_purged_files_wait_for_their_deletion_opens_after_a_crash() 
         log.purge(upto(30), Offset::new(31)).unwrap();
         log.purge(upto(99), Offset::new(100)).unwrap();
         log.sync().unwrap();
-        directory.note_ends();
+        directory.record_ends();
         drop((directory, log));
         if is_cut {
             disk.crash();
@@ -354,7 +354,7 @@ fn a_full_segment_that_the_power_took_before_it_was_sealed_is_a_torn_tail_and_it
         let disk = SimulatedDisk::new(seed);
         let (directory, log) = run(&disk, &settings, 5);
         log.sync().unwrap();
-        directory.note_ends();
+        directory.record_ends();
         // At least three unsynced segments.
         fill(&log, 50);
         let written = entries(&log);

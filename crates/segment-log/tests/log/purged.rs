@@ -35,7 +35,7 @@ impl Purged {
             append(&log, index);
             log.sync().unwrap();
             if index + 1 == noted {
-                directory.note_ends();
+                directory.record_ends();
             }
             if index < PURGED {
                 positions.push(log.segments()[0].bytes);
@@ -135,7 +135,7 @@ fn unidentifiable_entries_after_damage_are_neither_dropped_nor_guessed() {
     let repair = directory.open_for_repair(path(), settings, &[file()]);
     let mut repair = repair.unwrap();
     assert!(repair.hides_tail() && !repair.is_whole());
-    repair.reach(LogIndex::new(16)).unwrap();
+    repair.require_up_to(LogIndex::new(16)).unwrap();
     while let Some(range) = repair.missing().first().cloned() {
         let from = (range.first.get() - PURGED) as usize;
         repair.fill(range.first, &log.kept[from..]).unwrap();

@@ -80,7 +80,7 @@ impl Original {
         }
         let missing = repair.missing();
         if missing.is_empty() && repair.hides_tail() {
-            return done(repair.reach(LogIndex::new(self.end())));
+            return done(repair.require_up_to(LogIndex::new(self.end())));
         }
         if missing.is_empty() {
             assert!(repair.is_whole());
@@ -292,7 +292,7 @@ fn a_small_file_in_a_bad_sector_is_mended_like_one_with_a_wrong_checksum() {
             index: LogIndex::new(3),
         };
         log.purge(upto, Offset::new(4)).unwrap();
-        directory.note_ends();
+        directory.record_ends();
         let original = Original::of(disk.clone(), &log, 30);
         drop((log, directory));
         original.disk.crash();
@@ -316,7 +316,7 @@ fn a_bad_sector_in_a_last_segment_with_an_index_is_named_for_the_repair() {
     fill(&log, 30);
     log.sync().unwrap();
     log.roll().unwrap();
-    directory.note_ends();
+    directory.record_ends();
     let original = Original::of(disk.clone(), &log, 30);
     let last = file_at(&original.files, *log.segment_bases().last().unwrap());
     drop((log, directory));
@@ -339,7 +339,7 @@ fn a_missing_file_loses_no_later_file() {
     let log = directory.open_log(path(), small_segments()).unwrap();
     fill(&log, 15);
     log.sync().unwrap();
-    directory.note_ends();
+    directory.record_ends();
     // Durable and acknowledged, but not recorded yet.
     fill(&log, 30);
     log.sync().unwrap();
@@ -422,7 +422,7 @@ fn a_segment_that_a_crash_has_left_of_a_truncation_does_not_say_where_a_damaged_
     let log = directory.open_log(path(), small_segments()).unwrap();
     let mut index = 0;
     while log.segments().len() < 3 {
-        directory.note_ends();
+        directory.record_ends();
         let batch = records(index, 1, 1, 100, 0);
         log.append(LogIndex::new(index), vec![batch], ignore())
             .unwrap();
@@ -468,7 +468,7 @@ fn ten(noted: u64) -> Original {
             .unwrap();
         log.sync().unwrap();
         if index + 1 == noted {
-            directory.note_ends();
+            directory.record_ends();
         }
     }
     Original::of(disk.clone(), &log, noted)
@@ -482,7 +482,7 @@ fn sealed() -> Original {
     fill(&log, 30);
     log.sync().unwrap();
     assert!(log.segments().len() > 3);
-    directory.note_ends();
+    directory.record_ends();
     let original = Original::of(disk.clone(), &log, 30);
     original.disk.crash();
     original
@@ -512,7 +512,7 @@ fn segments_torn_before_they_were_sealed_need_no_copies() {
         let log = first.open_log(path(), settings.clone()).unwrap();
         fill(&log, 10);
         log.sync().unwrap();
-        first.note_ends();
+        first.record_ends();
         fill(&log, 60);
         let written = entries(&log);
         drop((log, first));

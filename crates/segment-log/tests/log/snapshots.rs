@@ -30,7 +30,7 @@ fn purged() -> (SimulatedDisk, Vec<Batch>, Vec<(Term, LogIndex, Offset)>) {
     let (whole, terms) = (entries(&log), log.terms());
     log.write_snapshot(b"old").unwrap();
     log.purge(id(PURGED), Offset::new(PURGED + 1)).unwrap();
-    directory.note_ends();
+    directory.record_ends();
     drop(log);
     drop(directory);
     disk.crash();
@@ -175,7 +175,7 @@ fn with_a_deposed_leaders_tail(
             .unwrap();
     }
     log.sync().unwrap();
-    directory.note_ends();
+    directory.record_ends();
     let before = entries(&log).into_iter().take(25);
     let position = before.map(|batch| batch.to_bytes().len() as u64).sum();
     drop(log);

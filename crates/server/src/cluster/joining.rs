@@ -6,22 +6,22 @@ use std::time::Duration;
 use broker::{Broker, BrokerIdentity, registered_replica, registration};
 use bytes::Bytes;
 use model::ReplicaId;
-use peers::{Joining, PeerNetwork, announce};
+use peers::{JoinCodec, PeerNetwork, announce};
 
 /// Time for the metadata leader to find a returning broker before the broker asks other members.
-const FOUND_WITHIN: Duration = Duration::from_secs(2);
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Requests a replica id from the metadata group.
-pub(super) struct AskForReplica {
+pub(super) struct ReplicaIdRequest {
     identity: BrokerIdentity,
-    bears: Option<ReplicaId>,
+    current_replica: Option<ReplicaId>,
 }
 
-impl AskForReplica {
+impl ReplicaIdRequest {
     pub(super) fn new(identity: BrokerIdentity) -> Self {
         Self {
             identity,
-            bears: None,
+            current_replica: None,
         }
     }
 }
@@ -34,12 +34,12 @@ pub(crate) async fn announce_until_registered(
     broker: Arc<Broker>,
     replica: ReplicaId,
 ) {
-    let asking = AskForReplica {
+    let asking = ReplicaIdRequest {
         identity: broker.settings().identity.clone(),
-        bears: Some(replica),
+        current_replica: Some(replica),
     };
     loop {
-        tokio::time::sleep(FOUND_WITHIN).await;
+        tokio::time::sleep(ANNOUNCE_INTERVAL).await;
         if broker.is_registered() {
             return;
         }
@@ -49,10 +49,10 @@ pub(crate) async fn announce_until_registered(
     }
 }
 
-impl Joining for AskForReplica {
+impl JoinCodec for ReplicaIdRequest {
     fn command(&self) -> Bytes {
         // Encoding fails only for an overlong address, which the settings reject.
-        registration(&self.identity, self.bears).unwrap_or_default()
+        registration(&self.identity, self.current_replica).unwrap_or_default()
     }
 
     fn replica(&self, answer: &[u8]) -> Result<ReplicaId, String> {

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{BrokerAddress, BrokerLoad, LeaderView, Neighbours};
+use broker::{BrokerAddress, BrokerLoad, ClusterGossip, LeaderView};
 use model::{BrokerId, GroupId, ReplicaId, Term, TopicId};
 use parking_lot::Mutex;
-use peers::{BrokerNumbers, Leadership, PeerNetwork, RegisteredBroker, ToldLeadership};
+use peers::{GossipedLoad, GroupLeadership, PeerNetwork, RegisteredBroker, ReportedLeadership};
 use tokio::time::Instant;
 
 use super::policy::metadata_format;
@@ -16,13 +16,13 @@ use super::policy::metadata_format;
 const REACHABLE_AGE_MAX: Duration = Duration::from_millis(100);
 
 /// How long gossip about an unknown topic is kept: the local metadata may lag.
-const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
+const UNKNOWN_TOPIC_TTL: Duration = Duration::from_secs(60);
 
-/// Implements [`Neighbours`] on the peer network.
+/// Implements [`ClusterGossip`] on the peer network.
 pub(crate) struct PeerNeighbours {
     network: Arc<PeerNetwork>,
     /// The last published term of each group that this broker leads.
-    told: Mutex<BTreeMap<GroupId, Term>>,
+    published: Mutex<BTreeMap<GroupId, Term>>,
     reachable: Mutex<Option<(Instant, HashSet<BrokerId>)>>,
 }
 
@@ -30,7 +30,7 @@ impl PeerNeighbours {
     pub(crate) fn new(network: Arc<PeerNetwork>) -> Self {
         Self {
             network,
-            told: Mutex::default(),
+            published: Mutex::default(),
             reachable: Mutex::default(),
         }
     }
@@ -46,11 +46,11 @@ impl PeerNeighbours {
     }
 }
 
-impl Neighbours for PeerNeighbours {
+impl ClusterGossip for PeerNeighbours {
     fn leader(&self, group: GroupId) -> Option<LeaderView> {
-        let ToldLeadership {
+        let ReportedLeadership {
             leadership,
-            gone_for,
+            disconnected_for: gone_for,
             ..
         } = self.network.leaders().leader_of(group)?;
         if gone_for.is_some() {
@@ -88,7 +88,7 @@ impl Neighbours for PeerNeighbours {
     }
 
     fn load(&self, broker: BrokerId) -> Option<BrokerLoad> {
-        let (numbers, _) = self.network.leaders().numbers_of(broker)?;
+        let (numbers, _) = self.network.leaders().load_of(broker)?;
         Some(BrokerLoad {
             disk_bytes: numbers.disk_bytes,
             replicas: numbers.replicas,
@@ -100,7 +100,7 @@ impl Neighbours for PeerNeighbours {
     }
 
     fn tell_load(&self, load: BrokerLoad) {
-        self.network.leaders().publish_numbers(BrokerNumbers {
+        self.network.leaders().publish_load(GossipedLoad {
             disk_bytes: load.disk_bytes,
             replicas: load.replicas,
             leaders: load.leaders,
@@ -114,11 +114,11 @@ impl Neighbours for PeerNeighbours {
         let table = self.network.leaders();
         let mut before = {
             let now = leads.iter().map(|(group, view)| (*group, view.term));
-            std::mem::replace(&mut *self.told.lock(), now.collect())
+            std::mem::replace(&mut *self.published.lock(), now.collect())
         };
         for (group, view) in leads {
             before.remove(&group);
-            let leadership = Leadership {
+            let leadership = GroupLeadership {
                 term: view.term.get(),
                 leader: Some(view.leader),
                 in_sync: view.in_sync,
@@ -126,7 +126,7 @@ impl Neighbours for PeerNeighbours {
             table.publish(group, leadership);
         }
         for (group, term) in before {
-            let leadership = Leadership {
+            let leadership = GroupLeadership {
                 term: term.get(),
                 leader: None,
                 in_sync: Vec::new(),
@@ -136,7 +136,7 @@ impl Neighbours for PeerNeighbours {
     }
 
     fn forget(&self, group: GroupId) {
-        self.told.lock().remove(&group);
+        self.published.lock().remove(&group);
         self.network.leaders().forget_everywhere(group);
     }
 
@@ -145,7 +145,7 @@ impl Neighbours for PeerNeighbours {
             GroupId::Log { topic, .. } => topics.contains(&topic),
             GroupId::State(_) => true,
         };
-        self.network.leaders().sweep(FORGOTTEN_AFTER, exists);
+        self.network.leaders().sweep(UNKNOWN_TOPIC_TTL, exists);
     }
 
     fn brokers_changed(&self, brokers: Vec<BrokerAddress>) {

@@ -8,11 +8,11 @@ use metadata::format::FORMAT_VERSION_RELEASED;
 use peers::{Hello, PeerPolicy};
 
 /// A peer policy backed by the broker's metadata. Accepts every peer once the broker is dropped.
-pub(super) struct KnownBrokers {
+pub(super) struct MetadataPeerPolicy {
     broker: Weak<Broker>,
 }
 
-impl KnownBrokers {
+impl MetadataPeerPolicy {
     pub(super) fn new(broker: &Arc<Broker>) -> Self {
         Self {
             broker: Arc::downgrade(broker),
@@ -20,7 +20,7 @@ impl KnownBrokers {
     }
 }
 
-impl PeerPolicy for KnownBrokers {
+impl PeerPolicy for MetadataPeerPolicy {
     fn judge(&self, peer: &Hello) -> Result<(), String> {
         let Some(broker) = self.broker.upgrade() else {
             return Ok(());

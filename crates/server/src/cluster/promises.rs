@@ -3,47 +3,47 @@
 use std::io;
 use std::sync::Arc;
 
-use peers::{Membership, Promise, PromiseStore, Standing};
+use peers::{ClusterMembership, MembershipStatus, Promise, PromiseStore};
 
-use crate::data_directory::{Bond, Stored};
+use crate::data_directory::{ClusterBinding, StoredIdentity};
 
 /// Persists the broker's membership status.
 pub(super) struct IdentityFile {
-    stored: Arc<Stored>,
+    stored: Arc<StoredIdentity>,
 }
 
 impl IdentityFile {
-    pub(super) fn new(stored: Arc<Stored>) -> Self {
+    pub(super) fn new(stored: Arc<StoredIdentity>) -> Self {
         Self { stored }
     }
 }
 
 impl PromiseStore for IdentityFile {
-    fn load(&mut self) -> io::Result<Standing> {
+    fn load(&mut self) -> io::Result<MembershipStatus> {
         Ok(standing(self.stored.bond()))
     }
 
-    fn keep(&mut self, standing: &Standing) -> io::Result<()> {
+    fn keep(&mut self, standing: &MembershipStatus) -> io::Result<()> {
         self.stored.bind(bond(standing))
     }
 }
 
 /// Converts the stored binding to a membership status. Startup rejects `Unnoted` before this is called.
-pub(super) fn standing(bond: Bond) -> Standing {
+pub(super) fn standing(bond: ClusterBinding) -> MembershipStatus {
     match bond {
-        Bond::None | Bond::Unnoted => Standing::Empty,
-        Bond::Promised {
+        ClusterBinding::None | ClusterBinding::Unnoted => MembershipStatus::Empty,
+        ClusterBinding::Promised {
             cluster,
             initial_brokers,
-        } => Standing::Promised(Promise {
+        } => MembershipStatus::Promised(Promise {
             cluster,
             initial_brokers,
         }),
-        Bond::Member {
+        ClusterBinding::Member {
             cluster,
             replica,
             initial_brokers,
-        } => Standing::Member(Membership {
+        } => MembershipStatus::Member(ClusterMembership {
             cluster,
             replica,
             initial_brokers,
@@ -51,21 +51,21 @@ pub(super) fn standing(bond: Bond) -> Standing {
     }
 }
 
-fn bond(standing: &Standing) -> Bond {
+fn bond(standing: &MembershipStatus) -> ClusterBinding {
     match *standing {
-        Standing::Empty => Bond::None,
-        Standing::Promised(Promise {
+        MembershipStatus::Empty => ClusterBinding::None,
+        MembershipStatus::Promised(Promise {
             cluster,
             initial_brokers,
-        }) => Bond::Promised {
+        }) => ClusterBinding::Promised {
             cluster,
             initial_brokers,
         },
-        Standing::Member(Membership {
+        MembershipStatus::Member(ClusterMembership {
             cluster,
             replica,
             initial_brokers,
-        }) => Bond::Member {
+        }) => ClusterBinding::Member {
             cluster,
             replica,
             initial_brokers,
@@ -83,17 +83,22 @@ mod tests {
     fn what_is_kept_is_what_is_loaded() {
         let cluster = ClusterId::from_bytes([7; 16]);
         let member = |initial_brokers| {
-            Standing::Member(Membership {
+            MembershipStatus::Member(ClusterMembership {
                 cluster,
                 replica: ReplicaId::new(4),
                 initial_brokers,
             })
         };
-        let promised = Standing::Promised(Promise {
+        let promised = MembershipStatus::Promised(Promise {
             cluster,
             initial_brokers: 3,
         });
-        for kept in [Standing::Empty, promised, member(Some(3)), member(None)] {
+        for kept in [
+            MembershipStatus::Empty,
+            promised,
+            member(Some(3)),
+            member(None),
+        ] {
             assert_eq!(standing(bond(&kept)), kept);
         }
     }

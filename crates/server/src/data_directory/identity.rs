@@ -28,7 +28,7 @@ use model::{ClusterId, DiskEpoch, DiskId, ReplicaId, Timestamp};
 pub(super) const FORMAT: u64 = 3;
 
 /// The format of releases that only ran standalone.
-const FORMAT_ALONE: u64 = 1;
+const FORMAT_STANDALONE: u64 = 1;
 
 /// The last format without epochs.
 const FORMAT_WITHOUT_EPOCHS: u64 = 2;
@@ -46,7 +46,7 @@ pub(super) struct Identity {
     pub(super) starts: u64,
     pub(super) stopped_cleanly: bool,
     pub(super) created: Timestamp,
-    pub(super) bond: Bond,
+    pub(super) bond: ClusterBinding,
     pub(super) epoch: Epoch,
 }
 
@@ -93,7 +93,7 @@ impl Epoch {
 
 /// A data directory's cluster membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Bond {
+pub(crate) enum ClusterBinding {
     /// Belongs to no cluster.
     None,
     /// Has promised to form this cluster and no other.
@@ -113,7 +113,7 @@ pub(crate) enum Bond {
     Unnoted,
 }
 
-impl Bond {
+impl ClusterBinding {
     /// The promised or joined cluster.
     pub(crate) fn cluster(self) -> Option<ClusterId> {
         match self {
@@ -180,7 +180,7 @@ impl Bond {
 
 /// Why an identity file cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Unsound {
+pub(super) enum IdentityDecodeError {
     Newer { format: u64 },
     Damaged { reason: String },
 }
@@ -206,8 +206,8 @@ impl Identity {
         format!("{text}crc {crc:08x}\n").into_bytes()
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, Unsound> {
-        let damaged = |reason: &str| Unsound::Damaged {
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, IdentityDecodeError> {
+        let damaged = |reason: &str| IdentityDecodeError::Damaged {
             reason: reason.to_owned(),
         };
         let text = str::from_utf8(bytes).map_err(|_| damaged("it is not text"))?;
@@ -216,8 +216,8 @@ impl Identity {
             (magic == MAGIC).then(|| format.parse::<u64>().ok())?
         });
         let format = match format {
-            Some(format @ FORMAT_ALONE..=FORMAT) => format,
-            Some(format) if format > FORMAT => return Err(Unsound::Newer { format }),
+            Some(format @ FORMAT_STANDALONE..=FORMAT) => format,
+            Some(format) if format > FORMAT => return Err(IdentityDecodeError::Newer { format }),
             _ => {
                 return Err(damaged(
                     "its first line is not `strandline-data` and a format",
@@ -231,7 +231,7 @@ impl Identity {
         if crc != computed {
             return Err(damaged("its checksum does not match"));
         }
-        Self::fields(format, body).ok_or_else(|| Unsound::Damaged {
+        Self::fields(format, body).ok_or_else(|| IdentityDecodeError::Damaged {
             reason: format!("its lines are not those of format {format}"),
         })
     }
@@ -249,11 +249,11 @@ impl Identity {
                 _ => return None,
             },
             created: Timestamp::from_millis(field(&mut lines, "created")?),
-            bond: Bond::Unnoted,
+            bond: ClusterBinding::Unnoted,
             epoch: Epoch::NONE,
         };
-        if format > FORMAT_ALONE {
-            identity.bond = Bond::decode(&mut lines)?;
+        if format > FORMAT_STANDALONE {
+            identity.bond = ClusterBinding::decode(&mut lines)?;
         }
         if format > FORMAT_WITHOUT_EPOCHS {
             identity.epoch = Epoch::decode(&mut lines)?;
@@ -292,7 +292,7 @@ mod tests {
             starts: 17,
             stopped_cleanly: false,
             created: Timestamp::from_millis(1_790_000_000_000),
-            bond: Bond::Member {
+            bond: ClusterBinding::Member {
                 cluster: ClusterId::from_bytes([0xcd; 16]),
                 replica: ReplicaId::new(4),
                 initial_brokers: Some(3),
@@ -331,17 +331,17 @@ mod tests {
     fn every_bond_is_read_back() {
         let cluster = ClusterId::from_bytes([0x01; 16]);
         for bond in [
-            Bond::None,
-            Bond::Promised {
+            ClusterBinding::None,
+            ClusterBinding::Promised {
                 cluster,
                 initial_brokers: 5,
             },
-            Bond::Member {
+            ClusterBinding::Member {
                 cluster,
                 replica: ReplicaId::new(7),
                 initial_brokers: None,
             },
-            Bond::Unnoted,
+            ClusterBinding::Unnoted,
         ] {
             let stored = Identity { bond, ..identity() };
             assert_eq!(Identity::decode(&stored.encode()), Ok(stored));
@@ -353,7 +353,7 @@ mod tests {
         let text = "strandline-data 1\ndisk abababababababababababababababab\nbroker 3\nstarts 17\n\
                     stopped unclean\ncreated 1790000000000\n";
         let alone = Identity {
-            bond: Bond::Unnoted,
+            bond: ClusterBinding::Unnoted,
             epoch: Epoch::NONE,
             ..identity()
         };
@@ -379,7 +379,7 @@ mod tests {
         let text = text.replace("cluster cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcd", "cluster none");
         assert!(matches!(
             Identity::decode(&summed(&text)),
-            Err(Unsound::Damaged { .. })
+            Err(IdentityDecodeError::Damaged { .. })
         ));
     }
 
@@ -399,7 +399,10 @@ mod tests {
     #[test]
     fn a_later_format_is_not_reported_as_damage() {
         let later = b"strandline-data 4\nwhatever comes\n";
-        assert_eq!(Identity::decode(later), Err(Unsound::Newer { format: 4 }));
+        assert_eq!(
+            Identity::decode(later),
+            Err(IdentityDecodeError::Newer { format: 4 })
+        );
         for older in [
             &b"strandline-data 0\n"[..],
             b"strandline-data x\n",
@@ -408,7 +411,7 @@ mod tests {
         ] {
             assert!(matches!(
                 Identity::decode(older),
-                Err(Unsound::Damaged { .. })
+                Err(IdentityDecodeError::Damaged { .. })
             ));
         }
     }

@@ -8,16 +8,16 @@ use model::DiskEpoch;
 use parking_lot::Mutex;
 use segment_log::disk::{Disk, replace_file_durably};
 
-use super::identity::{Bond, Epoch, Identity};
+use super::identity::{ClusterBinding, Epoch, Identity};
 
 /// An identity whose in-memory copy changes only after the change is durable.
-pub(crate) struct Stored {
+pub(crate) struct StoredIdentity {
     disk: Arc<dyn Disk>,
     file: PathBuf,
     identity: Mutex<Identity>,
 }
 
-impl Stored {
+impl StoredIdentity {
     pub(super) fn new(disk: Arc<dyn Disk>, file: &Path, identity: Identity) -> Self {
         Self {
             disk,
@@ -50,15 +50,15 @@ impl Stored {
     ///
     /// # Errors
     /// After an I/O error the next start may present this epoch again.
-    pub(crate) fn registered(&self) -> io::Result<()> {
+    pub(crate) fn record_registered(&self) -> io::Result<()> {
         self.change(|identity| identity.epoch.is_registered |= !identity.stopped_cleanly)
     }
 
-    pub(super) fn stopped_cleanly(&self) -> io::Result<()> {
+    pub(super) fn record_clean_shutdown(&self) -> io::Result<()> {
         self.change(|identity| identity.stopped_cleanly = true)
     }
 
-    pub(crate) fn bond(&self) -> Bond {
+    pub(crate) fn bond(&self) -> ClusterBinding {
         self.identity.lock().bond
     }
 
@@ -66,7 +66,7 @@ impl Stored {
     ///
     /// # Errors
     /// After an I/O error the file holds either the old or the new membership.
-    pub(crate) fn bind(&self, bond: Bond) -> io::Result<()> {
+    pub(crate) fn bind(&self, bond: ClusterBinding) -> io::Result<()> {
         self.change(|identity| identity.bond = bond)
     }
 

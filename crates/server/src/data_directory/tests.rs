@@ -39,7 +39,7 @@ fn an_epoch_is_presented_again_until_the_cluster_registers_it() {
     drop(first);
     let again = open(temporary.path()).unwrap();
     assert_eq!(again.epoch(), epoch, "the cluster may know it or not");
-    again.stored().registered().unwrap();
+    again.stored().record_registered().unwrap();
     drop(again);
     let second = open(temporary.path()).unwrap();
     assert_eq!(second.epoch().number, 2);
@@ -48,7 +48,7 @@ fn an_epoch_is_presented_again_until_the_cluster_registers_it() {
     let stored = second.stored().clone();
     let presented = second.epoch();
     second.close().unwrap();
-    stored.registered().unwrap();
+    stored.record_registered().unwrap();
     assert_eq!(open(temporary.path()).unwrap().epoch(), presented);
 }
 
@@ -152,8 +152,8 @@ fn a_promise_and_a_membership_outlive_the_process_and_a_second_cluster_is_refuse
     let temporary = TempDir::new().unwrap();
     let [one, other] = [[1; 16], [2; 16]].map(ClusterId::from_bytes);
     let first = open(temporary.path()).unwrap();
-    assert_eq!(first.bond(), Bond::None);
-    let promised = Bond::Promised {
+    assert_eq!(first.bond(), ClusterBinding::None);
+    let promised = ClusterBinding::Promised {
         cluster: one,
         initial_brokers: 3,
     };
@@ -161,7 +161,7 @@ fn a_promise_and_a_membership_outlive_the_process_and_a_second_cluster_is_refuse
     drop(first);
     let second = open(temporary.path()).unwrap();
     assert_eq!(second.bond(), promised);
-    let member = |cluster| Bond::Member {
+    let member = |cluster| ClusterBinding::Member {
         cluster,
         replica: ReplicaId::new(7),
         initial_brokers: Some(3),

@@ -8,9 +8,9 @@ use broker::Broker;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use super::windows::Windows;
-use super::{Accepted, CoreQueues};
-use crate::connections::{Activity, Connections};
+use super::windows::WindowBudget;
+use super::{AcceptedGrpcConnection, CoreQueues};
+use crate::connections::{ConnectionActivity, Connections};
 
 /// Bytes that a client must read per sweep (one second) while fetches wait for memory.
 const SENT_BYTES_MIN: usize = 64 << 10;
@@ -20,7 +20,7 @@ pub(super) fn accept(
     listener: std::net::TcpListener,
     queues: Vec<CoreQueues>,
     connections: Connections,
-    windows: Windows,
+    windows: WindowBudget,
     broker: Arc<Broker>,
     mut stopped: watch::Receiver<bool>,
 ) -> io::Result<impl Future<Output = ()>> {
@@ -33,7 +33,7 @@ pub(super) fn accept(
                 if let (Some(queue), Ok(stream)) = (core.get(window.width), stream.into_std()) {
                     // The queue closes only at shutdown, when the connection may be dropped.
                     let _ = queue
-                        .send(Accepted {
+                        .send(AcceptedGrpcConnection {
                             stream,
                             slot,
                             window,
@@ -43,7 +43,7 @@ pub(super) fn accept(
             }
         };
         let is_in_the_way =
-            |activity: &Activity| is_slow(activity) && broker.is_short_of_fetch_memory();
+            |activity: &ConnectionActivity| is_slow(activity) && broker.is_short_of_fetch_memory();
         tokio::select! {
             () = accept_all => {}
             () = connections.sweep(is_in_the_way) => {}
@@ -55,7 +55,7 @@ pub(super) fn accept(
 
 /// Whether a response was blocked at this sweep and the last, with little sent in between. Only closing the connection
 /// frees the data that HTTP/2 has buffered.
-fn is_slow(activity: &Activity) -> bool {
+fn is_slow(activity: &ConnectionActivity) -> bool {
     let is_blocked = activity.blocked_responses.load(Ordering::Relaxed) > 0;
     // With no blocked response the next interval counts as fast, because a response may start at its very end.
     let begins_at = if is_blocked { 0 } else { SENT_BYTES_MIN };

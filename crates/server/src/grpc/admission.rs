@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
-use broker::ArrivalMemory;
+use broker::RequestMemoryPool;
 use http_body::Body as HttpBody;
 use rpc::{Reason, v1};
 use tonic::Status;
@@ -14,8 +14,8 @@ use tonic::codegen::http::{Request, Response};
 use tonic::transport::server::TcpConnectInfo;
 use tower::{Layer, Service};
 
-use super::arriving::{Arriving, Kept};
 use super::calls::{CallSlot, Calls};
+use super::request_body::{BudgetedRequestBody, UnaryReservation};
 use crate::connections::Connections;
 use crate::settings::Settings;
 
@@ -23,18 +23,18 @@ use crate::settings::Settings;
 const STREAMS: [&str; 2] = ["/ProduceStream", "/Subscribe"];
 
 /// Health checks are cheap and exempt from `calls_max`.
-const PROBES: &str = "/grpc.health.v1.Health/Check";
+const HEALTH_CHECK_PATH: &str = "/grpc.health.v1.Health/Check";
 
 /// Limits shared by all connections.
 #[derive(Clone)]
-pub(super) struct Admission {
+pub(super) struct AdmissionLayer {
     calls: Arc<Calls>,
     connections: Connections,
-    memory: ArrivalMemory,
+    memory: RequestMemoryPool,
     message_bytes_max: usize,
 }
 
-impl Admission {
+impl AdmissionLayer {
     /// `memory_bytes` is the total budget for incoming messages.
     pub(super) fn new(settings: &Settings, memory_bytes: u64, connections: Connections) -> Self {
         let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
@@ -42,7 +42,7 @@ impl Admission {
         Self {
             calls: Calls::new(size(settings.calls_max)),
             connections,
-            memory: ArrivalMemory::new(message_bytes_max, size(memory_bytes)),
+            memory: RequestMemoryPool::new(message_bytes_max, size(memory_bytes)),
             message_bytes_max,
         }
     }
@@ -56,11 +56,11 @@ impl Admission {
     }
 }
 
-impl<S> Layer<S> for Admission {
-    type Service = Admitting<S>;
+impl<S> Layer<S> for AdmissionLayer {
+    type Service = AdmissionService<S>;
 
-    fn layer(&self, service: S) -> Admitting<S> {
-        Admitting {
+    fn layer(&self, service: S) -> AdmissionService<S> {
+        AdmissionService {
             service,
             admission: self.clone(),
         }
@@ -69,12 +69,12 @@ impl<S> Layer<S> for Admission {
 
 /// A service wrapped in admission control.
 #[derive(Clone)]
-pub(super) struct Admitting<S> {
+pub(super) struct AdmissionService<S> {
     service: S,
-    admission: Admission,
+    admission: AdmissionLayer,
 }
 
-impl<S> Service<Request<Body>> for Admitting<S>
+impl<S> Service<Request<Body>> for AdmissionService<S>
 where
     S: Service<Request<Body>, Response = Response<Body>>,
     S::Future: Send + 'static,
@@ -90,27 +90,27 @@ where
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let call = self.admission.open_call(&request);
-        if call.is_none() && request.uri().path() != PROBES {
+        if call.is_none() && request.uri().path() != HEALTH_CHECK_PATH {
             metrics::counter!("strandline_calls_refused_total").increment(1);
-            let refused = refusal(self.admission.calls.most).into_http();
+            let refused = refusal(self.admission.calls.calls_max).into_http();
             return Box::pin(std::future::ready(Ok(refused)));
         }
         let path = request.uri().path();
         let is_stream = STREAMS.iter().any(|stream| path.ends_with(stream));
-        let kept = Kept::default();
+        let kept = UnaryReservation::default();
         let (memory, most) = (
             self.admission.memory.clone(),
             self.admission.message_bytes_max,
         );
         let until_answered = (!is_stream).then(|| kept.clone());
-        let request =
-            request.map(|body| Body::new(Arriving::new(body, memory, most, until_answered)));
+        let request = request
+            .map(|body| Body::new(BudgetedRequestBody::new(body, memory, most, until_answered)));
         let response = self.service.call(request);
         Box::pin(async move {
             let response = response.await?;
             drop(kept);
             Ok(response.map(|body| {
-                Body::new(Answering {
+                Body::new(CountedResponseBody {
                     body,
                     call,
                     is_blocked: false,
@@ -133,7 +133,7 @@ const LARGE_PIECE_BYTES: usize = 512 << 10;
 const TAIL_BYTES: usize = 1 << 10;
 
 /// A response body that holds the call's slot until it is sent.
-struct Answering {
+struct CountedResponseBody {
     body: Body,
     call: Option<CallSlot>,
     /// Whether the connection took data and has not polled again, which it does once the client's window opens.
@@ -143,7 +143,7 @@ struct Answering {
     tail: Option<bytes::Bytes>,
 }
 
-impl Answering {
+impl CountedResponseBody {
     fn set_blocked(&mut self, is_blocked: bool) {
         let was_blocked = std::mem::replace(&mut self.is_blocked, is_blocked);
         if let Some(call) = self.call.as_ref().filter(|_| was_blocked != is_blocked) {
@@ -156,13 +156,13 @@ impl Answering {
     }
 }
 
-impl Drop for Answering {
+impl Drop for CountedResponseBody {
     fn drop(&mut self) {
         self.set_blocked(false);
     }
 }
 
-impl HttpBody for Answering {
+impl HttpBody for CountedResponseBody {
     type Data = bytes::Bytes;
     type Error = Status;
 

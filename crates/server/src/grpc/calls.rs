@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::Mutex;
 
-use crate::connections::Activity;
+use crate::connections::ConnectionActivity;
 
 /// A connection with fewer open calls than this may use the last quarter of the slots.
 const FEW_CALLS: usize = 16;
@@ -15,7 +15,7 @@ const FEW_CALLS: usize = 16;
 /// The open calls of all connections.
 #[derive(Debug)]
 pub(super) struct Calls {
-    pub(super) most: usize,
+    pub(super) calls_max: usize,
     open: Mutex<OpenCalls>,
 }
 
@@ -30,13 +30,16 @@ struct OpenCalls {
 pub(super) struct CallSlot {
     calls: Arc<Calls>,
     host: IpAddr,
-    pub(super) connection: Arc<Activity>,
+    pub(super) connection: Arc<ConnectionActivity>,
 }
 
 impl Calls {
     pub(super) fn new(most: usize) -> Arc<Self> {
         let open = Mutex::default();
-        Arc::new(Self { most, open })
+        Arc::new(Self {
+            calls_max: most,
+            open,
+        })
     }
 
     /// Takes a slot. The last quarter is reserved for connections with few calls, and the last eighth for those whose
@@ -45,14 +48,14 @@ impl Calls {
     pub(super) fn open(
         self: &Arc<Self>,
         host: IpAddr,
-        connection: Arc<Activity>,
+        connection: Arc<ConnectionActivity>,
     ) -> Option<CallSlot> {
         let mut open = self.open.lock();
-        let free = self.most - open.all;
+        let free = self.calls_max - open.all;
         let of_host = open.of_host.get(&host).copied().unwrap_or(0);
         let is_refused = free == 0
-            || (free <= self.most / 4 && connection.calls.load(Relaxed) >= FEW_CALLS)
-            || (free <= self.most / 8 && of_host >= (self.most / 4).max(FEW_CALLS));
+            || (free <= self.calls_max / 4 && connection.calls.load(Relaxed) >= FEW_CALLS)
+            || (free <= self.calls_max / 8 && of_host >= (self.calls_max / 4).max(FEW_CALLS));
         if is_refused {
             return None;
         }
@@ -88,7 +91,7 @@ mod tests {
         let calls = Calls::new(800);
         let mut held = Vec::new();
         let mut take_all = |host: u8| {
-            let connection = Arc::new(Activity::new());
+            let connection = Arc::new(ConnectionActivity::new());
             let before = held.len();
             held.extend(std::iter::from_fn(|| {
                 calls.open([10, 0, 0, host].into(), connection.clone())

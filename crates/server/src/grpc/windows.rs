@@ -11,42 +11,42 @@ use tonic::transport::Server;
 
 /// Connection and stream window sizes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Width {
+pub(super) struct WindowSizes {
     connection_bytes: u32,
     stream_bytes: u32,
 }
 
 /// From the largest to the unbudgeted minimum.
-pub(super) const WIDTHS: [Width; 3] = [
-    Width {
+pub(super) const WINDOW_SIZES: [WindowSizes; 3] = [
+    WindowSizes {
         connection_bytes: 16 << 20,
         stream_bytes: 8 << 20,
     },
-    Width {
+    WindowSizes {
         connection_bytes: 2 << 20,
         stream_bytes: 1 << 20,
     },
-    Width {
+    WindowSizes {
         connection_bytes: 64 << 10,
         stream_bytes: 64 << 10,
     },
 ];
 
 /// The budget for the windows of all connections.
-pub(super) struct Windows {
+pub(super) struct WindowBudget {
     /// A permit is 1 KiB.
     left: Arc<Semaphore>,
     kibibytes: usize,
 }
 
 /// A connection's share of the budget, released on drop.
-pub(super) struct Window {
-    /// Index into [`WIDTHS`].
+pub(super) struct WindowGrant {
+    /// Index into [`WINDOW_SIZES`].
     pub(super) width: usize,
     _share: Option<OwnedSemaphorePermit>,
 }
 
-impl Windows {
+impl WindowBudget {
     pub(super) fn new(bytes: u64) -> Self {
         let kibibytes = usize::try_from(bytes / 1024).unwrap_or(Semaphore::MAX_PERMITS);
         let kibibytes = kibibytes.min(Semaphore::MAX_PERMITS);
@@ -57,27 +57,27 @@ impl Windows {
     }
 
     /// Takes the largest available window. Only the first half of the budget grants the top size.
-    pub(super) fn take(&self) -> Window {
+    pub(super) fn take(&self) -> WindowGrant {
         let from_first_half = self.left.available_permits() * 2 > self.kibibytes;
-        let last = WIDTHS.len() - 1;
-        let widths = WIDTHS.iter().enumerate().take(last);
+        let last = WINDOW_SIZES.len() - 1;
+        let widths = WINDOW_SIZES.iter().enumerate().take(last);
         for (width, size) in widths.skip(usize::from(!from_first_half)) {
             let share = size.connection_bytes / 1024;
             if let Ok(share) = self.left.clone().try_acquire_many_owned(share) {
-                return Window {
+                return WindowGrant {
                     width,
                     _share: Some(share),
                 };
             }
         }
-        Window {
+        WindowGrant {
             width: last,
             _share: None,
         }
     }
 }
 
-impl Width {
+impl WindowSizes {
     /// Applies these window sizes to `server`.
     pub(super) fn of(self, server: Server) -> Server {
         server
@@ -92,10 +92,11 @@ mod tests {
 
     #[test]
     fn the_first_connections_get_wide_windows_and_all_together_no_more_than_the_budget() {
-        let windows = Windows::new(64 << 20);
+        let windows = WindowBudget::new(64 << 20);
         let mut taken: Vec<_> = (0..30).map(|_| windows.take()).collect();
-        let count =
-            |taken: &[Window], width| taken.iter().filter(|window| window.width == width).count();
+        let count = |taken: &[WindowGrant], width| {
+            taken.iter().filter(|window| window.width == width).count()
+        };
         assert_eq!(count(&taken, 0), 2);
         assert_eq!(count(&taken, 1), 16);
         assert_eq!(count(&taken, 2), 12);
@@ -111,6 +112,6 @@ mod tests {
 
     #[test]
     fn a_budget_too_small_for_any_grants_the_minimum() {
-        assert_eq!(Windows::new(1 << 20).take().width, 2);
+        assert_eq!(WindowBudget::new(1 << 20).take().width, 2);
     }
 }

@@ -3,22 +3,27 @@
 
 use std::collections::BTreeMap;
 
-use broker::{BrokerFigures, PartitionFigures, Sums};
+use broker::{BrokerFigures, PartitionFigures, PartitionTotals};
 
-use super::text::{Series, label};
+use super::text::{MetricWriter, label};
 
 /// A summed metric: name, type, help and accessor.
-type OfSums = (&'static str, &'static str, &'static str, fn(&Sums) -> u64);
+type SummedMetric = (
+    &'static str,
+    &'static str,
+    &'static str,
+    fn(&PartitionTotals) -> u64,
+);
 
 /// A per-partition metric; the accessor returns `None` to omit the series.
-type OfPartition = (
+type PartitionMetric = (
     &'static str,
     &'static str,
     &'static str,
     fn(&PartitionFigures) -> Option<u64>,
 );
 
-const WHOLE: [OfSums; 7] = [
+const WHOLE: [SummedMetric; 7] = [
     (
         "strandline_partitions_open",
         "gauge",
@@ -63,7 +68,7 @@ const WHOLE: [OfSums; 7] = [
     ),
 ];
 
-const BY_TOPIC: [OfSums; 9] = [
+const BY_TOPIC: [SummedMetric; 9] = [
     (
         "strandline_topic_replicas",
         "gauge",
@@ -100,32 +105,32 @@ const BY_TOPIC: [OfSums; 9] = [
     FETCHED_RECORDS,
 ];
 
-const PRODUCED_BYTES: OfSums = (
+const PRODUCED_BYTES: SummedMetric = (
     "strandline_topic_produced_bytes_total",
     "counter",
     "Bytes of acknowledged batches.",
     |sums| sums.produced_bytes,
 );
-const PRODUCED_RECORDS: OfSums = (
+const PRODUCED_RECORDS: SummedMetric = (
     "strandline_topic_produced_records_total",
     "counter",
     "Acknowledged records.",
     |sums| sums.produced_records,
 );
-const FETCHED_BYTES: OfSums = (
+const FETCHED_BYTES: SummedMetric = (
     "strandline_topic_fetched_bytes_total",
     "counter",
     "Bytes of fetched batches.",
     |sums| sums.fetched_bytes,
 );
-const FETCHED_RECORDS: OfSums = (
+const FETCHED_RECORDS: SummedMetric = (
     "strandline_topic_fetched_records_total",
     "counter",
     "Fetched records.",
     |sums| sums.fetched_records,
 );
 
-const OF_PARTITION: [OfPartition; 13] = [
+const OF_PARTITION: [PartitionMetric; 13] = [
     (
         "strandline_partition_log_start_offset",
         "gauge",
@@ -210,29 +215,30 @@ const OF_PARTITION: [OfPartition; 13] = [
 pub(super) fn render(text: &mut String, figures: &BrokerFigures) {
     let help =
         "Brokers that belong to the cluster, whether they run or not; 0 until this one has joined.";
-    Series::begin(text, "strandline_brokers", "gauge", help).add("", figures.brokers);
+    MetricWriter::begin(text, "strandline_brokers", "gauge", help).add("", figures.brokers);
     let help = "Topics that this broker knows.";
-    Series::begin(text, "strandline_topics", "gauge", help).add("", figures.topics);
+    MetricWriter::begin(text, "strandline_topics", "gauge", help).add("", figures.topics);
     let help =
         "Partitions of the whole cluster without a reachable leader, as far as this broker knows.";
-    Series::begin(text, "strandline_leaderless_partitions", "gauge", help)
+    MetricWriter::begin(text, "strandline_leaderless_partitions", "gauge", help)
         .add("", figures.leaderless);
     let mut whole = figures.sums();
     whole.stopped += figures.failed;
     for (name, kind, help, of) in WHOLE {
-        Series::begin(text, name, kind, help).add("", of(&whole));
+        MetricWriter::begin(text, name, kind, help).add("", of(&whole));
     }
     let help = "Replicas on this broker that may have lost acknowledged records in a power cut and do not take part in replication.";
-    Series::begin(text, "strandline_replicas_in_doubt", "gauge", help).add("", figures.in_doubt);
+    MetricWriter::begin(text, "strandline_replicas_in_doubt", "gauge", help)
+        .add("", figures.in_doubt);
     let topics: BTreeMap<_, _> = figures.by_topic();
     for (name, kind, help, of) in BY_TOPIC {
-        let mut series = Series::begin(text, name, kind, help);
+        let mut series = MetricWriter::begin(text, name, kind, help);
         for (topic, sums) in &topics {
             series.add(&label("topic", &topic.to_string()), of(sums));
         }
     }
     let help = "Largest follower lag of each broker over the partitions that this broker leads, in batches.";
-    let mut lags = Series::begin(text, "strandline_follower_lag_entries", "gauge", help);
+    let mut lags = MetricWriter::begin(text, "strandline_follower_lag_entries", "gauge", help);
     for (broker, lag) in figures.follower_lags() {
         lags.add(&label("follower", &broker.to_string()), lag);
     }
@@ -246,7 +252,7 @@ pub(super) fn render_partitions(text: &mut String, figures: &BrokerFigures) {
     };
     let places: Vec<_> = figures.partitions.iter().map(place).collect();
     for (name, kind, help, of) in OF_PARTITION {
-        let mut series = Series::begin(text, name, kind, help);
+        let mut series = MetricWriter::begin(text, name, kind, help);
         for (place, figures) in places.iter().zip(&figures.partitions) {
             if let Some(value) = of(figures) {
                 series.add(place, value);
@@ -254,7 +260,7 @@ pub(super) fn render_partitions(text: &mut String, figures: &BrokerFigures) {
         }
     }
     let help = "Follower lag in batches, as seen by the leader on this broker.";
-    let mut lags = Series::begin(
+    let mut lags = MetricWriter::begin(
         text,
         "strandline_partition_follower_lag_entries",
         "gauge",

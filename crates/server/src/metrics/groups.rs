@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use grpc_api::GroupLag;
 
-use super::text::{Series, label};
+use super::text::{MetricWriter, label};
 
 /// Renders, per group and topic, the total lag in records and the largest lag in seconds.
 pub(super) fn render(text: &mut String, lags: &[GroupLag]) {
@@ -18,13 +18,13 @@ pub(super) fn render(text: &mut String, lags: &[GroupLag]) {
         format!("{},{}", label("group", group), label("topic", topic))
     };
     let help = "Records that a consumer group has yet to process.";
-    let mut records = Series::begin(text, "strandline_group_lag_records", "gauge", help);
+    let mut records = MetricWriter::begin(text, "strandline_group_lag_records", "gauge", help);
     for (of, (lag, _)) in &topics {
         records.add(&place(of), lag);
     }
     drop(records);
     let help = "How long the first record that a consumer group has yet to process has waited.";
-    let mut seconds = Series::begin(text, "strandline_group_lag_seconds", "gauge", help);
+    let mut seconds = MetricWriter::begin(text, "strandline_group_lag_seconds", "gauge", help);
     for (of, (_, lag)) in &topics {
         seconds.add(&place(of), lag);
     }
@@ -40,7 +40,7 @@ pub(super) fn render_partitions(text: &mut String, lags: &[GroupLag]) {
         format!("{topic},partition=\"{}\",{group}", lag.partition)
     };
     let help = "Records of the partition that a consumer group has yet to process.";
-    let mut records = Series::begin(
+    let mut records = MetricWriter::begin(
         text,
         "strandline_partition_group_lag_records",
         "gauge",
@@ -51,7 +51,7 @@ pub(super) fn render_partitions(text: &mut String, lags: &[GroupLag]) {
     }
     drop(records);
     let help = "How long the partition's first unprocessed record has waited.";
-    let mut seconds = Series::begin(
+    let mut seconds = MetricWriter::begin(
         text,
         "strandline_partition_group_lag_seconds",
         "gauge",

@@ -21,11 +21,11 @@ const BOUNDS: [f64; 17] = [
 const NANOSECONDS: f64 = 1e9;
 
 /// One histogram's series, by rendered labels.
-type Series = BTreeMap<String, Arc<Buckets>>;
+type HistogramSeries = BTreeMap<String, Arc<Buckets>>;
 
 /// All histograms, by name.
 #[derive(Clone, Default)]
-pub(super) struct Histograms(Arc<Mutex<BTreeMap<String, Series>>>);
+pub(super) struct Histograms(Arc<Mutex<BTreeMap<String, HistogramSeries>>>);
 
 /// Non-cumulative count per bucket, and the sum.
 #[derive(Default)]
@@ -96,12 +96,12 @@ fn labels(key: &Key) -> String {
 }
 
 /// Sends histograms here and everything else to `others`.
-pub(super) struct Recording<R> {
+pub(super) struct HistogramRecorder<R> {
     pub(super) histograms: Histograms,
     pub(super) others: R,
 }
 
-impl<R: Recorder> Recorder for Recording<R> {
+impl<R: Recorder> Recorder for HistogramRecorder<R> {
     fn describe_counter(&self, key: KeyName, unit: Option<Unit>, description: SharedString) {
         self.others.describe_counter(key, unit, description);
     }

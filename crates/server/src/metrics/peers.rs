@@ -2,17 +2,17 @@
 
 use peers::PeerStats;
 
-use super::text::{Series, label};
+use super::text::{MetricWriter, label};
 
 /// A per-peer metric: name, type, help and accessor.
-type OfPeer = (
+type PeerMetric = (
     &'static str,
     &'static str,
     &'static str,
     fn(&PeerStats) -> u64,
 );
 
-const OF_PEER: [OfPeer; 8] = [
+const OF_PEER: [PeerMetric; 8] = [
     (
         "strandline_peer_connected",
         "gauge",
@@ -65,7 +65,7 @@ const OF_PEER: [OfPeer; 8] = [
 
 pub(super) fn render(text: &mut String, peers: &[PeerStats]) {
     for (name, kind, help, of) in OF_PEER {
-        let mut series = Series::begin(text, name, kind, help);
+        let mut series = MetricWriter::begin(text, name, kind, help);
         for peer in peers {
             series.add(&label("peer", &peer.broker.to_string()), of(peer));
         }

@@ -10,22 +10,22 @@ pub(super) fn label(name: &str, value: &str) -> String {
 }
 
 /// Writes the series of one metric.
-pub(super) struct Series<'a> {
+pub(super) struct MetricWriter<'a> {
     text: &'a mut String,
     name: &'static str,
 }
 
-impl<'a> Series<'a> {
+impl<'a> MetricWriter<'a> {
     /// Writes the `HELP` and `TYPE` lines.
     pub(super) fn begin(
         text: &'a mut String,
         name: &'static str,
         kind: &str,
         help: &str,
-    ) -> Series<'a> {
+    ) -> MetricWriter<'a> {
         // Writing to a string does not fail.
         let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}");
-        Series { text, name }
+        MetricWriter { text, name }
     }
 
     /// Adds a series. `labels` is comma-separated output of [`label`].
@@ -38,7 +38,7 @@ impl<'a> Series<'a> {
     }
 }
 
-impl Drop for Series<'_> {
+impl Drop for MetricWriter<'_> {
     fn drop(&mut self) {
         self.text.push('\n');
     }

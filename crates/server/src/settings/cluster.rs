@@ -11,15 +11,15 @@ use super::sources::Sources;
 use super::table;
 
 /// Minimum election timeout, in heartbeat intervals.
-const HEARTBEATS_OF_ELECTION: u32 = 4;
+const HEARTBEATS_PER_ELECTION_MIN: u32 = 4;
 
 /// The broker id and host name that fill in address templates.
-pub(super) struct Own {
+pub(super) struct TemplateContext {
     pub(super) id: u32,
     host_name: String,
 }
 
-impl Own {
+impl TemplateContext {
     /// Resolves the broker id, from the host name if so configured.
     pub(super) fn of(sources: &Sources<'_>) -> Result<Self, SettingsError> {
         let chosen = sources.value(&table::ID)?;
@@ -69,7 +69,7 @@ impl Own {
         setting: &'static str,
         template: &AddressTemplate,
     ) -> Result<ListenAddress, SettingsError> {
-        let filled = template.filled_in(&self.host_name, self.id);
+        let filled = template.expand(&self.host_name, self.id);
         filled.map_err(|expected| SettingsError::BadTemplate {
             setting,
             host_name: self.host_name.clone(),
@@ -105,7 +105,7 @@ pub(super) fn check_election(
     election_timeout: Duration,
     heartbeat_interval: Duration,
 ) -> Result<(), SettingsError> {
-    let least = heartbeat_interval * HEARTBEATS_OF_ELECTION;
+    let least = heartbeat_interval * HEARTBEATS_PER_ELECTION_MIN;
     if election_timeout >= least {
         return Ok(());
     }
@@ -118,13 +118,13 @@ pub(super) fn check_election(
 
 #[cfg(test)]
 mod tests {
-    use super::super::kind::{Addresses, Kind};
+    use super::super::kind::{AddressListKind, Kind};
     use super::*;
 
     fn brokers(peers: &str, said: Option<u32>) -> Result<u32, String> {
         let peers = match peers {
             "" => Vec::new(),
-            peers => Addresses.parse(peers).unwrap(),
+            peers => AddressListKind.parse(peers).unwrap(),
         };
         initial_brokers(&peers, said).map_err(|error| error.to_string())
     }
@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn a_host_without_an_ordinal_is_refused_by_name() {
-        let own = |name: &str| Own::on(name.to_owned(), ChosenNumber::OfHostName);
+        let own = |name: &str| TemplateContext::on(name.to_owned(), ChosenNumber::OfHostName);
         assert_eq!(own("strand-7").unwrap().id, 7);
         let refusal = own("laptop").err().unwrap().to_string();
         assert!(

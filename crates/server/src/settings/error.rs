@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use thiserror::Error;
 
-use super::sources::{Given, Source};
+use super::sources::{SettingSource, SourcedText};
 
 /// Why the settings cannot be used.
 #[allow(missing_docs)]
@@ -16,7 +16,7 @@ pub enum SettingsError {
     Invalid {
         setting: &'static str,
         value: String,
-        source_name: Source,
+        source_name: SettingSource,
         /// The expected form, including bounds.
         expected: String,
     },
@@ -28,7 +28,7 @@ pub enum SettingsError {
     NotUtf8 {
         /// Lossily converted.
         value: String,
-        source_name: Source,
+        source_name: SettingSource,
     },
     /// The file has an unknown key.
     #[error("{}: {key} is not a setting{}; `strand broker --print-config` lists them", path.display(), suggestion(*closest))]
@@ -124,7 +124,7 @@ pub enum SettingsError {
 }
 
 impl SettingsError {
-    pub(super) fn invalid(setting: &'static str, given: &Given, expected: String) -> Self {
+    pub(super) fn invalid(setting: &'static str, given: &SourcedText, expected: String) -> Self {
         Self::Invalid {
             setting,
             value: given.text.clone(),

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use model::spelling::closest;
 
 use super::error::SettingsError;
-use super::sources::{Given, Source};
+use super::sources::{SettingSource, SourcedText};
 use super::table::ALL;
 
 /// Maximum size of a config file.
@@ -66,10 +66,10 @@ impl ConfigFile {
     }
 
     /// The file's value for a setting.
-    pub(super) fn given(&self, name: &str) -> Option<Given> {
+    pub(super) fn given(&self, name: &str) -> Option<SourcedText> {
         let text = self.texts.get(name)?.clone();
-        let source = Source::File(self.path.clone());
-        Some(Given { text, source })
+        let source = SettingSource::File(self.path.clone());
+        Some(SourcedText { text, source })
     }
 }
 

@@ -10,7 +10,7 @@ mod template;
 mod words;
 
 pub use address::ListenAddress;
-pub(crate) use address::{Address, Addresses};
+pub(crate) use address::{Address, AddressListKind};
 pub(crate) use amount::{Bytes, Count, Interval};
 pub(crate) use broker_number::{BrokerNumber, ChosenNumber, ordinal};
 pub(crate) use named::Named;

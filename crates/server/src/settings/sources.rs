@@ -12,7 +12,7 @@ use super::setting::{AnySetting, Default, Setting};
 
 /// Where a value came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum SettingSource {
     /// A flag, without its dashes.
     Flag(String),
     /// An environment variable.
@@ -23,7 +23,7 @@ pub enum Source {
     Default,
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for SettingSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Flag(flag) => write!(f, "flag --{flag}"),
@@ -36,9 +36,9 @@ impl fmt::Display for Source {
 
 /// A setting's text and its source.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Given {
+pub(crate) struct SourcedText {
     pub(crate) text: String,
-    pub(crate) source: Source,
+    pub(crate) source: SettingSource,
 }
 
 /// The flags, the environment and the file of one start.
@@ -72,9 +72,12 @@ impl<'a> Sources<'a> {
     }
 
     /// The setting's text from the source of highest precedence; `None` if unset and without a default.
-    pub(crate) fn given(&self, setting: &dyn AnySetting) -> Result<Option<Given>, SettingsError> {
+    pub(crate) fn given(
+        &self,
+        setting: &dyn AnySetting,
+    ) -> Result<Option<SourcedText>, SettingsError> {
         if let Some(value) = self.flags.get(setting.name()) {
-            return utf8(value, Source::Flag(setting.flag())).map(Some);
+            return utf8(value, SettingSource::Flag(setting.flag())).map(Some);
         }
         // An invalid third-party variable is meant for another program.
         let foreign = setting.variable_too().filter(|name| {
@@ -86,7 +89,7 @@ impl<'a> Sources<'a> {
             // Shells and manifests unset a variable by leaving it empty.
             let value = (self.environment)(&variable).filter(|value| !value.is_empty());
             if let Some(value) = value {
-                return utf8(&value, Source::Variable(variable)).map(Some);
+                return utf8(&value, SettingSource::Variable(variable)).map(Some);
             }
         }
         if let Some(given) = self.file.given(setting.name()) {
@@ -97,8 +100,8 @@ impl<'a> Sources<'a> {
             Default::Computed { text, .. } => text(),
             Default::Unset(_) => return Ok(None),
         };
-        let source = Source::Default;
-        Ok(Some(Given { text, source }))
+        let source = SettingSource::Default;
+        Ok(Some(SourcedText { text, source }))
     }
 
     /// Parses a setting that may be unset.
@@ -123,9 +126,9 @@ impl<'a> Sources<'a> {
     }
 }
 
-fn utf8(value: &OsString, source: Source) -> Result<Given, SettingsError> {
+fn utf8(value: &OsString, source: SettingSource) -> Result<SourcedText, SettingsError> {
     match value.to_str() {
-        Some(text) => Ok(Given {
+        Some(text) => Ok(SourcedText {
             text: text.to_owned(),
             source,
         }),

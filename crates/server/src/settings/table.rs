@@ -11,7 +11,7 @@ pub(crate) use limits::*;
 
 use super::LogFormat;
 use super::kind::{
-    Address, Addresses, BrokerNumber, Bytes, Count, Directives, Directory, Interval,
+    Address, AddressListKind, BrokerNumber, Bytes, Count, Directives, Directory, Interval,
     LOG_LEVEL_DEFAULT, Name, Named, Switch, Template, Words,
 };
 use super::setting::{AnySetting, Default, SWITCH, Setting};
@@ -172,10 +172,10 @@ pub(crate) static ADVERTISE_KAFKA_LISTENERS: Setting<Named<Template>> = Setting 
     help: "As advertise_kafka, for those of kafka_listeners: outside=node.example.com:3009{id}.",
 };
 
-pub(crate) static CLUSTER_PEERS: Setting<Addresses> = Setting {
+pub(crate) static CLUSTER_PEERS: Setting<AddressListKind> = Setting {
     name: "cluster_peers",
     placeholder: "HOST:PORT,..",
-    kind: Addresses,
+    kind: AddressListKind,
     default: Default::Unset("none: a cluster of one"),
     variable_too: None,
     help: "The peer addresses of the brokers that form the cluster, with or without this one; or one DNS \

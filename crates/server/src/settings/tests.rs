@@ -59,7 +59,7 @@ fn without_any_source_the_documented_defaults_hold() {
     assert_eq!(settings.http.to_string(), "127.0.0.1:7702");
     assert_eq!(settings.kafka.to_string(), "127.0.0.1:9092");
     assert_eq!(settings.advertise_grpc, None);
-    assert!(settings.is_alone());
+    assert!(settings.is_standalone());
     assert_eq!(settings.initial_brokers, 1);
     assert_eq!(settings.cluster_name, "strandline");
     assert!(settings.auto_create_topics);

@@ -8,7 +8,7 @@ use rpc::v1;
 use super::Admin;
 use super::description::TopicDescription;
 use crate::call_error::CallError;
-use crate::calling::{Clusters, Repeat};
+use crate::unary::{Clusters, RetryPolicy};
 use crate::wire::{self, Problem};
 
 /// The cluster as one broker sees it.
@@ -109,7 +109,7 @@ impl Admin {
         let request = v1::DescribeClusterRequest {};
         let answer = self
             .client
-            .call(Repeat::Always, request, Clusters::describe_cluster)
+            .call(RetryPolicy::Always, request, Clusters::describe_cluster)
             .await?;
         read_cluster(answer).map_err(|problem| self.client.malformed(problem))
     }
@@ -119,7 +119,7 @@ impl Admin {
         let request = v1::ListBrokersRequest {};
         let answer = self
             .client
-            .call(Repeat::Always, request, Clusters::list_brokers)
+            .call(RetryPolicy::Always, request, Clusters::list_brokers)
             .await?;
         read_brokers(answer.brokers).map_err(|problem| self.client.malformed(problem))
     }
@@ -170,7 +170,7 @@ impl Admin {
         };
         let answer = self
             .client
-            .call(Repeat::Always, request, Clusters::describe_partitions)
+            .call(RetryPolicy::Always, request, Clusters::describe_partitions)
             .await?;
         Ok(answer.topics)
     }

@@ -6,10 +6,10 @@ use rpc::v1::reset_offsets_request::To;
 
 use super::Admin;
 use crate::call_error::CallError;
-use crate::calling::{Groups, Repeat};
-use crate::consumer::{place, read_partitions};
+use crate::consumer::{read_partitions, read_topic_partition};
 use crate::refusal::Refusal;
 use crate::topic_partition::TopicPartition;
+use crate::unary::{Groups, RetryPolicy};
 use crate::wire::{self, Problem};
 
 /// Summary of a consumer group.
@@ -115,7 +115,7 @@ impl Admin {
         let request = v1::ListGroupsRequest {};
         let answer = self
             .client
-            .call(Repeat::Always, request, Groups::list_groups)
+            .call(RetryPolicy::Always, request, Groups::list_groups)
             .await?;
         let groups: Result<_, Problem> = answer.groups.into_iter().map(read_listing).collect();
         Ok(GroupListings {
@@ -130,7 +130,7 @@ impl Admin {
         let request = v1::DescribeGroupRequest { group };
         let answer = self
             .client
-            .call(Repeat::Always, request, Groups::describe_group)
+            .call(RetryPolicy::Always, request, Groups::describe_group)
             .await?;
         read_group(answer).map_err(|problem| self.client.malformed(problem))
     }
@@ -163,8 +163,8 @@ impl Admin {
         };
         // A shift is not idempotent.
         let repeat = match to {
-            ResetTo::Shift(_) if !dry_run => Repeat::IfNotDone,
-            _ => Repeat::Always,
+            ResetTo::Shift(_) if !dry_run => RetryPolicy::IfNotDone,
+            _ => RetryPolicy::Always,
         };
         let answer = self
             .client
@@ -172,7 +172,7 @@ impl Admin {
             .await?;
         let read = |one: v1::ResetResult| {
             Ok(ResetOffset {
-                partition: place(&one.topic, one.partition)?,
+                partition: read_topic_partition(&one.topic, one.partition)?,
                 before: one
                     .before
                     .map(|offset| wire::offset("before", offset))
@@ -193,7 +193,7 @@ impl Admin {
         let request = v1::DeleteGroupRequest { group };
         let deleted = self
             .client
-            .call(Repeat::IfNotDone, request, Groups::delete_group)
+            .call(RetryPolicy::IfNotDone, request, Groups::delete_group)
             .await;
         deleted.map(drop)
     }
@@ -222,7 +222,7 @@ fn read_group(answer: v1::DescribeGroupResponse) -> Result<GroupDescription, Pro
         let offset =
             |name, offset: Option<i64>| offset.map(|offset| wire::offset(name, offset)).transpose();
         Ok(GroupPartition {
-            partition: place(&one.topic, one.partition)?,
+            partition: read_topic_partition(&one.topic, one.partition)?,
             committed: offset("committed", one.committed)?,
             end: offset("end", one.end)?,
             lag: one.lag.map(|lag| wire::count("lag", lag)).transpose()?,

@@ -5,8 +5,8 @@ use rpc::v1;
 
 use super::Admin;
 use crate::call_error::CallError;
-use crate::calling::{Clusters, Repeat};
 use crate::refusal::Refusal;
+use crate::unary::{Clusters, RetryPolicy};
 use crate::wire::{self, Problem};
 
 /// A partition's move from some brokers to others.
@@ -107,7 +107,7 @@ impl Admin {
             to,
         };
         // Without a target, a retry would transfer the leadership a second time.
-        let repeat = to.map_or(Repeat::IfNotDone, |_| Repeat::Always);
+        let repeat = to.map_or(RetryPolicy::IfNotDone, |_| RetryPolicy::Always);
         let answer = self
             .client
             .call(repeat, request, Clusters::transfer_leadership)
@@ -134,7 +134,7 @@ impl Admin {
         };
         let answer = self
             .client
-            .call(Repeat::Always, request, Clusters::reassign_partitions)
+            .call(RetryPolicy::Always, request, Clusters::reassign_partitions)
             .await?;
         let read = |result: v1::ReassignmentResult| {
             let outcome = match (result.error, result.r#move) {
@@ -153,7 +153,7 @@ impl Admin {
         let request = v1::RebalanceRequest { dry_run };
         let answer = self
             .client
-            .call(Repeat::IfNotDone, request, Clusters::rebalance)
+            .call(RetryPolicy::IfNotDone, request, Clusters::rebalance)
             .await?;
         let leader_moves = answer.leader_moves.into_iter().map(LeaderMove::read);
         Ok(Rebalance {
@@ -167,7 +167,7 @@ impl Admin {
         let request = v1::DrainRequest { broker };
         let answer = self
             .client
-            .call(Repeat::Always, request, Clusters::drain)
+            .call(RetryPolicy::Always, request, Clusters::drain)
             .await?;
         self.read(wire::count("leaders", answer.leaders))
     }
@@ -176,7 +176,7 @@ impl Admin {
     pub async fn undrain(&self, broker: i32) -> Result<(), CallError> {
         let request = v1::UndrainRequest { broker };
         self.client
-            .call(Repeat::Always, request, Clusters::undrain)
+            .call(RetryPolicy::Always, request, Clusters::undrain)
             .await?;
         Ok(())
     }
@@ -186,7 +186,7 @@ impl Admin {
         let request = v1::DecommissionRequest { broker };
         let answer = self
             .client
-            .call(Repeat::Always, request, Clusters::decommission)
+            .call(RetryPolicy::Always, request, Clusters::decommission)
             .await?;
         self.moves(answer.moves)
     }
@@ -197,7 +197,7 @@ impl Admin {
         let request = v1::ListMovesRequest { broker };
         let answer = self
             .client
-            .call(Repeat::Always, request, Clusters::list_moves)
+            .call(RetryPolicy::Always, request, Clusters::list_moves)
             .await?;
         self.moves(answer.moves)
     }

@@ -7,9 +7,9 @@ use thiserror::Error;
 
 use super::Admin;
 use crate::call_error::CallError;
-use crate::calling::{Consumers, Repeat};
 use crate::refusal::Refusal;
 use crate::topic_partition::TopicPartition;
+use crate::unary::{Consumers, RetryPolicy};
 use crate::wire;
 
 /// The offset to look up.
@@ -86,7 +86,7 @@ impl Admin {
         };
         let answer = self
             .client
-            .call(Repeat::Always, request, Consumers::list_offsets)
+            .call(RetryPolicy::Always, request, Consumers::list_offsets)
             .await?;
         if answer.results.len() != partitions.len() {
             let (asked, answered) = (partitions.len(), answer.results.len());
@@ -106,10 +106,12 @@ impl Admin {
         };
         let results = answer.results.into_iter().zip(partitions);
         let results: Vec<_> = results.map(read).collect();
-        let is_for_another = |result: &Result<_, _>| matches!(result, Err(OffsetsError::Partition { refusal, .. }) if refusal.is_for_another());
+        let is_for_another = |result: &Result<_, _>| matches!(result, Err(OffsetsError::Partition { refusal, .. }) if refusal.should_fail_over());
         if results.iter().any(is_for_another) {
             // The broker may be cut off from the others.
-            self.client.leave(&self.client.address(), true).await;
+            self.client
+                .discover_and_fail_over(&self.client.address(), true)
+                .await;
         }
         Ok(results)
     }

@@ -8,8 +8,8 @@ use rpc::v1;
 use super::Admin;
 use super::description::TopicDescription;
 use crate::call_error::CallError;
-use crate::calling::{Repeat, Topics};
 use crate::refusal::Refusal;
+use crate::unary::{RetryPolicy, Topics};
 use crate::wire;
 
 /// A topic to create. The broker validates the fields.
@@ -77,7 +77,7 @@ impl Admin {
         };
         let answer = self
             .client
-            .call(Repeat::IfNotDone, request, Topics::create_topic)
+            .call(RetryPolicy::IfNotDone, request, Topics::create_topic)
             .await?;
         Ok(CreatedTopic {
             topic: self.topic(answer.topic)?,
@@ -92,7 +92,7 @@ impl Admin {
         };
         let answer = self
             .client
-            .call(Repeat::Always, request, Topics::get_topic)
+            .call(RetryPolicy::Always, request, Topics::get_topic)
             .await?;
         self.topic(answer.topic)
     }
@@ -109,7 +109,7 @@ impl Admin {
             };
             let page = self
                 .client
-                .call(Repeat::Always, request, Topics::list_topics)
+                .call(RetryPolicy::Always, request, Topics::list_topics)
                 .await?;
             for info in page.topics {
                 topics.push(self.topic(Some(info))?);
@@ -140,7 +140,7 @@ impl Admin {
         };
         let answer = self
             .client
-            .call(Repeat::Always, request, Topics::update_topic)
+            .call(RetryPolicy::Always, request, Topics::update_topic)
             .await?;
         self.topic(answer.topic)
     }
@@ -152,7 +152,7 @@ impl Admin {
         };
         let answer = self
             .client
-            .call(Repeat::IfNotDone, request, Topics::delete_topic)
+            .call(RetryPolicy::IfNotDone, request, Topics::delete_topic)
             .await?;
         Ok(answer.id)
     }
@@ -167,7 +167,7 @@ impl Admin {
         let request = v1::CreatePartitionsRequest { name, total };
         let answer = self
             .client
-            .call(Repeat::IfNotDone, request, Topics::create_partitions)
+            .call(RetryPolicy::IfNotDone, request, Topics::create_partitions)
             .await?;
         self.topic(answer.topic)
     }
@@ -192,7 +192,7 @@ impl Admin {
         };
         let answer = self
             .client
-            .call(Repeat::Always, request, Topics::delete_records)
+            .call(RetryPolicy::Always, request, Topics::delete_records)
             .await?;
         self.log_starts(answer.results)
     }
@@ -204,7 +204,7 @@ impl Admin {
         };
         let answer = self
             .client
-            .call(Repeat::Always, request, Topics::apply_retention)
+            .call(RetryPolicy::Always, request, Topics::apply_retention)
             .await?;
         self.log_starts(answer.results)
     }
@@ -227,7 +227,7 @@ impl Admin {
         };
         let answer = self
             .client
-            .call(Repeat::IfNotDone, request, Topics::accept_loss)
+            .call(RetryPolicy::IfNotDone, request, Topics::accept_loss)
             .await?;
         let read = |loss: v1::AcceptedLoss| {
             Ok(AcceptedLoss {

@@ -16,12 +16,12 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// A background task that looks up the partition leaders of some topics.
 #[derive(Debug)]
-pub(super) struct FindLeaders {
+pub(super) struct LeaderAddressLookup {
     pub(super) topics: BTreeSet<TopicName>,
     task: JoinHandle<BTreeMap<TopicPartition, String>>,
 }
 
-impl FindLeaders {
+impl LeaderAddressLookup {
     pub(super) fn begin(client: &Client, topics: BTreeSet<TopicName>) -> Self {
         let (client, wanted) = (client.clone(), topics.clone());
         let task = tokio::spawn(async move {

@@ -17,7 +17,8 @@ use tonic::{Response, Status};
 
 use crate::topic_partition::TopicPartition;
 
-type Responses = Pin<Box<dyn Stream<Item = Result<v1::SubscribeResponse, Status>> + Send>>;
+type SubscribeResponseStream =
+    Pin<Box<dyn Stream<Item = Result<v1::SubscribeResponse, Status>> + Send>>;
 
 /// A `Subscribe` stream that is open or being opened.
 pub(super) struct SubscribeStream {
@@ -29,7 +30,7 @@ pub(super) struct SubscribeStream {
     left: Vec<v1::LeftPartition>,
     /// Carries the start message, then credit grants.
     requests: mpsc::UnboundedSender<v1::SubscribeRequest>,
-    responses: Responses,
+    responses: SubscribeResponseStream,
     /// Bytes that the broker may still send.
     credit: i64,
     /// This stream's share of the total credit, in bytes.
@@ -103,7 +104,7 @@ impl SubscribeStream {
     }
 
     /// Replenishes the broker's credit once enough is used to justify a message.
-    pub(super) fn grant_what_was_used(&mut self) {
+    pub(super) fn replenish_credit(&mut self) {
         let used = self.share.saturating_sub(self.credit);
         if used > self.share / 4 || (used > 0 && !self.left.is_empty()) {
             self.request(Request::CreditBytes(used));

@@ -40,9 +40,9 @@ fn refused(number: i32, reason: rpc::Reason) -> v1::SubscribeResponse {
 
 /// Processes a response and all its results.
 fn hear(consumer: &mut BatchConsumer, message: v1::SubscribeResponse) -> Result<(), ConsumeError> {
-    consumer.hear(&None, message);
+    consumer.handle_response(&None, message);
     while let Some((source, result)) = consumer.ready.pop_front() {
-        consumer.take(&source, result)?;
+        consumer.take_chunk(&source, result)?;
     }
     Ok(())
 }
@@ -50,13 +50,13 @@ fn hear(consumer: &mut BatchConsumer, message: v1::SubscribeResponse) -> Result<
 #[tokio::test(start_paused = true)]
 async fn an_idle_topics_stream_is_retried_when_it_breaks_again_much_later() {
     let mut consumer = reading(1);
-    consumer.lose(&None, None).unwrap();
+    consumer.handle_stream_end(&None, None).unwrap();
     assert!(consumer.trouble().borrow().is_some());
     reopen(&mut consumer);
     hear(&mut consumer, v1::SubscribeResponse::default()).unwrap();
     assert!(consumer.trouble().borrow().is_none());
     tokio::time::sleep(Duration::from_secs(3600)).await;
-    consumer.lose(&None, None).unwrap();
+    consumer.handle_stream_end(&None, None).unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -88,9 +88,9 @@ async fn a_leader_hint_is_followed_and_a_permanently_refused_partition_is_droppe
         .insert("leader_address".to_owned(), leader.clone());
     hear(&mut consumer, moved).unwrap();
     tokio::time::sleep(Duration::from_secs(1)).await;
-    consumer.open_what_is_missing().await;
+    consumer.open_due_streams().await;
     let read =
-        |consumer: &BatchConsumer, source: &Source| consumer.streams[source].partitions.len();
+        |consumer: &BatchConsumer, source: &StreamSource| consumer.streams[source].partitions.len();
     assert_eq!(
         (read(&consumer, &Some(leader)), read(&consumer, &None)),
         (1, 2)

@@ -14,12 +14,12 @@ use crate::topic_partition::TopicPartition;
 #[derive(Clone, Debug)]
 pub struct OutgoingBatch {
     topic: TopicName,
-    place: Place,
+    place: BatchTarget,
     expected: Option<Offset>,
 }
 
 #[derive(Clone, Debug)]
-enum Place {
+enum BatchTarget {
     Partition(PartitionIndex, Batch),
     /// The partition is chosen later. Holds one record, so that there is one result.
     Anywhere(Box<Record>, Codec),
@@ -28,7 +28,7 @@ enum Place {
 impl OutgoingBatch {
     /// A batch for a partition.
     pub fn encoded(topic: TopicName, partition: PartitionIndex, batch: &Batch) -> Self {
-        let place = Place::Partition(partition, batch.clone());
+        let place = BatchTarget::Partition(partition, batch.clone());
         Self {
             topic,
             place,
@@ -49,7 +49,7 @@ impl OutgoingBatch {
     /// A single record whose partition is chosen as by Kafka's default partitioner. Use it while the partition count is
     /// unknown. The record's offset is ignored.
     pub fn unplaced(topic: TopicName, record: Record, codec: Codec) -> Self {
-        let place = Place::Anywhere(Box::new(record), codec);
+        let place = BatchTarget::Anywhere(Box::new(record), codec);
         Self {
             topic,
             place,
@@ -60,8 +60,8 @@ impl OutgoingBatch {
     /// The bytes that count against the window.
     pub(super) fn bytes(&self) -> usize {
         match &self.place {
-            Place::Partition(_, batch) => batch.total_bytes(),
-            Place::Anywhere(record, _) => {
+            BatchTarget::Partition(_, batch) => batch.total_bytes(),
+            BatchTarget::Anywhere(record, _) => {
                 let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
                 let headers = record
                     .headers
@@ -78,45 +78,45 @@ impl OutgoingBatch {
 
     /// Assigns a partition if the batch has none: by key, or `turn` without a key. Fails if the record is too large for
     /// a batch.
-    pub(super) fn place(
+    pub(super) fn assign_partition(
         &mut self,
         partitions: NonZeroU32,
         turn: PartitionIndex,
     ) -> Result<PartitionIndex, BuildError> {
         let (record, codec) = match &self.place {
-            Place::Partition(partition, _) => return Ok(*partition),
-            Place::Anywhere(record, codec) => (record, *codec),
+            BatchTarget::Partition(partition, _) => return Ok(*partition),
+            BatchTarget::Anywhere(record, codec) => (record, *codec),
         };
         let mut builder = BatchBuilder::new(codec);
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
         builder.push(record.timestamp, key, value, &record.headers);
         let partition = key.map_or(turn, |key| partition_for_key(key, partitions));
-        self.place = Place::Partition(partition, builder.build()?);
+        self.place = BatchTarget::Partition(partition, builder.build()?);
         Ok(partition)
     }
 
     /// `None` until a partition is chosen.
     pub(super) fn partition(&self) -> Option<TopicPartition> {
         match &self.place {
-            Place::Partition(partition, _) => Some(TopicPartition {
+            BatchTarget::Partition(partition, _) => Some(TopicPartition {
                 topic: self.topic.clone(),
                 partition: *partition,
             }),
-            Place::Anywhere(..) => None,
+            BatchTarget::Anywhere(..) => None,
         }
     }
 
     /// Number of sequence numbers that the batch uses: one per record.
     pub(super) fn records(&self) -> i32 {
         match &self.place {
-            Place::Partition(_, batch) => batch.header().record_count().max(1),
-            Place::Anywhere(..) => 1,
+            BatchTarget::Partition(_, batch) => batch.header().record_count().max(1),
+            BatchTarget::Anywhere(..) => 1,
         }
     }
 
     /// Sets the producer id, epoch and base sequence.
     pub(super) fn stamp(&mut self, stamp: ProducerStamp) {
-        if let Place::Partition(_, batch) = &mut self.place {
+        if let BatchTarget::Partition(_, batch) = &mut self.place {
             batch.set_producer(stamp);
         }
     }
@@ -124,8 +124,8 @@ impl OutgoingBatch {
     /// Whether both batches may go to the same partition. An unplaced batch may go to any.
     pub(super) fn may_share_partition(&self, other: &Self) -> bool {
         let partition = |batch: &Self| match &batch.place {
-            Place::Partition(partition, _) => Some(*partition),
-            Place::Anywhere(..) => None,
+            BatchTarget::Partition(partition, _) => Some(*partition),
+            BatchTarget::Anywhere(..) => None,
         };
         let differ =
             matches!((partition(self), partition(other)), (Some(one), Some(two)) if one != two);
@@ -134,11 +134,11 @@ impl OutgoingBatch {
 
     pub(super) fn message(&self, acks: Acks) -> v1::ProduceStreamRequest {
         let (partition, payload) = match &self.place {
-            Place::Partition(partition, batch) => (
+            BatchTarget::Partition(partition, batch) => (
                 Some(rpc::wire_partition(*partition)),
                 v1::produce_batch::Payload::Encoded(batch.to_bytes()),
             ),
-            Place::Anywhere(record, codec) => (
+            BatchTarget::Anywhere(record, codec) => (
                 None,
                 v1::produce_batch::Payload::Records(plain(record, *codec)),
             ),

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::BatchProducerSettings;
 use super::error::ProduceError;
 use super::in_flight::InFlight;
-use super::ledger::Ledger;
+use super::ledger::InFlightLedger;
 use super::stream::ProduceStream;
 use crate::call_error::CallError;
 use crate::client::Client;
@@ -22,7 +22,7 @@ use crate::wire::Problem;
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
-pub(super) struct Driver {
+pub(super) struct NonIdempotentDriver {
     client: Client,
     settings: BatchProducerSettings,
     queue: mpsc::UnboundedReceiver<InFlight>,
@@ -34,13 +34,13 @@ pub(super) struct Driver {
 }
 
 /// How a stream ended.
-enum End {
+enum ProduceStreamEnd {
     /// Every batch was sent and has its result.
     Finished,
     Broken(CallError),
 }
 
-impl Driver {
+impl NonIdempotentDriver {
     pub(super) fn new(
         client: Client,
         settings: BatchProducerSettings,
@@ -60,11 +60,11 @@ impl Driver {
     pub(super) async fn run(mut self) -> Result<(), ProduceError> {
         while let Some(first) = self.next().await {
             let mut stream = ProduceStream::open(&self.client);
-            let mut ledger = Ledger::default();
+            let mut ledger = InFlightLedger::default();
             self.send(first, &stream, &mut ledger);
-            let cause = match self.converse(&mut stream, &mut ledger).await {
-                End::Finished => break,
-                End::Broken(cause) => cause,
+            let cause = match self.run_stream(&mut stream, &mut ledger).await {
+                ProduceStreamEnd::Finished => break,
+                ProduceStreamEnd::Broken(cause) => cause,
             };
             let (sent, unsent) = stream.abandon();
             if self.settings.acks == Acks::None && sent > 0 {
@@ -73,30 +73,38 @@ impl Driver {
             }
             let mut again = ledger.abandon(sent, &cause);
             for mut in_flight in unsent {
-                in_flight.setback = Some(cause.clone());
+                in_flight.last_error = Some(cause.clone());
                 again.push(in_flight);
             }
             self.send_again_first(again);
-            self.wait().await;
+            self.back_off().await;
         }
         self.unacknowledged.map_or(Ok(()), Err)
     }
 
     /// Sends batches and handles responses until the stream ends.
-    async fn converse(&mut self, stream: &mut ProduceStream, ledger: &mut Ledger) -> End {
-        let alarm = sleep_until(ledger.next_deadline().unwrap_or_else(|| self.patience()));
+    async fn run_stream(
+        &mut self,
+        stream: &mut ProduceStream,
+        ledger: &mut InFlightLedger,
+    ) -> ProduceStreamEnd {
+        let alarm = sleep_until(
+            ledger
+                .next_deadline()
+                .unwrap_or_else(|| self.timeout_deadline()),
+        );
         tokio::pin!(alarm);
         let (mut queue_ended, mut finished) = (false, false);
         let mut left_before = 0;
         loop {
             if ledger.is_drained() && ledger.must_pause() {
-                self.wait().await;
+                self.back_off().await;
                 self.send_again_first(ledger.take_refused());
             }
             if queue_ended && !finished && ledger.is_drained() {
                 stream.finish();
                 finished = true;
-                alarm.as_mut().reset(self.patience());
+                alarm.as_mut().reset(self.timeout_deadline());
             }
             select! {
                 biased;
@@ -105,13 +113,13 @@ impl Driver {
                         self.backoff = BACKOFF_MIN;
                         for result in response.results {
                             if let Err(problem) = self.settle(result, ledger) {
-                                return End::Broken(self.client.malformed(problem));
+                                return ProduceStreamEnd::Broken(self.client.malformed(problem));
                             }
                         }
                     }
-                    Some(Err(status)) => return End::Broken(self.client.call_error(&status)),
-                    None if finished => return End::Finished,
-                    None => return End::Broken(self.ended_by_broker()),
+                    Some(Err(status)) => return ProduceStreamEnd::Broken(self.client.call_error(&status)),
+                    None if finished => return ProduceStreamEnd::Finished,
+                    None => return ProduceStreamEnd::Broken(self.ended_by_broker()),
                 },
                 next = self.next(), if !queue_ended && !ledger.must_pause() => match next {
                     Some(in_flight) => self.send(in_flight, stream, ledger),
@@ -119,21 +127,21 @@ impl Driver {
                 },
                 () = &mut alarm => {
                     if finished {
-                        return End::Broken(self.ended_by_broker());
+                        return ProduceStreamEnd::Broken(self.ended_by_broker());
                     }
                     let now = Instant::now();
                     let is_late = stream.next_deadline().is_some_and(|deadline| deadline <= now);
-                    let left = stream.left();
+                    let left = stream.sent_count();
                     if is_late && left == std::mem::replace(&mut left_before, left) {
                         // The broker has stopped reading.
                         let (address, timeout) =
                             (self.client.address(), self.settings.delivery_timeout);
-                        return End::Broken(CallError::TimedOut { address, timeout });
+                        return ProduceStreamEnd::Broken(CallError::TimedOut { address, timeout });
                     }
                     ledger.expire(now);
                     let next = [ledger.next_deadline(), stream.next_deadline()];
                     let next = next.into_iter().flatten().filter(|next| *next > now).min();
-                    alarm.as_mut().reset(next.unwrap_or_else(|| self.patience()));
+                    alarm.as_mut().reset(next.unwrap_or_else(|| self.timeout_deadline()));
                 }
             }
             if queue_ended && ledger.must_pause() {
@@ -144,7 +152,11 @@ impl Driver {
     }
 
     /// Handles a result. Without acknowledgements, a broker reports only batches that it refused immediately.
-    fn settle(&mut self, result: v1::ProduceResult, ledger: &mut Ledger) -> Result<(), Problem> {
+    fn settle(
+        &mut self,
+        result: v1::ProduceResult,
+        ledger: &mut InFlightLedger,
+    ) -> Result<(), Problem> {
         match result.error {
             Some(error) if self.settings.acks == Acks::None => {
                 let refused = || Refusal::from(error).into();
@@ -163,14 +175,14 @@ impl Driver {
                 None => self.queue.recv().await?,
             };
             // Every batch gets at least one attempt.
-            if in_flight.setback.is_none() || in_flight.deadline > Instant::now() {
+            if in_flight.last_error.is_none() || in_flight.deadline > Instant::now() {
                 return Some(in_flight);
             }
             in_flight.give_up();
         }
     }
 
-    fn send(&self, in_flight: InFlight, stream: &ProduceStream, ledger: &mut Ledger) {
+    fn send(&self, in_flight: InFlight, stream: &ProduceStream, ledger: &mut InFlightLedger) {
         if let Some(waiting) = stream.send(in_flight, self.settings.acks) {
             ledger.push(waiting);
         }
@@ -184,12 +196,12 @@ impl Driver {
     }
 
     /// Sleeps with exponential backoff. A response resets the backoff.
-    async fn wait(&mut self) {
+    async fn back_off(&mut self) {
         sleep(self.backoff).await;
         self.backoff = (self.backoff * 2).min(BACKOFF_MAX);
     }
 
-    fn patience(&self) -> Instant {
+    fn timeout_deadline(&self) -> Instant {
         Instant::now() + self.settings.delivery_timeout
     }
 

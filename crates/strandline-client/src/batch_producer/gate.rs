@@ -4,14 +4,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A batch that has not passed this gate was certainly not sent.
 #[derive(Debug, Default)]
-pub(super) struct Gate {
+pub(super) struct SendGate {
     /// The number of batches passed, plus the [`SHUT`] bit.
     state: AtomicU64,
 }
 
 const SHUT: u64 = 1 << 63;
 
-impl Gate {
+impl SendGate {
     /// Counts one batch; returns `false` if the gate is shut.
     pub(super) fn pass(&self) -> bool {
         let open = |state: u64| (state & SHUT == 0).then(|| state + 1);
@@ -21,7 +21,7 @@ impl Gate {
     }
 
     /// Number of batches passed so far.
-    pub(super) fn left(&self) -> u64 {
+    pub(super) fn passed(&self) -> u64 {
         self.state.load(Ordering::Acquire) & !SHUT
     }
 

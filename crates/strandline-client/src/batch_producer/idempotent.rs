@@ -2,8 +2,8 @@
 //! partition's leader (any broker if unknown), and retries them until their deadline.
 
 mod connection;
-mod lane;
-mod placing;
+mod partition_queue;
+mod partitioner;
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
@@ -18,14 +18,14 @@ use tonic::Status;
 use super::BatchProducerSettings;
 use super::error::ProduceError;
 use super::in_flight::InFlight;
-use crate::brokers::Use;
+use crate::brokers::ConnectionPurpose;
 use crate::call_error::CallError;
-use crate::calling::{Producers, Repeat};
 use crate::client::Client;
 use crate::topic_partition::TopicPartition;
-use connection::{Connection, Event, Sent};
-use lane::Lane;
-use placing::Placing;
+use crate::unary::{Producers, RetryPolicy};
+use connection::{ProducerConnection, ProducerEvent, SentBatchId};
+use partition_queue::SequencedQueue;
+use partitioner::DeferredPartitioner;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
@@ -40,18 +40,18 @@ pub(super) struct IdempotentDriver {
     settings: BatchProducerSettings,
     queue: mpsc::UnboundedReceiver<InFlight>,
     has_ended: bool,
-    lanes: BTreeMap<TopicPartition, Route>,
-    placing: Placing,
-    connections: BTreeMap<u64, Connection>,
+    lanes: BTreeMap<TopicPartition, PartitionRoute>,
+    placing: DeferredPartitioner,
+    connections: BTreeMap<u64, ProducerConnection>,
     next_connection: u64,
     silence_max: Duration,
-    events: mpsc::UnboundedReceiver<Event>,
-    tell: mpsc::UnboundedSender<Event>,
+    events: mpsc::UnboundedReceiver<ProducerEvent>,
+    tell: mpsc::UnboundedSender<ProducerEvent>,
 }
 
 /// A partition's queue and its destination.
-struct Route {
-    lane: Lane,
+struct PartitionRoute {
+    lane: SequencedQueue,
     /// The last reported leader address.
     leader: Option<String>,
     connection: Option<u64>,
@@ -75,7 +75,7 @@ impl IdempotentDriver {
             queue,
             has_ended: false,
             lanes: BTreeMap::new(),
-            placing: Placing::default(),
+            placing: DeferredPartitioner::default(),
             connections: BTreeMap::new(),
             next_connection: 0,
             silence_max: SILENCE_MAX,
@@ -100,7 +100,7 @@ impl IdempotentDriver {
             select! {
                 biased;
                 event = self.events.recv() => if let Some(event) = event {
-                    self.hear(event);
+                    self.handle_event(event);
                 },
                 next = self.queue.recv(), if !self.has_ended => match next {
                     Some(in_flight) => self.take(in_flight),
@@ -128,7 +128,7 @@ impl IdempotentDriver {
                 },
                 Err(error) => error,
             };
-            self.hinder(&cause);
+            self.set_last_error(&cause);
             self.expire();
             let now = Instant::now();
             sleep_until((now + backoff).min(self.wakes_at(now))).await;
@@ -145,7 +145,7 @@ impl IdempotentDriver {
     async fn init_producer(&mut self) -> Option<Result<v1::InitProducerResponse, CallError>> {
         let client = self.client.clone();
         let request = v1::InitProducerRequest {};
-        let asking = client.call(Repeat::Always, request, Producers::init_producer);
+        let asking = client.call(RetryPolicy::Always, request, Producers::init_producer);
         let mut asking = std::pin::pin!(asking);
         loop {
             if self.has_ended && self.is_empty() {
@@ -161,7 +161,7 @@ impl IdempotentDriver {
                 },
                 () = sleep_until(wakes_at) => {
                     let (address, timeout) = (self.client.address(), self.settings.delivery_timeout);
-                    self.hinder(&CallError::TimedOut { address, timeout });
+                    self.set_last_error(&CallError::TimedOut { address, timeout });
                     self.expire();
                 }
             }
@@ -172,10 +172,10 @@ impl IdempotentDriver {
         self.placing.is_empty() && self.lanes.values().all(|route| route.lane.is_empty())
     }
 
-    fn hinder(&mut self, cause: &CallError) {
-        self.placing.hinder(cause);
+    fn set_last_error(&mut self, cause: &CallError) {
+        self.placing.set_last_error(cause);
         for route in self.lanes.values_mut() {
-            route.lane.hinder(cause);
+            route.lane.set_last_error(cause);
         }
     }
 
@@ -193,14 +193,17 @@ impl IdempotentDriver {
             return in_flight.give_up();
         };
         let stops_at_failure = self.settings.stops_at_failure;
-        let route = self.lanes.entry(partition).or_insert_with(|| Route {
-            lane: Lane::new(stops_at_failure),
-            leader: None,
-            connection: None,
-            is_alone: false,
-            not_before: Instant::now(),
-            backoff: BACKOFF_MIN,
-        });
+        let route = self
+            .lanes
+            .entry(partition)
+            .or_insert_with(|| PartitionRoute {
+                lane: SequencedQueue::new(stops_at_failure),
+                leader: None,
+                connection: None,
+                is_alone: false,
+                not_before: Instant::now(),
+                backoff: BACKOFF_MIN,
+            });
         route.lane.push(in_flight);
     }
 
@@ -234,11 +237,12 @@ impl IdempotentDriver {
     fn connection_for(&mut self, partition: &TopicPartition) -> Option<u64> {
         let route = self.lanes.get(partition)?;
         let leader = route.leader.clone();
-        let leader = leader.filter(|address| !self.client.detours().lead_around(address));
+        let leader =
+            leader.filter(|address| !self.client.unreachable_addresses().contains(address));
         let wanted = leader.unwrap_or_else(|| self.client.address());
         let current = route.connection.and_then(|at| self.connections.get(&at));
         if let Some(current) = current
-            && route.lane.is_under_way()
+            && route.lane.has_in_flight()
         {
             return (current.address == wanted).then_some(current.number);
         }
@@ -248,29 +252,33 @@ impl IdempotentDriver {
         if let Some(open) = open {
             return Some(open.number);
         }
-        let api = self.client.producer_api_at(&wanted, Use::Streams);
+        let api = self
+            .client
+            .producer_api_at(&wanted, ConnectionPurpose::Streams);
         let number = self.next_connection;
         self.next_connection += 1;
-        let connection = Connection::open(number, wanted, only, api, self.tell.clone());
+        let connection = ProducerConnection::open(number, wanted, only, api, self.tell.clone());
         self.connections.insert(number, connection);
         Some(number)
     }
 
-    fn hear(&mut self, event: Event) {
+    fn handle_event(&mut self, event: ProducerEvent) {
         match event {
-            Event::Results(number, results) => {
+            ProducerEvent::Results(number, results) => {
                 for result in results {
                     if let Err(problem) = self.settle(number, result) {
                         let error = self.client.malformed(problem);
-                        return self.lose(number, &error, true);
+                        return self.handle_disconnect(number, &error, true);
                     }
                 }
             }
-            Event::Partitions(topic, answer) => {
-                let placed = self.placing.hear(&topic, answer, &self.client, &self.tell);
+            ProducerEvent::Partitions(topic, answer) => {
+                let placed =
+                    self.placing
+                        .handle_partition_count(&topic, answer, &self.client, &self.tell);
                 placed.into_iter().for_each(|placed| self.push(placed));
             }
-            Event::Ended(number, status) => {
+            ProducerEvent::Ended(number, status) => {
                 let Some(connection) = self.connections.get(&number) else {
                     return;
                 };
@@ -287,11 +295,11 @@ impl IdempotentDriver {
                         cause: "the broker ended the stream".to_owned(),
                     },
                 };
-                self.client.turn_away_from(&address);
+                self.client.fail_over_from(&address);
                 if matches!(error, CallError::Unreachable { .. }) {
-                    self.client.detours().begin(&address);
+                    self.client.unreachable_addresses().mark(&address);
                 }
-                self.lose(number, &error, true);
+                self.handle_disconnect(number, &error, true);
             }
         }
     }
@@ -301,7 +309,7 @@ impl IdempotentDriver {
     fn refuse_too_large(&mut self, number: u64, status: &Status) -> bool {
         let error = v1::Error::from_status(status);
         let connection = self.connections.get(&number);
-        let first = connection.and_then(Connection::first);
+        let first = connection.and_then(ProducerConnection::first);
         let Some(batch) = first.filter(|_| error.reason == Reason::MessageTooLarge.as_str()) else {
             return false;
         };
@@ -312,7 +320,7 @@ impl IdempotentDriver {
             ..v1::ProduceResult::default()
         };
         let is_settled = self.settle(number, refused).is_ok();
-        self.lose(number, &cause, !is_settled);
+        self.handle_disconnect(number, &cause, !is_settled);
         is_settled
     }
 
@@ -328,8 +336,8 @@ impl IdempotentDriver {
         let Some(route) = self.lanes.get_mut(&partition) else {
             return Ok(());
         };
-        if route.follow(&result, &connection.address) {
-            self.client.turn_away_from(&connection.address);
+        if route.apply_leader_hint(&result, &connection.address) {
+            self.client.fail_over_from(&connection.address);
         }
         self.silence_max = SILENCE_MAX;
         let was_stalled = route.lane.is_stalled();
@@ -338,11 +346,11 @@ impl IdempotentDriver {
             route.backoff = BACKOFF_MIN;
         } else if !was_stalled {
             // Back off only once: all in-flight batches are refused in turn for the same reason.
-            route.hold_back();
+            route.back_off();
         }
         let was_quick = since.is_some_and(|since| since.elapsed() < SILENCE_MAX);
         let is_well = was_quick && !has_failed;
-        if connection.only.is_some() && is_well && !route.lane.is_under_way() {
+        if connection.only.is_some() && is_well && !route.lane.has_in_flight() {
             // The partition no longer blocks others.
             (route.is_alone, route.connection) = (false, None);
             self.connections.remove(&number);
@@ -351,21 +359,23 @@ impl IdempotentDriver {
     }
 
     /// Handles a lost connection. With `was_read`, the broker may have read the batches already sent.
-    fn lose(&mut self, number: u64, cause: &CallError, was_read: bool) {
+    fn handle_disconnect(&mut self, number: u64, cause: &CallError, was_read: bool) {
         let Some(connection) = self.connections.remove(&number) else {
             return;
         };
-        let lost: HashMap<Sent, bool> = connection.abandon().into_iter().collect();
+        let lost: HashMap<SentBatchId, bool> = connection.abandon().into_iter().collect();
         for (partition, route) in &mut self.lanes {
             if route.connection != Some(number) {
                 continue;
             }
             route.connection = None;
             route.leader = None;
-            if route.lane.is_under_way() {
+            if route.lane.has_in_flight() {
                 let had_left = |id| lost.get(&(partition.clone(), id)).copied().unwrap_or(true);
-                route.lane.lose(|id| was_read && had_left(id), cause);
-                route.hold_back();
+                route
+                    .lane
+                    .handle_disconnect(|id| was_read && had_left(id), cause);
+                route.back_off();
             }
         }
     }
@@ -382,7 +392,7 @@ impl IdempotentDriver {
         let mut silent = Vec::new();
         for connection in self.connections.values() {
             let is_in_the_way =
-                connection.holds_others_up() || given_up.contains(&connection.number);
+                connection.blocks_other_partitions() || given_up.contains(&connection.number);
             if let Some((partition, since)) = connection.waits_for()
                 && is_in_the_way
                 && since + self.silence_max <= now
@@ -395,7 +405,7 @@ impl IdempotentDriver {
         // The blocked batches are retried on other connections.
         for (number, address) in silent {
             let timeout = self.silence_max;
-            self.lose(number, &CallError::TimedOut { address, timeout }, true);
+            self.handle_disconnect(number, &CallError::TimedOut { address, timeout }, true);
             self.silence_max = timeout * 2;
         }
     }
@@ -407,17 +417,20 @@ impl IdempotentDriver {
             let held_back = (route.not_before > now).then_some(route.not_before);
             [route.lane.next_deadline(), held_back]
         });
-        let held_up = self.connections.values().filter(|c| c.holds_others_up());
+        let held_up = self
+            .connections
+            .values()
+            .filter(|c| c.blocks_other_partitions());
         let times = times.chain(held_up.map(|c| Some(c.waits_for()?.1 + self.silence_max)));
         let times = times.chain([self.placing.next_deadline()]);
         times.flatten().min().unwrap_or(now + IDLE)
     }
 }
 
-impl Route {
+impl PartitionRoute {
     /// Records the leader hint. Returns whether to switch brokers: one that knows no leader may be cut off from the
     /// others.
-    fn follow(&mut self, result: &v1::ProduceResult, from: &str) -> bool {
+    fn apply_leader_hint(&mut self, result: &v1::ProduceResult, from: &str) -> bool {
         if let Some(leader) = &result.leader {
             self.leader = Some(leader.grpc_address.clone());
         }
@@ -435,7 +448,7 @@ impl Route {
     }
 
     /// Delays the next send with exponential backoff. A successful result resets it.
-    fn hold_back(&mut self) {
+    fn back_off(&mut self) {
         self.not_before = Instant::now() + self.backoff;
         self.backoff = (self.backoff * 2).min(BACKOFF_MAX);
     }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::batch::OutgoingBatch;
 use super::delivery::{BatchDelivery, Delivered};
 use super::error::ProduceError;
-use super::window::Room;
+use super::window::WindowPermit;
 use crate::call_error::CallError;
 
 /// A batch that has no result yet, with its window permit.
@@ -17,23 +17,23 @@ pub(super) struct InFlight {
     pub(super) batch: OutgoingBatch,
     pub(super) deadline: Instant,
     /// The error of the last attempt.
-    pub(super) setback: Option<CallError>,
+    pub(super) last_error: Option<CallError>,
     timeout: Duration,
     result: oneshot::Sender<Result<Delivered, ProduceError>>,
-    _room: Room,
+    _room: WindowPermit,
 }
 
 impl InFlight {
     pub(super) fn new(
         batch: OutgoingBatch,
-        room: Room,
+        room: WindowPermit,
         timeout: Duration,
     ) -> (Self, BatchDelivery) {
         let (result, receiver) = oneshot::channel();
         let in_flight = Self {
             batch,
             deadline: Instant::now() + timeout,
-            setback: None,
+            last_error: None,
             timeout,
             result,
             _room: room,
@@ -49,7 +49,7 @@ impl InFlight {
     /// Fails the batch with its last error. Only for a batch that was certainly not written.
     pub(super) fn give_up(mut self) {
         let timeout = self.timeout;
-        let error = match self.setback.take() {
+        let error = match self.last_error.take() {
             Some(cause) => ProduceError::not_written(cause, timeout),
             None => ProduceError::Abandoned,
         };

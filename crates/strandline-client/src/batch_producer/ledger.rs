@@ -13,7 +13,7 @@ use crate::wire::Problem;
 
 /// The batches of one stream that have no result yet, in send order.
 #[derive(Debug, Default)]
-pub(super) struct Ledger {
+pub(super) struct InFlightLedger {
     /// Stream index of the first slot.
     first: u64,
     /// `None` for an expired batch.
@@ -24,7 +24,7 @@ pub(super) struct Ledger {
     refused: Vec<InFlight>,
 }
 
-impl Ledger {
+impl InFlightLedger {
     /// Records a sent batch.
     pub(super) fn push(&mut self, in_flight: InFlight) {
         self.slots.push_back(Some(in_flight));
@@ -78,7 +78,7 @@ impl Ledger {
                 in_flight.complete(Ok(Delivered::Acknowledged(acknowledgement)));
             }
             Ok(Err(refusal)) if refusal.is_passing() => {
-                in_flight.setback = Some(CallError::Refused(refusal));
+                in_flight.last_error = Some(CallError::Refused(refusal));
                 self.refused.push(in_flight);
             }
             Ok(Err(refusal)) => {
@@ -122,7 +122,7 @@ impl Ledger {
                     in_flight.complete(Err(ProduceError::unknown(cause.to_string())));
                 }
                 Some(mut in_flight) => {
-                    in_flight.setback = Some(cause.clone());
+                    in_flight.last_error = Some(cause.clone());
                     unsent.push(in_flight);
                 }
                 None => {}

@@ -14,27 +14,28 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Response, Status};
 
 use super::delivery::Delivered;
-use super::gate::Gate;
+use super::gate::SendGate;
 use super::in_flight::InFlight;
-use crate::brokers::Use;
+use crate::brokers::ConnectionPurpose;
 use crate::client::Client;
-use crate::severing::Severing;
+use crate::close_guard::ConnectionCloseGuard;
 
-type Responses = Pin<Box<dyn Stream<Item = Result<v1::ProduceStreamResponse, Status>> + Send>>;
+type ProduceResponseStream =
+    Pin<Box<dyn Stream<Item = Result<v1::ProduceStreamResponse, Status>> + Send>>;
 
 /// A produce stream. It accepts batches while it is still being opened.
 pub(super) struct ProduceStream {
     /// Bounded by the producer's window. `None` once all is sent.
     outbound: Option<mpsc::UnboundedSender<v1::ProduceStreamRequest>>,
-    exit: Arc<Exit>,
-    responses: Responses,
-    _severing: Severing,
+    exit: Arc<StreamOutlet>,
+    responses: ProduceResponseStream,
+    _severing: ConnectionCloseGuard,
 }
 
 /// The point at which batches pass to the network.
 #[derive(Default)]
-struct Exit {
-    gate: Gate,
+struct StreamOutlet {
+    gate: SendGate,
     /// Batches without acknowledgement, which complete as soon as they pass.
     unacknowledged: Mutex<VecDeque<InFlight>>,
 }
@@ -42,11 +43,12 @@ struct Exit {
 impl ProduceStream {
     pub(super) fn open(client: &Client) -> Self {
         let (outbound, queue) = mpsc::unbounded_channel();
-        let exit = Arc::new(Exit::default());
+        let exit = Arc::new(StreamOutlet::default());
         let leaving = Arc::clone(&exit);
         let messages =
             UnboundedReceiverStream::new(queue).take_while(move |_| ready(leaving.pass()));
-        let (mut api, severing) = client.producer_api_at(&client.address(), Use::Calls);
+        let (mut api, severing) =
+            client.producer_api_at(&client.address(), ConnectionPurpose::Calls);
         let call = async move { api.produce_stream(messages).await.map(Response::into_inner) };
         Self {
             outbound: Some(outbound),
@@ -79,8 +81,8 @@ impl ProduceStream {
     }
 
     /// Number of batches passed to the network.
-    pub(super) fn left(&self) -> u64 {
-        self.exit.gate.left()
+    pub(super) fn sent_count(&self) -> u64 {
+        self.exit.gate.passed()
     }
 
     /// The deadline of the first unsent batch without acknowledgement.
@@ -102,7 +104,7 @@ impl ProduceStream {
     }
 }
 
-impl Exit {
+impl StreamOutlet {
     /// Passes the next batch; returns `false` if the gate is shut.
     fn pass(&self) -> bool {
         // Lock first, so that a batch is either sent or returned by `abandon`.

@@ -11,16 +11,16 @@ use crate::topic_partition::TopicPartition;
 
 /// The commit timer and the commit in flight. Only one runs at a time, so commits cannot be reordered.
 #[derive(Debug)]
-pub(super) struct Commits {
+pub(super) struct OffsetCommitter {
     every: Option<Duration>,
     next_at: Instant,
     under_way: Option<(Offsets, JoinHandle<Result<(), ConsumeError>>)>,
 }
 
 /// A finished commit's offsets and result.
-pub(super) type Ended = (Offsets, Result<Result<(), ConsumeError>, JoinError>);
+pub(super) type FinishedCommit = (Offsets, Result<Result<(), ConsumeError>, JoinError>);
 
-impl Commits {
+impl OffsetCommitter {
     pub(super) fn every(every: Option<Duration>) -> Self {
         Self {
             every,
@@ -29,19 +29,19 @@ impl Commits {
         }
     }
 
-    pub(super) fn is_under_way(&self) -> bool {
+    pub(super) fn is_in_flight(&self) -> bool {
         self.under_way.is_some()
     }
 
     /// The time of the next automatic commit; `None` if one is in flight or they are disabled.
     pub(super) fn due_at(&self) -> Option<Instant> {
         self.every
-            .filter(|_| !self.is_under_way())
+            .filter(|_| !self.is_in_flight())
             .map(|_| self.next_at)
     }
 
     /// Waits for the commit in flight; stays pending if there is none. Cancel safe.
-    pub(super) async fn ended(&mut self) -> Ended {
+    pub(super) async fn ended(&mut self) -> FinishedCommit {
         let Some((_, task)) = &mut self.under_way else {
             return std::future::pending().await;
         };
@@ -68,7 +68,7 @@ impl Consumer {
 
     /// Commits all processed records.
     pub(super) async fn commit_all(&mut self) -> Result<(), ConsumeError> {
-        while self.commits.is_under_way() {
+        while self.commits.is_in_flight() {
             // If it failed, its offsets are retried with the rest.
             let ended = self.commits.ended().await;
             if let Err(error) = self.end_commit(ended) {
@@ -103,7 +103,7 @@ impl Consumer {
         let member = self.member.as_ref().filter(|_| !offsets.is_empty());
         // Progress from before a membership loss must not be committed.
         let told =
-            member.and_then(|member| Some((member.group.clone(), member.told(self.losses)?)));
+            member.and_then(|member| Some((member.group.clone(), member.grant(self.losses)?)));
         let Some((group, told)) = told else {
             return false;
         };
@@ -114,14 +114,17 @@ impl Consumer {
     }
 
     /// Records a finished commit.
-    pub(super) fn end_commit(&mut self, (offsets, outcome): Ended) -> Result<(), ConsumeError> {
+    pub(super) fn end_commit(
+        &mut self,
+        (offsets, outcome): FinishedCommit,
+    ) -> Result<(), ConsumeError> {
         let outcome = outcome.unwrap_or_else(|error| {
             // Only runtime shutdown cancels the task.
             tracing::error!(%error, "commit task ended without a result");
             Ok(())
         });
         if outcome.is_ok() {
-            self.progress.note_committed(&offsets);
+            self.progress.mark_committed(&offsets);
             return Ok(());
         }
         // Release fully processed revoked partitions despite the failure, because other members wait for them.

@@ -8,15 +8,15 @@ use rpc::v1;
 use super::settings::{ConsumerSettings, Subscription};
 use crate::batch_consumer::ConsumeError;
 use crate::call_error::CallError;
-use crate::calling::{Groups, Repeat};
 use crate::client::Client;
 use crate::refusal::Refusal;
 use crate::topic_partition::TopicPartition;
+use crate::unary::{Groups, RetryPolicy};
 use crate::wire::{self, Problem};
 
 /// The member id, generation and assignment last received from the coordinator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Told {
+pub(super) struct MemberGrant {
     pub(super) member: String,
     pub(super) generation: i32,
     pub(super) assigned: BTreeSet<TopicPartition>,
@@ -24,18 +24,18 @@ pub(super) struct Told {
 
 /// Calls one group's coordinator.
 #[derive(Clone, Debug)]
-pub(super) struct Group {
+pub(super) struct CoordinatorClient {
     pub(super) client: Client,
     pub(super) name: String,
 }
 
-impl Group {
+impl CoordinatorClient {
     pub(super) async fn join(
         &self,
         member: String,
         wanted: &Subscription,
         settings: &ConsumerSettings,
-    ) -> Result<Told, CallError> {
+    ) -> Result<MemberGrant, CallError> {
         let millis =
             |time: std::time::Duration| i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
         let request = v1::JoinGroupRequest {
@@ -54,9 +54,9 @@ impl Group {
         };
         let answer = self
             .client
-            .call(Repeat::Always, request, Groups::join_group)
+            .call(RetryPolicy::Always, request, Groups::join_group)
             .await?;
-        Ok(Told {
+        Ok(MemberGrant {
             member: answer.member,
             generation: answer.generation,
             assigned: self.read(answer.assigned)?,
@@ -66,10 +66,10 @@ impl Group {
     /// Reports the held partitions and long-polls for a new assignment.
     pub(super) async fn heartbeat(
         &self,
-        told: &Told,
+        told: &MemberGrant,
         holds: &BTreeSet<TopicPartition>,
         wait: std::time::Duration,
-    ) -> Result<Told, CallError> {
+    ) -> Result<MemberGrant, CallError> {
         let request = v1::HeartbeatRequest {
             group: self.name.clone(),
             member: told.member.clone(),
@@ -79,9 +79,9 @@ impl Group {
         };
         let answer = self
             .client
-            .call(Repeat::Always, request, Groups::heartbeat)
+            .call(RetryPolicy::Always, request, Groups::heartbeat)
             .await?;
-        Ok(Told {
+        Ok(MemberGrant {
             member: told.member.clone(),
             generation: answer.generation,
             assigned: self.read(answer.assigned)?,
@@ -93,7 +93,7 @@ impl Group {
         let request = v1::LeaveGroupRequest { group, member };
         let left = self
             .client
-            .call(Repeat::Always, request, Groups::leave_group)
+            .call(RetryPolicy::Always, request, Groups::leave_group)
             .await;
         left.map(drop)
     }
@@ -109,10 +109,10 @@ impl Group {
         };
         let answer = self
             .client
-            .call(Repeat::Always, request, Groups::fetch_offsets)
+            .call(RetryPolicy::Always, request, Groups::fetch_offsets)
             .await?;
         let read = |one: v1::CommittedOffset| {
-            let of = place(&one.topic, one.partition)?;
+            let of = read_topic_partition(&one.topic, one.partition)?;
             Ok(one
                 .offset
                 .map(|offset| wire::offset("offset", offset))
@@ -126,7 +126,7 @@ impl Group {
 
     pub(super) async fn commit(
         &self,
-        told: &Told,
+        told: &MemberGrant,
         offsets: &BTreeMap<TopicPartition, Offset>,
     ) -> Result<(), ConsumeError> {
         let offset = |(of, offset): (&TopicPartition, &Offset)| v1::CommitOffset {
@@ -143,7 +143,7 @@ impl Group {
         };
         let answer = self
             .client
-            .call(Repeat::Always, request, Groups::commit_offsets)
+            .call(RetryPolicy::Always, request, Groups::commit_offsets)
             .await?;
         for (partition, result) in offsets.keys().zip(answer.results) {
             if let Some(error) = result.error {
@@ -171,12 +171,12 @@ pub(crate) fn read_partitions(
 ) -> Result<BTreeSet<TopicPartition>, Problem> {
     let partitions = topics.iter().flat_map(|of| {
         let partitions = of.partitions.iter();
-        partitions.map(|partition| place(&of.topic, *partition))
+        partitions.map(|partition| read_topic_partition(&of.topic, *partition))
     });
     partitions.collect()
 }
 
-pub(crate) fn place(topic: &str, partition: i32) -> Result<TopicPartition, Problem> {
+pub(crate) fn read_topic_partition(topic: &str, partition: i32) -> Result<TopicPartition, Problem> {
     Ok(TopicPartition {
         topic: TopicName::new(topic).map_err(|error| error.to_string())?,
         partition: wire::partition(partition)?,

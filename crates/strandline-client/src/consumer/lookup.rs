@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 use super::Offsets;
-use super::group::{Group, Told};
+use super::group::{CoordinatorClient, MemberGrant};
 use super::settings::{ConsumerSettings, StartAt};
 use crate::admin::OffsetPosition;
 use crate::batch_consumer::ConsumeError;
@@ -22,7 +22,7 @@ pub(super) const REFUSED_RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// A partition's start offset.
 #[derive(Clone, Debug)]
-pub(super) struct Start {
+pub(super) struct StartOffset {
     pub(super) partition: TopicPartition,
     pub(super) at: Offset,
     /// The group's committed offset.
@@ -31,22 +31,22 @@ pub(super) struct Start {
 
 /// Handle to a background lookup. Dropping it cancels the lookup.
 #[derive(Debug)]
-pub(super) struct Lookup {
+pub(super) struct StartOffsetLookup {
     pub(super) wanted: BTreeSet<TopicPartition>,
-    found: mpsc::Receiver<Result<Start, ConsumeError>>,
+    found: mpsc::Receiver<Result<StartOffset, ConsumeError>>,
 }
 
-impl Lookup {
+impl StartOffsetLookup {
     /// Starts the lookup after a delay.
     pub(super) fn begin(
-        (group, told): (Group, Told),
+        (group, told): (CoordinatorClient, MemberGrant),
         settings: ConsumerSettings,
         wanted: BTreeSet<TopicPartition>,
         after: Duration,
     ) -> Self {
         // One slot per partition: blocking on a busy consumer would look up an end offset too late.
         let (finds, found) = mpsc::channel(wanted.len().max(1));
-        let search = Search {
+        let search = StartOffsetTask {
             group,
             told,
             settings,
@@ -63,7 +63,7 @@ impl Lookup {
     }
 
     /// Returns the next start offset or a persistent error; `None` once all are found.
-    pub(super) async fn next(&mut self) -> Option<Result<Start, ConsumeError>> {
+    pub(super) async fn next(&mut self) -> Option<Result<StartOffset, ConsumeError>> {
         let found = self.found.recv().await?;
         if let Ok(start) = &found {
             self.wanted.remove(&start.partition);
@@ -72,21 +72,21 @@ impl Lookup {
     }
 }
 
-struct Search {
-    group: Group,
+struct StartOffsetTask {
+    group: CoordinatorClient,
     /// The member identity for commits.
-    told: Told,
+    told: MemberGrant,
     settings: ConsumerSettings,
     missing: BTreeSet<TopicPartition>,
-    finds: mpsc::Sender<Result<Start, ConsumeError>>,
+    finds: mpsc::Sender<Result<StartOffset, ConsumeError>>,
 }
 
-impl Search {
+impl StartOffsetTask {
     async fn run(mut self, after: Duration) {
         sleep(after).await;
         let mut since = Instant::now();
         loop {
-            let trouble = match self.look().await {
+            let trouble = match self.attempt().await {
                 Err(error) => error,
                 Ok(()) if self.missing.is_empty() => return,
                 Ok(()) => continue,
@@ -108,7 +108,7 @@ impl Search {
     }
 
     /// Runs one lookup attempt.
-    async fn look(&mut self) -> Result<(), ConsumeError> {
+    async fn attempt(&mut self) -> Result<(), ConsumeError> {
         let committed = self.group.committed(&self.missing).await?;
         for (partition, offset) in committed {
             self.find(partition, offset, Some(offset)).await;
@@ -147,7 +147,7 @@ impl Search {
     async fn find(&mut self, partition: TopicPartition, at: Offset, committed: Option<Offset>) {
         self.missing.remove(&partition);
         // The consumer may have been dropped.
-        let start = Start {
+        let start = StartOffset {
             partition,
             at,
             committed,
@@ -157,7 +157,7 @@ impl Search {
 }
 
 /// Whether a later assignment resolves this refusal: the partition does not exist (yet), or belongs to another member.
-pub(super) fn is_told_by_group(refusal: &Refusal) -> bool {
+pub(super) fn is_resolved_by_assignment(refusal: &Refusal) -> bool {
     [
         Reason::UnknownTopic,
         Reason::UnknownPartition,

@@ -11,14 +11,14 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::group::{Group, Told};
+use super::group::{CoordinatorClient, MemberGrant};
 use super::lookup::REFUSED_RETRY_AFTER;
 use super::settings::{ConsumerSettings, Subscription};
 use crate::call_error::CallError;
 use crate::topic_partition::TopicPartition;
 
 /// Maximum long-poll time of a heartbeat.
-const NEWS_WAIT: Duration = Duration::from_secs(3);
+const HEARTBEAT_WAIT_MAX: Duration = Duration::from_secs(3);
 /// Minimum time that a group waits for a disconnected member.
 const LOST_CONNECTION_WAIT: Duration = Duration::from_secs(3);
 /// Delay before a failed call is retried.
@@ -26,9 +26,9 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// State shared by the consumer and its membership task.
 #[derive(Clone, Debug)]
-pub(super) struct State {
+pub(super) struct ConsumerMembershipState {
     /// `None` while not a member.
-    pub(super) told: Option<Told>,
+    pub(super) told: Option<MemberGrant>,
     /// The partitions that the consumer has claimed.
     pub(super) holds: BTreeSet<TopicPartition>,
     /// Number of membership losses. Each one ends the ownership of all partitions.
@@ -47,16 +47,20 @@ pub(super) struct State {
 
 /// A consumer's membership. Dropping it stops the heartbeats, which the group soon detects.
 #[derive(Debug)]
-pub(super) struct Membership {
-    pub(super) group: Group,
-    state: watch::Sender<State>,
-    seen: watch::Receiver<State>,
+pub(super) struct MembershipHandle {
+    pub(super) group: CoordinatorClient,
+    state: watch::Sender<ConsumerMembershipState>,
+    seen: watch::Receiver<ConsumerMembershipState>,
     task: JoinHandle<()>,
 }
 
-impl Membership {
-    pub(super) fn begin(group: Group, wanted: Subscription, settings: ConsumerSettings) -> Self {
-        let (state, seen) = watch::channel(State {
+impl MembershipHandle {
+    pub(super) fn begin(
+        group: CoordinatorClient,
+        wanted: Subscription,
+        settings: ConsumerSettings,
+    ) -> Self {
+        let (state, seen) = watch::channel(ConsumerMembershipState {
             told: None,
             holds: BTreeSet::new(),
             losses: 0,
@@ -65,7 +69,7 @@ impl Membership {
             trouble: None,
             id: String::new(),
         });
-        let member = Member {
+        let member = MembershipTask {
             group: group.clone(),
             wanted,
             settings,
@@ -80,19 +84,19 @@ impl Membership {
     }
 
     /// Whether the state has changed.
-    pub(super) fn has_news(&self) -> bool {
+    pub(super) fn has_changed(&self) -> bool {
         self.seen.has_changed().unwrap_or(false)
     }
 
     /// Waits until the state changes.
-    pub(super) async fn news(&mut self) {
+    pub(super) async fn changed(&mut self) {
         // Cannot fail, because `self` owns a sender.
         let _ = self.seen.changed().await;
         self.seen.mark_changed();
     }
 
     /// Returns the current state. A join error is returned only once.
-    pub(super) fn look(&mut self) -> State {
+    pub(super) fn snapshot(&mut self) -> ConsumerMembershipState {
         let mut seen = self.seen.borrow_and_update().clone();
         self.state.send_if_modified(|state| {
             seen.trouble = state.trouble.take();
@@ -102,7 +106,7 @@ impl Membership {
     }
 
     /// The last assignment; `None` if the membership was lost more than `losses` times.
-    pub(super) fn told(&self, losses: u64) -> Option<Told> {
+    pub(super) fn grant(&self, losses: u64) -> Option<MemberGrant> {
         let state = self.seen.borrow();
         state.told.clone().filter(|_| state.losses == losses)
     }
@@ -111,7 +115,7 @@ impl Membership {
     pub(super) fn take(
         &self,
         wanted: &BTreeSet<TopicPartition>,
-    ) -> Option<(Told, BTreeSet<TopicPartition>)> {
+    ) -> Option<(MemberGrant, BTreeSet<TopicPartition>)> {
         let mut taken = None;
         self.state.send_if_modified(|state| {
             if let Some(told) = &state.told {
@@ -142,28 +146,28 @@ impl Membership {
     }
 }
 
-impl Drop for Membership {
+impl Drop for MembershipHandle {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
 /// The task that talks to the coordinator.
-struct Member {
-    group: Group,
+struct MembershipTask {
+    group: CoordinatorClient,
     wanted: Subscription,
     settings: ConsumerSettings,
-    state: watch::Sender<State>,
+    state: watch::Sender<ConsumerMembershipState>,
 }
 
-impl Member {
+impl MembershipTask {
     async fn run(self) {
         // Time of the last contact with the coordinator.
         let mut silent_since = Instant::now();
         loop {
             let (joined, sent) = self.join(&mut silent_since).await;
-            self.hear(joined, sent);
-            self.stay().await;
+            self.apply_grant(joined, sent);
+            self.heartbeat_loop().await;
             self.state.send_modify(|state| {
                 silent_since = state.heard;
                 state.told = None;
@@ -174,7 +178,7 @@ impl Member {
     }
 
     /// Joins as a new member, retrying indefinitely. Also returns the successful request's send time.
-    async fn join(&self, silent_since: &mut Instant) -> (Told, Instant) {
+    async fn join(&self, silent_since: &mut Instant) -> (MemberGrant, Instant) {
         // Generated once, so that retries create only one member.
         let id = new_id();
         self.state.send_modify(|state| state.id.clone_from(&id));
@@ -196,7 +200,7 @@ impl Member {
         }
     }
 
-    fn hear(&self, told: Told, sent: Instant) {
+    fn apply_grant(&self, told: MemberGrant, sent: Instant) {
         self.state.send_modify(|state| {
             state.told = Some(told);
             state.certain_until = sent + self.settings.session_timeout;
@@ -206,7 +210,7 @@ impl Member {
     }
 
     /// Sends heartbeats until the membership is lost.
-    async fn stay(&self) {
+    async fn heartbeat_loop(&self) {
         let patience = self.settings.session_timeout / 3;
         let mut changes = self.state.subscribe();
         loop {
@@ -216,19 +220,23 @@ impl Member {
             let is_settled = holds == told.assigned;
             if !is_settled {
                 // There is nothing to report until the consumer releases a partition.
-                let _ = timeout(NEWS_WAIT.min(patience), self.lets_go(&mut changes, &holds)).await;
+                let _ = timeout(
+                    HEARTBEAT_WAIT_MAX.min(patience),
+                    self.wait_for_release(&mut changes, &holds),
+                )
+                .await;
             }
             let state = changes.borrow_and_update().clone();
             let holds = &told.assigned | &state.holds;
             let wait = if is_settled {
-                NEWS_WAIT.min(patience)
+                HEARTBEAT_WAIT_MAX.min(patience)
             } else {
                 Duration::ZERO
             };
             let sent = Instant::now();
             let answer = timeout(wait + patience, self.group.heartbeat(&told, &holds, wait)).await;
             match answer {
-                Ok(Ok(next)) => self.hear(next, sent),
+                Ok(Ok(next)) => self.apply_grant(next, sent),
                 Ok(Err(CallError::Refused(refusal)))
                     if refusal.is(Reason::UnknownMember) || refusal.is(Reason::StaleGeneration) =>
                 {
@@ -239,7 +247,7 @@ impl Member {
                 // The coordinator is changing; the next one restarts all session timers.
                 Ok(Err(CallError::Refused(_))) => sleep(RETRY_AFTER).await,
                 _ => {
-                    self.doubt();
+                    self.shorten_ownership();
                     sleep(RETRY_AFTER).await;
                 }
             }
@@ -247,7 +255,7 @@ impl Member {
     }
 
     /// Shortens `certain_until` after a possible disconnect, when the group keeps waiting only for static members.
-    fn doubt(&self) {
+    fn shorten_ownership(&self) {
         if self.settings.instance.is_none() {
             let by = Instant::now() + LOST_CONNECTION_WAIT;
             self.state
@@ -256,8 +264,12 @@ impl Member {
     }
 
     /// Waits until the consumer releases a partition.
-    async fn lets_go(&self, changes: &mut watch::Receiver<State>, held: &BTreeSet<TopicPartition>) {
-        let has_let_go = |state: &State| {
+    async fn wait_for_release(
+        &self,
+        changes: &mut watch::Receiver<ConsumerMembershipState>,
+        held: &BTreeSet<TopicPartition>,
+    ) {
+        let has_let_go = |state: &ConsumerMembershipState| {
             let told = state.told.as_ref().map(|told| &told.assigned);
             told.is_none_or(|assigned| (assigned | &state.holds) != *held)
         };

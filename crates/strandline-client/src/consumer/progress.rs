@@ -7,12 +7,12 @@ use model::Offset;
 use crate::topic_partition::TopicPartition;
 
 #[derive(Debug, Default)]
-pub(super) struct Progress {
-    places: BTreeMap<TopicPartition, Place>,
+pub(super) struct OffsetTracker {
+    places: BTreeMap<TopicPartition, TrackedOffsets>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Place {
+struct TrackedOffsets {
     /// The next offset to read. Offsets between records may be unused.
     next: Offset,
     /// End offset of the returned records (exclusive).
@@ -22,7 +22,7 @@ struct Place {
     committed: Option<Offset>,
 }
 
-impl Place {
+impl TrackedOffsets {
     fn is_finished(&self) -> bool {
         self.done >= self.handed
     }
@@ -36,7 +36,7 @@ impl Place {
     }
 }
 
-impl Progress {
+impl OffsetTracker {
     /// Starts tracking a partition; `committed` is the group's committed offset, if any.
     pub(super) fn begin(
         &mut self,
@@ -44,7 +44,7 @@ impl Progress {
         at: Offset,
         committed: Option<Offset>,
     ) {
-        let place = Place {
+        let place = TrackedOffsets {
             next: at,
             handed: at,
             done: at,
@@ -71,7 +71,7 @@ impl Progress {
     }
 
     /// Marks the records up to and including `record` as returned.
-    pub(super) fn hand_out(&mut self, partition: &TopicPartition, record: Offset) {
+    pub(super) fn mark_returned(&mut self, partition: &TopicPartition, record: Offset) {
         if let Some(place) = self.places.get_mut(partition) {
             place.next = record.next();
             place.handed = place.next;
@@ -79,7 +79,7 @@ impl Progress {
     }
 
     /// Advances to `next` over offsets that hold no records.
-    pub(super) fn pass_over(&mut self, partition: &TopicPartition, next: Offset) {
+    pub(super) fn skip_to(&mut self, partition: &TopicPartition, next: Offset) {
         if let Some(place) = self.places.get_mut(partition) {
             place.next = next;
             if place.is_finished() {
@@ -118,7 +118,9 @@ impl Progress {
 
     /// Whether all returned records of a partition are processed.
     pub(super) fn is_finished(&self, partition: &TopicPartition) -> bool {
-        self.places.get(partition).is_none_or(Place::is_finished)
+        self.places
+            .get(partition)
+            .is_none_or(TrackedOffsets::is_finished)
     }
 
     /// Returns the processed but uncommitted offsets of the selected partitions. Start offsets are included, so a group
@@ -136,7 +138,7 @@ impl Progress {
             .collect()
     }
 
-    pub(super) fn note_committed(&mut self, offsets: &BTreeMap<TopicPartition, Offset>) {
+    pub(super) fn mark_committed(&mut self, offsets: &BTreeMap<TopicPartition, Offset>) {
         for (partition, offset) in offsets {
             if let Some(place) = self.places.get_mut(partition) {
                 place.committed = Some(*offset);
@@ -160,9 +162,9 @@ mod tests {
 
     #[test]
     fn a_record_is_committed_once_it_is_processed_and_not_when_it_is_returned() {
-        let mut progress = Progress::default();
+        let mut progress = OffsetTracker::default();
         progress.begin(of(0), Offset::new(5), Some(Offset::new(5)));
-        progress.hand_out(&of(0), Offset::new(5));
+        progress.mark_returned(&of(0), Offset::new(5));
         assert!(progress.uncommitted(|_| true).is_empty());
         progress.finish(&of(0));
         let open = progress.uncommitted(|_| true);
@@ -172,13 +174,13 @@ mod tests {
                 .uncommitted(|partition| *partition != of(0))
                 .is_empty()
         );
-        progress.note_committed(&open);
+        progress.mark_committed(&open);
         assert!(progress.uncommitted(|_| true).is_empty());
     }
 
     #[test]
     fn where_a_group_begins_is_committed_though_nothing_was_read() {
-        let mut progress = Progress::default();
+        let mut progress = OffsetTracker::default();
         progress.begin(of(0), Offset::new(9), None);
         assert_eq!(
             progress.uncommitted(|_| true),
@@ -188,11 +190,11 @@ mod tests {
 
     #[test]
     fn processing_the_last_record_also_covers_the_empty_offsets_after_it() {
-        let mut progress = Progress::default();
+        let mut progress = OffsetTracker::default();
         progress.begin(of(0), Offset::new(0), None);
-        progress.hand_out(&of(0), Offset::new(0));
-        progress.hand_out(&of(0), Offset::new(1));
-        progress.pass_over(&of(0), Offset::new(9));
+        progress.mark_returned(&of(0), Offset::new(0));
+        progress.mark_returned(&of(0), Offset::new(1));
+        progress.skip_to(&of(0), Offset::new(9));
         progress.finish_before(&of(0), Offset::new(1));
         assert!(!progress.is_finished(&of(0)));
         assert_eq!(

@@ -15,12 +15,12 @@ use model::{PartitionIndex, Timestamp, TopicName};
 use tokio::time::Instant;
 
 use super::delivery::Undelivered;
-use super::placement::Placement;
+use super::placement::StickyPartitioner;
 use super::record::OutgoingRecord;
 use crate::topic_partition::TopicPartition;
 
 /// With this many batches of a partition in flight, only full ones are sent. Matches the idempotent in-flight limit.
-const UNDER_WAY_MAX: usize = 5;
+const IN_FLIGHT_MAX: usize = 5;
 
 /// A record that `send` has accepted.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ impl Accumulator {
     pub(super) fn push(
         &mut self,
         accepted: AcceptedRecord,
-        placement: &mut Placement,
+        placement: &mut StickyPartitioner,
         now: Instant,
     ) {
         let record = &accepted.record;
@@ -135,7 +135,7 @@ impl Accumulator {
     fn sticky(
         &mut self,
         topic: &TopicName,
-        placement: &mut Placement,
+        placement: &mut StickyPartitioner,
         room_before: usize,
     ) -> TopicPartition {
         let current = of_topic(topic, placement.sticky());
@@ -144,7 +144,7 @@ impl Accumulator {
         if self.open.contains_key(&current) && !is_busy(&self.under_way, &current) {
             return current;
         }
-        placement.move_on();
+        placement.advance();
         of_topic(topic, placement.sticky())
     }
 
@@ -160,7 +160,7 @@ impl Accumulator {
 fn is_busy(under_way: &HashMap<TopicPartition, usize>, partition: &TopicPartition) -> bool {
     under_way
         .get(partition)
-        .is_some_and(|batches| *batches >= UNDER_WAY_MAX)
+        .is_some_and(|batches| *batches >= IN_FLIGHT_MAX)
 }
 
 fn of_topic(topic: &TopicName, partition: PartitionIndex) -> TopicPartition {

@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 use model::{Durability, Offset};
 use tokio::sync::oneshot;
 
-use super::memory::Room;
+use super::memory::RecordMemoryPermit;
 use crate::batch_producer::{Delivered, ProduceError};
 use crate::topic_partition::TopicPartition;
 
@@ -61,11 +61,11 @@ pub(super) struct Undelivered {
     /// The interval between flushes in which the record was sent.
     pub(super) span: u64,
     result: oneshot::Sender<Result<RecordMetadata, ProduceError>>,
-    _room: Room,
+    _room: RecordMemoryPermit,
 }
 
 impl Undelivered {
-    pub(super) fn new(room: Room) -> (Self, Delivery) {
+    pub(super) fn new(room: RecordMemoryPermit) -> (Self, Delivery) {
         let (result, receiver) = oneshot::channel();
         let undelivered = Self {
             span: 0,

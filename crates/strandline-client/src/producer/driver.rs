@@ -18,7 +18,7 @@ use super::ProducerSettings;
 use super::accumulator::{AcceptedRecord, Accumulated, Accumulator};
 use super::delivery::{RecordMetadata, Undelivered};
 use super::flushes::Flushes;
-use super::topic::{Topic, TopicShape};
+use super::topic::{CachedTopic, TopicShape};
 use crate::batch_producer::{BatchProducer, Delivered, OutgoingBatch, ProduceError};
 use crate::call_error::CallError;
 use crate::client::Client;
@@ -30,7 +30,7 @@ const INPUTS_MAX: usize = 1024;
 const IDLE: Duration = Duration::from_secs(3600);
 
 #[derive(Debug)]
-pub(super) enum Input {
+pub(super) enum ProducerInput {
     Record(AcceptedRecord),
     /// Notified once all earlier records have a result.
     Flush(oneshot::Sender<()>),
@@ -38,20 +38,20 @@ pub(super) enum Input {
     Close,
 }
 
-type Later<T> = FuturesUnordered<Pin<Box<dyn Future<Output = T> + Send>>>;
+type BoxedFutures<T> = FuturesUnordered<Pin<Box<dyn Future<Output = T> + Send>>>;
 
-pub(super) struct Driver {
+pub(super) struct ProducerDriver {
     client: Client,
     settings: ProducerSettings,
     /// Bounded by the producer's memory.
-    queue: mpsc::UnboundedReceiver<Input>,
+    queue: mpsc::UnboundedReceiver<ProducerInput>,
     has_ended: bool,
-    topics: HashMap<TopicName, Topic>,
+    topics: HashMap<TopicName, CachedTopic>,
     accumulator: Accumulator,
     flushes: Flushes,
     batches: BatchProducer,
-    under_way: Later<SentBatch>,
-    asked: Later<(TopicName, Result<TopicShape, CallError>)>,
+    under_way: BoxedFutures<SentBatch>,
+    asked: BoxedFutures<(TopicName, Result<TopicShape, CallError>)>,
 }
 
 /// A batch that has its result.
@@ -61,11 +61,11 @@ struct SentBatch {
     result: Result<Delivered, ProduceError>,
 }
 
-impl Driver {
+impl ProducerDriver {
     pub(super) fn new(
         client: Client,
         settings: ProducerSettings,
-        queue: mpsc::UnboundedReceiver<Input>,
+        queue: mpsc::UnboundedReceiver<ProducerInput>,
     ) -> Self {
         Self {
             batches: BatchProducer::open(&client, settings.for_batches()),
@@ -92,7 +92,7 @@ impl Driver {
             let wakes_at = self.wakes_at();
             select! {
                 Some(sent) = self.under_way.next() => self.settle(sent),
-                Some((topic, answer)) = self.asked.next() => self.hear(topic, answer),
+                Some((topic, answer)) = self.asked.next() => self.handle_metadata(topic, answer),
                 taken = self.queue.recv_many(&mut inputs, INPUTS_MAX), if !self.has_ended => {
                     self.has_ended = taken == 0;
                     inputs.drain(..).for_each(|input| self.take(input));
@@ -102,15 +102,15 @@ impl Driver {
         }
     }
 
-    fn take(&mut self, input: Input) {
+    fn take(&mut self, input: ProducerInput) {
         match input {
-            Input::Record(mut accepted) => {
+            ProducerInput::Record(mut accepted) => {
                 accepted.undelivered.span = self.flushes.begin();
                 self.place(accepted);
             }
-            Input::Flush(done) => self.flushes.flush(done),
+            ProducerInput::Flush(done) => self.flushes.flush(done),
             // Inputs already queued are still received.
-            Input::Close => self.queue.close(),
+            ProducerInput::Close => self.queue.close(),
         }
     }
 
@@ -122,13 +122,13 @@ impl Driver {
             // Producers that start together do not all begin with the same partition.
             let first_turn = RandomState::new().hash_one(0) as u32;
             self.topics
-                .insert(name.clone(), Topic::new(now, first_turn));
+                .insert(name.clone(), CachedTopic::new(now, first_turn));
         }
         let Some(topic) = self.topics.get_mut(name) else {
             return;
         };
-        if let Some(after) = topic.ask(now) {
-            let asking = ask(self.client.clone(), name.clone(), after);
+        if let Some(after) = topic.start_refresh(now) {
+            let asking = fetch_metadata(self.client.clone(), name.clone(), after);
             self.asked.push(Box::pin(asking));
         }
         match &mut topic.placement {
@@ -138,7 +138,7 @@ impl Driver {
     }
 
     /// Handles a topic metadata response.
-    fn hear(&mut self, name: TopicName, answer: Result<TopicShape, CallError>) {
+    fn handle_metadata(&mut self, name: TopicName, answer: Result<TopicShape, CallError>) {
         let Some(topic) = self.topics.get_mut(&name) else {
             return;
         };
@@ -150,12 +150,12 @@ impl Driver {
                     .for_each(|accepted| self.place(accepted));
             }
             Err(error) if error.is_passing() => {
-                topic.miss(error);
+                topic.refresh_failed(error);
                 // Otherwise the next record triggers the retry.
                 if !topic.waiting.is_empty()
-                    && let Some(after) = topic.ask(Instant::now())
+                    && let Some(after) = topic.start_refresh(Instant::now())
                 {
-                    let asking = ask(self.client.clone(), name, after);
+                    let asking = fetch_metadata(self.client.clone(), name, after);
                     self.asked.push(Box::pin(asking));
                 }
             }
@@ -212,7 +212,7 @@ impl Driver {
             if reasons.into_iter().any(|reason| refusal.is(reason))
                 && let Some(topic) = self.topics.get_mut(&sent.partition.topic)
             {
-                topic.doubt(Instant::now());
+                topic.invalidate(Instant::now());
             }
         }
         for (place, record) in (0..).zip(sent.records) {
@@ -230,7 +230,7 @@ impl Driver {
         let mut expired = Vec::new();
         for topic in self.topics.values_mut() {
             while let Some(accepted) = topic.pop_expired(now) {
-                let cause = topic.setback.as_ref().unwrap_or(&silence);
+                let cause = topic.last_error.as_ref().unwrap_or(&silence);
                 expired.push((accepted, cause.clone()));
             }
         }
@@ -260,7 +260,7 @@ impl Driver {
 }
 
 /// Fetches a topic's metadata after a delay. Creates a missing topic if the broker allows that.
-async fn ask(
+async fn fetch_metadata(
     client: Client,
     name: TopicName,
     after: Duration,

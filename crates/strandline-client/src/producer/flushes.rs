@@ -27,7 +27,7 @@ impl Flushes {
             *records -= 1;
             if *records == 0 {
                 self.unfinished.remove(&span);
-                self.tell();
+                self.notify_finished();
             }
         }
     }
@@ -36,7 +36,7 @@ impl Flushes {
     pub(super) fn flush(&mut self, done: oneshot::Sender<()>) {
         self.waiting.push_back((self.span, done));
         self.span += 1;
-        self.tell();
+        self.notify_finished();
     }
 
     /// Whether a flush is pending.
@@ -49,7 +49,7 @@ impl Flushes {
         self.unfinished.is_empty()
     }
 
-    fn tell(&mut self) {
+    fn notify_finished(&mut self) {
         let first = self.unfinished.keys().next().copied();
         let is_over = |span: u64| first.is_none_or(|first| first > span);
         while let Some((_, done)) = self.waiting.pop_front_if(|(span, _)| is_over(*span)) {

@@ -8,18 +8,18 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 const RECORD_BYTES: usize = 256;
 
 #[derive(Debug)]
-pub(super) struct Memory {
+pub(super) struct ProducerMemory {
     bytes: Arc<Semaphore>,
     bytes_max: u32,
 }
 
 /// A record's memory reservation, released on drop.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(super) struct RecordMemoryPermit {
     _bytes: Option<OwnedSemaphorePermit>,
 }
 
-impl Memory {
+impl ProducerMemory {
     pub(super) fn new(bytes_max: usize) -> Self {
         let bytes_max = u32::try_from(bytes_max.max(1)).unwrap_or(u32::MAX);
         Self {
@@ -29,11 +29,11 @@ impl Memory {
     }
 
     /// Reserves memory for a record, in FIFO order. A record larger than the limit waits until no other is pending.
-    pub(super) async fn reserve(&self, record_bytes: usize) -> Room {
+    pub(super) async fn reserve(&self, record_bytes: usize) -> RecordMemoryPermit {
         let bytes = u32::try_from(record_bytes.saturating_add(RECORD_BYTES));
         let bytes = bytes.unwrap_or(u32::MAX).min(self.bytes_max);
         // The semaphore is never closed, so there is always a permit.
-        Room {
+        RecordMemoryPermit {
             _bytes: Arc::clone(&self.bytes).acquire_many_owned(bytes).await.ok(),
         }
     }

@@ -9,14 +9,14 @@ use super::record::OutgoingRecord;
 
 /// A topic's partition count, batch size limit and sticky partition.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Placement {
+pub(super) struct StickyPartitioner {
     partitions: NonZeroU32,
     /// Maximum bytes of a batch with several records, before compression.
     pub(super) batch_bytes_max: usize,
     turn: u32,
 }
 
-impl Placement {
+impl StickyPartitioner {
     /// `turn` selects the first partition for records without a key.
     pub(super) fn new(partitions: NonZeroU32, batch_bytes_max: usize, turn: u32) -> Self {
         Self {
@@ -43,7 +43,7 @@ impl Placement {
     }
 
     /// Advances the sticky partition, round-robin.
-    pub(super) fn move_on(&mut self) {
+    pub(super) fn advance(&mut self) {
         self.turn = (self.turn % self.partitions) + 1;
     }
 }

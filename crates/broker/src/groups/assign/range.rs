@@ -1,11 +1,11 @@
 //! Splits each topic into one range per subscriber; the first ranges take the remainder. Source: Kafka's
 //! `RangeAssignor`.
 
-use super::{Assignment, Wishes, partitions};
+use super::{AssignmentSpec, TargetAssignment, partitions};
 
-pub(super) fn assign(wishes: &Wishes<'_>) -> Assignment {
+pub(super) fn assign(wishes: &AssignmentSpec<'_>) -> TargetAssignment {
     let members = wishes.members.iter();
-    let mut assignment: Assignment = members
+    let mut assignment: TargetAssignment = members
         .map(|wish| (wish.member.clone(), Default::default()))
         .collect();
     for (topic, count) in wishes.topics {

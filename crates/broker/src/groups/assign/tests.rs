@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-const ASSIGNORS: [Assignor; 2] = [Assignor::Uniform, Assignor::Range];
+const ASSIGNORS: [ServerAssignor; 2] = [ServerAssignor::Uniform, ServerAssignor::Range];
 
 /// Members by number, each with the topics that it subscribes to.
 type Subscribers = BTreeMap<u8, BTreeSet<u8>>;
@@ -20,18 +20,18 @@ fn counts(topics: &[u32]) -> BTreeMap<TopicId, u32> {
 }
 
 fn assign(
-    assignor: Assignor,
+    assignor: ServerAssignor,
     topics: &[u32],
     members: &Subscribers,
-    before: &Assignment,
-) -> Assignment {
+    before: &TargetAssignment,
+) -> TargetAssignment {
     let ids: Vec<_> = members.keys().map(|number| member(*number)).collect();
     let (none, topics) = (BTreeSet::new(), counts(topics));
     let members = ids.iter().zip(members.values());
-    let wishes = Wishes {
+    let wishes = AssignmentSpec {
         topics: &topics,
         members: members
-            .map(|(member, subscribed)| Wish {
+            .map(|(member, subscribed)| MemberSpec {
                 member,
                 topics: subscribed.iter().map(|number| topic(*number)).collect(),
                 before: before.get(member).unwrap_or(&none),
@@ -41,12 +41,12 @@ fn assign(
     assignor.assign(&wishes)
 }
 
-fn loads(assignment: &Assignment) -> Vec<usize> {
+fn loads(assignment: &TargetAssignment) -> Vec<usize> {
     assignment.values().map(BTreeSet::len).collect()
 }
 
 /// Partitions that moved away from a member that is still in the group.
-fn moved(before: &Assignment, now: &Assignment) -> usize {
+fn moved(before: &TargetAssignment, now: &TargetAssignment) -> usize {
     let lost = |(member, had): (&MemberId, &BTreeSet<PartitionId>)| {
         now.get(member).map_or(0, |has| had.difference(has).count())
     };
@@ -61,7 +61,12 @@ fn everybody(members: std::ops::Range<u8>, topics: &[u8]) -> Subscribers {
 #[test]
 fn topics_of_one_size_are_cut_into_the_same_ranges() {
     let members = everybody(0..3, &[0, 1]);
-    let shares = assign(Assignor::Range, &[7, 7], &members, &Assignment::new());
+    let shares = assign(
+        ServerAssignor::Range,
+        &[7, 7],
+        &members,
+        &TargetAssignment::new(),
+    );
     assert_eq!(loads(&shares), [6, 4, 4]);
     for assigned in shares.values() {
         let of = |number| {
@@ -74,10 +79,10 @@ fn topics_of_one_size_are_cut_into_the_same_ranges() {
 
 #[test]
 fn who_joins_takes_its_share_from_the_others_and_nothing_else_moves() {
-    let mut before = Assignment::new();
+    let mut before = TargetAssignment::new();
     for members in 1..=20 {
         let group = everybody(0..members, &[0]);
-        let now = assign(Assignor::Uniform, &[1_000], &group, &before);
+        let now = assign(ServerAssignor::Uniform, &[1_000], &group, &before);
         assert_eq!(
             moved(&before, &now),
             if members == 1 {
@@ -89,7 +94,7 @@ fn who_joins_takes_its_share_from_the_others_and_nothing_else_moves() {
         before = now;
     }
     let group = everybody(1..20, &[0]);
-    let now = assign(Assignor::Uniform, &[1_000], &group, &before);
+    let now = assign(ServerAssignor::Uniform, &[1_000], &group, &before);
     assert_eq!(moved(&before, &now), 0, "who leaves gives, and nobody else");
 }
 
@@ -109,7 +114,7 @@ proptest! {
         (others, earlier) in groups(),
     ) {
         for assignor in ASSIGNORS {
-            let before = assign(assignor, &others, &earlier, &Assignment::new());
+            let before = assign(assignor, &others, &earlier, &TargetAssignment::new());
             let now = assign(assignor, &topics, &members, &before);
             let mut seen = BTreeSet::new();
             for (number, subscribed) in &members {
@@ -122,7 +127,7 @@ proptest! {
             let there = counts(&topics);
             let there = there.iter().filter(|(of, _)| wanted(**of));
             prop_assert_eq!(seen.len() as u32, there.map(|(_, count)| *count).sum::<u32>());
-            if assignor == Assignor::Uniform {
+            if assignor == ServerAssignor::Uniform {
                 for (poor, subscribed) in &members {
                     let few = now[&member(*poor)].len();
                     for (rich, assigned) in &now {

@@ -7,31 +7,31 @@ use std::collections::BTreeSet;
 
 use model::{PartitionIndex, TopicId};
 
-use super::{Assignment, PartitionId, Wish, Wishes, partitions};
+use super::{AssignmentSpec, MemberSpec, PartitionId, TargetAssignment, partitions};
 
 /// The assignment under construction.
-struct Shares<'a> {
-    members: &'a [Wish<'a>],
+struct UniformAssignment<'a> {
+    members: &'a [MemberSpec<'a>],
     /// By member index.
     assigned: Vec<BTreeSet<PartitionId>>,
     /// (partition count, member index), ascending.
     loads: BTreeSet<(usize, usize)>,
 }
 
-pub(super) fn assign(wishes: &Wishes<'_>) -> Assignment {
+pub(super) fn assign(wishes: &AssignmentSpec<'_>) -> TargetAssignment {
     let mut free: BTreeSet<PartitionId> = wishes
         .topics
         .iter()
         .flat_map(|(topic, count)| partitions(*topic, *count))
         .collect();
-    let keep = |wish: &Wish<'_>| {
+    let keep = |wish: &MemberSpec<'_>| {
         let kept = wish.before.iter().copied();
         let kept = kept.filter(|of| wish.topics.contains(&of.topic) && free.remove(of));
         kept.collect::<BTreeSet<_>>()
     };
     let assigned: Vec<_> = wishes.members.iter().map(keep).collect();
     let loads = assigned.iter().map(BTreeSet::len);
-    let mut shares = Shares {
+    let mut shares = UniformAssignment {
         members: &wishes.members,
         loads: loads.enumerate().map(|(at, load)| (load, at)).collect(),
         assigned,
@@ -46,7 +46,7 @@ pub(super) fn assign(wishes: &Wishes<'_>) -> Assignment {
     members.zip(shares.assigned).collect()
 }
 
-impl Shares<'_> {
+impl UniformAssignment<'_> {
     /// The partition count and index of a topic's least loaded subscriber.
     fn fewest(&self, topic: TopicId) -> Option<(usize, usize)> {
         let subscribes = |at: usize| {

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::{Buf, BufMut, Bytes};
 use model::{PartitionIndex, TopicName};
 
-use super::super::round::Place;
+use super::super::round::NamedPartition;
 
 /// The protocol type of groups that use this format.
 pub(crate) const CONSUMER_TYPE: &str = "consumer";
@@ -25,7 +25,7 @@ pub(crate) const CONSUMER_TYPE: &str = "consumer";
 pub(crate) struct ClassicSubscription {
     pub(crate) topics: BTreeSet<TopicName>,
     /// The partitions that it keeps reading while it joins; empty with an eager assignor.
-    pub(crate) owned: BTreeSet<Place>,
+    pub(crate) owned: BTreeSet<NamedPartition>,
 }
 
 impl ClassicSubscription {
@@ -50,7 +50,7 @@ impl ClassicSubscription {
 }
 
 /// The partitions of an assignment; `None` if malformed. Empty input is an empty assignment.
-pub(crate) fn decode_assignment(mut bytes: &[u8]) -> Option<BTreeSet<Place>> {
+pub(crate) fn decode_assignment(mut bytes: &[u8]) -> Option<BTreeSet<NamedPartition>> {
     if bytes.is_empty() {
         return Some(BTreeSet::new());
     }
@@ -59,7 +59,7 @@ pub(crate) fn decode_assignment(mut bytes: &[u8]) -> Option<BTreeSet<Place>> {
 }
 
 /// An assignment in version 0, which every client reads.
-pub(crate) fn encode_assignment(places: impl IntoIterator<Item = Place>) -> Bytes {
+pub(crate) fn encode_assignment(places: impl IntoIterator<Item = NamedPartition>) -> Bytes {
     let mut topics: BTreeMap<TopicName, Vec<PartitionIndex>> = BTreeMap::new();
     for (topic, partition) in places {
         topics.entry(topic).or_default().push(partition);
@@ -79,7 +79,7 @@ pub(crate) fn encode_assignment(places: impl IntoIterator<Item = Place>) -> Byte
     bytes.into()
 }
 
-fn partitions(bytes: &mut &[u8]) -> Option<BTreeSet<Place>> {
+fn partitions(bytes: &mut &[u8]) -> Option<BTreeSet<NamedPartition>> {
     let of_topic = |bytes: &mut &[u8]| {
         let topic = topic(bytes)?;
         list(bytes, |bytes| {

@@ -6,13 +6,16 @@ use bytes::Bytes;
 use model::{GroupName, MemberId};
 use tokio::time::Instant;
 
-use super::super::group::{GROUP_BYTES_MAX, Group, GroupProtocol, MEMBERS_MAX};
+use super::super::group::{GROUP_BYTES_MAX, GroupProtocol, GroupRecord, MEMBERS_MAX};
 use super::super::membership::{JoinGroup, unknown_member};
 use super::super::mixed;
-use super::super::request::{Desk, Request};
-use super::super::sessions::Sessions;
+use super::super::request::{CoordinatorRequest, DecisionContext};
+use super::super::sessions::MemberSessions;
 use super::embedded::{CONSUMER_TYPE, ClassicSubscription};
-use super::{ClassicGroup, ClassicMember, JoinProtocol, Phase, Progress, bytes_told};
+use super::{
+    ClassicGroup, ClassicMember, ClassicPhase, JoinProtocol, RequestProgress,
+    protocol_metadata_bytes,
+};
 use crate::GroupError;
 
 /// The leader id reported when the coordinator assigns. It cannot clash: member ids end in a UUID.
@@ -40,13 +43,13 @@ pub struct JoinClassicGroup {
     pub protocol_type: String,
     /// In order of preference; at least one.
     pub protocols: Vec<JoinProtocol>,
-    pub progress: Progress,
+    pub progress: RequestProgress,
 }
 
 /// The generation that a member has joined.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Joined {
+pub struct JoinedGeneration {
     pub member: MemberId,
     pub generation: u32,
     pub protocol_type: String,
@@ -58,14 +61,17 @@ pub struct Joined {
     pub members: Vec<(MemberId, Option<String>, Bytes)>,
 }
 
-impl Request for JoinClassicGroup {
-    type Answer = Joined;
+impl CoordinatorRequest for JoinClassicGroup {
+    type Answer = JoinedGeneration;
 
     fn group(&self) -> &GroupName {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Joined, GroupError>> {
+    fn decide(
+        &mut self,
+        desk: &mut DecisionContext<'_, '_>,
+    ) -> Option<Result<JoinedGeneration, GroupError>> {
         let is_first_decision = self.progress.member().is_none();
         let id = match self.progress.member() {
             Some(id) => id.clone(),
@@ -74,7 +80,7 @@ impl Request for JoinClassicGroup {
                 Err(error) => return Some(Err(error)),
             },
         };
-        self.progress.hear(desk, &self.group, &id);
+        self.progress.renew_session(desk, &self.group, &id);
         let known = desk.round.group(&self.group);
         let Some(member) = known.and_then(|group| group.classic.members.get(&id)) else {
             return Some(Err(unknown_member(&self.group, &id)));
@@ -85,18 +91,19 @@ impl Request for JoinClassicGroup {
                 return None;
             }
             let owned = member.subscription().unwrap_or_default().owned;
-            mixed::advance(desk.round, &self.group, &id, &owned);
+            mixed::reconcile_member(desk.round, &self.group, &id, &owned);
             let group = desk.round.group(&self.group)?;
             return Some(self.joined_mixed(group, id));
         }
         // Another rebalance began before the response was sent: join that one too.
-        if known.is_some_and(|group| group.classic.phase == Phase::Preparing) && !member.has_joined
+        if known.is_some_and(|group| group.classic.phase == ClassicPhase::Preparing)
+            && !member.has_joined
         {
-            self.note_joined(desk, &id);
+            self.mark_joined(desk, &id);
         }
-        desk.sessions.watch_rebalance(&self.group, desk.round);
+        desk.sessions.advance_rebalance(&self.group, desk.round);
         let group = desk.round.group(&self.group)?;
-        (group.classic.phase != Phase::Preparing)
+        (group.classic.phase != ClassicPhase::Preparing)
             .then(|| Ok(joined(&group.classic, group.epoch, id)))
     }
 
@@ -104,15 +111,15 @@ impl Request for JoinClassicGroup {
         self.progress.ask_again_at()
     }
 
-    fn is_lost(&self, sessions: &mut Sessions, now: Instant) {
-        self.progress.lose(sessions, &self.group, now);
+    fn is_lost(&self, sessions: &mut MemberSessions, now: Instant) {
+        self.progress.on_disconnect(sessions, &self.group, now);
     }
 }
 
 /// Fences a member whose instance id now belongs to another member.
 pub(crate) fn check_instance(
     name: &GroupName,
-    group: &Group,
+    group: &GroupRecord,
     instance: Option<&str>,
     member: &MemberId,
 ) -> Result<(), GroupError> {
@@ -131,11 +138,11 @@ pub(crate) fn check_instance(
 
 impl JoinClassicGroup {
     /// Adds the member and returns its id. Starts a rebalance if the change affects other members.
-    fn enter(&self, desk: &mut Desk<'_, '_>) -> Result<MemberId, GroupError> {
+    fn enter(&self, desk: &mut DecisionContext<'_, '_>) -> Result<MemberId, GroupError> {
         let round = &mut *desk.round;
         let group = round.group(&self.group);
-        let own_bytes = bytes_told(&self.protocols);
-        round.check_room(&self.group, own_bytes)?;
+        let own_bytes = protocol_metadata_bytes(&self.protocols);
+        round.check_capacity(&self.group, own_bytes)?;
         let rejoins = (group.zip(self.member.as_ref()))
             .is_some_and(|(group, member)| group.classic.members.contains_key(member));
         if !rejoins {
@@ -161,15 +168,15 @@ impl JoinClassicGroup {
         if !is_known && self.must_know_id && self.instance.is_none() {
             let classic = &mut round.group_mut(&self.group).classic;
             classic.issued.insert(id.clone(), self.session_timeout_ms);
-            desk.hear(&self.group, &id);
+            desk.renew_session(&self.group, &id);
             return Err(GroupError::MemberIdRequired {
                 group: self.group.clone(),
                 member: id,
             });
         }
-        round.weigh(own_bytes);
+        round.add_bytes(own_bytes);
         let Some(subscription) = subscription else {
-            self.take_in(desk, &id, replaced);
+            self.add_member(desk, &id, replaced);
             return Ok(id);
         };
         let member = self.as_member(None);
@@ -180,14 +187,14 @@ impl JoinClassicGroup {
         group.classic.protocol_type.clone_from(&self.protocol_type);
         group.classic.members.insert(id.clone(), Arc::new(member));
         // It may have replaced its instance's previous member, which may have been the last of the consumer protocol.
-        round.hand_back(&self.group);
+        round.downgrade_to_classic(&self.group);
         Ok(id)
     }
 
     /// The member's subscription, if the group has members of the consumer protocol.
     fn mixed_subscription(
         &self,
-        group: Option<&Group>,
+        group: Option<&GroupRecord>,
         own_bytes: usize,
     ) -> Result<Option<ClassicSubscription>, GroupError> {
         let is_mixed = group.is_some_and(|group| !group.consumer.members.is_empty());
@@ -217,7 +224,7 @@ impl JoinClassicGroup {
     ) -> Result<(), GroupError> {
         let others = replaced.or(Some(id));
         if self.protocols.is_empty()
-            || !classic.agrees_with(others, &self.protocol_type, &self.protocols)
+            || !classic.supports_protocols(others, &self.protocol_type, &self.protocols)
         {
             return Err(GroupError::InconsistentProtocol {
                 group: self.group.clone(),
@@ -232,7 +239,7 @@ impl JoinClassicGroup {
                 limit: MEMBERS_MAX,
             });
         }
-        let bytes = own_bytes + classic.bytes_told_by_others(id);
+        let bytes = own_bytes + classic.metadata_bytes_of_others(id);
         if bytes > GROUP_BYTES_MAX {
             return Err(GroupError::TooLarge {
                 group: self.group.clone(),
@@ -260,8 +267,12 @@ impl JoinClassicGroup {
     }
 
     /// Where the coordinator assigns, no member leads.
-    fn joined_mixed(&self, group: &Group, member: MemberId) -> Result<Joined, GroupError> {
-        Ok(Joined {
+    fn joined_mixed(
+        &self,
+        group: &GroupRecord,
+        member: MemberId,
+    ) -> Result<JoinedGeneration, GroupError> {
+        Ok(JoinedGeneration {
             generation: group.generation_of(&member),
             protocol_type: self.protocol_type.clone(),
             protocol: self
@@ -275,7 +286,12 @@ impl JoinClassicGroup {
         })
     }
 
-    fn take_in(&self, desk: &mut Desk<'_, '_>, id: &MemberId, replaced: Option<MemberId>) {
+    fn add_member(
+        &self,
+        desk: &mut DecisionContext<'_, '_>,
+        id: &MemberId,
+        replaced: Option<MemberId>,
+    ) {
         let classic = &mut desk.round.group_mut(&self.group).classic;
         classic.issued.remove(id);
         classic.protocol_type.clone_from(&self.protocol_type);
@@ -292,7 +308,7 @@ impl JoinClassicGroup {
         let is_news = match &known {
             Some(known) => {
                 known.protocols != self.protocols
-                    || (is_leader && replaced.is_none() && classic.phase == Phase::Stable)
+                    || (is_leader && replaced.is_none() && classic.phase == ClassicPhase::Stable)
             }
             None => true,
         };
@@ -301,10 +317,10 @@ impl JoinClassicGroup {
         if is_news {
             classic.rebalance();
         }
-        self.note_joined(desk, id);
+        self.mark_joined(desk, id);
     }
 
-    fn note_joined(&self, desk: &mut Desk<'_, '_>, id: &MemberId) {
+    fn mark_joined(&self, desk: &mut DecisionContext<'_, '_>, id: &MemberId) {
         let classic = &mut desk.round.group_mut(&self.group).classic;
         if let Some(member) = classic.members.get_mut(id)
             && !member.has_joined
@@ -314,14 +330,14 @@ impl JoinClassicGroup {
     }
 }
 
-fn joined(classic: &ClassicGroup, generation: u32, member: MemberId) -> Joined {
+fn joined(classic: &ClassicGroup, generation: u32, member: MemberId) -> JoinedGeneration {
     let protocol = classic.protocol.clone().unwrap_or_default();
     let leader = classic.leader.clone().unwrap_or_else(|| member.clone());
     let members = classic
         .members
         .iter()
         .map(|(id, one)| (id.clone(), one.instance.clone(), one.metadata(&protocol)));
-    Joined {
+    JoinedGeneration {
         members: if leader == member {
             members.collect()
         } else {

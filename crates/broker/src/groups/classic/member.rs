@@ -38,11 +38,11 @@ impl ClassicMember {
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        bytes_told(&self.protocols) + self.assignment.len()
+        protocol_metadata_bytes(&self.protocols) + self.assignment.len()
     }
 }
 
-pub(crate) fn bytes_told(protocols: &[JoinProtocol]) -> usize {
+pub(crate) fn protocol_metadata_bytes(protocols: &[JoinProtocol]) -> usize {
     let told = protocols
         .iter()
         .map(|one| one.name.len() + one.metadata.len());

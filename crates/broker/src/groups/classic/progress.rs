@@ -3,33 +3,38 @@
 use model::{GroupName, MemberId};
 use tokio::time::Instant;
 
-use super::super::request::Desk;
-use super::super::sessions::Sessions;
+use super::super::request::DecisionContext;
+use super::super::sessions::MemberSessions;
 
 /// The coordinator's state for a request that waits for other members. Callers pass the default.
 #[derive(Clone, Debug, Default)]
-pub struct Progress(Option<Heard>);
+pub struct RequestProgress(Option<WaitingMember>);
 
 /// A member that sends no heartbeats until it gets its response.
 #[derive(Clone, Debug)]
-struct Heard {
+struct WaitingMember {
     member: MemberId,
     /// The session's renewal count.
     count: u64,
     again_at: Instant,
 }
 
-impl Progress {
+impl RequestProgress {
     /// The member, once its request is accepted.
     pub(super) fn member(&self) -> Option<&MemberId> {
         self.0.as_ref().map(|heard| &heard.member)
     }
 
     /// Renews the waiting member's session.
-    pub(super) fn hear(&mut self, desk: &mut Desk<'_, '_>, group: &GroupName, member: &MemberId) {
-        let count = desk.hear(group, member);
-        let heard = count.zip(desk.hear_again_at(group, member));
-        self.0 = heard.map(|(count, again_at)| Heard {
+    pub(super) fn renew_session(
+        &mut self,
+        desk: &mut DecisionContext<'_, '_>,
+        group: &GroupName,
+        member: &MemberId,
+    ) {
+        let count = desk.renew_session(group, member);
+        let heard = count.zip(desk.next_renewal(group, member));
+        self.0 = heard.map(|(count, again_at)| WaitingMember {
             member: member.clone(),
             count,
             again_at,
@@ -42,9 +47,14 @@ impl Progress {
     }
 
     /// Records that the member disconnected before the response.
-    pub(super) fn lose(&self, sessions: &mut Sessions, group: &GroupName, now: Instant) {
-        if let Some(Heard { member, count, .. }) = &self.0 {
-            sessions.lose(group, member, *count, now);
+    pub(super) fn on_disconnect(
+        &self,
+        sessions: &mut MemberSessions,
+        group: &GroupName,
+        now: Instant,
+    ) {
+        if let Some(WaitingMember { member, count, .. }) = &self.0 {
+            sessions.on_disconnect(group, member, *count, now);
         }
     }
 }

@@ -9,10 +9,10 @@ use tokio::time::Instant;
 use super::super::group::{GROUP_BYTES_MAX, GroupProtocol};
 use super::super::membership::unknown_member;
 use super::super::mixed;
-use super::super::request::{Desk, Request};
-use super::super::sessions::Sessions;
+use super::super::request::{CoordinatorRequest, DecisionContext};
+use super::super::sessions::MemberSessions;
 use super::join::check_instance;
-use super::{Phase, Progress};
+use super::{ClassicPhase, RequestProgress};
 use crate::GroupError;
 
 /// Requests a member's assignment. The response waits for the leader, whose request supplies all assignments.
@@ -26,7 +26,7 @@ pub struct SyncClassicGroup {
     pub generation: u32,
     /// Empty unless the leader sends the request.
     pub assignments: BTreeMap<MemberId, Bytes>,
-    pub progress: Progress,
+    pub progress: RequestProgress,
 }
 
 /// Renews a classic member's session.
@@ -42,7 +42,7 @@ pub struct ClassicHeartbeat {
 
 /// Checks the member id, instance id and generation.
 fn check_member(
-    desk: &Desk<'_, '_>,
+    desk: &DecisionContext<'_, '_>,
     (name, id, instance): (&GroupName, &MemberId, Option<&str>),
     generation: u32,
 ) -> Result<(), GroupError> {
@@ -65,19 +65,19 @@ fn check_member(
 }
 
 /// Whether the coordinator assigns.
-fn is_mixed(desk: &Desk<'_, '_>, name: &GroupName) -> bool {
+fn is_mixed(desk: &DecisionContext<'_, '_>, name: &GroupName) -> bool {
     let group = desk.round.group(name);
     group.is_some_and(|group| !group.consumer.members.is_empty())
 }
 
-impl Request for SyncClassicGroup {
+impl CoordinatorRequest for SyncClassicGroup {
     type Answer = Bytes;
 
     fn group(&self) -> &GroupName {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<Bytes, GroupError>> {
+    fn decide(&mut self, desk: &mut DecisionContext<'_, '_>) -> Option<Result<Bytes, GroupError>> {
         self.sync(desk).transpose()
     }
 
@@ -85,16 +85,16 @@ impl Request for SyncClassicGroup {
         self.progress.ask_again_at()
     }
 
-    fn is_lost(&self, sessions: &mut Sessions, now: Instant) {
-        self.progress.lose(sessions, &self.group, now);
+    fn is_lost(&self, sessions: &mut MemberSessions, now: Instant) {
+        self.progress.on_disconnect(sessions, &self.group, now);
     }
 }
 
 impl SyncClassicGroup {
-    fn sync(&mut self, desk: &mut Desk<'_, '_>) -> Result<Option<Bytes>, GroupError> {
+    fn sync(&mut self, desk: &mut DecisionContext<'_, '_>) -> Result<Option<Bytes>, GroupError> {
         let member = (&self.group, &self.member, self.instance.as_deref());
         check_member(desk, member, self.generation)?;
-        self.progress.hear(desk, &self.group, &self.member);
+        self.progress.renew_session(desk, &self.group, &self.member);
         if is_mixed(desk, &self.group) {
             return Ok(Some(mixed::assignment(
                 desk.round,
@@ -103,10 +103,10 @@ impl SyncClassicGroup {
             )));
         }
         let bytes = self.assignments.values().map(Bytes::len).sum();
-        desk.round.check_room(&self.group, bytes)?;
+        desk.round.check_capacity(&self.group, bytes)?;
         let classic = &mut desk.round.group_mut(&self.group).classic;
         let leads = classic.leader.as_ref() == Some(&self.member);
-        if classic.phase == Phase::Completing && leads {
+        if classic.phase == ClassicPhase::Completing && leads {
             if bytes > GROUP_BYTES_MAX {
                 let (group, limit) = (self.group.clone(), GROUP_BYTES_MAX);
                 return Err(GroupError::TooLarge {
@@ -116,15 +116,15 @@ impl SyncClassicGroup {
                 });
             }
             classic.assign(std::mem::take(&mut self.assignments));
-            desk.round.weigh(bytes);
+            desk.round.add_bytes(bytes);
         }
         let classic = &desk.round.group_mut(&self.group).classic;
         match classic.phase {
-            Phase::Preparing => Err(GroupError::RebalanceInProgress {
+            ClassicPhase::Preparing => Err(GroupError::RebalanceInProgress {
                 group: self.group.clone(),
             }),
-            Phase::Completing => Ok(None),
-            Phase::Stable => {
+            ClassicPhase::Completing => Ok(None),
+            ClassicPhase::Stable => {
                 let member = classic.members.get(&self.member);
                 Ok(Some(
                     member.map(|one| one.assignment.clone()).unwrap_or_default(),
@@ -134,25 +134,25 @@ impl SyncClassicGroup {
     }
 }
 
-impl Request for ClassicHeartbeat {
+impl CoordinatorRequest for ClassicHeartbeat {
     type Answer = ();
 
     fn group(&self) -> &GroupName {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut Desk<'_, '_>) -> Option<Result<(), GroupError>> {
+    fn decide(&mut self, desk: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
         let member = (&self.group, &self.member, self.instance.as_deref());
         let checked = check_member(desk, member, self.generation);
         if checked.is_ok() {
-            desk.hear(&self.group, &self.member);
+            desk.renew_session(&self.group, &self.member);
         }
         let mut is_joining = || {
             if is_mixed(desk, &self.group) {
                 return mixed::must_join_again(desk.round, &self.group, &self.member);
             }
             let group = desk.round.group(&self.group);
-            group.is_some_and(|group| group.classic.phase == Phase::Preparing)
+            group.is_some_and(|group| group.classic.phase == ClassicPhase::Preparing)
         };
         let is_joining = checked.is_ok() && is_joining();
         Some(match checked {

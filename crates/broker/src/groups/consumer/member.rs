@@ -6,7 +6,7 @@ use model::MemberId;
 use serde::{Deserialize, Serialize};
 
 use super::super::PartitionId;
-use super::Subscription;
+use super::TopicSubscription;
 
 /// The settings in a member's join request.
 #[allow(missing_docs)]
@@ -18,14 +18,14 @@ pub struct MemberSettings {
     pub client_id: String,
     /// The client's address as the broker sees it.
     pub client_host: String,
-    pub subscription: Subscription,
+    pub subscription: TopicSubscription,
     pub session_timeout_ms: u32,
     /// How long the member may take to release revoked partitions.
     pub rebalance_timeout_ms: u32,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Member {
+pub(crate) struct ConsumerMember {
     pub(crate) settings: MemberSettings,
     /// The member epoch: the group epoch of its latest assignment.
     pub(crate) epoch: u32,
@@ -37,7 +37,7 @@ pub(crate) struct Member {
     pub(crate) target: BTreeSet<PartitionId>,
 }
 
-impl Member {
+impl ConsumerMember {
     /// The sort key for range assignment.
     pub(super) fn rank(&self, id: &MemberId) -> String {
         let name = self.settings.instance.as_deref();
@@ -45,7 +45,7 @@ impl Member {
     }
 
     /// Whether it owns exactly its target.
-    pub(crate) fn is_settled(&self) -> bool {
+    pub(crate) fn is_reconciled(&self) -> bool {
         self.revoking.is_empty() && self.assigned.keys().eq(self.target.iter())
     }
 
@@ -68,7 +68,7 @@ impl Member {
 
     /// Revokes partitions outside the target. Frees one at once if it was assigned by `epoch` and is not in `held`;
     /// otherwise the member must release it first.
-    pub(super) fn give_up(&mut self, held: &BTreeSet<PartitionId>, epoch: u32) {
+    pub(super) fn revoke(&mut self, held: &BTreeSet<PartitionId>, epoch: u32) {
         let surplus = self
             .assigned
             .extract_if(.., |of, _| !self.target.contains(of));

@@ -9,14 +9,14 @@ use regex::{Regex, RegexBuilder};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::Member;
+use super::ConsumerMember;
 
 /// The most memory that a compiled pattern may take, in bytes.
 const PATTERN_MEMORY_MAX: usize = 1 << 20;
 
 /// The topics that a member subscribes to. They need not exist yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Subscription {
+pub struct TopicSubscription {
     /// By name.
     pub topics: BTreeSet<TopicName>,
     /// All whose whole name matches this regular expression, too.
@@ -32,7 +32,7 @@ pub struct PatternError {
     pub reason: String,
 }
 
-impl Subscription {
+impl TopicSubscription {
     /// The approximate encoded size.
     pub(crate) fn bytes(&self) -> usize {
         let names = self.topics.iter().map(|name| name.as_str().len() + 1);
@@ -66,13 +66,13 @@ fn compile(pattern: &str) -> Result<Regex, PatternError> {
 }
 
 /// The existing topics that each member subscribes to.
-pub(super) struct Subscribed<'a> {
+pub(super) struct ResolvedSubscriptions<'a> {
     pub(super) by_member: BTreeMap<&'a MemberId, BTreeSet<TopicId>>,
 }
 
-impl<'a> Subscribed<'a> {
+impl<'a> ResolvedSubscriptions<'a> {
     pub(super) fn resolve(
-        members: &'a BTreeMap<MemberId, Arc<Member>>,
+        members: &'a BTreeMap<MemberId, Arc<ConsumerMember>>,
         cluster: &ClusterState,
     ) -> Self {
         // Members of a group have the same pattern, as a rule.

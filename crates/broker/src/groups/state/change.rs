@@ -8,32 +8,32 @@ use model::{GroupName, MemberId, Timestamp, TopicId};
 use serde::{Deserialize, Serialize};
 
 use super::super::PartitionId;
-use super::super::assign::Assignor;
+use super::super::assign::ServerAssignor;
 use super::super::classic::{ClassicGroup, ClassicMember};
-use super::super::consumer::Member;
-use super::super::group::Group;
-use super::super::offsets::Committed;
+use super::super::consumer::ConsumerMember;
+use super::super::group::GroupRecord;
+use super::super::offsets::OffsetAndMetadata;
 
 /// The changes of one round.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Entry {
+pub(crate) struct CoordinatorEntry {
     /// The state version that the round read.
     pub(crate) version: u64,
     /// The applied metadata log index at that time.
     pub(crate) metadata: u64,
     /// In this order.
-    pub(crate) changes: Vec<Change>,
+    pub(crate) changes: Vec<CoordinatorChange>,
 }
 
 /// A change of one group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Change {
+pub(crate) enum CoordinatorChange {
     /// Updates the group's epoch, members or assignments.
     Group { name: GroupName, group: GroupChange },
     /// These offsets are committed.
     Commit {
         name: GroupName,
-        offsets: Vec<(PartitionId, Committed)>,
+        offsets: Vec<(PartitionId, OffsetAndMetadata)>,
     },
     /// Deletes committed offsets.
     Forget {
@@ -55,10 +55,10 @@ pub(crate) struct GroupChange {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct ConsumerChange {
-    assignor: Assignor,
+    assignor: ServerAssignor,
     is_to_aim: bool,
     topics: Option<BTreeMap<TopicId, u32>>,
-    members: MembersChange<Member>,
+    members: MembersChange<ConsumerMember>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,7 +72,7 @@ struct ClassicChange {
 type MembersChange<M> = BTreeMap<MemberId, Option<Arc<M>>>;
 
 impl GroupChange {
-    pub(super) fn apply(self, group: &mut Group) {
+    pub(super) fn apply(self, group: &mut GroupRecord) {
         group.epoch = self.epoch;
         group.empty_since = self.empty_since;
         if let Some(change) = self.consumer {
@@ -101,7 +101,11 @@ fn apply_members<M>(change: MembersChange<M>, members: &mut BTreeMap<MemberId, A
 }
 
 /// The change from `before` to `after`; `None` if they are equal.
-pub(crate) fn changes(name: &GroupName, before: &Group, after: &Group) -> Option<Change> {
+pub(crate) fn changes(
+    name: &GroupName,
+    before: &GroupRecord,
+    after: &GroupRecord,
+) -> Option<CoordinatorChange> {
     if before == after {
         return None;
     }
@@ -123,7 +127,7 @@ pub(crate) fn changes(name: &GroupName, before: &Group, after: &Group) -> Option
         classic: (before.classic != after.classic).then(classic),
     };
     let name = name.clone();
-    Some(Change::Group { name, group })
+    Some(CoordinatorChange::Group { name, group })
 }
 
 fn changed_members<M: Eq>(

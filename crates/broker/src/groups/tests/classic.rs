@@ -6,8 +6,8 @@ use model::MemberId;
 
 use super::super::group::GroupState;
 use super::super::{
-    ClassicHeartbeat, JoinClassicGroup, JoinProtocol, Joined, LeaveGroup, Progress,
-    SyncClassicGroup,
+    ClassicHeartbeat, JoinClassicGroup, JoinProtocol, JoinedGeneration, LeaveGroup,
+    RequestProgress, SyncClassicGroup,
 };
 use super::stage::{Stage, group, member, settings};
 use crate::GroupError;
@@ -29,11 +29,11 @@ pub(super) fn joining(name: &str, protocols: &[&str]) -> JoinClassicGroup {
         rebalance_timeout_ms: 5_000,
         protocol_type: "consumer".to_owned(),
         protocols: protocols.iter().map(protocol).collect(),
-        progress: Progress::default(),
+        progress: RequestProgress::default(),
     }
 }
 
-fn known(joined: &Joined, protocols: &[&str]) -> JoinClassicGroup {
+fn known(joined: &JoinedGeneration, protocols: &[&str]) -> JoinClassicGroup {
     let name = joined.member.clone();
     JoinClassicGroup {
         member: Some(name.clone()),
@@ -41,7 +41,10 @@ fn known(joined: &Joined, protocols: &[&str]) -> JoinClassicGroup {
     }
 }
 
-pub(super) fn syncing(joined: &Joined, given: &[(&MemberId, &'static str)]) -> SyncClassicGroup {
+pub(super) fn syncing(
+    joined: &JoinedGeneration,
+    given: &[(&MemberId, &'static str)],
+) -> SyncClassicGroup {
     SyncClassicGroup {
         group: group(),
         member: joined.member.clone(),
@@ -51,11 +54,11 @@ pub(super) fn syncing(joined: &Joined, given: &[(&MemberId, &'static str)]) -> S
             .iter()
             .map(|(id, what)| ((*id).clone(), Bytes::from_static(what.as_bytes())))
             .collect::<BTreeMap<_, _>>(),
-        progress: Progress::default(),
+        progress: RequestProgress::default(),
     }
 }
 
-pub(super) fn beating(joined: &Joined) -> ClassicHeartbeat {
+pub(super) fn beating(joined: &JoinedGeneration) -> ClassicHeartbeat {
     ClassicHeartbeat {
         group: group(),
         member: joined.member.clone(),
@@ -65,7 +68,7 @@ pub(super) fn beating(joined: &Joined) -> ClassicHeartbeat {
 }
 
 /// Two members of one generation, the leader first.
-fn pair(stage: &mut Stage) -> (Joined, Joined) {
+fn pair(stage: &mut Stage) -> (JoinedGeneration, JoinedGeneration) {
     let (mut a, mut b) = (
         joining("a", &["range", "sticky"]),
         joining("b", &["sticky", "range"]),
@@ -124,7 +127,7 @@ fn who_comes_later_makes_all_join_again_in_a_new_generation() {
         Err(GroupError::UnknownMember { .. })
     ));
     assert!(matches!(
-        stage.answer(beating(&Joined {
+        stage.answer(beating(&JoinedGeneration {
             generation: a.generation,
             ..joined
         })),
@@ -287,7 +290,7 @@ fn one_protocol_is_spoken_at_a_time_and_an_empty_group_may_change_it() {
         matches!(stranger, Err(GroupError::InconsistentProtocol { .. })),
         "{stranger:?}"
     );
-    let leave = |stage: &mut Stage, joined: &Joined| {
+    let leave = |stage: &mut Stage, joined: &JoinedGeneration| {
         stage
             .answer(LeaveGroup {
                 group: group(),

@@ -3,7 +3,9 @@ use std::time::Duration;
 use model::Offset;
 
 use super::super::delete::DeleteGroup;
-use super::super::{Assigned, CommitOffsets, Committer, FetchOffsets, NewOffset, Place};
+use super::super::{
+    CommitOffsets, Committer, FetchOffsets, MemberAssignment, NamedPartition, NewOffset,
+};
 use super::stage::{Stage, group, member, place, settings};
 use crate::{CommitError, GroupError};
 
@@ -15,7 +17,7 @@ fn offset(offset: u64) -> NewOffset {
     }
 }
 
-fn by(name: &str, told: &Assigned) -> Option<Committer> {
+fn by(name: &str, told: &MemberAssignment) -> Option<Committer> {
     Some(Committer {
         member: member(name),
         instance: None,
@@ -27,7 +29,7 @@ fn by(name: &str, told: &Assigned) -> Option<Committer> {
 fn commit(
     stage: &mut Stage,
     by: Option<Committer>,
-    of: Place,
+    of: NamedPartition,
     at: u64,
 ) -> Result<Result<(), CommitError>, GroupError> {
     let request = CommitOffsets {
@@ -39,7 +41,7 @@ fn commit(
     Ok(results.into_iter().next().unwrap())
 }
 
-fn committed(stage: &mut Stage, of: Place) -> Option<u64> {
+fn committed(stage: &mut Stage, of: NamedPartition) -> Option<u64> {
     let request = FetchOffsets {
         group: group(),
         partitions: Some(vec![of.clone()]),
@@ -119,7 +121,7 @@ fn without_a_member_only_an_empty_group_commits() {
         matches!(stranger, Err(GroupError::UnknownMember { .. })),
         "{stranger:?}"
     );
-    let future = Assigned {
+    let future = MemberAssignment {
         epoch: told.epoch + 1,
         ..told
     };
@@ -135,7 +137,7 @@ fn without_a_member_only_an_empty_group_commits() {
 fn kafkas_clients_are_fenced_by_their_generation_alone() {
     let mut stage = Stage::of(&[("t", 2)]);
     let first = stage.join("a", settings(&["t"])).unwrap();
-    let kafkas = |told: &Assigned| {
+    let kafkas = |told: &MemberAssignment| {
         by("a", told).map(|by| Committer {
             must_own: false,
             ..by
@@ -144,7 +146,7 @@ fn kafkas_clients_are_fenced_by_their_generation_alone() {
     commit(&mut stage, kafkas(&first), place("t", 1), 5)
         .unwrap()
         .unwrap();
-    let stale = Assigned {
+    let stale = MemberAssignment {
         epoch: first.epoch - 1,
         ..first
     };

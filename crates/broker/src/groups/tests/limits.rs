@@ -7,11 +7,11 @@ use model::{GroupName, Offset};
 
 use super::super::classic::ClassicMember;
 use super::super::delete::DeleteGroup;
-use super::super::group::Group;
-use super::super::request::{Desk, Request};
-use super::super::round::Round;
-use super::super::sessions::Sessions;
-use super::super::state::{Entry, Groups, Kept};
+use super::super::group::GroupRecord;
+use super::super::request::{CoordinatorRequest, DecisionContext};
+use super::super::round::CoordinatorRound;
+use super::super::sessions::MemberSessions;
+use super::super::state::{CoordinatorEntry, CoordinatorState, StoredGroup};
 use super::super::{CommitOffsets, JoinClassicGroup, JoinGroup, NewOffset};
 use super::classic::joining;
 use super::stage::{Stage, member, place, settings};
@@ -22,24 +22,28 @@ fn name(text: &str) -> GroupName {
 }
 
 /// Sets the groups `filler-0`, `filler-1` … which all share the memory of `group`.
-fn fill(state: &mut Groups, count: usize, group: &Group) {
-    let kept = Kept {
+fn fill(state: &mut CoordinatorState, count: usize, group: &GroupRecord) {
+    let kept = StoredGroup {
         group: Arc::new(group.clone()),
-        ..Kept::default()
+        ..StoredGroup::default()
     };
     let fillers = (0..count).map(|number| (name(&format!("filler-{number}")), kept.clone()));
     state.groups.extend(fillers);
 }
 
 /// Decides a request in a round of its own and applies the changes. A request that waits for its answer is admitted.
-fn admit(stage: &Stage, state: &mut Groups, mut request: impl Request) -> Result<(), GroupError> {
-    let mut round = Round::new(state, &stage.cluster, (stage.now, stage.time));
-    let answer = request.decide(&mut Desk {
+fn admit(
+    stage: &Stage,
+    state: &mut CoordinatorState,
+    mut request: impl CoordinatorRequest,
+) -> Result<(), GroupError> {
+    let mut round = CoordinatorRound::new(state, &stage.cluster, (stage.now, stage.time));
+    let answer = request.decide(&mut DecisionContext {
         round: &mut round,
-        sessions: &mut Sessions::default(),
+        sessions: &mut MemberSessions::default(),
     });
     let decided = round.decided();
-    assert!(state.apply(Entry {
+    assert!(state.apply(CoordinatorEntry {
         version: decided.version,
         metadata: 0,
         changes: decided.changes,
@@ -73,8 +77,8 @@ fn commit(group: &str) -> CommitOffsets {
 
 #[test]
 fn a_coordinator_at_its_group_limit_refuses_new_groups_until_one_is_deleted() {
-    let (stage, mut state) = (Stage::of(&[("t", 1)]), Groups::default());
-    fill(&mut state, 99_999, &Group::default());
+    let (stage, mut state) = (Stage::of(&[("t", 1)]), CoordinatorState::default());
+    fill(&mut state, 99_999, &GroupRecord::default());
     admit(&stage, &mut state, join("last", "a")).unwrap();
 
     let full = Err(GroupError::CoordinatorFull {
@@ -99,7 +103,7 @@ fn a_coordinator_at_its_group_limit_refuses_new_groups_until_one_is_deleted() {
 
 #[test]
 fn a_coordinator_over_its_byte_limit_refuses_large_members_of_new_groups_before_running_ones() {
-    let (stage, mut state) = (Stage::of(&[]), Groups::default());
+    let (stage, mut state) = (Stage::of(&[]), CoordinatorState::default());
     let large = |group: &str, id: &str| join_classic(group, id, 4 << 10);
     let full = |group: &str, limit: usize| -> Result<(), GroupError> {
         Err(GroupError::CoordinatorFull {
@@ -112,7 +116,7 @@ fn a_coordinator_over_its_byte_limit_refuses_large_members_of_new_groups_before_
         assignment: Bytes::from(vec![0_u8; 1 << 20]),
         ..ClassicMember::default()
     });
-    let mut mebibyte = Group::default();
+    let mut mebibyte = GroupRecord::default();
     mebibyte.classic.members.insert(member("heavy"), heavy);
     fill(&mut state, 128, &mebibyte);
     admit(&stage, &mut state, large("running", "a")).unwrap();
@@ -127,7 +131,7 @@ fn a_coordinator_over_its_byte_limit_refuses_large_members_of_new_groups_before_
     assert_eq!(refused, full("running", 256 << 20));
 
     // The fillers lose their members.
-    fill(&mut state, 257, &Group::default());
+    fill(&mut state, 257, &GroupRecord::default());
     admit(&stage, &mut state, large("running", "c")).unwrap();
     admit(&stage, &mut state, large("new", "a")).unwrap();
 }

@@ -3,12 +3,13 @@ use std::time::Duration;
 
 use super::super::group::GroupState;
 use super::super::{
-    Assigned, Assigned as Told, GroupHeartbeat, LeaveGroup, MemberSettings, Subscription,
+    GroupHeartbeat, LeaveGroup, MemberAssignment, MemberAssignment as Told, MemberSettings,
+    TopicSubscription,
 };
 use super::stage::{Stage, group, member, place, settings, topic};
 use crate::GroupError;
 
-fn partitions(told: &Assigned) -> Vec<u32> {
+fn partitions(told: &MemberAssignment) -> Vec<u32> {
     told.partitions
         .iter()
         .map(|(_, partition)| partition.get())
@@ -146,7 +147,7 @@ fn whose_connection_breaks_is_missed_sooner_unless_it_is_heard_of_again() {
     let mut again = heartbeat();
     assert!(stage.ask(&mut again).is_none());
     let lose = |stage: &mut Stage, request: &GroupHeartbeat| {
-        use super::super::request::Request;
+        use super::super::request::CoordinatorRequest;
         stage.round(|desk| request.is_lost(desk.sessions, desk.round.now));
     };
     lose(&mut stage, &lost);
@@ -209,7 +210,7 @@ fn an_instance_takes_over_what_its_last_run_had_and_fences_it() {
 fn new_partitions_and_topics_are_noticed_and_those_deleted_are_let_go() {
     let mut stage = Stage::of(&[("logs-a", 1), ("other", 1)]);
     let by_pattern = MemberSettings {
-        subscription: Subscription {
+        subscription: TopicSubscription {
             topics: [topic("later")].into(),
             pattern: Some("logs-.*".to_owned()),
         },
@@ -263,9 +264,9 @@ fn who_leaves_is_replaced_at_once_and_is_unknown_then() {
 
 #[test]
 fn a_pattern_that_does_not_compile_says_why() {
-    let pattern = Subscription {
+    let pattern = TopicSubscription {
         pattern: Some("logs-(".to_owned()),
-        ..Subscription::default()
+        ..TopicSubscription::default()
     };
     let error = pattern.check().unwrap_err();
     assert_eq!(error.pattern, "logs-(");
@@ -280,7 +281,7 @@ fn a_group_has_no_more_members_than_it_may() {
     stage.round(|desk| {
         let members = &mut desk.round.group_mut(&group()).consumer.members;
         let known = members.values().next().unwrap().clone();
-        let idle = super::super::consumer::Member {
+        let idle = super::super::consumer::ConsumerMember {
             settings: known.settings.clone(),
             ..Default::default()
         };
@@ -305,7 +306,7 @@ fn who_is_killed_is_missed_soon_but_an_instance_is_waited_for_as_long_as_its_ses
         instance: Some("pod-0".to_owned()),
         ..settings(&["t"])
     };
-    let waits = |stage: &mut Stage, name: &str, told: &Assigned| {
+    let waits = |stage: &mut Stage, name: &str, told: &MemberAssignment| {
         let (held, by) = (told.partitions.clone(), stage.now + Duration::from_secs(3));
         let mut beat = GroupHeartbeat::new(group(), member(name), told.epoch, held, by);
         assert!(stage.ask(&mut beat).is_none());

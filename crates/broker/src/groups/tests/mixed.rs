@@ -8,7 +8,8 @@ use bytes::Bytes;
 use super::super::classic::embedded::{decode_assignment, encode_assignment};
 use super::super::describe::listing;
 use super::super::{
-    Assigned, CommitOffsets, Committer, GroupProtocol, JoinClassicGroup, Joined, LeaveGroup, Place,
+    CommitOffsets, Committer, GroupProtocol, JoinClassicGroup, JoinedGeneration, LeaveGroup,
+    MemberAssignment, NamedPartition,
 };
 use super::classic::{beating, joining, syncing};
 use super::stage::{Stage, group, member, place, settings};
@@ -16,11 +17,11 @@ use crate::GroupError;
 
 /// A classic consumer of the topic `t`.
 struct Classic {
-    joined: Joined,
-    held: BTreeSet<Place>,
+    joined: JoinedGeneration,
+    held: BTreeSet<NamedPartition>,
 }
 
-fn request(name: &str, owned: &BTreeSet<Place>) -> JoinClassicGroup {
+fn request(name: &str, owned: &BTreeSet<NamedPartition>) -> JoinClassicGroup {
     let owned = encode_assignment(owned.clone());
     let subscription = [b"\0\x01\0\0\0\x01\0\x01t\xff\xff\xff\xff", &owned[2..]].concat();
     let mut request = joining(name, &["range"]);
@@ -28,7 +29,7 @@ fn request(name: &str, owned: &BTreeSet<Place>) -> JoinClassicGroup {
     request
 }
 
-fn all() -> BTreeSet<Place> {
+fn all() -> BTreeSet<NamedPartition> {
     (0..4).map(|partition| place("t", partition)).collect()
 }
 
@@ -93,7 +94,7 @@ fn leave(stage: &mut Stage, name: &str) {
 }
 
 /// A classic member with an eager assignor and one of the consumer protocol, each with its half.
-fn halves(stage: &mut Stage) -> (Classic, Assigned) {
+fn halves(stage: &mut Stage) -> (Classic, MemberAssignment) {
     let mut old = Classic::alone(stage);
     let new = stage.join("new", settings(&["t"])).unwrap();
     assert!(old.must_join(stage));

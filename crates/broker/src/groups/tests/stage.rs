@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use metadata::command::{AddPartitions, CreateTopic, FormCluster, RegisterBroker};
-use metadata::{ClusterState, Command, Limits, Placement, ReplicationFactor};
+use metadata::command::{AddPartitions, CreateTopicCommand, FormCluster, RegisterBroker};
+use metadata::{ClusterLimits, ClusterState, Command, ReplicaPlacement, ReplicationFactor};
 use model::{
     BrokerId, ClusterId, DiskEpoch, DiskId, GroupName, MemberId, PartitionIndex, ReplicaId,
     Timestamp, TopicId, TopicName,
@@ -13,14 +13,16 @@ use model::{
 use replication::StateMachine;
 use tokio::time::Instant;
 
-use super::super::delete::forget_the_old;
-use super::super::group::Group;
-use super::super::machine::{GroupsMachine, TAKEN, encode};
-use super::super::request::{Desk, Request};
-use super::super::round::Round;
-use super::super::sessions::Sessions;
-use super::super::state::Entry;
-use super::super::{Assigned, GroupHeartbeat, JoinGroup, MemberSettings, Place, Subscription};
+use super::super::delete::expire_offsets;
+use super::super::group::GroupRecord;
+use super::super::machine::{APPLIED, GroupsMachine, encode};
+use super::super::request::{CoordinatorRequest, DecisionContext};
+use super::super::round::CoordinatorRound;
+use super::super::sessions::MemberSessions;
+use super::super::state::CoordinatorEntry;
+use super::super::{
+    GroupHeartbeat, JoinGroup, MemberAssignment, MemberSettings, NamedPartition, TopicSubscription,
+};
 use crate::GroupError;
 
 pub(super) struct Stage {
@@ -28,7 +30,7 @@ pub(super) struct Stage {
     machine: GroupsMachine,
     /// Has read every entry, as a follower does.
     follower: GroupsMachine,
-    sessions: Sessions,
+    sessions: MemberSessions,
     /// Simulates full rounds, which defer the target assignment.
     pub(super) is_full: bool,
     created: u8,
@@ -48,13 +50,13 @@ pub(super) fn topic(name: &str) -> TopicName {
     TopicName::new(name).unwrap()
 }
 
-pub(super) fn place(name: &str, partition: u32) -> Place {
+pub(super) fn place(name: &str, partition: u32) -> NamedPartition {
     (topic(name), PartitionIndex::new(partition))
 }
 
 pub(super) fn settings(topics: &[&str]) -> MemberSettings {
     MemberSettings {
-        subscription: Subscription {
+        subscription: TopicSubscription {
             topics: topics.iter().map(|name| topic(name)).collect(),
             pattern: None,
         },
@@ -71,7 +73,7 @@ impl Stage {
             cluster: ClusterState::new(),
             machine: GroupsMachine::default(),
             follower: GroupsMachine::default(),
-            sessions: Sessions::default(),
+            sessions: MemberSessions::default(),
             is_full: false,
             created: 0,
             now: Instant::now(),
@@ -80,7 +82,7 @@ impl Stage {
         stage.change(Command::FormCluster(FormCluster {
             cluster: ClusterId::from_bytes([1; 16]),
             initial_brokers: 1,
-            limits: Limits::default(),
+            limits: ClusterLimits::default(),
         }));
         stage.change(Command::RegisterBroker(RegisterBroker {
             broker: BrokerId::new(0),
@@ -90,7 +92,7 @@ impl Stage {
                 number: 1,
                 nonce: 1,
             },
-            bears: Some(ReplicaId::new(0)),
+            existing_replica: Some(ReplicaId::new(0)),
             grpc_address: "broker:7700".to_owned(),
             peer_address: "broker:7701".to_owned(),
             kafka_address: None,
@@ -108,7 +110,7 @@ impl Stage {
 
     pub(super) fn create(&mut self, name: &str, partitions: u32) {
         self.created += 1;
-        self.change(Command::CreateTopic(CreateTopic {
+        self.change(Command::CreateTopic(CreateTopicCommand {
             id: TopicId::from_bytes([self.created; 16]),
             name: topic(name),
             replication_factor: ReplicationFactor::new(1).unwrap(),
@@ -140,18 +142,18 @@ impl Stage {
 
     /// Fails over to a new coordinator, which has only the replicated state.
     pub(super) fn fail_over(&mut self) {
-        self.sessions = Sessions::default();
+        self.sessions = MemberSessions::default();
         self.sessions.adopt(self.machine.groups(), self.now);
     }
 
     /// Decides something in a round of its own; what has changed is replicated.
-    pub(super) fn round<T>(&mut self, decide: impl FnOnce(&mut Desk<'_, '_>) -> T) -> T {
+    pub(super) fn round<T>(&mut self, decide: impl FnOnce(&mut DecisionContext<'_, '_>) -> T) -> T {
         let state = self.machine.groups();
-        let mut round = Round::new(state, &self.cluster, (self.now, self.time));
+        let mut round = CoordinatorRound::new(state, &self.cluster, (self.now, self.time));
         for (name, kept) in &state.groups {
             let consumer = &kept.group.consumer;
             if consumer.is_to_aim || !consumer.knows_topics(&self.cluster) {
-                round.aim_later(name);
+                round.invalidate_target(name);
             }
         }
         let is_full = self.is_full;
@@ -159,7 +161,7 @@ impl Stage {
             aim(&mut round);
         }
         self.sessions.expire(&mut round);
-        let mut desk = Desk {
+        let mut desk = DecisionContext {
             round: &mut round,
             sessions: &mut self.sessions,
         };
@@ -169,14 +171,14 @@ impl Stage {
         }
         let changes = round.decided().changes;
         if !changes.is_empty() {
-            let entry = encode(&Entry {
+            let entry = encode(&CoordinatorEntry {
                 version: state.version,
                 metadata: 0,
                 changes,
             })
             .unwrap();
             for machine in [&mut self.machine, &mut self.follower] {
-                assert_eq!(machine.apply(&entry).unwrap(), TAKEN);
+                assert_eq!(machine.apply(&entry).unwrap(), APPLIED);
             }
         }
         let mut restored = GroupsMachine::default();
@@ -186,7 +188,7 @@ impl Stage {
     }
 
     /// Decides a request once; `None` if it is parked.
-    pub(super) fn ask<R: Request>(
+    pub(super) fn ask<R: CoordinatorRequest>(
         &mut self,
         request: &mut R,
     ) -> Option<Result<R::Answer, GroupError>> {
@@ -200,12 +202,15 @@ impl Stage {
     }
 
     /// Breaks the request's connection.
-    pub(super) fn break_off<R: Request>(&mut self, request: &R) {
+    pub(super) fn break_off<R: CoordinatorRequest>(&mut self, request: &R) {
         request.is_lost(&mut self.sessions, self.now);
     }
 
     /// Decides a request that must not be parked.
-    pub(super) fn answer<R: Request>(&mut self, mut request: R) -> Result<R::Answer, GroupError> {
+    pub(super) fn answer<R: CoordinatorRequest>(
+        &mut self,
+        mut request: R,
+    ) -> Result<R::Answer, GroupError> {
         self.ask(&mut request).expect("is answered at once")
     }
 
@@ -213,12 +218,16 @@ impl Stage {
         &mut self,
         name: &str,
         settings: MemberSettings,
-    ) -> Result<Assigned, GroupError> {
+    ) -> Result<MemberAssignment, GroupError> {
         self.answer(JoinGroup::new(group(), member(name), settings, None))
     }
 
     /// Heartbeats without a long poll.
-    pub(super) fn beat(&mut self, name: &str, told: &Assigned) -> Result<Assigned, GroupError> {
+    pub(super) fn beat(
+        &mut self,
+        name: &str,
+        told: &MemberAssignment,
+    ) -> Result<MemberAssignment, GroupError> {
         let held = told.partitions.clone();
         self.answer(GroupHeartbeat::new(
             group(),
@@ -230,22 +239,22 @@ impl Stage {
     }
 
     pub(super) fn forget_the_old(&mut self, retention: Duration) {
-        self.round(|desk| forget_the_old(desk.round, retention));
+        self.round(|desk| expire_offsets(desk.round, retention));
     }
 
-    pub(super) fn group(&self) -> Option<&Group> {
+    pub(super) fn group(&self) -> Option<&GroupRecord> {
         let kept = self.machine.groups().groups.get(&group());
         kept.map(|kept| &*kept.group)
     }
 }
 
-fn aim(round: &mut Round<'_>) {
-    for name in round.take_to_aim() {
-        round.aim(&name);
+fn aim(round: &mut CoordinatorRound<'_>) {
+    for name in round.take_pending_targets() {
+        round.compute_target_assignment(&name);
     }
 }
 
-fn placements(count: u32) -> Vec<Placement> {
+fn placements(count: u32) -> Vec<ReplicaPlacement> {
     let replicas = vec![ReplicaId::new(0)];
-    vec![Placement { replicas }; count as usize]
+    vec![ReplicaPlacement { replicas }; count as usize]
 }

@@ -8,7 +8,7 @@ use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
 
-use super::super::{Assigned, GroupHeartbeat, LeaveGroup, Place};
+use super::super::{GroupHeartbeat, LeaveGroup, MemberAssignment, NamedPartition};
 use super::stage::{Stage, group, member, settings};
 use crate::GroupError;
 use crate::test_seed::seeded;
@@ -16,9 +16,9 @@ use crate::test_seed::seeded;
 /// A consumer as it sees itself.
 #[derive(Clone, Default)]
 struct Consumer {
-    told: Assigned,
+    told: MemberAssignment,
     /// What it processes: it may take a while to stop.
-    holds: BTreeSet<Place>,
+    holds: BTreeSet<NamedPartition>,
     heard_at: Option<tokio::time::Instant>,
 }
 
@@ -103,7 +103,7 @@ impl Storm {
         }
     }
 
-    fn hear(&mut self, name: &str, told: Assigned) {
+    fn hear(&mut self, name: &str, told: MemberAssignment) {
         let now = self.stage.now;
         let consumer = self.consumers.get_mut(name).unwrap();
         consumer.holds.extend(told.partitions.iter().cloned());
@@ -119,7 +119,7 @@ impl Storm {
     }
 
     fn check(&self) {
-        let mut seen: BTreeMap<&Place, &String> = BTreeMap::new();
+        let mut seen: BTreeMap<&NamedPartition, &String> = BTreeMap::new();
         for (name, consumer) in &self.consumers {
             for place in &consumer.holds {
                 let other = seen.insert(place, name);

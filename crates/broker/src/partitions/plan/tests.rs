@@ -1,11 +1,11 @@
 use std::collections::BTreeMap;
 
 use metadata::command::{Command, FormCluster, RegisterBroker, UpdateTopicConfigs};
-use metadata::placement::Circumstances;
-use metadata::{ClusterState, Limits, NewTopic};
+use metadata::placement::PlacementHints;
+use metadata::{ClusterLimits, ClusterState, TopicSpec};
 use model::{BrokerId, ClusterId, DiskId, PartitionIndex, ReplicaId, TopicId, TopicName};
 
-use super::{Plan, plan};
+use super::{ReconcilePlan, plan};
 use crate::partitions::TopicMap;
 
 const HERE: ReplicaId = ReplicaId::new(0);
@@ -24,7 +24,7 @@ fn cluster(brokers: u8) -> ClusterState {
     let form = FormCluster {
         cluster: ClusterId::from_bytes([9; 16]),
         initial_brokers: u32::from(brokers),
-        limits: Limits::default(),
+        limits: ClusterLimits::default(),
     };
     state.apply(&Command::FormCluster(form)).unwrap();
     for broker in 0..brokers {
@@ -33,7 +33,7 @@ fn cluster(brokers: u8) -> ClusterState {
             disk: DiskId::from_bytes([broker; 16]),
             start_counter: 1,
             epoch: model::DiskEpoch::default(),
-            bears: Some(ReplicaId::new(u64::from(broker))),
+            existing_replica: Some(ReplicaId::new(u64::from(broker))),
             grpc_address: String::new(),
             peer_address: String::new(),
             kafka_address: None,
@@ -45,7 +45,7 @@ fn cluster(brokers: u8) -> ClusterState {
 }
 
 fn create(state: &mut ClusterState, number: u8, topic: &str, partitions: u32) {
-    let wanted = NewTopic {
+    let wanted = TopicSpec {
         name: name(topic),
         partitions,
         replication_factor: Some(1),
@@ -53,16 +53,16 @@ fn create(state: &mut ClusterState, number: u8, topic: &str, partitions: u32) {
         configs: BTreeMap::new(),
     };
     let planned = state
-        .plan_topic(&Circumstances::default(), id(number), &wanted)
+        .plan_topic(&PlacementHints::default(), id(number), &wanted)
         .unwrap();
     state.apply(&planned.command).unwrap();
 }
 
-fn step(current: &TopicMap, state: &ClusterState) -> Plan {
+fn step(current: &TopicMap, state: &ClusterState) -> ReconcilePlan {
     plan(current, state.topics().cloned().collect(), HERE)
 }
 
-fn wanting(plan: &Plan, topic: &str) -> usize {
+fn wanting(plan: &ReconcilePlan, topic: &str) -> usize {
     let slots = &plan.topics[&name(topic)].slots;
     slots.iter().filter(|slot| slot.wants_opening()).count()
 }
@@ -108,7 +108,7 @@ fn added_partitions_are_opened_beside_those_there_are() {
     state
         .apply(
             &state
-                .plan_partitions(&Circumstances::default(), &name("a"), 5, None)
+                .plan_partitions(&PlacementHints::default(), &name("a"), 5, None)
                 .unwrap(),
         )
         .unwrap();

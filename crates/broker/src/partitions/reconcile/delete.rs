@@ -6,7 +6,7 @@
 
 use futures_util::{StreamExt, stream};
 use metadata::command::ConfirmRemoved;
-use metadata::{Answer, Command, PartitionPlace};
+use metadata::{Command, CommandReply, TopicIdPartition};
 use model::{PartitionIndex, TopicId};
 
 use super::Reconciler;
@@ -47,7 +47,7 @@ async fn confirm(
     broker: &Broker,
     doomed: &[(TopicId, PartitionIndex)],
 ) -> Option<Vec<(TopicId, PartitionIndex)>> {
-    let places = doomed.iter().map(|(topic, partition)| PartitionPlace {
+    let places = doomed.iter().map(|(topic, partition)| TopicIdPartition {
         topic: *topic,
         partition: *partition,
     });
@@ -56,7 +56,7 @@ async fn confirm(
         partitions: places.collect(),
     });
     match broker.change_once(&command).await {
-        Ok(Answer::RemovalConfirmed { partitions }) => {
+        Ok(CommandReply::RemovalConfirmed { partitions }) => {
             let groups = partitions.iter();
             Some(groups.map(|place| (place.topic, place.partition)).collect())
         }

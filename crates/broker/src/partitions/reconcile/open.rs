@@ -11,7 +11,7 @@ use replication::{GroupStart, LogSettings, OpenGroupError, OpenLogError};
 use crate::partitions::doubts::await_readmission;
 use crate::partitions::heal::repair;
 use crate::partitions::local::log_settings;
-use crate::partitions::{Local, LocalPartition, OpenTopic, Slot};
+use crate::partitions::{LocalPartition, LocalReplicaState, OpenTopic, PartitionSlot};
 use crate::{Broker, Explain, PartitionError};
 
 /// How long to wait for a sole replica to serve.
@@ -21,7 +21,7 @@ const SERVING_WAIT_MAX: Duration = Duration::from_secs(5);
 pub(super) struct ToOpen {
     topic: Arc<OpenTopic>,
     partition: PartitionIndex,
-    slot: Arc<Slot>,
+    slot: Arc<PartitionSlot>,
 }
 
 impl ToOpen {
@@ -43,7 +43,7 @@ impl ToOpen {
     /// Replicas per broker when the partition was created; sets the heartbeat interval.
     fn neighbours(&self) -> u64 {
         let placed = self.topic.topic.partition(self.partition);
-        placed.map_or(0, |placed| placed.neighbours)
+        placed.map_or(0, |placed| placed.replicas_per_broker)
     }
 
     /// Whether this is the only replica.
@@ -100,7 +100,7 @@ pub(super) async fn open(broker: &Broker, wanted: ToOpen) -> bool {
                 // Times out on a full disk; readiness then reports it, and other partitions are not delayed.
                 let _ = tokio::time::timeout(SERVING_WAIT_MAX, local.group.serving()).await;
             }
-            wanted.slot.set(Local::Open(local));
+            wanted.slot.set(LocalReplicaState::Open(local));
             true
         }
         Err(error) => failed(broker, &wanted, error).await,
@@ -116,14 +116,14 @@ async fn failed(broker: &Broker, wanted: &ToOpen, error: OpenGroupError) -> bool
     }
     if let OpenGroupError::Repairing { state } = &error {
         tracing::debug!(%topic, %partition, %state, "a partition is being repaired");
-        if matches!(wanted.slot.local(), Some(Local::Failed { .. })) {
+        if matches!(wanted.slot.local(), Some(LocalReplicaState::Failed { .. })) {
             return false;
         }
     } else {
         tracing::error!(%topic, %partition, %error, "a partition is not opened");
     }
     let is_damage = error.is_damage();
-    let passes = error.passes();
+    let passes = error.is_transient();
     let suspects = error.suspect().map(Path::to_owned).into_iter().collect();
     let error = open_error(error);
     let is_repaired = is_damage && repair(broker, &wanted.topic, partition, suspects).await;
@@ -135,9 +135,9 @@ async fn failed(broker: &Broker, wanted: &ToOpen, error: OpenGroupError) -> bool
         false => error,
     };
     let is_worth_another_try = passes || is_repaired;
-    wanted.slot.set(Local::Failed {
+    wanted.slot.set(LocalReplicaState::Failed {
         error,
-        is_worth_another_try,
+        is_retryable: is_worth_another_try,
     });
     !is_worth_another_try
 }
@@ -152,7 +152,7 @@ fn wait_in_doubt(broker: &Broker, wanted: &ToOpen, since: u64, state: String) {
     };
     let is_news = !matches!(
         wanted.slot.local(),
-        Some(Local::Failed {
+        Some(LocalReplicaState::Failed {
             error: PartitionError::InDoubt { .. },
             ..
         })
@@ -160,9 +160,9 @@ fn wait_in_doubt(broker: &Broker, wanted: &ToOpen, since: u64, state: String) {
     if is_news {
         tracing::warn!(%topic, %partition, since, "a replica is in doubt after a power cut");
     }
-    wanted.slot.set(Local::Failed {
+    wanted.slot.set(LocalReplicaState::Failed {
         error,
-        is_worth_another_try: true,
+        is_retryable: true,
     });
 }
 

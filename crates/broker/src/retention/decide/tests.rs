@@ -6,7 +6,7 @@ use model::{LogIndex, Offset, Timestamp};
 use rand::Rng;
 use replication::SegmentInfo;
 
-use super::{Decision, Facts, decide};
+use super::{RetentionDecision, RetentionInputs, decide};
 use crate::test_seed::seeded;
 
 const HOUR: i64 = 60 * 60 * 1000;
@@ -42,16 +42,16 @@ fn one_hour() -> TopicConfig {
     }
 }
 
-fn at(now: i64, high_watermark: u64) -> Facts {
-    Facts {
+fn at(now: i64, high_watermark: u64) -> RetentionInputs {
+    RetentionInputs {
         log_start: Offset::ZERO,
         high_watermark: Offset::new(high_watermark),
         now: Timestamp::from_millis(now),
     }
 }
 
-fn starts_at(offset: u64) -> Decision {
-    Decision {
+fn starts_at(offset: u64) -> RetentionDecision {
+    RetentionDecision {
         log_start: Offset::new(offset),
         roll: false,
     }
@@ -111,7 +111,7 @@ fn a_quiet_topic_gives_up_its_last_segment_as_well() {
     let decision = decide(&log, &one_hour(), at(9 * HOUR, 20));
     assert_eq!(
         decision,
-        Decision {
+        RetentionDecision {
             log_start: Offset::new(10),
             roll: true
         }
@@ -129,14 +129,14 @@ fn a_last_segment_without_records_is_not_rolled_again_and_again() {
         max_timestamp: None,
         ..active(segment(2, 1, 0))
     };
-    let facts = Facts {
+    let facts = RetentionInputs {
         log_start: Offset::new(20),
         ..at(900 * HOUR, 20)
     };
     let decision = decide(&[empty], &one_hour(), facts);
     assert_eq!(
         decision,
-        Decision {
+        RetentionDecision {
             log_start: Offset::new(20),
             roll: false
         }
@@ -217,7 +217,7 @@ fn what_is_decided_is_safe_and_final() {
             segment_age: Duration::from_secs(random.random_range(1..9_000)),
             ..TopicConfig::default()
         };
-        let facts = Facts {
+        let facts = RetentionInputs {
             log_start: Offset::new(random.random_range(0..=count * 10)),
             ..at(
                 random.random_range(0..9 * HOUR),
@@ -239,7 +239,7 @@ fn what_is_decided_is_safe_and_final() {
             }
         }
         log.retain(|s| s.end_offset > decision.log_start);
-        let facts = Facts {
+        let facts = RetentionInputs {
             log_start: decision.log_start,
             ..facts
         };

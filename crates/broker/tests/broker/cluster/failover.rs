@@ -1,7 +1,7 @@
 //! The leader dies, and the next one serves everything that was acknowledged.
 
 use broker::{
-    At, FetchError, ListOffsetsError, OffsetAt, OffsetQuery, PartitionError, ProduceError,
+    At, FetchError, ListOffsetsError, OffsetAt, OffsetQuery, PartitionError, ProduceBatchError,
 };
 use model::{BrokerId, Timestamp};
 
@@ -42,7 +42,7 @@ async fn who_does_not_lead_says_who_does() {
         let refused = stage.node(other).produce("t", batch(&["v"])).await;
         let hint = Some(BrokerId::new(leader));
         let Err(At {
-            error: ProduceError::Partition(PartitionError::NotLeader { leader, .. }),
+            error: ProduceBatchError::Partition(PartitionError::NotLeader { leader, .. }),
             ..
         }) = refused
         else {

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use broker::{BrokerAddress, BrokerLoad, LeaderView, Neighbours};
+use broker::{BrokerAddress, BrokerLoad, ClusterGossip, LeaderView};
 use model::{BrokerId, GroupId, ReplicaId};
 use parking_lot::Mutex;
 
@@ -17,7 +17,7 @@ pub(super) struct Hearsay {
 }
 
 impl Hearsay {
-    pub(super) fn of(self: &Arc<Self>, broker: BrokerId) -> Arc<dyn Neighbours> {
+    pub(super) fn of(self: &Arc<Self>, broker: BrokerId) -> Arc<dyn ClusterGossip> {
         Arc::new(Ear {
             broker,
             hearsay: self.clone(),
@@ -41,7 +41,7 @@ struct Ear {
     hearsay: Arc<Hearsay>,
 }
 
-impl Neighbours for Ear {
+impl ClusterGossip for Ear {
     fn leader(&self, group: GroupId) -> Option<LeaderView> {
         let leaders = self.hearsay.leaders.lock();
         leaders.get(&group).map(|(_, view)| view.clone())

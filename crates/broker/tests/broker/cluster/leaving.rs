@@ -1,6 +1,6 @@
 //! Brokers that drain, are decommissioned, or return on another disk.
 
-use broker::{BrokerState, ChangeError, Refusal, StartError};
+use broker::{BrokerAdminState, ChangeError, MetadataRefusal, StartError};
 use model::BrokerId;
 
 use super::stage::{Stage, partition};
@@ -18,7 +18,7 @@ async fn a_drained_broker_leads_nothing_until_it_starts_again() {
     eventually("broker 1 leads nothing", async || led(&stage) == 0).await;
     stage.stop(1).await;
     stage.start(1).await;
-    stage.sees(1, BrokerState::Active).await;
+    stage.sees(1, BrokerAdminState::Active).await;
     eventually("broker 1 leads again", async || led(&stage) > 0).await;
 }
 
@@ -70,7 +70,7 @@ async fn a_decommissioned_broker_is_emptied_and_does_not_come_back() {
     stage.produce_values("t", values.clone()).await;
     assert!(matches!(
         stage.broker(1).decommission(BrokerId::new(0)).await,
-        Err(ChangeError::Refused(Refusal::TooFewBrokersRemain {
+        Err(ChangeError::Refused(MetadataRefusal::TooFewBrokersRemain {
             remaining: 2,
             ..
         }))
@@ -83,7 +83,7 @@ async fn a_decommissioned_broker_is_emptied_and_does_not_come_back() {
         .await
         .unwrap();
     assert!(moves.len() >= 4, "{moves:?}");
-    stage.sees(0, BrokerState::Decommissioned).await;
+    stage.sees(0, BrokerAdminState::Decommissioned).await;
     stage.settled().await;
     eventually("its files are gone", async || !stage.has_files(0, "t")).await;
     assert_eq!(stage.values("t").await, values);
@@ -101,7 +101,7 @@ async fn a_decommissioned_broker_is_not_named_to_kafka_clients_nor_counted_as_aw
     let mut stage = Stage::of(3).await;
     let decommissioned = stage.broker(0).decommission(BrokerId::new(2)).await;
     decommissioned.unwrap();
-    stage.sees(2, BrokerState::Decommissioned).await;
+    stage.sees(2, BrokerAdminState::Decommissioned).await;
     let named = |stage: &Stage| {
         let nodes = stage.broker(0).kafka_nodes(None).into_iter();
         nodes.map(|node| node.id.get()).collect::<Vec<_>>()
@@ -122,7 +122,7 @@ async fn a_broker_that_bears_nothing_is_not_gone_before_the_metadata_can_do_with
     stage.all_ready().await;
     let decommissioned = stage.broker(0).decommission(BrokerId::new(1)).await;
     decommissioned.unwrap();
-    stage.sees(1, BrokerState::Decommissioned).await;
+    stage.sees(1, BrokerAdminState::Decommissioned).await;
     stage.kill(1).await;
     stage.create(0, "t", 1, 1).await;
 }
@@ -133,7 +133,7 @@ async fn a_broker_that_leaves_is_not_succeeded_as_a_voter_by_one_that_is_away() 
     stage.kill(3).await;
     let decommissioned = stage.broker(1).decommission(BrokerId::new(0)).await;
     decommissioned.unwrap();
-    stage.sees(0, BrokerState::Decommissioned).await;
+    stage.sees(0, BrokerAdminState::Decommissioned).await;
     stage.kill(0).await;
     stage.create(1, "t", 1, 2).await;
 }
@@ -143,7 +143,7 @@ async fn refusal(stage: &mut Stage, broker: u32) -> String {
     match stage.try_start(broker).await {
         Err(error) => error.to_string(),
         Ok(()) => {
-            let why: std::sync::Arc<StartError> = stage.broker(broker).cast_out().await;
+            let why: std::sync::Arc<StartError> = stage.broker(broker).wait_until_rejected().await;
             why.to_string()
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker::{
-    At, ChangeError, CreateTopic, FetchError, PartitionError, PartitionWish, Refusal,
+    At, ChangeError, CreateTopic, FetchError, MetadataRefusal, PartitionError, ReassignmentRequest,
     TransferLeadershipError,
 };
 use model::BrokerId;
@@ -12,8 +12,8 @@ use model::BrokerId;
 use super::stage::{Stage, partition};
 use crate::harness::{batch, eventually, name, numbered, request};
 
-fn wish(topic: &str, index: u32, brokers: &[u32]) -> PartitionWish {
-    PartitionWish {
+fn wish(topic: &str, index: u32, brokers: &[u32]) -> ReassignmentRequest {
+    ReassignmentRequest {
         topic: name(topic),
         partition: partition(index),
         brokers: brokers.iter().copied().map(BrokerId::new).collect(),
@@ -242,18 +242,18 @@ async fn a_reassignment_that_cannot_be_is_refused() {
     let answers = stage.broker(0).reassign(wishes, false).await;
     assert!(matches!(
         answers[0],
-        Err(ChangeError::Refused(Refusal::UnknownBroker { .. }))
+        Err(ChangeError::Refused(MetadataRefusal::UnknownBroker { .. }))
     ));
     assert!(matches!(
         answers[1],
-        Err(ChangeError::Refused(Refusal::UnknownPartition {
+        Err(ChangeError::Refused(MetadataRefusal::UnknownPartition {
             partitions: 2,
             ..
         }))
     ));
     assert!(matches!(
         answers[2],
-        Err(ChangeError::Refused(Refusal::UnknownTopic { .. }))
+        Err(ChangeError::Refused(MetadataRefusal::UnknownTopic { .. }))
     ));
     let too_few = stage
         .broker(1)
@@ -261,7 +261,9 @@ async fn a_reassignment_that_cannot_be_is_refused() {
         .await;
     assert!(matches!(
         too_few[0],
-        Err(ChangeError::Refused(Refusal::WrongReplicaCount { .. }))
+        Err(ChangeError::Refused(
+            MetadataRefusal::WrongReplicaCount { .. }
+        ))
     ));
     // All partitions together may have another number of replicas.
     let all = vec![wish("t", 0, &[0, 1, 2]), wish("t", 1, &[1, 2, 0])];

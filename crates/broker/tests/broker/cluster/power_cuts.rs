@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use broker::{ChangeError, CreateTopic, DoubtState, Refusal};
+use broker::{ChangeError, CreateTopic, DoubtStatus, MetadataRefusal};
 use model::PartitionIndex;
 
 use super::stage::Stage;
@@ -22,7 +22,7 @@ async fn create_lax(stage: &Stage) {
     stage.all_ready().await;
 }
 
-fn doubts(stage: &Stage, via: u32) -> Vec<(u32, DoubtState)> {
+fn doubts(stage: &Stage, via: u32) -> Vec<(u32, DoubtStatus)> {
     let topic = stage.broker(via).topic(&name("lax")).unwrap();
     let doubts = topic.partitions[0].doubts.iter();
     doubts
@@ -82,7 +82,7 @@ async fn after_a_power_cut_of_all_an_operator_accepts_the_loss_of_page_cache_top
     let refused = stage.broker(0).accept_loss(&strict, None, false);
     assert!(matches!(
         refused.await,
-        Err(ChangeError::Refused(Refusal::NothingInDoubt { .. }))
+        Err(ChangeError::Refused(MetadataRefusal::NothingInDoubt { .. }))
     ));
     // A dry run accepts nothing.
     let partition = Some(PartitionIndex::new(0));
@@ -92,7 +92,7 @@ async fn after_a_power_cut_of_all_an_operator_accepts_the_loss_of_page_cache_top
         let accepted = accepted.await.unwrap();
         assert_eq!(accepted[0].brokers.len(), 3);
         if validate_only {
-            let open = |(_, state): &(u32, DoubtState)| *state == DoubtState::Open;
+            let open = |(_, state): &(u32, DoubtStatus)| *state == DoubtStatus::Open;
             assert!(doubts(&stage, 1).iter().all(open));
         }
     }
@@ -107,7 +107,7 @@ async fn after_a_power_cut_of_all_an_operator_accepts_the_loss_of_page_cache_top
     })
     .await;
     let lost = doubts(&stage, 0);
-    assert!(lost.iter().any(|(_, state)| *state == DoubtState::Lost));
+    assert!(lost.iter().any(|(_, state)| *state == DoubtStatus::Lost));
     // The next power cut needs a new acceptance.
     stage.cut_power(1).await;
     stage.start(1).await;

@@ -1,6 +1,6 @@
 //! A broker reports ready neither too early nor too rarely.
 
-use broker::{NotReadyReason, PartitionWish};
+use broker::{NotReadyReason, ReassignmentRequest};
 use model::{BrokerId, GroupId, ReplicaId, Term};
 use peers::RequestKind;
 use replication::ReplicationSettings;
@@ -90,7 +90,7 @@ async fn no_replica_counts_as_behind_because_leaders_change_or_it_has_just_arriv
         })
         .await;
     }
-    let wish = PartitionWish {
+    let wish = ReassignmentRequest {
         topic: name("t"),
         partition: partition(0),
         brokers: [3, 1, 2].map(BrokerId::new).to_vec(),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use broker::{At, PartitionError, ProduceError};
+use broker::{At, PartitionError, ProduceBatchError};
 use model::Offset;
 
 use super::stage::{Stage, partition};
@@ -138,7 +138,7 @@ async fn the_only_replica_of_a_partition_takes_nothing_before_its_broker_knows_w
         matches!(
             produced,
             Err(At {
-                error: ProduceError::Partition(PartitionError::NotJoined(_)),
+                error: ProduceBatchError::Partition(PartitionError::NotJoined(_)),
                 ..
             })
         )

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{
-    At, Broker, BrokerIdentity, BrokerSettings, BrokerState, CreateTopic, Formation, ProduceError,
-    StartError, registered_replica, registration,
+    At, Broker, BrokerAdminState, BrokerIdentity, BrokerSettings, CreateTopic, Formation,
+    ProduceBatchError, StartError, registered_replica, registration,
 };
 use bytes::Bytes;
 use model::batch::Batch;
 use model::{BrokerId, ClusterId, DiskEpoch, DiskId, GroupId, PartitionIndex, ReplicaId};
-use peers::{CallError, PeerReply, PeerRequest, RequestKind};
+use peers::{PeerCallError, PeerReply, PeerRequest, RequestKind};
 use replication::ReplicationSettings;
 use segment_log::disk::{Disk, SimulatedDisk};
 
@@ -232,7 +232,11 @@ impl Stage {
     }
 
     /// Sends bytes to a broker as a command for the metadata, as one that is no member yet does.
-    pub(super) async fn propose(&self, to: u32, command: Bytes) -> Result<PeerReply, CallError> {
+    pub(super) async fn propose(
+        &self,
+        to: u32,
+        command: Bytes,
+    ) -> Result<PeerReply, PeerCallError> {
         let request = PeerRequest {
             group: GroupId::METADATA,
             kind: RequestKind::Propose,
@@ -387,7 +391,7 @@ impl Stage {
                     match self.node(leader).produce(topic, batch).await {
                         Ok(_) => break,
                         Err(At {
-                            error: ProduceError::OutcomeUnknown,
+                            error: ProduceBatchError::OutcomeUnknown,
                             ..
                         }) => {
                             if self.values(topic).await.contains(&value) {
@@ -421,7 +425,7 @@ impl Stage {
     }
 
     /// Waits until all running brokers see this state of a broker.
-    pub(super) async fn sees(&self, broker: u32, state: BrokerState) {
+    pub(super) async fn sees(&self, broker: u32, state: BrokerAdminState) {
         for via in self.running() {
             let what = format!("broker {via} sees broker {broker} {state}");
             let is_so = || {

@@ -11,14 +11,14 @@ use model::Offset;
 use strandline_client::{BatchConsumer, BatchConsumerSettings, TopicPartition};
 use tokio::time::{Instant, sleep_until};
 
-use super::latency::Measured;
+use super::latency::BenchResult;
 use super::pace::Quota;
 
 use crate::arguments::duration;
-use crate::commands::consume::plan::{Plan, Start, Wanted};
-use crate::failure::{Exit, Failure};
+use crate::commands::consume::plan::{ConsumePlan, ConsumeSelection, ConsumeStart};
+use crate::failure::{CliError, ExitKind};
 use crate::progress;
-use crate::session::Session;
+use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -46,18 +46,18 @@ pub(crate) struct BenchConsumeArgs {
     streams: u32,
 }
 
-pub(crate) async fn run(args: BenchConsumeArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: BenchConsumeArgs, session: &CliSession) -> Result<(), CliError> {
     // With a count or a duration, newly written records are read too.
     let until_end = args.records.is_none() && args.duration.is_none();
     let settings = BatchConsumerSettings::default();
-    let wanted = Wanted {
+    let wanted = ConsumeSelection {
         topic: &args.topic,
         partition: None,
-        start: Start::Beginning,
+        start: ConsumeStart::Beginning,
         until_end,
-        patience: settings.retry_for,
+        retry_for: settings.retry_for,
     };
-    let plan = Plan::make(session, wanted).await?;
+    let plan = ConsumePlan::make(session, wanted).await?;
     let records = args.records.or_else(|| plan.records());
     let progress = progress::records(records);
     let quota = Quota::new(records, args.duration);
@@ -71,9 +71,9 @@ pub(crate) async fn run(args: BenchConsumeArgs, session: &Session) -> Result<(),
     });
     let measured = tokio::select! {
         measured = join_all(running) => measured,
-        _ = tokio::signal::ctrl_c() => return Err(Failure::new(Exit::Failed, "INTERRUPTED", "interrupted")),
+        _ = tokio::signal::ctrl_c() => return Err(CliError::new(ExitKind::Failed, "INTERRUPTED", "interrupted")),
     };
-    let mut total = Measured::new()?;
+    let mut total = BenchResult::new()?;
     for stream in measured {
         total.add(&stream?);
     }
@@ -88,8 +88,8 @@ async fn stream(
     ends: Rc<Option<BTreeMap<TopicPartition, Offset>>>,
     quota: Quota,
     progress: ProgressBar,
-) -> Result<Measured, Failure> {
-    let mut measured = Measured::new()?;
+) -> Result<BenchResult, CliError> {
+    let mut measured = BenchResult::new()?;
     let far = Instant::now() + FAR;
     while !quota.is_used_up() {
         let asked = Instant::now();

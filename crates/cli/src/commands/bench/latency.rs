@@ -5,9 +5,9 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::output::{write_json, write_line, write_table};
-use crate::session::Session;
+use crate::session::CliSession;
 
 /// Latencies up to an hour, in nanoseconds, with three significant digits.
 const NANOS_MAX: u64 = 3_600_000_000_000;
@@ -17,10 +17,10 @@ const DIGITS: u8 = 3;
 pub(super) struct Latencies(Histogram<u64>);
 
 impl Latencies {
-    pub(super) fn new() -> Result<Self, Failure> {
+    pub(super) fn new() -> Result<Self, CliError> {
         Histogram::new_with_bounds(1, NANOS_MAX, DIGITS)
             .map(Self)
-            .map_err(|error| Failure::new(Exit::Failed, "NO_HISTOGRAM", error.to_string()))
+            .map_err(|error| CliError::new(ExitKind::Failed, "NO_HISTOGRAM", error.to_string()))
     }
 
     pub(super) fn record(&mut self, latency: Duration) {
@@ -39,7 +39,7 @@ impl Latencies {
 }
 
 #[derive(Debug)]
-pub(super) struct Measured {
+pub(super) struct BenchResult {
     pub(super) records: u64,
     pub(super) batches: u64,
     pub(super) bytes: u64,
@@ -70,8 +70,8 @@ struct LatencyJson {
     max: f64,
 }
 
-impl Measured {
-    pub(super) fn new() -> Result<Self, Failure> {
+impl BenchResult {
+    pub(super) fn new() -> Result<Self, CliError> {
         Ok(Self {
             records: 0,
             batches: 0,
@@ -90,7 +90,7 @@ impl Measured {
     }
 
     /// Prints the results. `of` is the heading of the latency column.
-    pub(super) fn show(&self, topic: &str, of: &str, session: &Session) -> Result<(), Failure> {
+    pub(super) fn show(&self, topic: &str, of: &str, session: &CliSession) -> Result<(), CliError> {
         let seconds = self.took.as_secs_f64().max(f64::MIN_POSITIVE);
         let (records_per_second, megabytes_per_second) = (
             self.records as f64 / seconds,

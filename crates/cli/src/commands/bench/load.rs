@@ -4,7 +4,7 @@ use bytes::Bytes;
 use model::Timestamp;
 use model::batch::{Batch, BatchBuilder, Codec, HEADER_BYTES};
 
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 
 /// Maximum encoding overhead of a record without a key or headers.
 const RECORD_OVERHEAD_BYTES: u64 = 14;
@@ -32,7 +32,7 @@ impl BatchShape {
         codec: Codec,
         records: u32,
         now: Timestamp,
-    ) -> Result<Batch, Failure> {
+    ) -> Result<Batch, CliError> {
         let mut builder = BatchBuilder::new(codec);
         let mut random = 0x9e37_79b9_7f4a_7c15_u64;
         for _ in 0..records {
@@ -41,9 +41,9 @@ impl BatchShape {
                 .collect();
             builder.push(now, None, Some(&value), &[]);
         }
-        builder
-            .build()
-            .map_err(|error| Failure::new(Exit::OverLimit, "BATCH_TOO_LARGE", error.to_string()))
+        builder.build().map_err(|error| {
+            CliError::new(ExitKind::OverLimit, "BATCH_TOO_LARGE", error.to_string())
+        })
     }
 }
 

@@ -63,12 +63,12 @@ impl Quota {
 /// The send schedule of one stream. Latency counts from the scheduled time, so a stalled broker cannot hide the delay
 /// of later batches (coordinated omission).
 #[derive(Debug)]
-pub(super) struct Pace {
+pub(super) struct SendSchedule {
     next: Instant,
     interval: Duration,
 }
 
-impl Pace {
+impl SendSchedule {
     /// One of `streams` that together send `rate` records a second, in batches of `records`.
     pub(super) fn new(rate: u64, records: u32, stream: u32, streams: u32) -> Self {
         let interval =
@@ -102,7 +102,7 @@ mod tests {
 
     #[test]
     fn batches_are_due_at_the_rate_whatever_becomes_of_them() {
-        let mut pace = Pace::new(1000, 10, 0, 2);
+        let mut pace = SendSchedule::new(1000, 10, 0, 2);
         let first = pace.due();
         pace.advance();
         pace.advance();

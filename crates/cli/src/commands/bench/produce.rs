@@ -16,15 +16,15 @@ use strandline_client::{
 };
 use tokio::time::{Instant, sleep_until};
 
-use super::latency::Measured;
+use super::latency::BenchResult;
 use super::load::BatchShape;
-use super::pace::{Pace, Quota};
+use super::pace::{Quota, SendSchedule};
 
 use crate::arguments::{byte_count, duration};
 use crate::commands::produce::Compression;
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::progress;
-use crate::session::Session;
+use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -93,9 +93,10 @@ impl From<DurabilityChoice> for Durability {
 /// Record count without `--records` and `--duration`.
 const RECORDS_DEFAULT: u64 = 1_000_000;
 
-pub(crate) async fn run(args: BenchProduceArgs, session: &Session) -> Result<(), Failure> {
-    let name = TopicName::new(&args.topic)
-        .map_err(|error| Failure::new(Exit::Refused, "INVALID_TOPIC_NAME", error.to_string()))?;
+pub(crate) async fn run(args: BenchProduceArgs, session: &CliSession) -> Result<(), CliError> {
+    let name = TopicName::new(&args.topic).map_err(|error| {
+        CliError::new(ExitKind::Refused, "INVALID_TOPIC_NAME", error.to_string())
+    })?;
     let partitions = open_topic(&args, session).await?;
     let record_bytes = usize::try_from(args.record_bytes).unwrap_or(usize::MAX);
     let shape = match args.batch_records {
@@ -110,7 +111,7 @@ pub(crate) async fn run(args: BenchProduceArgs, session: &Session) -> Result<(),
         .or_else(|| args.duration.is_none().then_some(RECORDS_DEFAULT));
     let progress = progress::records(records);
     let now = Timestamp::from_system_time(std::time::SystemTime::now());
-    let plan = Rc::new(Plan {
+    let plan = Rc::new(ProduceBenchPlan {
         client: session.client.clone(),
         topic: name,
         partitions,
@@ -132,14 +133,14 @@ pub(crate) async fn run(args: BenchProduceArgs, session: &Session) -> Result<(),
     let running = (0..streams).map(|number| {
         let pace = args
             .rate
-            .map(|rate| Pace::new(rate, shape.records, number, streams));
+            .map(|rate| SendSchedule::new(rate, shape.records, number, streams));
         stream(Rc::clone(&plan), settings.clone(), number, pace)
     });
     let measured = tokio::select! {
         measured = join_all(running) => measured,
-        _ = tokio::signal::ctrl_c() => return Err(Failure::new(Exit::Failed, "INTERRUPTED", "interrupted")),
+        _ = tokio::signal::ctrl_c() => return Err(CliError::new(ExitKind::Failed, "INTERRUPTED", "interrupted")),
     };
-    let mut total = Measured::new()?;
+    let mut total = BenchResult::new()?;
     for stream in measured {
         total.add(&stream?);
     }
@@ -149,7 +150,7 @@ pub(crate) async fn run(args: BenchProduceArgs, session: &Session) -> Result<(),
 }
 
 /// State shared by all streams.
-struct Plan {
+struct ProduceBenchPlan {
     client: Client,
     topic: TopicName,
     partitions: NonZeroU32,
@@ -161,7 +162,7 @@ struct Plan {
 }
 
 /// A batch that has no result yet.
-struct Sent {
+struct PendingBenchBatch {
     at: Instant,
     records: u64,
     bytes: u64,
@@ -170,18 +171,18 @@ struct Sent {
 
 /// Sends over one stream until the quota is exhausted: on schedule with `pace`, otherwise as fast as results arrive.
 async fn stream(
-    plan: Rc<Plan>,
+    plan: Rc<ProduceBenchPlan>,
     settings: BatchProducerSettings,
     number: u32,
-    mut pace: Option<Pace>,
-) -> Result<Measured, Failure> {
+    mut pace: Option<SendSchedule>,
+) -> Result<BenchResult, CliError> {
     let producer = BatchProducer::open(&plan.client, settings);
     let mut partition = PartitionIndex::new(number % plan.partitions);
-    let mut measured = Measured::new()?;
-    let mut sent: VecDeque<Sent> = VecDeque::new();
+    let mut measured = BenchResult::new()?;
+    let mut sent: VecDeque<PendingBenchBatch> = VecDeque::new();
     let mut more = true;
     while more || !sent.is_empty() {
-        let due = pace.as_ref().map_or_else(Instant::now, Pace::due);
+        let due = pace.as_ref().map_or_else(Instant::now, SendSchedule::due);
         tokio::select! {
             biased;
             result = async { Some((&mut sent.front_mut()?.delivery).await) }, if !sent.is_empty() => {
@@ -195,10 +196,10 @@ async fn stream(
                 more = records > 0;
                 if more {
                     let (bytes, delivery) = send(&plan, &producer, partition, records).await?;
-                    let at = pace.as_ref().map_or_else(Instant::now, Pace::due);
-                    sent.push_back(Sent { at, records, bytes, delivery });
+                    let at = pace.as_ref().map_or_else(Instant::now, SendSchedule::due);
+                    sent.push_back(PendingBenchBatch { at, records, bytes, delivery });
                     partition = PartitionIndex::new((partition.get() + 1) % plan.partitions);
-                    pace.as_mut().map(Pace::advance).unwrap_or_default();
+                    pace.as_mut().map(SendSchedule::advance).unwrap_or_default();
                 }
             }
         }
@@ -209,11 +210,11 @@ async fn stream(
 
 /// Sends a batch once the window has capacity. Returns its size in bytes and its delivery.
 async fn send(
-    plan: &Plan,
+    plan: &ProduceBenchPlan,
     producer: &BatchProducer,
     partition: PartitionIndex,
     records: u64,
-) -> Result<(u64, BatchDelivery), Failure> {
+) -> Result<(u64, BatchDelivery), CliError> {
     let whole = plan.shape.records;
     let last = match u32::try_from(records) {
         Ok(records) if records < whole => Some(plan.shape.batch(
@@ -228,16 +229,16 @@ async fn send(
     let delivery = producer
         .send(outgoing)
         .await
-        .map_err(|error| Failure::new(Exit::Failed, "ABANDONED", error.to_string()))?;
+        .map_err(|error| CliError::new(ExitKind::Failed, "ABANDONED", error.to_string()))?;
     Ok((batch.total_bytes() as u64, delivery))
 }
 
 fn settle(
-    plan: &Plan,
+    plan: &ProduceBenchPlan,
     result: Result<Delivered, ProduceError>,
-    sent: &Sent,
-    measured: &mut Measured,
-) -> Result<(), Failure> {
+    sent: &PendingBenchBatch,
+    measured: &mut BenchResult,
+) -> Result<(), CliError> {
     if let Err(error) = result {
         plan.quota.end();
         return Err(error.into());
@@ -251,7 +252,7 @@ fn settle(
 }
 
 /// Creates the topic if it is missing, and returns its partition count.
-async fn open_topic(args: &BenchProduceArgs, session: &Session) -> Result<NonZeroU32, Failure> {
+async fn open_topic(args: &BenchProduceArgs, session: &CliSession) -> Result<NonZeroU32, CliError> {
     let durability = Durability::from(args.durability).to_string();
     let new = NewTopic {
         name: args.topic.clone(),
@@ -270,8 +271,8 @@ async fn open_topic(args: &BenchProduceArgs, session: &Session) -> Result<NonZer
         .ok()
         .and_then(NonZeroU32::new);
     partitions.ok_or_else(|| {
-        Failure::new(
-            Exit::Failed,
+        CliError::new(
+            ExitKind::Failed,
             "MALFORMED_ANSWER",
             format!("{} has no partition", args.topic),
         )

@@ -4,16 +4,16 @@ use clap::Args;
 use serde::Serialize;
 use strandline_client::BrokerDescription;
 
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output::{write_json, write_table};
-use crate::session::Session;
+use crate::session::CliSession;
 use crate::waiting::answered;
 
 /// List the brokers
 #[derive(Debug, Args)]
 pub(crate) struct BrokersArgs {}
 
-pub(crate) async fn run(_args: BrokersArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(_args: BrokersArgs, session: &CliSession) -> Result<(), CliError> {
     let brokers = answered(session.admin().list_brokers()).await?;
     if session.json() {
         return brokers
@@ -49,7 +49,7 @@ impl<'a> BrokerJson<'a> {
     }
 }
 
-pub(super) fn write_brokers(brokers: &[BrokerDescription]) -> Result<(), Failure> {
+pub(super) fn write_brokers(brokers: &[BrokerDescription]) -> Result<(), CliError> {
     let headings = [
         "BROKER",
         "ADDRESS",

@@ -9,14 +9,14 @@ use strandline_client::{BrokerDescription, BrokerState, Move, MoveState};
 use tokio::time::Instant;
 
 use super::moves::show_decided;
-use super::settled::how_far;
-use super::stuck::{Watch, unreachable, why};
+use super::settled::progress_note;
+use super::stuck::{StallDetector, explain_stall, unreachable};
 use crate::arguments::broker;
 use crate::confirm::is_confirmed;
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::output::{write_json, write_line};
-use crate::session::Session;
-use crate::waiting::{Step, WaitArgs, until_done};
+use crate::session::CliSession;
+use crate::waiting::{WaitArgs, WaitProgress, until_done};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -38,15 +38,15 @@ pub(crate) struct DecommissionArgs {
     waiting: WaitArgs,
 }
 
-pub(crate) async fn run(args: DecommissionArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: DecommissionArgs, session: &CliSession) -> Result<(), CliError> {
     let broker = args.broker;
     let question = format!("Permanently move all replicas off broker {broker}?");
     if !args.yes && io::stdin().is_terminal() && !is_confirmed(&question)? {
         let message = format!("broker {broker} was not decommissioned");
-        return Err(Failure::new(Exit::Failed, "NOT_CONFIRMED", message));
+        return Err(CliError::new(ExitKind::Failed, "NOT_CONFIRMED", message));
     }
     let began = Instant::now();
-    session.know_all().await;
+    session.discover_brokers().await;
     let moves = args
         .waiting
         .answered(session.admin().decommission(broker))
@@ -55,11 +55,11 @@ pub(crate) async fn run(args: DecommissionArgs, session: &Session) -> Result<(),
         return show_decided(&moves, session);
     }
     let id = BrokerId::new(u32::try_from(broker).unwrap_or(u32::MAX));
-    let (mut watch, mut total) = (Watch::default(), 0);
+    let (mut watch, mut total) = (StallDetector::default(), 0);
     let ask = async || {
-        let found = Found::ask(session, id).await?;
+        let found = DecommissionStatus::ask(session, id).await?;
         total = total.max(found.left());
-        Ok(Step {
+        Ok(WaitProgress {
             done: total.saturating_sub(found.left()),
             total,
             note: found.note(&mut watch),
@@ -77,7 +77,7 @@ pub(crate) async fn run(args: DecommissionArgs, session: &Session) -> Result<(),
 }
 
 /// The remaining work of a decommission.
-struct Found {
+struct DecommissionStatus {
     id: BrokerId,
     brokers: Vec<BrokerDescription>,
     /// Number of the broker's replicas without a committed move.
@@ -87,8 +87,8 @@ struct Found {
     is_gone: bool,
 }
 
-impl Found {
-    async fn ask(session: &Session, id: BrokerId) -> Result<Self, Failure> {
+impl DecommissionStatus {
+    async fn ask(session: &CliSession, id: BrokerId) -> Result<Self, CliError> {
         let admin = session.admin();
         let moves = admin.list_moves(Some(id)).await?.into_iter();
         let leaves = |one: &Move| {
@@ -110,11 +110,11 @@ impl Found {
         self.undecided + self.moves.len() as u64
     }
 
-    fn note(&self, watch: &mut Watch) -> String {
+    fn note(&self, watch: &mut StallDetector) -> String {
         let now = Instant::now();
         let moves: Vec<&Move> = self.moves.iter().collect();
         if let Some(stuck) = watch.stuck_move(&moves, now) {
-            return why(stuck, &self.brokers);
+            return explain_stall(stuck, &self.brokers);
         }
         let is_stuck = watch.is_count_stuck("undecided", self.undecided, now);
         if is_stuck && self.undecided > 0 && moves.is_empty() {
@@ -125,7 +125,7 @@ impl Found {
                 replicas_left(self.undecided)
             );
         }
-        match how_far(&moves) {
+        match progress_note(&moves) {
             far if far.is_empty() && self.left() > 0 => replicas_left(self.left()),
             far => far,
         }

@@ -4,9 +4,9 @@ use clap::Args;
 use serde::Serialize;
 
 use super::brokers::{BrokerJson, write_brokers};
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output::{write_json, write_line};
-use crate::session::Session;
+use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
@@ -17,9 +17,9 @@ Examples:
 /// Show the cluster's id, brokers and health
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct DescribeArgs {}
+pub(crate) struct DescribeClusterArgs {}
 
-pub(crate) async fn run(_args: DescribeArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(_args: DescribeClusterArgs, session: &CliSession) -> Result<(), CliError> {
     let cluster = answered(session.admin().describe_cluster()).await?;
     if session.json() {
         return write_json(&ClusterJson {

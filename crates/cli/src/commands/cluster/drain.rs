@@ -10,12 +10,12 @@ use strandline_client::{
 };
 use tokio::time::Instant;
 
-use super::stuck::Watch;
+use super::stuck::StallDetector;
 use crate::arguments::broker;
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::output::{write_json, write_line};
-use crate::session::Session;
-use crate::waiting::{Step, WaitArgs, until_done};
+use crate::session::CliSession;
+use crate::waiting::{WaitArgs, WaitProgress, until_done};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -45,11 +45,11 @@ pub(crate) struct DrainArgs {
     waiting: WaitArgs,
 }
 
-pub(crate) async fn run(args: DrainArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: DrainArgs, session: &CliSession) -> Result<(), CliError> {
     let began = Instant::now();
     let broker = match args.broker {
         Some(broker) => broker,
-        None => match asked(&args.waiting, session).await? {
+        None => match own_broker_id(&args.waiting, session).await? {
             Ok(broker) => broker,
             Err(reason) if session.json() => {
                 return write_json(&json!({"broker": null, "leaders": 0, "note": reason}));
@@ -57,12 +57,12 @@ pub(crate) async fn run(args: DrainArgs, session: &Session) -> Result<(), Failur
             Err(reason) => return write_line(&format!("nothing to drain: {reason}")),
         },
     };
-    session.know_all().await;
+    session.discover_brokers().await;
     let rest = args.waiting.after(began.elapsed());
     let first = rest.answered(session.admin().drain(broker)).await?;
     let (mut left, mut alone) = (first, 0);
     if args.waiting.wait {
-        let mut watch = Watch::default();
+        let mut watch = StallDetector::default();
         let ask = async || {
             let cluster = session.admin().describe_cluster().await?;
             let drained = drained(&cluster, broker)?;
@@ -90,7 +90,10 @@ pub(crate) async fn run(args: DrainArgs, session: &Session) -> Result<(), Failur
 }
 
 /// Returns the responding broker's id, or why it has nothing to drain.
-async fn asked(waiting: &WaitArgs, session: &Session) -> Result<Result<i32, String>, Failure> {
+async fn own_broker_id(
+    waiting: &WaitArgs,
+    session: &CliSession,
+) -> Result<Result<i32, String>, CliError> {
     let settings = ClientSettings {
         request_timeout: JOIN_WAIT_MAX,
         ..ClientSettings::default()
@@ -110,12 +113,12 @@ async fn asked(waiting: &WaitArgs, session: &Session) -> Result<Result<i32, Stri
     })
 }
 
-fn drained(cluster: &ClusterDescription, broker: i32) -> Result<&BrokerDescription, Failure> {
+fn drained(cluster: &ClusterDescription, broker: i32) -> Result<&BrokerDescription, CliError> {
     let mut brokers = cluster.brokers.iter();
     let found = brokers.find(|found| i64::from(found.id.get()) == i64::from(broker));
     found.ok_or_else(|| {
         let message = format!("broker {broker} no longer exists");
-        Failure::new(Exit::NotFound, "UNKNOWN_BROKER", message).with("broker", broker)
+        CliError::new(ExitKind::NotFound, "UNKNOWN_BROKER", message).with("broker", broker)
     })
 }
 
@@ -126,8 +129,8 @@ fn progress(
     cluster: &ClusterDescription,
     drained: &BrokerDescription,
     first: u64,
-    watch: &mut Watch,
-) -> Result<Step, Failure> {
+    watch: &mut StallDetector,
+) -> Result<WaitProgress, CliError> {
     let (broker, alone) = (drained.id, drained.leads_alone);
     let left = drained.leaders.saturating_sub(alone);
     let now = Instant::now();
@@ -144,7 +147,7 @@ fn progress(
                 let message = format!(
                     "the drain has ended: broker {broker} was restarted or undrained; drain it again"
                 );
-                return Err(Failure::new(Exit::Failed, "DRAIN_ENDED", message));
+                return Err(CliError::new(ExitKind::Failed, "DRAIN_ENDED", message));
             }
         }
     }
@@ -154,7 +157,7 @@ fn progress(
         );
     }
     let total = first.saturating_sub(alone).max(left);
-    Ok(Step {
+    Ok(WaitProgress {
         done: total - left,
         total,
         note,
@@ -164,12 +167,12 @@ fn progress(
 
 /// Keeps waiting while partitions would lose their quorum without this broker, because another replica is down or
 /// lagging.
-fn until_not_needed(step: Step, drained: &BrokerDescription) -> Step {
+fn until_not_needed(step: WaitProgress, drained: &BrokerDescription) -> WaitProgress {
     let (broker, needed_by) = (drained.id, drained.needed_by);
     if needed_by == 0 || !step.is_over {
         return step;
     }
-    Step {
+    WaitProgress {
         note: format!(
             "{needed_by} partitions would have no quorum without broker {broker}: waiting until others are in sync"
         ),

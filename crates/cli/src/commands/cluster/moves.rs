@@ -7,9 +7,9 @@ use strandline_client::Move;
 use tokio::time::Instant;
 
 use super::settled::wait_for_moves;
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output::{write_json, write_line, write_table};
-use crate::session::Session;
+use crate::session::CliSession;
 use crate::waiting::WaitArgs;
 
 const AFTER_HELP: &str = "\
@@ -28,10 +28,10 @@ pub(crate) struct MovesArgs {
     waiting: WaitArgs,
 }
 
-pub(crate) async fn run(args: MovesArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: MovesArgs, session: &CliSession) -> Result<(), CliError> {
     let of = args.of.map(BrokerId::new);
     let began = Instant::now();
-    session.know_all().await;
+    session.discover_brokers().await;
     let moves = args
         .waiting
         .answered(session.admin().list_moves(of))
@@ -52,7 +52,7 @@ pub(crate) async fn run(args: MovesArgs, session: &Session) -> Result<(), Failur
 }
 
 /// Prints committed moves without waiting for them.
-pub(crate) fn show_decided(moves: &[Move], session: &Session) -> Result<(), Failure> {
+pub(crate) fn show_decided(moves: &[Move], session: &CliSession) -> Result<(), CliError> {
     if session.json() {
         return moves
             .iter()
@@ -66,7 +66,7 @@ pub(crate) fn show_decided(moves: &[Move], session: &Session) -> Result<(), Fail
     write_line("the moves go on by themselves; `strand cluster moves` shows how far they are")
 }
 
-pub(super) fn write_moves(moves: &[Move]) -> Result<(), Failure> {
+pub(super) fn write_moves(moves: &[Move]) -> Result<(), CliError> {
     let headings = [
         "TOPIC",
         "PARTITION",

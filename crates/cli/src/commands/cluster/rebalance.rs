@@ -8,9 +8,9 @@ use tokio::time::Instant;
 
 use super::moves::{MoveJson, write_moves};
 use super::settled::{wait_for_leaders, wait_for_moves};
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output::{write_json, write_line, write_table};
-use crate::session::Session;
+use crate::session::CliSession;
 use crate::waiting::WaitArgs;
 
 const AFTER_HELP: &str = "\
@@ -29,8 +29,8 @@ pub(crate) struct RebalanceArgs {
     waiting: WaitArgs,
 }
 
-pub(crate) async fn run(args: RebalanceArgs, session: &Session) -> Result<(), Failure> {
-    session.know_all().await;
+pub(crate) async fn run(args: RebalanceArgs, session: &CliSession) -> Result<(), CliError> {
+    session.discover_brokers().await;
     let began = Instant::now();
     let asking = plan(session.admin(), args.dry_run);
     let plan = args.waiting.answered(asking).await?;
@@ -70,7 +70,7 @@ async fn plan(admin: Admin, dry_run: bool) -> Result<Rebalance, CallError> {
     }
 }
 
-fn write_leader_moves(moves: &[LeaderMove]) -> Result<(), Failure> {
+fn write_leader_moves(moves: &[LeaderMove]) -> Result<(), CliError> {
     let rows = moves.iter().map(|leader| {
         [
             leader.topic.clone(),

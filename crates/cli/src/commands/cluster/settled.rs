@@ -8,24 +8,24 @@ use model::PartitionIndex;
 use strandline_client::{LeaderMove, Move, MoveState, PartitionDescription, TopicDescription};
 use tokio::time::Instant;
 
-use super::stuck::{Watch, unreachable, why};
-use crate::failure::Failure;
-use crate::session::Session;
-use crate::waiting::{Step, WaitArgs, until_done};
+use super::stuck::{StallDetector, explain_stall, unreachable};
+use crate::failure::CliError;
+use crate::session::CliSession;
+use crate::waiting::{WaitArgs, WaitProgress, until_done};
 
 /// A topic that stays unknown this long counts as deleted.
-const GONE_AFTER: Duration = Duration::from_secs(3);
+const DELETED_AFTER: Duration = Duration::from_secs(3);
 
 /// Waits until the given moves are done.
 pub(crate) async fn wait_for_moves(
     args: &WaitArgs,
-    session: &Session,
+    session: &CliSession,
     decided: &[Move],
-) -> Result<(), Failure> {
+) -> Result<(), CliError> {
     if decided.is_empty() {
         return Ok(());
     }
-    let (mut watch, mut topics) = (Watch::default(), Topics::default());
+    let (mut watch, mut topics) = (StallDetector::default(), DescribedTopics::default());
     let names = names(decided.iter().map(|one| &one.topic));
     let ours: BTreeSet<_> = decided
         .iter()
@@ -41,15 +41,15 @@ pub(crate) async fn wait_for_moves(
         let mut left = shown.len();
         if left == 0 {
             // Either all are done, or this broker does not know of them yet.
-            topics.look(admin.find_topics(names.clone()).await?);
+            topics.update(admin.find_topics(names.clone()).await?);
             left = decided
                 .iter()
                 .filter(|one| !topics.has_settled(one))
                 .count();
         }
         let note = match watch.stuck_move(&shown, Instant::now()) {
-            Some(stuck) => why(stuck, &admin.list_brokers().await?),
-            None => how_far(&shown),
+            Some(stuck) => explain_stall(stuck, &admin.list_brokers().await?),
+            None => progress_note(&shown),
         };
         Ok(step(decided.len(), left, note))
     };
@@ -59,17 +59,17 @@ pub(crate) async fn wait_for_moves(
 /// Waits until the given leadership transfers are done.
 pub(super) async fn wait_for_leaders(
     args: &WaitArgs,
-    session: &Session,
+    session: &CliSession,
     decided: &[LeaderMove],
-) -> Result<(), Failure> {
+) -> Result<(), CliError> {
     if decided.is_empty() {
         return Ok(());
     }
-    let (mut watch, mut topics) = (Watch::default(), Topics::default());
+    let (mut watch, mut topics) = (StallDetector::default(), DescribedTopics::default());
     let names = names(decided.iter().map(|one| &one.topic));
     let ask = async || {
         let admin = session.admin();
-        topics.look(admin.find_topics(names.clone()).await?);
+        topics.update(admin.find_topics(names.clone()).await?);
         let left: Vec<_> = decided.iter().filter(|one| !topics.is_led(one)).collect();
         let is_stuck = watch.is_count_stuck("leaders", left.len() as u64, Instant::now());
         let note = match left.first() {
@@ -96,7 +96,7 @@ fn names<'a>(topics: impl Iterator<Item = &'a String>) -> Vec<String> {
 }
 
 /// The progress note for moves that are not stuck.
-pub(super) fn how_far(moves: &[&Move]) -> String {
+pub(super) fn progress_note(moves: &[&Move]) -> String {
     let catching_up: u64 = moves.iter().filter_map(|under_way| under_way.lag).sum();
     let problem = moves.iter().find(|under_way| !under_way.problem.is_empty());
     match problem {
@@ -106,8 +106,8 @@ pub(super) fn how_far(moves: &[&Move]) -> String {
     }
 }
 
-fn step(total: usize, left: usize, note: String) -> Step {
-    Step {
+fn step(total: usize, left: usize, note: String) -> WaitProgress {
+    WaitProgress {
         done: total.saturating_sub(left) as u64,
         total: total as u64,
         note,
@@ -117,14 +117,14 @@ fn step(total: usize, left: usize, note: String) -> Step {
 
 /// The latest topic descriptions.
 #[derive(Default)]
-struct Topics {
+struct DescribedTopics {
     described: Vec<TopicDescription>,
     /// When each missing topic was first unknown.
     unknown: BTreeMap<String, Instant>,
 }
 
-impl Topics {
-    fn look(&mut self, described: Vec<TopicDescription>) {
+impl DescribedTopics {
+    fn update(&mut self, described: Vec<TopicDescription>) {
         for topic in &described {
             self.unknown.remove(&topic.name);
         }
@@ -137,7 +137,7 @@ impl Topics {
             Some(shown) => {
                 shown.epoch >= one.epoch && shown.adding.is_empty() && shown.removing.is_empty()
             }
-            None => self.is_gone(&one.topic),
+            None => self.is_deleted(&one.topic),
         }
     }
 
@@ -148,7 +148,7 @@ impl Topics {
                 let is_preferred = shown.replicas.first() == Some(&one.to);
                 shown.epoch >= one.epoch && (shown.leader == Some(one.to) || !is_preferred)
             }
-            None => self.is_gone(&one.topic),
+            None => self.is_deleted(&one.topic),
         }
     }
 
@@ -158,9 +158,9 @@ impl Topics {
         partitions.find(|known| known.partition == partition)
     }
 
-    fn is_gone(&mut self, topic: &str) -> bool {
+    fn is_deleted(&mut self, topic: &str) -> bool {
         let now = Instant::now();
         let since = *self.unknown.entry(topic.to_owned()).or_insert(now);
-        now.duration_since(since) >= GONE_AFTER
+        now.duration_since(since) >= DELETED_AFTER
     }
 }

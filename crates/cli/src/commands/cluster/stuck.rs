@@ -12,24 +12,24 @@ const STUCK_AFTER: Duration = Duration::from_secs(5);
 
 /// The last progress of each tracked item.
 #[derive(Debug, Default)]
-pub(super) struct Watch {
-    seen: BTreeMap<String, Mark>,
+pub(super) struct StallDetector {
+    seen: BTreeMap<String, LastProgress>,
 }
 
 #[derive(Debug)]
-struct Mark {
+struct LastProgress {
     state: Option<MoveState>,
     /// The lowest remainder seen so far. New writes can raise the remainder, which is not progress.
     left: Option<u64>,
     since: Instant,
 }
 
-impl Watch {
+impl StallDetector {
     /// Returns the first stuck move.
     pub(super) fn stuck_move<'a>(&mut self, moves: &[&'a Move], now: Instant) -> Option<&'a Move> {
         let mut stuck = None;
         for one in moves {
-            if self.is_stuck(&place(one), Some(one.state), one.lag, now) {
+            if self.is_stuck(&partition_label(one), Some(one.state), one.lag, now) {
                 stuck = stuck.or(Some(*one));
             }
         }
@@ -48,7 +48,7 @@ impl Watch {
         left: Option<u64>,
         now: Instant,
     ) -> bool {
-        let mark = self.seen.entry(what.to_owned()).or_insert(Mark {
+        let mark = self.seen.entry(what.to_owned()).or_insert(LastProgress {
             state,
             left,
             since: now,
@@ -59,7 +59,7 @@ impl Watch {
             (None, _) => false,
         };
         if mark.state != state || is_less {
-            *mark = Mark {
+            *mark = LastProgress {
                 state,
                 left,
                 since: now,
@@ -70,7 +70,7 @@ impl Watch {
 }
 
 /// Explains why a move is stuck.
-pub(super) fn why(one: &Move, brokers: &[BrokerDescription]) -> String {
+pub(super) fn explain_stall(one: &Move, brokers: &[BrokerDescription]) -> String {
     let mut reasons = Vec::new();
     if !one.problem.is_empty() {
         reasons.push(one.problem.clone());
@@ -96,7 +96,11 @@ pub(super) fn why(one: &Move, brokers: &[BrokerDescription]) -> String {
     if reasons.is_empty() {
         reasons.push(format!("it is {}", one.state.as_str()));
     }
-    format!("{} comes no further: {}", place(one), reasons.join("; "))
+    format!(
+        "{} comes no further: {}",
+        partition_label(one),
+        reasons.join("; ")
+    )
 }
 
 /// Names the selected brokers that are unreachable, if any.
@@ -112,7 +116,7 @@ pub(super) fn unreachable(
     (!gone.is_empty()).then(|| gone.join(", "))
 }
 
-fn place(one: &Move) -> String {
+fn partition_label(one: &Move) -> String {
     format!("{}-{}", one.topic, one.partition)
 }
 
@@ -153,7 +157,7 @@ mod tests {
 
     #[test]
     fn a_move_is_stuck_when_its_state_stays_and_its_lag_does_not_decrease() {
-        let mut watch = Watch::default();
+        let mut watch = StallDetector::default();
         let start = Instant::now();
         let mut is_stuck = |after: u64, one: Move| {
             let now = start + Duration::from_secs(after);
@@ -176,11 +180,11 @@ mod tests {
             broker(3, BrokerState::Unreachable),
         ];
         assert_eq!(
-            why(&a_move(MoveState::CatchingUp, Some(7)), &brokers),
+            explain_stall(&a_move(MoveState::CatchingUp, Some(7)), &brokers),
             "orders-4 comes no further: broker 3 is unreachable; the replica on broker 3 is 7 batches behind"
         );
         assert_eq!(
-            why(&a_move(MoveState::Waiting, None), &brokers[..1]),
+            explain_stall(&a_move(MoveState::Waiting, None), &brokers[..1]),
             "orders-4 comes no further: its leader has not begun"
         );
     }

@@ -5,10 +5,10 @@ use serde::Serialize;
 use strandline_client::CallError;
 
 use crate::arguments::broker;
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::output::{write_json, write_line};
-use crate::session::Session;
-use crate::waiting::{Step, WaitArgs, answered, until_done};
+use crate::session::CliSession;
+use crate::waiting::{WaitArgs, WaitProgress, answered, until_done};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -41,9 +41,9 @@ pub(crate) struct TransferLeaderArgs {
     waiting: WaitArgs,
 }
 
-pub(crate) async fn run(args: TransferLeaderArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: TransferLeaderArgs, session: &CliSession) -> Result<(), CliError> {
     let (topic, partition) = (&args.topic, args.partition);
-    session.know_all().await;
+    session.discover_brokers().await;
     let transfer = || {
         let admin = session.admin();
         async move { admin.transfer_leadership(topic, partition, args.to).await }
@@ -52,7 +52,7 @@ pub(crate) async fn run(args: TransferLeaderArgs, session: &Session) -> Result<(
     if args.waiting.wait {
         let ask = async || {
             leader = Some(transfer().await.map_err(|error| failure(error, args.to))?);
-            Ok(Step {
+            Ok(WaitProgress {
                 done: 1,
                 total: 1,
                 note: String::new(),
@@ -78,7 +78,7 @@ pub(crate) async fn run(args: TransferLeaderArgs, session: &Session) -> Result<(
 
 /// Converts the error. Without a target, an unknown outcome is not retried, because that could transfer the leadership
 /// twice.
-fn failure(error: CallError, to: Option<i32>) -> Failure {
+fn failure(error: CallError, to: Option<i32>) -> CliError {
     let may_be_done = match &error {
         CallError::Disconnected { .. } | CallError::TimedOut { .. } => true,
         CallError::Refused(refusal) => refusal.outcome_is_unknown(),
@@ -86,7 +86,7 @@ fn failure(error: CallError, to: Option<i32>) -> Failure {
     };
     if may_be_done && to.is_none() {
         let message = format!("{error}; `strand topic describe` shows the current leader");
-        return Failure::new(Exit::Failed, "OUTCOME_UNKNOWN", message);
+        return CliError::new(ExitKind::Failed, "OUTCOME_UNKNOWN", message);
     }
     error.into()
 }

@@ -8,9 +8,9 @@ use tokio::time::Instant;
 
 use super::settled::wait_for_leaders;
 use crate::arguments::broker;
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output::{write_json, write_line};
-use crate::session::Session;
+use crate::session::CliSession;
 use crate::waiting::WaitArgs;
 
 const AFTER_HELP: &str = "\
@@ -29,10 +29,10 @@ pub(crate) struct UndrainArgs {
     waiting: WaitArgs,
 }
 
-pub(crate) async fn run(args: UndrainArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: UndrainArgs, session: &CliSession) -> Result<(), CliError> {
     let (broker, admin) = (args.broker, session.admin());
     let began = Instant::now();
-    session.know_all().await;
+    session.discover_brokers().await;
     let rest = args.waiting.after(began.elapsed());
     rest.answered(admin.undrain(broker)).await?;
     if args.waiting.wait {

@@ -17,19 +17,19 @@ use tokio::time::{sleep, timeout};
 use super::format::put_record;
 use super::sink::Sink;
 use super::{ConsumeArgs, RecordFormat};
-use crate::failure::{Exit, Failure};
-use crate::session::Session;
-use crate::trouble::{tell, until_answered};
+use crate::failure::{CliError, ExitKind};
+use crate::retry::{report_retries, retry_transient};
+use crate::session::CliSession;
 
 /// Approximate size of one write, if enough records are buffered.
 const PIECE_BYTES: usize = 64 << 10;
 /// Interval between checks for the end offsets.
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+const END_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout of each shutdown step: the last write to stdout, then committing and leaving the group.
-const LAST_PATIENCE: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
-struct Copy {
+struct GroupPrinter {
     args: ConsumeArgs,
     format: RecordFormat,
     /// The end offsets for `--until-end`.
@@ -43,10 +43,11 @@ pub(super) async fn run(
     args: ConsumeArgs,
     group: &str,
     format: RecordFormat,
-    session: &Session,
-) -> Result<(), Failure> {
-    let topic = TopicName::new(&args.topic)
-        .map_err(|error| Failure::new(Exit::Refused, "INVALID_TOPIC_NAME", error.to_string()))?;
+    session: &CliSession,
+) -> Result<(), CliError> {
+    let topic = TopicName::new(&args.topic).map_err(|error| {
+        CliError::new(ExitKind::Refused, "INVALID_TOPIC_NAME", error.to_string())
+    })?;
     let ends = ends(&args, &topic, session).await?;
     let settings = ConsumerSettings {
         commit_interval: Some(COMMIT_INTERVAL),
@@ -61,9 +62,9 @@ pub(super) async fn run(
         ..ConsumerSettings::default()
     };
     let mut consumer = Consumer::join(&session.client, group, Subscription::to([topic]), settings);
-    let trouble = tell(consumer.trouble(), args.timeout);
+    let trouble = report_retries(consumer.trouble(), args.timeout);
     let sink = Sink::open(args.ends());
-    let copy = Copy {
+    let copy = GroupPrinter {
         wanted: args.max.unwrap_or(u64::MAX),
         ends: ends.filter(|_| args.until_end),
         args,
@@ -74,20 +75,20 @@ pub(super) async fn run(
         outcome = copy.run(&mut consumer, &sink) => outcome,
         () = trouble => Ok(()),
     };
-    let closed = timeout(LAST_PATIENCE, consumer.close()).await;
-    let written = timeout(LAST_PATIENCE, sink.close()).await;
+    let closed = timeout(SHUTDOWN_TIMEOUT, consumer.close()).await;
+    let written = timeout(SHUTDOWN_TIMEOUT, sink.close()).await;
     outcome?;
     match closed {
         Ok(closed) => closed?,
         Err(_) => {
             let message =
                 "the last printed records may not be committed: no broker responded in time";
-            return Err(Failure::new(Exit::Unavailable, "TIMED_OUT", message));
+            return Err(CliError::new(ExitKind::Unavailable, "TIMED_OUT", message));
         }
     }
     written.unwrap_or(Ok(())).map_err(|error| {
-        Failure::new(
-            Exit::Failed,
+        CliError::new(
+            ExitKind::Failed,
             "OUTPUT",
             format!("cannot write to stdout: {error}"),
         )
@@ -98,8 +99,8 @@ pub(super) async fn run(
 async fn ends(
     args: &ConsumeArgs,
     topic: &TopicName,
-    session: &Session,
-) -> Result<Option<BTreeMap<TopicPartition, Offset>>, Failure> {
+    session: &CliSession,
+) -> Result<Option<BTreeMap<TopicPartition, Offset>>, CliError> {
     let admin = session.admin();
     let ask = async || {
         let found = admin.get_topic(topic.as_str()).await?;
@@ -117,7 +118,7 @@ async fn ends(
         let ends = ends.into_iter().map(Option::unwrap_or_default);
         Ok(Some(partitions.into_iter().zip(ends).collect()))
     };
-    until_answered(args.timeout, OffsetsError::is_passing, ask).await
+    retry_transient(args.timeout, OffsetsError::is_passing, ask).await
 }
 
 /// Waits for Ctrl-C or SIGTERM, so that the member can leave its group cleanly.
@@ -134,14 +135,14 @@ async fn interrupted() {
     }
 }
 
-impl Copy {
+impl GroupPrinter {
     /// Copies until a limit is reached, a signal arrives or stdout is closed.
-    async fn run(mut self, consumer: &mut Consumer, sink: &Sink) -> Result<(), Failure> {
+    async fn run(mut self, consumer: &mut Consumer, sink: &Sink) -> Result<(), CliError> {
         while self.wanted > 0 && !self.is_at_the_end(consumer) {
             let next = tokio::select! {
                 biased;
                 () = self.stop.clone() => return Ok(()),
-                next = timeout(LOOK_INTERVAL, consumer.next()) => next,
+                next = timeout(END_CHECK_INTERVAL, consumer.next()) => next,
             };
             let Ok(mut next) = next else { continue };
             let (mut piece, mut last) = (Vec::new(), 0);
@@ -149,7 +150,7 @@ impl Copy {
             let mut ended = BTreeMap::new();
             let failed = loop {
                 match next {
-                    Ok(Some(record)) if self.is_behind_the_end(&record) => {
+                    Ok(Some(record)) if self.is_past_the_end(&record) => {
                         ended.entry(record.partition).or_insert(record.offset);
                     }
                     Ok(Some(record)) => {
@@ -179,7 +180,7 @@ impl Copy {
                 consumer.pause(partition);
                 consumer.seek(partition, *first);
             }
-            failed.map_or(Ok(()), |error: ConsumeError| Err(Failure::from(error)))?;
+            failed.map_or(Ok(()), |error: ConsumeError| Err(CliError::from(error)))?;
         }
         Ok(())
     }
@@ -215,7 +216,7 @@ impl Copy {
     async fn write(&self, sink: &Sink, piece: Vec<u8>, last: usize) -> bool {
         let is_late = async {
             self.stop.clone().await;
-            sleep(LAST_PATIENCE).await;
+            sleep(SHUTDOWN_TIMEOUT).await;
         };
         tokio::select! {
             written = sink.write_through(piece, last) => written,
@@ -232,7 +233,7 @@ impl Copy {
         self.ends.is_some() && consumer.is_settled() && consumer.assignment().iter().all(is_read)
     }
 
-    fn is_behind_the_end(&self, record: &ConsumedRecord) -> bool {
+    fn is_past_the_end(&self, record: &ConsumedRecord) -> bool {
         self.ends.is_some() && record.offset >= self.end_of(&record.partition)
     }
 

@@ -6,20 +6,20 @@ use std::time::Duration;
 use model::{Offset, PartitionIndex, Timestamp, TopicName};
 use strandline_client::{CallError, OffsetPosition, OffsetsError, TopicPartition};
 
-use crate::failure::{Exit, Failure};
-use crate::session::Session;
-use crate::trouble::until_answered;
+use crate::failure::{CliError, ExitKind};
+use crate::retry::retry_transient;
+use crate::session::CliSession;
 
 /// Where reading begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Start {
+pub(crate) enum ConsumeStart {
     Beginning,
     End,
     At(Offset),
     AtTime(Timestamp),
 }
 
-impl Start {
+impl ConsumeStart {
     /// Whether there is anything to read between the resolved start `from` and `end`, which was fetched earlier.
     fn leaves_unread(self, from: Offset, end: Offset) -> bool {
         match self {
@@ -32,24 +32,24 @@ impl Start {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Wanted<'a> {
+pub(crate) struct ConsumeSelection<'a> {
     pub(crate) topic: &'a str,
     /// `None` selects all partitions.
     pub(crate) partition: Option<u32>,
-    pub(crate) start: Start,
+    pub(crate) start: ConsumeStart,
     pub(crate) until_end: bool,
     /// How long to retry unreachable brokers or a partition without a leader.
-    pub(crate) patience: Duration,
+    pub(crate) retry_for: Duration,
 }
 
 /// Each partition's start offset and optional end offset (exclusive).
 #[derive(Debug)]
-pub(crate) struct Plan {
+pub(crate) struct ConsumePlan {
     pub(crate) starts: Vec<(TopicPartition, Offset)>,
     pub(crate) ends: Option<BTreeMap<TopicPartition, Offset>>,
 }
 
-impl Plan {
+impl ConsumePlan {
     /// Total number of offsets to read, if there are end offsets.
     pub(crate) fn records(&self) -> Option<u64> {
         let ends = self.ends.as_ref()?;
@@ -61,17 +61,23 @@ impl Plan {
     }
 
     /// Fetches the offsets. With `until_end`, omits partitions that have nothing to read.
-    pub(crate) async fn make(session: &Session, wanted: Wanted<'_>) -> Result<Self, Failure> {
-        let Wanted {
+    pub(crate) async fn make(
+        session: &CliSession,
+        wanted: ConsumeSelection<'_>,
+    ) -> Result<Self, CliError> {
+        let ConsumeSelection {
             start, until_end, ..
         } = wanted;
         let partitions = partitions(session, wanted).await?;
         let admin = session.admin();
         let offsets = async |position| {
             let ask = async || admin.list_offsets(&partitions, position).await;
-            until_answered(wanted.patience, OffsetsError::is_passing, ask).await
+            retry_transient(wanted.retry_for, OffsetsError::is_passing, ask).await
         };
-        let (from_end, from_time) = (start == Start::End, matches!(start, Start::AtTime(_)));
+        let (from_end, from_time) = (
+            start == ConsumeStart::End,
+            matches!(start, ConsumeStart::AtTime(_)),
+        );
         // A time after the last record resolves to the end offset.
         let ends = if until_end || from_end || from_time {
             known(offsets(OffsetPosition::Latest).await?)
@@ -79,10 +85,10 @@ impl Plan {
             Vec::new()
         };
         let starts = match start {
-            Start::Beginning => known(offsets(OffsetPosition::Earliest).await?),
-            Start::End => ends.clone(),
-            Start::At(offset) => vec![offset; partitions.len()],
-            Start::AtTime(time) => {
+            ConsumeStart::Beginning => known(offsets(OffsetPosition::Earliest).await?),
+            ConsumeStart::End => ends.clone(),
+            ConsumeStart::At(offset) => vec![offset; partitions.len()],
+            ConsumeStart::AtTime(time) => {
                 let found = offsets(OffsetPosition::AtTime(time)).await?;
                 found
                     .into_iter()
@@ -112,9 +118,13 @@ fn known(offsets: Vec<Option<Offset>>) -> Vec<Offset> {
     offsets.into_iter().map(Option::unwrap_or_default).collect()
 }
 
-async fn partitions(session: &Session, wanted: Wanted<'_>) -> Result<Vec<TopicPartition>, Failure> {
-    let name = TopicName::new(wanted.topic)
-        .map_err(|error| Failure::new(Exit::Refused, "INVALID_TOPIC_NAME", error.to_string()))?;
+async fn partitions(
+    session: &CliSession,
+    wanted: ConsumeSelection<'_>,
+) -> Result<Vec<TopicPartition>, CliError> {
+    let name = TopicName::new(wanted.topic).map_err(|error| {
+        CliError::new(ExitKind::Refused, "INVALID_TOPIC_NAME", error.to_string())
+    })?;
     let of = |partition| TopicPartition {
         topic: name.clone(),
         partition,
@@ -124,7 +134,7 @@ async fn partitions(session: &Session, wanted: Wanted<'_>) -> Result<Vec<TopicPa
     }
     let admin = session.admin();
     let ask = async || admin.get_topic(wanted.topic).await;
-    let topic = until_answered(wanted.patience, CallError::is_passing, ask).await?;
+    let topic = retry_transient(wanted.retry_for, CallError::is_passing, ask).await?;
     Ok(topic
         .partitions
         .iter()
@@ -139,10 +149,10 @@ mod tests {
     #[test]
     fn a_start_that_retention_has_moved_past_the_end_leaves_nothing_to_wait_for() {
         let (from, end) = (Offset::new(9), Offset::new(5));
-        assert!(!Start::Beginning.leaves_unread(from, end));
-        assert!(!Start::AtTime(Timestamp::from_millis(1)).leaves_unread(from, end));
-        assert!(Start::At(from).leaves_unread(from, end));
-        assert!(Start::Beginning.leaves_unread(end, from));
-        assert!(!Start::Beginning.leaves_unread(end, end));
+        assert!(!ConsumeStart::Beginning.leaves_unread(from, end));
+        assert!(!ConsumeStart::AtTime(Timestamp::from_millis(1)).leaves_unread(from, end));
+        assert!(ConsumeStart::At(from).leaves_unread(from, end));
+        assert!(ConsumeStart::Beginning.leaves_unread(end, from));
+        assert!(!ConsumeStart::Beginning.leaves_unread(end, end));
     }
 }

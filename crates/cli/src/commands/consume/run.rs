@@ -8,37 +8,37 @@ use model::Offset;
 use strandline_client::{BatchConsumer, BatchConsumerSettings, Chunk};
 
 use super::format::put_record;
-use super::plan::Plan;
+use super::plan::ConsumePlan;
 use super::sink::Sink;
 use super::{ConsumeArgs, RecordFormat};
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::progress;
-use crate::session::Session;
-use crate::trouble::tell;
+use crate::retry::report_retries;
+use crate::session::CliSession;
 
 /// Approximate size of one write.
 const PIECE_BYTES: usize = 256 << 10;
 /// How long to wait for a stalled reader after an interrupt.
-const LAST_PATIENCE: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
-pub(super) struct Copy {
+pub(super) struct RecordPrinter {
     args: ConsumeArgs,
     format: RecordFormat,
-    plan: Plan,
+    plan: ConsumePlan,
     /// Remaining number of records.
     wanted: u64,
     progress: ProgressBar,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Next {
+enum AfterChunk {
     Chunk,
     End,
 }
 
-impl Copy {
-    pub(super) fn new(args: ConsumeArgs, format: RecordFormat, plan: Plan) -> Self {
+impl RecordPrinter {
+    pub(super) fn new(args: ConsumeArgs, format: RecordFormat, plan: ConsumePlan) -> Self {
         let wanted = args.max.unwrap_or(u64::MAX);
         let total = plan.records().or(args.max).map(|total| total.min(wanted));
         // Records printed to the terminal would garble the bar.
@@ -58,7 +58,7 @@ impl Copy {
     }
 
     /// Copies until the end, an interrupt, or stdout is closed.
-    pub(super) async fn run(mut self, session: &Session) -> Result<(), Failure> {
+    pub(super) async fn run(mut self, session: &CliSession) -> Result<(), CliError> {
         let mut consumer = BatchConsumer::subscribe(
             &session.client,
             std::mem::take(&mut self.plan.starts),
@@ -67,7 +67,7 @@ impl Copy {
                 ..BatchConsumerSettings::default()
             },
         );
-        let trouble = tell(consumer.trouble(), self.args.timeout);
+        let trouble = report_retries(consumer.trouble(), self.args.timeout);
         let sink = Sink::open(self.args.ends());
         let (outcome, interrupted) = tokio::select! {
             outcome = self.copy(&mut consumer, &sink) => (outcome, false),
@@ -76,26 +76,26 @@ impl Copy {
         };
         self.progress.finish_and_clear();
         let written = if interrupted {
-            let patient = tokio::time::timeout(LAST_PATIENCE, sink.close());
+            let patient = tokio::time::timeout(SHUTDOWN_TIMEOUT, sink.close());
             patient.await.unwrap_or(Ok(()))
         } else {
             sink.close().await
         };
         outcome?;
         written.map_err(|error| {
-            Failure::new(
-                Exit::Failed,
+            CliError::new(
+                ExitKind::Failed,
                 "OUTPUT",
                 format!("cannot write to stdout: {error}"),
             )
         })
     }
 
-    async fn copy(&mut self, consumer: &mut BatchConsumer, sink: &Sink) -> Result<(), Failure> {
+    async fn copy(&mut self, consumer: &mut BatchConsumer, sink: &Sink) -> Result<(), CliError> {
         while self.wanted > 0
             && let Some(chunk) = consumer.next().await?
         {
-            if self.copy_chunk(&chunk, sink).await? == Next::End {
+            if self.copy_chunk(&chunk, sink).await? == AfterChunk::End {
                 return Ok(());
             }
             if self
@@ -108,7 +108,7 @@ impl Copy {
         Ok(())
     }
 
-    async fn copy_chunk(&mut self, chunk: &Chunk, sink: &Sink) -> Result<Next, Failure> {
+    async fn copy_chunk(&mut self, chunk: &Chunk, sink: &Sink) -> Result<AfterChunk, CliError> {
         let end = self.end_of(chunk).unwrap_or(Offset::new(u64::MAX));
         let mut piece = Vec::new();
         let mut damage = None;
@@ -131,18 +131,18 @@ impl Copy {
             self.wanted -= 1;
             self.progress.inc(1);
             if piece.len() >= PIECE_BYTES && !sink.write(std::mem::take(&mut piece)).await {
-                return Ok(Next::End);
+                return Ok(AfterChunk::End);
             }
             if self.wanted == 0 {
                 break;
             }
         }
         if !piece.is_empty() && !sink.write(piece).await {
-            return Ok(Next::End);
+            return Ok(AfterChunk::End);
         }
         match damage {
             Some(error) => Err(error.into()),
-            None => Ok(Next::Chunk),
+            None => Ok(AfterChunk::Chunk),
         }
     }
 

@@ -11,12 +11,12 @@ use super::pipe::PipeReader;
 const PIECES_AHEAD: usize = 4;
 
 /// Bytes to write. If the caller waits until they are read, also the position of their last record and a notifier.
-type Piece = (Vec<u8>, Option<(usize, oneshot::Sender<()>)>);
+type OutputChunk = (Vec<u8>, Option<(usize, oneshot::Sender<()>)>);
 
 /// Handle to the thread that writes stdout. It flushes whenever its queue is empty.
 #[derive(Debug)]
 pub(super) struct Sink {
-    pieces: mpsc::Sender<Piece>,
+    pieces: mpsc::Sender<OutputChunk>,
     writer: JoinHandle<io::Result<()>>,
 }
 
@@ -52,7 +52,7 @@ impl Sink {
     }
 }
 
-fn write_all(mut queue: mpsc::Receiver<Piece>, ends: bool) -> io::Result<()> {
+fn write_all(mut queue: mpsc::Receiver<OutputChunk>, ends: bool) -> io::Result<()> {
     let mut stdout = io::stdout().lock();
     let mut reader = PipeReader::of(&stdout, ends);
     while let Some((piece, waiting)) = queue.blocking_recv() {

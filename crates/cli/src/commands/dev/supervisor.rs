@@ -12,15 +12,15 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::failed;
-use super::member::{Event, Member};
-use super::places::{Addresses, Home, addresses};
-use crate::failure::Failure;
+use super::layout::{DevBrokerAddresses, DevDataRoot, addresses};
+use super::process::{DevBroker, DevBrokerEvent};
+use crate::failure::CliError;
 use crate::output::{notice, write_line};
 
 const CLUSTER_NAME: &str = "--cluster-name";
 
 /// Delay before a killed broker restarts, long enough to observe the failover.
-const AWAY: Duration = Duration::from_secs(5);
+const RESTART_DELAY: Duration = Duration::from_secs(5);
 
 /// How long brokers may take to stop before they are killed.
 const STOP_WAIT: Duration = Duration::from_secs(30);
@@ -30,18 +30,22 @@ const KILL_WAIT: Duration = Duration::from_secs(5);
 
 pub(super) struct Supervisor {
     fate: String,
-    places: Vec<Addresses>,
+    places: Vec<DevBrokerAddresses>,
     arguments: BTreeMap<u32, Vec<String>>,
-    running: BTreeMap<u32, Member>,
+    running: BTreeMap<u32, DevBroker>,
     ready: BTreeSet<u32>,
     announced: bool,
-    told: UnboundedSender<(u32, Event)>,
-    events: UnboundedReceiver<(u32, Event)>,
+    event_sender: UnboundedSender<(u32, DevBrokerEvent)>,
+    events: UnboundedReceiver<(u32, DevBrokerEvent)>,
 }
 
 impl Supervisor {
     /// Starts every broker.
-    pub(super) fn start(home: &Home, brokers: u32, flags: &[String]) -> Result<Self, Failure> {
+    pub(super) fn start(
+        home: &DevDataRoot,
+        brokers: u32,
+        flags: &[String],
+    ) -> Result<Self, CliError> {
         let places = addresses(brokers)?;
         let own = places.iter().zip(0..);
         let arguments = own
@@ -49,13 +53,13 @@ impl Supervisor {
             .collect();
         let (told, events) = unbounded_channel();
         let mut cluster = Self {
-            fate: home.fate(),
+            fate: home.describe(),
             arguments,
             running: BTreeMap::new(),
             ready: BTreeSet::new(),
             announced: false,
             places,
-            told,
+            event_sender: told,
             events,
         };
         for id in 0..brokers {
@@ -69,20 +73,20 @@ impl Supervisor {
 
     fn spawn(&mut self, id: u32) -> io::Result<()> {
         let arguments = self.arguments.get(&id).map_or(&[][..], Vec::as_slice);
-        let member = Member::spawn(id, arguments, &self.told)?;
+        let member = DevBroker::spawn(id, arguments, &self.event_sender)?;
         self.running.insert(id, member);
         Ok(())
     }
 
     /// Runs until a signal arrives or the cluster fails.
-    pub(super) async fn run(mut self) -> Result<(), Failure> {
+    pub(super) async fn run(mut self) -> Result<(), CliError> {
         let outcome = self.serve().await;
         notice("stopping the brokers; another Ctrl-C kills them");
         self.stop().await;
         outcome
     }
 
-    async fn serve(&mut self) -> Result<(), Failure> {
+    async fn serve(&mut self) -> Result<(), CliError> {
         let mut stop = std::pin::pin!(stop_signal()?);
         let mut away: BTreeMap<u32, Instant> = BTreeMap::new();
         loop {
@@ -109,7 +113,7 @@ impl Supervisor {
                 event = self.events.recv() => {
                     // Never `None`, because `self` owns a sender.
                     let Some((id, event)) = event else { return Ok(()) };
-                    if let Some(at) = self.happened(id, event)? {
+                    if let Some(at) = self.handle_event(id, event)? {
                         away.insert(id, at);
                     }
                 }
@@ -118,9 +122,13 @@ impl Supervisor {
     }
 
     /// Handles an event. Returns the restart time if the broker was killed or stopped.
-    fn happened(&mut self, id: u32, event: Event) -> Result<Option<Instant>, Failure> {
+    fn handle_event(
+        &mut self,
+        id: u32,
+        event: DevBrokerEvent,
+    ) -> Result<Option<Instant>, CliError> {
         match event {
-            Event::Ready => {
+            DevBrokerEvent::Ready => {
                 self.ready.insert(id);
                 if !self.announced && self.ready.len() == self.arguments.len() {
                     self.announced = true;
@@ -128,16 +136,16 @@ impl Supervisor {
                 }
                 Ok(None)
             }
-            Event::Ended(status) => {
+            DevBrokerEvent::Ended(status) => {
                 self.running.remove(&id);
                 self.ready.remove(&id);
                 match status {
                     Ok(status) if status.signal().is_some() || status.success() => {
-                        let seconds = AWAY.as_secs();
+                        let seconds = RESTART_DELAY.as_secs();
                         notice(&format!(
                             "broker {id} was stopped ({status}); restarting in {seconds} s"
                         ));
-                        Ok(Some(Instant::now() + AWAY))
+                        Ok(Some(Instant::now() + RESTART_DELAY))
                     }
                     // For example, a decommissioned broker.
                     status if self.announced && !self.running.is_empty() => {
@@ -153,10 +161,10 @@ impl Supervisor {
         }
     }
 
-    fn announce(&self) -> Result<(), Failure> {
+    fn announce(&self) -> Result<(), CliError> {
         write_line("")?;
         for (place, id) in self.places.iter().zip(0u32..) {
-            let pid = self.running.get(&id).map_or(0, Member::pid);
+            let pid = self.running.get(&id).map_or(0, DevBroker::pid);
             write_line(&format!(
                 "broker {id}: grpc {}, kafka {}, http {}, process {pid}",
                 place.grpc, place.kafka, place.http
@@ -210,7 +218,7 @@ impl Supervisor {
 
     async fn all_ended(&mut self) {
         while !self.running.is_empty() {
-            if let Some((id, Event::Ended(_))) = self.events.recv().await {
+            if let Some((id, DevBrokerEvent::Ended(_))) = self.events.recv().await {
                 self.running.remove(&id);
             }
         }
@@ -227,9 +235,9 @@ impl Supervisor {
 /// The command line of one broker.
 fn arguments(
     id: u32,
-    place: &Addresses,
-    home: &Home,
-    places: &[Addresses],
+    place: &DevBrokerAddresses,
+    home: &DevDataRoot,
+    places: &[DevBrokerAddresses],
     flags: &[String],
 ) -> Vec<String> {
     let mut arguments = vec![
@@ -254,7 +262,7 @@ fn arguments(
 }
 
 /// Returns a future that resolves to the name of the first stop signal.
-fn stop_signal() -> Result<impl Future<Output = &'static str>, Failure> {
+fn stop_signal() -> Result<impl Future<Output = &'static str>, CliError> {
     let catch =
         |kind| signal(kind).map_err(|error| failed(format!("cannot catch signals: {error}")));
     let mut interrupt = catch(SignalKind::interrupt())?;
@@ -283,7 +291,7 @@ mod tests {
     #[test]
     fn brokers_have_a_cluster_name_that_no_other_such_cluster_has_unless_one_is_given() {
         let directory = std::env::temp_dir();
-        let home = Home::open(Some(&directory)).unwrap();
+        let home = DevDataRoot::open(Some(&directory)).unwrap();
         let places = addresses(3).unwrap();
         let names = |flags: &[&str]| {
             let flags: Vec<String> = flags.iter().map(|flag| (*flag).to_owned()).collect();

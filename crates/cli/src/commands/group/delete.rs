@@ -6,9 +6,9 @@ use clap::Args;
 use serde::Serialize;
 
 use crate::confirm::is_confirmed;
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::output::{write_json, write_line};
-use crate::session::Session;
+use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -18,7 +18,7 @@ Examples:
 /// Delete a group without members, and its committed offsets
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct DeleteArgs {
+pub(crate) struct DeleteGroupArgs {
     /// The group
     group: String,
     /// Do not ask for confirmation
@@ -27,20 +27,20 @@ pub(crate) struct DeleteArgs {
 }
 
 #[derive(Serialize)]
-struct Deleted<'a> {
+struct DeletedGroupJson<'a> {
     group: &'a str,
 }
 
-pub(crate) async fn run(args: DeleteArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: DeleteGroupArgs, session: &CliSession) -> Result<(), CliError> {
     let group = args.group.as_str();
     let question = format!("Delete the group {group} and its committed offsets?");
     if !args.yes && io::stdin().is_terminal() && !is_confirmed(&question)? {
         let message = format!("{group} was not deleted");
-        return Err(Failure::new(Exit::Failed, "NOT_CONFIRMED", message));
+        return Err(CliError::new(ExitKind::Failed, "NOT_CONFIRMED", message));
     }
     session.admin().delete_group(group).await?;
     match session.json() {
-        true => write_json(&Deleted { group }),
+        true => write_json(&DeletedGroupJson { group }),
         false => write_line(&format!("{group} deleted")),
     }
 }

@@ -4,9 +4,9 @@ use clap::Args;
 use serde::Serialize;
 use strandline_client::{GroupDescription, GroupPartition};
 
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output::{write_json, write_line, write_table};
-use crate::session::Session;
+use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
@@ -19,25 +19,25 @@ Examples:
 /// Show a group's members, offsets and lag
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct DescribeArgs {
+pub(crate) struct DescribeGroupArgs {
     /// The group
     group: String,
 }
 
 /// A group as JSON. The names are part of the command line's contract.
 #[derive(Serialize)]
-struct Group<'a> {
+struct GroupJson<'a> {
     group: &'a str,
     state: &'a str,
     protocol: &'a str,
     assignor: &'a str,
     generation: u64,
-    members: Vec<Member<'a>>,
-    partitions: Vec<Partition<'a>>,
+    members: Vec<GroupMemberJson<'a>>,
+    partitions: Vec<GroupPartitionJson<'a>>,
 }
 
 #[derive(Serialize)]
-struct Member<'a> {
+struct GroupMemberJson<'a> {
     member: &'a str,
     instance: Option<&'a str>,
     client_id: &'a str,
@@ -46,7 +46,7 @@ struct Member<'a> {
 }
 
 #[derive(Serialize)]
-struct Partition<'a> {
+struct GroupPartitionJson<'a> {
     topic: &'a str,
     partition: u32,
     committed: Option<u64>,
@@ -58,7 +58,7 @@ struct Partition<'a> {
     problem: Option<&'a str>,
 }
 
-pub(crate) async fn run(args: DescribeArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: DescribeGroupArgs, session: &CliSession) -> Result<(), CliError> {
     let group = answered(session.admin().describe_group(&args.group)).await?;
     if session.json() {
         return write_json(&json(&group));
@@ -116,8 +116,8 @@ fn row(one: &GroupPartition) -> [String; 7] {
     ]
 }
 
-fn json(group: &GroupDescription) -> Group<'_> {
-    Group {
+fn json(group: &GroupDescription) -> GroupJson<'_> {
+    GroupJson {
         group: &group.listing.group,
         state: &group.listing.state,
         protocol: &group.listing.protocol,
@@ -126,9 +126,9 @@ fn json(group: &GroupDescription) -> Group<'_> {
         members: group
             .members
             .iter()
-            .map(|one| Member {
+            .map(|one| GroupMemberJson {
                 member: &one.member,
-                instance: said(&one.instance),
+                instance: non_empty(&one.instance),
                 client_id: &one.client_id,
                 client_host: &one.client_host,
                 partitions: one.assigned.len(),
@@ -137,14 +137,14 @@ fn json(group: &GroupDescription) -> Group<'_> {
         partitions: group
             .partitions
             .iter()
-            .map(|one| Partition {
+            .map(|one| GroupPartitionJson {
                 topic: one.partition.topic.as_str(),
                 partition: one.partition.partition.get(),
                 committed: one.committed.map(|offset| offset.get()),
                 end: one.end.map(|offset| offset.get()),
                 lag: one.lag,
                 lag_seconds: one.lag_seconds,
-                member: said(&one.member),
+                member: non_empty(&one.member),
                 problem: one.problem.as_ref().map(|problem| problem.message.as_str()),
             })
             .collect(),
@@ -152,6 +152,6 @@ fn json(group: &GroupDescription) -> Group<'_> {
 }
 
 /// Maps an empty string to `None`.
-fn said(text: &str) -> Option<&str> {
+fn non_empty(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
 }

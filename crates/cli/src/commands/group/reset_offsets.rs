@@ -5,9 +5,9 @@ use model::{Offset, Timestamp};
 use serde::Serialize;
 use strandline_client::{ResetOffset, ResetTo};
 
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output::{notice, write_json, write_line, write_table};
-use crate::session::Session;
+use crate::session::CliSession;
 use crate::time::{format_millis, parse_millis};
 
 const AFTER_HELP: &str = "\
@@ -27,7 +27,7 @@ pub(crate) struct ResetOffsetsArgs {
     group: String,
     /// Only this topic, or some of its partitions; may be repeated [default: all partitions with a committed offset]
     #[arg(long = "topic", value_name = "NAME[:N,..]", value_parser = partitions)]
-    topics: Vec<Partitions>,
+    topics: Vec<PartitionsArg>,
     /// To the first available record
     #[arg(long, group = "to")]
     to_earliest: bool,
@@ -50,10 +50,10 @@ pub(crate) struct ResetOffsetsArgs {
 }
 
 /// A topic and its partitions; an empty list selects all.
-type Partitions = (String, std::vec::Vec<i32>);
+type PartitionsArg = (String, std::vec::Vec<i32>);
 
 /// Parses `NAME` or `NAME:N,N`.
-fn partitions(text: &str) -> Result<Partitions, String> {
+fn partitions(text: &str) -> Result<PartitionsArg, String> {
     let Some((topic, numbers)) = text.split_once(':') else {
         return Ok((text.to_owned(), Vec::new()));
     };
@@ -88,7 +88,7 @@ impl ResetOffsetsArgs {
     }
 }
 
-pub(crate) async fn run(args: ResetOffsetsArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: ResetOffsetsArgs, session: &CliSession) -> Result<(), CliError> {
     let to = args.to();
     if let Some(millis) = args.to_time.filter(|_| !session.json()) {
         notice(&format!("--to-time is {}", format_millis(millis)));
@@ -106,8 +106,8 @@ pub(crate) async fn run(args: ResetOffsetsArgs, session: &Session) -> Result<(),
 fn show(
     results: &[ResetOffset],
     args: &ResetOffsetsArgs,
-    session: &Session,
-) -> Result<(), Failure> {
+    session: &CliSession,
+) -> Result<(), CliError> {
     if session.json() {
         let results = results.iter().map(|one| Reset {
             topic: one.partition.topic.as_str(),

@@ -8,10 +8,10 @@ use model::FilePosition;
 use segment_log::DumpError;
 
 use crate::arguments::OutputFormat;
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::output::{write_json, write_line};
 
-use super::row::{HEADINGS, Row};
+use super::row::{DumpRow, HEADINGS};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -28,7 +28,7 @@ pub(crate) struct DumpArgs {
     file: PathBuf,
 }
 
-pub(crate) fn run(args: &DumpArgs, format: OutputFormat) -> Result<(), Failure> {
+pub(crate) fn run(args: &DumpArgs, format: OutputFormat) -> Result<(), CliError> {
     let batches = segment_log::dump(&args.file).map_err(|error| failure(&error))?;
     if format == OutputFormat::Table {
         write_line(HEADINGS)?;
@@ -36,7 +36,7 @@ pub(crate) fn run(args: &DumpArgs, format: OutputFormat) -> Result<(), Failure> 
     let mut first_problem = None;
     for batch in batches {
         let batch = batch.map_err(|error| failure(&error))?;
-        let row = Row::of(&batch);
+        let row = DumpRow::of(&batch);
         match format {
             OutputFormat::Table => write_line(&row.cells())?,
             OutputFormat::Json => write_json(&row)?,
@@ -51,26 +51,26 @@ pub(crate) fn run(args: &DumpArgs, format: OutputFormat) -> Result<(), Failure> 
     }
 }
 
-fn damaged(file: &Path, position: FilePosition, problem: &str) -> Failure {
+fn damaged(file: &Path, position: FilePosition, problem: &str) -> CliError {
     let message = format!(
         "{} is damaged at byte {position}: {problem}",
         file.display()
     );
-    Failure::new(Exit::DataUnusable, "DATA_DAMAGED", message)
+    CliError::new(ExitKind::DataUnusable, "DATA_DAMAGED", message)
         .with("file", file.display())
         .with("position", position)
 }
 
-fn failure(error: &DumpError) -> Failure {
+fn failure(error: &DumpError) -> CliError {
     let message = error.to_string();
     match error {
-        DumpError::NotASegment { .. } => Failure::new(Exit::Refused, "NOT_A_SEGMENT", message),
+        DumpError::NotASegment { .. } => CliError::new(ExitKind::Refused, "NOT_A_SEGMENT", message),
         DumpError::Io { source, .. } if source.kind() == ErrorKind::NotFound => {
-            Failure::new(Exit::NotFound, "FILE_NOT_FOUND", message)
+            CliError::new(ExitKind::NotFound, "FILE_NOT_FOUND", message)
         }
-        DumpError::Io { .. } => Failure::new(Exit::Failed, "INPUT", message),
+        DumpError::Io { .. } => CliError::new(ExitKind::Failed, "INPUT", message),
         DumpError::Damaged { path, position, .. } => {
-            Failure::new(Exit::DataUnusable, "DATA_DAMAGED", message)
+            CliError::new(ExitKind::DataUnusable, "DATA_DAMAGED", message)
                 .with("file", path.display())
                 .with("position", position)
         }

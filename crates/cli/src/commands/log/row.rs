@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::time::format_millis;
 
 #[derive(Debug, Serialize)]
-pub(super) struct Row {
+pub(super) struct DumpRow {
     position: u64,
     bytes: usize,
     index: u64,
@@ -31,10 +31,10 @@ pub(super) struct Row {
     problem: Option<String>,
 }
 
-/// The headings over [`Row::cells`].
+/// The headings over [`DumpRow::cells`].
 pub(super) const HEADINGS: &str = "POSITION       INDEX TERM      OFFSETS                 RECORDS BYTES     CODEC  KIND       TIMESTAMP                PROBLEM";
 
-impl Row {
+impl DumpRow {
     pub(super) fn of(dumped: &DumpedBatch) -> Self {
         let header = dumped.batch.header();
         let kind = if header.is_internal() {

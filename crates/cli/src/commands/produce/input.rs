@@ -8,7 +8,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 
 use super::text::{Recoder, TextArgs};
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::output::notice;
 
 const CHUNK_BYTES: usize = 256 << 10;
@@ -16,7 +16,7 @@ const CHUNK_BYTES: usize = 256 << 10;
 const CHUNKS_AHEAD: usize = 2;
 
 #[derive(Debug)]
-pub(super) struct Input {
+pub(super) struct InputReader {
     chunks: mpsc::Receiver<io::Result<Bytes>>,
     /// The input's size in bytes, if known.
     pub(super) length: Option<u64>,
@@ -24,9 +24,9 @@ pub(super) struct Input {
     pub(super) is_typed: bool,
 }
 
-impl Input {
+impl InputReader {
     /// Starts reading `file`, or stdin.
-    pub(super) fn open(file: Option<&Path>, text: TextArgs) -> Result<Self, Failure> {
+    pub(super) fn open(file: Option<&Path>, text: TextArgs) -> Result<Self, CliError> {
         let Some(path) = file else {
             let stdin = io::stdin();
             let is_typed = stdin.is_terminal();
@@ -35,10 +35,10 @@ impl Input {
         let opened = File::open(path).and_then(|file| Ok((file.metadata()?, file)));
         let (metadata, file) = opened.map_err(|error| {
             let (exit, reason) = match error.kind() {
-                ErrorKind::NotFound => (Exit::NotFound, "FILE_NOT_FOUND"),
-                _ => (Exit::Failed, "INPUT"),
+                ErrorKind::NotFound => (ExitKind::NotFound, "FILE_NOT_FOUND"),
+                _ => (ExitKind::Failed, "INPUT"),
             };
-            Failure::new(
+            CliError::new(
                 exit,
                 reason,
                 format!("cannot read {}: {error}", path.display()),

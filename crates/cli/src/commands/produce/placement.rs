@@ -6,7 +6,7 @@ use model::PartitionIndex;
 use model::partitioner::partition_for_key;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Placement {
+pub(super) enum LinePartitioner {
     /// The partition from `--partition`.
     Fixed(PartitionIndex),
     /// By key, as in Kafka. Records without a key go to `sticky`, which advances after each batch.
@@ -18,7 +18,7 @@ pub(super) enum Placement {
     Unknown,
 }
 
-impl Placement {
+impl LinePartitioner {
     /// `seed` selects the first partition for records without a key.
     pub(super) fn spread(partitions: NonZeroU32, seed: u32) -> Self {
         Self::Spread {
@@ -55,7 +55,7 @@ mod tests {
 
     #[test]
     fn records_without_a_key_move_on_when_their_batch_ends_and_only_then() {
-        let mut placement = Placement::spread(NonZeroU32::new(3).unwrap(), 5);
+        let mut placement = LinePartitioner::spread(NonZeroU32::new(3).unwrap(), 5);
         assert_eq!(placement.of(None), Some(PartitionIndex::new(2)));
         placement.batch_ended(PartitionIndex::new(1));
         assert_eq!(placement.of(None), Some(PartitionIndex::new(2)));

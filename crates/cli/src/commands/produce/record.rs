@@ -4,7 +4,7 @@ use bytes::Bytes;
 use model::batch::{BatchBuilder, Record, RecordHeader};
 use model::{Offset, Timestamp};
 
-use crate::arguments::{Assignment, Separator};
+use crate::arguments::{KeyValueArg, Separator};
 
 /// Maximum encoding overhead of a record.
 const OVERHEAD_BYTES: usize = 40;
@@ -30,9 +30,9 @@ impl RecordShape {
     pub(super) fn new(
         separator: Option<Separator>,
         null_marker: Option<String>,
-        headers: Vec<Assignment>,
+        headers: Vec<KeyValueArg>,
     ) -> Self {
-        let header = |header: Assignment| RecordHeader {
+        let header = |header: KeyValueArg| RecordHeader {
             key: header.key.into(),
             value: Some(header.value.into()),
         };

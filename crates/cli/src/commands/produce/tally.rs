@@ -6,7 +6,7 @@ use model::Durability;
 use serde::Serialize;
 use strandline_client::{Acknowledgement, BatchDelivery, Delivered, ProduceError};
 
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output;
 
 /// An acknowledged batch as JSON. The names are part of the command line's contract.
@@ -20,35 +20,35 @@ struct AcknowledgedJson {
 
 #[derive(Debug, Default)]
 pub(super) struct Tally {
-    waiting: VecDeque<Waiting>,
-    tells: bool,
+    waiting: VecDeque<PendingLines>,
+    prints_json: bool,
     acknowledged: u64,
     sent: u64,
     durability: Option<Durability>,
     /// The first failure, and the first line that was not acknowledged.
-    failure: Option<Failure>,
+    failure: Option<CliError>,
     first_missing: Option<u64>,
 }
 
 #[derive(Debug)]
-struct Waiting {
+struct PendingLines {
     first_line: u64,
     records: u64,
     delivery: BatchDelivery,
 }
 
 impl Tally {
-    /// With `tells`, prints each acknowledged batch as JSON.
+    /// With `prints_json`, prints each acknowledged batch as JSON.
     pub(super) fn new(tells: bool) -> Self {
         Self {
-            tells,
+            prints_json: tells,
             ..Self::default()
         }
     }
 
     /// Records a sent batch.
     pub(super) fn expect(&mut self, first_line: u64, records: u64, delivery: BatchDelivery) {
-        self.waiting.push_back(Waiting {
+        self.waiting.push_back(PendingLines {
             first_line,
             records,
             delivery,
@@ -73,7 +73,7 @@ impl Tally {
     }
 
     /// Waits for the oldest pending batch's result. Cancel safe.
-    pub(super) async fn settle_next(&mut self) -> Result<(), Failure> {
+    pub(super) async fn settle_next(&mut self) -> Result<(), CliError> {
         let Some(first) = self.waiting.front_mut() else {
             return Ok(());
         };
@@ -88,12 +88,12 @@ impl Tally {
         first_line: u64,
         records: u64,
         result: Result<Delivered, ProduceError>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CliError> {
         match result {
             Ok(Delivered::Acknowledged(acknowledgement)) => {
                 self.acknowledged += records;
                 self.durability = Some(acknowledgement.durability);
-                self.tell(&acknowledgement)
+                self.print(&acknowledgement)
             }
             Ok(Delivered::Sent) => {
                 self.sent += records;
@@ -107,7 +107,7 @@ impl Tally {
     }
 
     /// Records that a line, and possibly later ones, was not acknowledged.
-    pub(super) fn miss(&mut self, line: u64, failure: Failure) {
+    pub(super) fn miss(&mut self, line: u64, failure: CliError) {
         self.failure.get_or_insert(failure);
         self.leave_out(line);
     }
@@ -117,8 +117,8 @@ impl Tally {
         self.first_missing = Some(self.first_missing.map_or(line, |first| first.min(line)));
     }
 
-    fn tell(&self, acknowledgement: &Acknowledgement) -> Result<(), Failure> {
-        if !self.tells {
+    fn print(&self, acknowledgement: &Acknowledgement) -> Result<(), CliError> {
+        if !self.prints_json {
             return Ok(());
         }
         output::write_json(&AcknowledgedJson {
@@ -130,7 +130,7 @@ impl Tally {
     }
 
     /// Returns the summary, or the failure with the acknowledged count and the first missing line.
-    pub(super) fn conclude(self) -> Result<String, Failure> {
+    pub(super) fn conclude(self) -> Result<String, CliError> {
         let Some(failure) = self.failure else {
             return Ok(match self.durability {
                 Some(durability) => {
@@ -166,7 +166,7 @@ mod tests {
     use model::{Offset, PartitionIndex};
 
     use super::*;
-    use crate::failure::Exit;
+    use crate::failure::ExitKind;
 
     fn acknowledged(records: u64) -> Result<Delivered, ProduceError> {
         Ok(Delivered::Acknowledged(Acknowledgement {
@@ -200,7 +200,7 @@ mod tests {
         let failure = tally.conclude().unwrap_err();
         assert_eq!(
             (failure.exit(), failure.reason()),
-            (Exit::Unavailable, "OUTCOME_UNKNOWN")
+            (ExitKind::Unavailable, "OUTCOME_UNKNOWN")
         );
         assert!(
             failure

@@ -14,14 +14,14 @@ use tokio::select;
 use tokio::time::{Instant, sleep_until};
 
 use super::batches::OpenBatches;
-use super::input::Input;
+use super::input::InputReader;
 use super::lines::{LineSplitter, LineTooLong};
-use super::placement::Placement;
+use super::placement::LinePartitioner;
 use super::record::{LineRecord, RecordShape};
 use super::tally::Tally;
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::output::notice;
-use crate::session::Session;
+use crate::session::CliSession;
 
 /// Batch size limits, in bytes.
 #[derive(Clone, Copy, Debug)]
@@ -33,11 +33,11 @@ pub(super) struct BatchLimits {
 }
 
 #[derive(Debug)]
-pub(super) struct Writer<'a> {
-    pub(super) session: &'a Session,
+pub(super) struct LineProducer<'a> {
+    pub(super) session: &'a CliSession,
     pub(super) topic: TopicName,
     pub(super) producer: &'a BatchProducer,
-    pub(super) placement: Placement,
+    pub(super) placement: LinePartitioner,
     pub(super) shape: RecordShape,
     pub(super) codec: Codec,
     pub(super) limits: BatchLimits,
@@ -57,20 +57,20 @@ pub(super) struct Writer<'a> {
 /// How long to wait for in-flight batches after an interrupt.
 const LAST_WAIT: Duration = Duration::from_secs(2);
 
-impl Writer<'_> {
+impl LineProducer<'_> {
     /// Writes the input until its end, the first failure or an interrupt, then waits for in-flight batches.
     pub(super) async fn write(
         &mut self,
-        input: Input,
+        input: InputReader,
         splitter: LineSplitter,
         progress: &ProgressBar,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CliError> {
         let mut interrupt = pin!(tokio::signal::ctrl_c());
         select! {
             biased;
             _ = &mut interrupt => {
                 self.is_interrupted = true;
-                self.give_up(Failure::new(Exit::Failed, "INTERRUPTED", "interrupted before all of the input was sent"));
+                self.give_up(CliError::new(ExitKind::Failed, "INTERRUPTED", "interrupted before all of the input was sent"));
             }
             sent = self.send_all(input, splitter, progress) => sent?,
         }
@@ -84,10 +84,10 @@ impl Writer<'_> {
     /// Sends the input until its end or the first failure. Cancel safe at every await point.
     async fn send_all(
         &mut self,
-        mut input: Input,
+        mut input: InputReader,
         mut splitter: LineSplitter,
         progress: &ProgressBar,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CliError> {
         let mut flush_at = Instant::now();
         while !self.tally.has_failed() {
             select! {
@@ -103,7 +103,7 @@ impl Writer<'_> {
                     }
                     Some(Err(error)) => {
                         let message = format!("cannot read the input: {error}");
-                        self.give_up(Failure::new(Exit::Failed, "INPUT", message));
+                        self.give_up(CliError::new(ExitKind::Failed, "INPUT", message));
                     }
                     None => {
                         if let Some(line) = splitter.finish() {
@@ -122,7 +122,7 @@ impl Writer<'_> {
     async fn settle_all(
         &mut self,
         mut interrupt: Pin<&mut impl Future<Output = io::Result<()>>>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CliError> {
         let mut give_up_at = self.is_interrupted.then(|| Instant::now() + LAST_WAIT);
         while self.tally.waits() {
             let patience = sleep_until(give_up_at.unwrap_or_else(|| Instant::now() + LAST_WAIT));
@@ -132,7 +132,7 @@ impl Writer<'_> {
                 _ = &mut interrupt, if !self.is_interrupted => {
                     self.is_interrupted = true;
                     give_up_at = Some(Instant::now() + LAST_WAIT);
-                    self.give_up(Failure::new(Exit::Failed, "INTERRUPTED", "interrupted before every record was acknowledged"));
+                    self.give_up(CliError::new(ExitKind::Failed, "INTERRUPTED", "interrupted before every record was acknowledged"));
                 }
                 () = patience, if give_up_at.is_some() => {
                     self.tally.abandon();
@@ -144,7 +144,11 @@ impl Writer<'_> {
     }
 
     /// Processes a chunk's complete lines. Lines before an oversized one are still sent.
-    async fn take(&mut self, mut chunk: Bytes, splitter: &mut LineSplitter) -> Result<(), Failure> {
+    async fn take(
+        &mut self,
+        mut chunk: Bytes,
+        splitter: &mut LineSplitter,
+    ) -> Result<(), CliError> {
         while !self.tally.has_failed() {
             match splitter.next(&mut chunk) {
                 Ok(Some(line)) => self.take_line(line).await?,
@@ -158,7 +162,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    async fn take_line(&mut self, line: Bytes) -> Result<(), Failure> {
+    async fn take_line(&mut self, line: Bytes) -> Result<(), CliError> {
         let record = self.shape.take_apart(line);
         if self.shape.lacks_key(&record) && !std::mem::replace(&mut self.is_warned_of_key, true) {
             let line = self.line;
@@ -194,7 +198,7 @@ impl Writer<'_> {
     }
 
     /// Sends all open batches.
-    async fn flush(&mut self) -> Result<(), Failure> {
+    async fn flush(&mut self) -> Result<(), CliError> {
         while let Some(partition) = self.batches.earliest()
             && !self.tally.has_failed()
         {
@@ -204,7 +208,7 @@ impl Writer<'_> {
     }
 
     /// Sends the open batch of a partition.
-    async fn send(&mut self, partition: PartitionIndex) -> Result<(), Failure> {
+    async fn send(&mut self, partition: PartitionIndex) -> Result<(), CliError> {
         let Some(open) = self.batches.take(partition) else {
             return Ok(());
         };
@@ -213,7 +217,8 @@ impl Writer<'_> {
         let batch = match open.builder.build() {
             Ok(batch) => batch,
             Err(error) => {
-                let failure = Failure::new(Exit::OverLimit, "BATCH_TOO_LARGE", error.to_string());
+                let failure =
+                    CliError::new(ExitKind::OverLimit, "BATCH_TOO_LARGE", error.to_string());
                 self.tally.miss(first_line, failure);
                 return Ok(());
             }
@@ -227,11 +232,11 @@ impl Writer<'_> {
             outgoing = outgoing.at_offset(expected);
             self.expected = Some(Offset::new(expected.get() + records));
         }
-        self.hand_on(outgoing, first_line, records).await
+        self.enqueue(outgoing, first_line, records).await
     }
 
     /// Sends one record while the partition count is unknown, which may create the topic, then fetches the count.
-    async fn send_first(&mut self, record: LineRecord) -> Result<(), Failure> {
+    async fn send_first(&mut self, record: LineRecord) -> Result<(), CliError> {
         let line = self.line;
         self.line += 1;
         let record = self.shape.record(
@@ -239,7 +244,7 @@ impl Writer<'_> {
             Timestamp::from_system_time(std::time::SystemTime::now()),
         );
         let outgoing = OutgoingBatch::unplaced(self.topic.clone(), record, self.codec);
-        self.hand_on(outgoing, line, 1).await?;
+        self.enqueue(outgoing, line, 1).await?;
         while self.tally.waits() {
             self.tally.settle_next().await?;
         }
@@ -253,37 +258,37 @@ impl Writer<'_> {
         };
         let partitions = topic.map_or(0, |topic| topic.partitions.len());
         if let Some(partitions) = u32::try_from(partitions).ok().and_then(NonZeroU32::new) {
-            self.placement = Placement::spread(partitions, 0);
+            self.placement = LinePartitioner::spread(partitions, 0);
         }
         Ok(())
     }
 
-    async fn hand_on(
+    async fn enqueue(
         &mut self,
         batch: OutgoingBatch,
         first_line: u64,
         records: u64,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CliError> {
         self.waiting = Some(first_line);
         let delivery = self
             .producer
             .send(batch)
             .await
-            .map_err(|error| Failure::new(Exit::Failed, "ABANDONED", error.to_string()))?;
+            .map_err(|error| CliError::new(ExitKind::Failed, "ABANDONED", error.to_string()))?;
         self.waiting = None;
         self.tally.expect(first_line, records, delivery);
         Ok(())
     }
 
     /// Records a failure, which stops further input.
-    fn give_up(&mut self, failure: Failure) {
+    fn give_up(&mut self, failure: CliError) {
         self.tally.miss(self.line, failure);
     }
 }
 
 impl BatchLimits {
     /// Returns the error if a batch of this size exceeds a limit.
-    fn check(&self, bytes: u64, line: u64) -> Option<Failure> {
+    fn check(&self, bytes: u64, line: u64) -> Option<CliError> {
         if bytes > self.topic {
             let limit = self.topic;
             let message = format!(
@@ -291,7 +296,7 @@ impl BatchLimits {
                  send shorter lines or raise the limit with `strand topic alter`"
             );
             return Some(
-                Failure::new(Exit::OverLimit, "BATCH_TOO_LARGE", message).with("limit", limit),
+                CliError::new(ExitKind::OverLimit, "BATCH_TOO_LARGE", message).with("limit", limit),
             );
         }
         (bytes > self.message).then(|| {
@@ -300,14 +305,14 @@ impl BatchLimits {
                 "the batch starting at line {line} has {bytes} bytes, the broker's messages can hold {limit}; \
                  send shorter lines or start the broker with a larger message limit"
             );
-            Failure::new(Exit::OverLimit, "MESSAGE_TOO_LARGE", message).with("limit", limit)
+            CliError::new(ExitKind::OverLimit, "MESSAGE_TOO_LARGE", message).with("limit", limit)
         })
     }
 }
 
-fn line_failure(line: u64, too_long: &LineTooLong) -> Failure {
+fn line_failure(line: u64, too_long: &LineTooLong) -> CliError {
     let message = format!("line {line}: {too_long}; split it, or send it with a client library");
-    Failure::new(Exit::OverLimit, "MESSAGE_TOO_LARGE", message)
+    CliError::new(ExitKind::OverLimit, "MESSAGE_TOO_LARGE", message)
         .with("line", line)
         .with("limit", too_long.limit)
 }

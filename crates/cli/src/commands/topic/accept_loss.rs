@@ -7,9 +7,9 @@ use serde::Serialize;
 use strandline_client::AcceptedLoss;
 
 use crate::confirm::is_confirmed;
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::output::{write_json, write_line};
-use crate::session::Session;
+use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 After a power cut, a replica of a topic with durability=page-cache may have lost records that it
@@ -36,13 +36,13 @@ pub(crate) struct AcceptLossArgs {
     yes: bool,
 }
 
-pub(crate) async fn run(args: AcceptLossArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: AcceptLossArgs, session: &CliSession) -> Result<(), CliError> {
     let admin = session.admin();
     if !args.yes {
         let at_stake = admin.accept_loss(&args.name, args.partition, true).await?;
         if !io::stdin().is_terminal() || !confirmed(&args.name, &at_stake)? {
-            return Err(Failure::new(
-                Exit::Failed,
+            return Err(CliError::new(
+                ExitKind::Failed,
                 "NOT_CONFIRMED",
                 format!(
                     "no loss of {} was accepted; use --yes to skip the confirmation",
@@ -91,7 +91,7 @@ fn shown(topic: &str, loss: &AcceptedLoss) -> String {
     format!("{topic}, partition {}: {whose}{leader}", loss.partition)
 }
 
-fn confirmed(topic: &str, at_stake: &[AcceptedLoss]) -> Result<bool, Failure> {
+fn confirmed(topic: &str, at_stake: &[AcceptedLoss]) -> Result<bool, CliError> {
     eprintln!("In doubt after a power cut:");
     for loss in at_stake {
         eprintln!("  {}", shown(topic, loss));

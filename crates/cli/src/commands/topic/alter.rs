@@ -4,10 +4,10 @@ use clap::{ArgGroup, Args};
 use strandline_client::TopicChange;
 
 use super::show;
-use crate::arguments::{Assignment, assignment};
-use crate::failure::Failure;
+use crate::arguments::{KeyValueArg, assignment};
+use crate::failure::CliError;
 use crate::output::write_line;
-use crate::session::Session;
+use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -23,7 +23,7 @@ pub(crate) struct AlterArgs {
     name: String,
     /// A config to set; may be repeated
     #[arg(long = "config", value_name = "K=V", value_parser = assignment, group = "change")]
-    configs: Vec<Assignment>,
+    configs: Vec<KeyValueArg>,
     /// A config to reset to its default; may be repeated
     #[arg(long, value_name = "K", group = "change")]
     unset: Vec<String>,
@@ -32,7 +32,7 @@ pub(crate) struct AlterArgs {
     partitions: Option<i32>,
 }
 
-pub(crate) async fn run(args: AlterArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: AlterArgs, session: &CliSession) -> Result<(), CliError> {
     let admin = session.admin();
     let change = TopicChange {
         set: args

@@ -3,8 +3,8 @@
 use clap::Args;
 
 use super::show;
-use crate::failure::Failure;
-use crate::session::Session;
+use crate::failure::CliError;
+use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -18,7 +18,7 @@ pub(crate) struct ApplyRetentionArgs {
     name: String,
 }
 
-pub(crate) async fn run(args: ApplyRetentionArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: ApplyRetentionArgs, session: &CliSession) -> Result<(), CliError> {
     let starts = session.admin().apply_retention(&args.name).await?;
     show::log_starts(starts, session)
 }

@@ -4,10 +4,10 @@ use clap::Args;
 use strandline_client::NewTopic;
 
 use super::show;
-use crate::arguments::{Assignment, assignment};
-use crate::failure::Failure;
+use crate::arguments::{KeyValueArg, assignment};
+use crate::failure::CliError;
 use crate::output::{notice, write_line};
-use crate::session::Session;
+use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -28,13 +28,13 @@ pub(crate) struct CreateArgs {
     replication_factor: Option<i32>,
     /// A config to set; may be repeated
     #[arg(long = "config", value_name = "K=V", value_parser = assignment)]
-    configs: Vec<Assignment>,
+    configs: Vec<KeyValueArg>,
     /// Validate without creating the topic
     #[arg(long)]
     validate_only: bool,
 }
 
-pub(crate) async fn run(args: CreateArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: CreateArgs, session: &CliSession) -> Result<(), CliError> {
     let configs = args
         .configs
         .into_iter()

@@ -6,9 +6,9 @@ use clap::Args;
 use serde::Serialize;
 
 use crate::confirm::is_confirmed;
-use crate::failure::{Exit, Failure};
+use crate::failure::{CliError, ExitKind};
 use crate::output::{write_json, write_line};
-use crate::session::Session;
+use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -18,7 +18,7 @@ Examples:
 /// Delete a topic with all its records
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct DeleteArgs {
+pub(crate) struct DeleteTopicArgs {
     /// The topic
     name: String,
     /// Do not ask for confirmation
@@ -26,18 +26,18 @@ pub(crate) struct DeleteArgs {
     yes: bool,
 }
 
-pub(crate) async fn run(args: DeleteArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: DeleteTopicArgs, session: &CliSession) -> Result<(), CliError> {
     let question = format!("Delete the topic {} with all its records?", args.name);
     if !args.yes && io::stdin().is_terminal() && !is_confirmed(&question)? {
-        return Err(Failure::new(
-            Exit::Failed,
+        return Err(CliError::new(
+            ExitKind::Failed,
             "NOT_CONFIRMED",
             format!("{} was not deleted", args.name),
         ));
     }
     let id = session.admin().delete_topic(&args.name).await?;
     if session.json() {
-        return write_json(&Deleted {
+        return write_json(&DeletedTopicJson {
             name: &args.name,
             id: &id,
         });
@@ -46,7 +46,7 @@ pub(crate) async fn run(args: DeleteArgs, session: &Session) -> Result<(), Failu
 }
 
 #[derive(Serialize)]
-struct Deleted<'a> {
+struct DeletedTopicJson<'a> {
     name: &'a str,
     id: &'a str,
 }

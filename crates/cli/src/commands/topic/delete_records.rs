@@ -3,8 +3,8 @@
 use clap::Args;
 
 use super::show;
-use crate::failure::Failure;
-use crate::session::Session;
+use crate::failure::CliError;
+use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -33,7 +33,7 @@ pub(crate) struct DeleteRecordsArgs {
     all: bool,
 }
 
-pub(crate) async fn run(args: DeleteRecordsArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: DeleteRecordsArgs, session: &CliSession) -> Result<(), CliError> {
     let admin = session.admin();
     let partitions = match args.partition {
         Some(partition) => vec![partition],

@@ -3,8 +3,8 @@
 use clap::Args;
 
 use super::show;
-use crate::failure::Failure;
-use crate::session::Session;
+use crate::failure::CliError;
+use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
@@ -15,12 +15,12 @@ Examples:
 /// Show a topic: its partitions and configs
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct DescribeArgs {
+pub(crate) struct DescribeTopicArgs {
     /// The topic
     name: String,
 }
 
-pub(crate) async fn run(args: DescribeArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: DescribeTopicArgs, session: &CliSession) -> Result<(), CliError> {
     let topic = answered(session.admin().get_topic(&args.name)).await?;
     show::topic(&topic, session)
 }

@@ -8,9 +8,9 @@ use tokio::time::Instant;
 
 use crate::arguments::brokers;
 use crate::commands::cluster::{show_decided, wait_for_moves};
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output::{notice, write_line};
-use crate::session::Session;
+use crate::session::CliSession;
 use crate::waiting::WaitArgs;
 
 const AFTER_HELP: &str = "\
@@ -41,9 +41,9 @@ pub(crate) struct ReassignArgs {
 /// An alias, because clap would treat a plain `Vec` as a repeated option.
 type Replicas = std::vec::Vec<i32>;
 
-pub(crate) async fn run(args: ReassignArgs, session: &Session) -> Result<(), Failure> {
+pub(crate) async fn run(args: ReassignArgs, session: &CliSession) -> Result<(), CliError> {
     let began = Instant::now();
-    session.know_all().await;
+    session.discover_brokers().await;
     let admin = session.admin();
     let partitions: Vec<i32> = match args.partition {
         Some(partition) => vec![partition],

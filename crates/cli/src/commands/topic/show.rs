@@ -8,9 +8,9 @@ use strandline_client::{
     DoubtState, LogStart, PartitionDescription, ReplicaDoubt, TopicDescription,
 };
 
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output::{write_json, write_line, write_table};
-use crate::session::Session;
+use crate::session::CliSession;
 
 /// A topic as JSON. The names are part of the command line's contract.
 #[derive(Serialize)]
@@ -59,7 +59,7 @@ struct LogStartJson {
 }
 
 /// Shows one topic with its partitions and configs.
-pub(super) fn topic(topic: &TopicDescription, session: &Session) -> Result<(), Failure> {
+pub(super) fn topic(topic: &TopicDescription, session: &CliSession) -> Result<(), CliError> {
     if session.json() {
         return write_json(&topic_json(topic, true));
     }
@@ -96,7 +96,7 @@ pub(super) fn topic(topic: &TopicDescription, session: &Session) -> Result<(), F
 }
 
 /// Lists topics; in JSON, one per line.
-pub(super) fn topics(topics: &[TopicDescription], session: &Session) -> Result<(), Failure> {
+pub(super) fn topics(topics: &[TopicDescription], session: &CliSession) -> Result<(), CliError> {
     if session.json() {
         return topics
             .iter()
@@ -127,7 +127,7 @@ pub(super) fn topics(topics: &[TopicDescription], session: &Session) -> Result<(
 }
 
 /// Prints the new log starts. The first refusal fails the command.
-pub(super) fn log_starts(starts: Vec<LogStart>, session: &Session) -> Result<(), Failure> {
+pub(super) fn log_starts(starts: Vec<LogStart>, session: &CliSession) -> Result<(), CliError> {
     if session.json() {
         for start in &starts {
             let refusal = start.outcome.as_ref().err();

@@ -2,9 +2,9 @@
 
 use super::*;
 
-fn registered(outcome: Result<Outcome, Refusal>) -> (u64, Option<u64>) {
+fn registered(outcome: Result<CommandOutcome, MetadataRefusal>) -> (u64, Option<u64>) {
     match outcome.unwrap().answer {
-        Answer::BrokerRegistered { replica, replaced } => {
+        CommandReply::BrokerRegistered { replica, replaced } => {
             (replica.get(), replaced.map(ReplicaId::get))
         }
         other => panic!("{other:?}"),
@@ -14,7 +14,7 @@ fn registered(outcome: Result<Outcome, Refusal>) -> (u64, Option<u64>) {
 #[test]
 fn first_disks_get_their_brokers_numbers_in_whatever_order_they_come() {
     let mut state = ClusterState::new();
-    state.apply(&form(3, Limits::default())).unwrap();
+    state.apply(&form(3, ClusterLimits::default())).unwrap();
     for broker in [2, 0, 1] {
         let command = register(u32::from(broker), broker, 1);
         assert_eq!(registered(state.apply(&command)), (u64::from(broker), None));
@@ -57,7 +57,7 @@ fn a_replaced_disk_does_not_come_back() {
     for presenter in [0, 1] {
         assert_eq!(
             refused(&mut state, &register(presenter, 0, 99)),
-            Refusal::DiskWasReplaced {
+            MetadataRefusal::DiskWasReplaced {
                 disk,
                 broker: BrokerId::new(0)
             }
@@ -72,7 +72,7 @@ fn a_start_counter_that_goes_back_is_an_older_copy_of_the_disk() {
     repeated(&mut state, &register(0, 0, 5));
     assert_eq!(
         refused(&mut state, &register(0, 0, 4)),
-        Refusal::OlderCopyOfDisk {
+        MetadataRefusal::OlderCopyOfDisk {
             broker: BrokerId::new(0),
             disk: DiskId::from_bytes([0; 16]),
             known: 5,
@@ -92,7 +92,7 @@ fn an_older_copy_of_a_disk_is_refused_however_often_it_is_started() {
     for start in 3..6 {
         assert_eq!(
             refused(&mut state, &register_as(0, 0, start, epoch(3, 31))),
-            Refusal::OtherCopyOfDisk {
+            MetadataRefusal::OtherCopyOfDisk {
                 broker: BrokerId::new(0),
                 disk: DiskId::from_bytes([0; 16]),
                 known: 3,
@@ -104,7 +104,10 @@ fn an_older_copy_of_a_disk_is_refused_however_often_it_is_started() {
     state.apply(&register_as(0, 0, 4, epoch(3, 30))).unwrap();
     state.apply(&register_as(0, 0, 5, epoch(4, 40))).unwrap();
     let old = refused(&mut state, &register_as(0, 0, 9, epoch(3, 30)));
-    assert!(matches!(old, Refusal::OtherCopyOfDisk { .. }), "{old}");
+    assert!(
+        matches!(old, MetadataRefusal::OtherCopyOfDisk { .. }),
+        "{old}"
+    );
 }
 
 #[test]
@@ -112,7 +115,7 @@ fn a_disk_of_another_broker_is_refused() {
     let mut state = cluster_of(2);
     assert_eq!(
         refused(&mut state, &register(0, 1, 9)),
-        Refusal::DiskOfOtherBroker {
+        MetadataRefusal::DiskOfOtherBroker {
             disk: DiskId::from_bytes([1; 16]),
             owner: BrokerId::new(1),
             broker: BrokerId::new(0)
@@ -122,16 +125,16 @@ fn a_disk_of_another_broker_is_refused() {
 
 #[test]
 fn late_brokers_leave_slots_for_initial_ones() {
-    let limits = Limits {
+    let limits = ClusterLimits {
         brokers: 3,
-        ..Limits::default()
+        ..ClusterLimits::default()
     };
     let mut state = ClusterState::new();
     state.apply(&form(2, limits)).unwrap();
     state.apply(&register(7, 7, 1)).unwrap();
     assert_eq!(
         refused(&mut state, &register(8, 8, 1)),
-        Refusal::TooManyBrokers {
+        MetadataRefusal::TooManyBrokers {
             broker: BrokerId::new(8),
             limit: 3
         }
@@ -150,7 +153,7 @@ fn an_overlong_address_is_refused() {
     command.rack = Some("r".repeat(513));
     assert_eq!(
         refused(&mut state, &Command::RegisterBroker(command)),
-        Refusal::AddressTooLong {
+        MetadataRefusal::AddressTooLong {
             broker: BrokerId::new(0),
             what: "rack".to_owned(),
             bytes: 513,

@@ -1,11 +1,11 @@
 use model::ReplicaId;
 
 use super::*;
-use crate::command::{AcceptLoss, EndedDoubt, NoteDoubts, NotedDoubt, PartitionPlace};
-use crate::doubt::DoubtState;
+use crate::command::{AcceptLoss, EndedDoubt, NoteDoubts, ReportedDoubt, TopicIdPartition};
+use crate::doubt::DoubtStatus;
 
-fn place() -> PartitionPlace {
-    PartitionPlace {
+fn place() -> TopicIdPartition {
+    TopicIdPartition {
         topic: topic_id(1),
         partition: PartitionIndex::new(0),
     }
@@ -20,7 +20,7 @@ fn ended() -> EndedDoubt {
 }
 
 fn note(replica: u64, since: Option<u64>) -> Command {
-    let arisen = since.map(|since| NotedDoubt {
+    let arisen = since.map(|since| ReportedDoubt {
         topic: place().topic,
         partition: place().partition,
         since,
@@ -32,7 +32,7 @@ fn note(replica: u64, since: Option<u64>) -> Command {
     })
 }
 
-fn doubts(state: &ClusterState) -> Vec<(u64, u64, DoubtState)> {
+fn doubts(state: &ClusterState) -> Vec<(u64, u64, DoubtStatus)> {
     let topic = state.topic(topic_id(1)).unwrap();
     let doubts = topic.partitions()[0].doubts.iter();
     doubts
@@ -55,15 +55,15 @@ fn a_doubt_is_known_until_it_ends() {
     let mut state = cluster();
     for _ in 0..2 {
         state.apply(&note(1, Some(4))).unwrap();
-        assert_eq!(doubts(&state), [(1, 4, DoubtState::Open)]);
+        assert_eq!(doubts(&state), [(1, 4, DoubtStatus::Open)]);
     }
     state.apply(&note(0, Some(2))).unwrap();
     assert_eq!(
         doubts(&state),
-        [(0, 2, DoubtState::Open), (1, 4, DoubtState::Open)]
+        [(0, 2, DoubtStatus::Open), (1, 4, DoubtStatus::Open)]
     );
     state.apply(&note(1, None)).unwrap();
-    assert_eq!(doubts(&state), [(0, 2, DoubtState::Open)]);
+    assert_eq!(doubts(&state), [(0, 2, DoubtStatus::Open)]);
     // A replica that does not belong to the partition.
     state.apply(&note(7, Some(2))).unwrap();
     assert_eq!(doubts(&state).len(), 1);
@@ -78,20 +78,20 @@ fn accepting_a_loss_does_not_cover_later_doubts() {
     // Another power cut comes first.
     state.apply(&note(1, Some(6))).unwrap();
     let accepted = state.apply(&command).unwrap().answer;
-    assert_eq!(accepted, Answer::LossAccepted { accepted: 1 });
-    let after = [(0, 2, DoubtState::Accepted), (1, 6, DoubtState::Open)];
+    assert_eq!(accepted, CommandReply::LossAccepted { accepted: 1 });
+    let after = [(0, 2, DoubtStatus::Accepted), (1, 6, DoubtStatus::Open)];
     assert_eq!(doubts(&state), after);
     // Proposed again, it accepts nothing more.
     let again = state.apply(&command).unwrap().answer;
-    assert_eq!(again, Answer::LossAccepted { accepted: 0 });
+    assert_eq!(again, CommandReply::LossAccepted { accepted: 0 });
     assert_eq!(doubts(&state), after);
     // The lost state stays visible until the replica's next doubt.
     state.apply(&note(0, None)).unwrap();
-    assert_eq!(doubts(&state)[0], (0, 2, DoubtState::Lost));
+    assert_eq!(doubts(&state)[0], (0, 2, DoubtStatus::Lost));
     state.apply(&note(0, None)).unwrap();
-    assert_eq!(doubts(&state)[0], (0, 2, DoubtState::Lost));
+    assert_eq!(doubts(&state)[0], (0, 2, DoubtStatus::Lost));
     state.apply(&note(0, Some(3))).unwrap();
-    assert_eq!(doubts(&state)[0], (0, 3, DoubtState::Open));
+    assert_eq!(doubts(&state)[0], (0, 3, DoubtStatus::Open));
     // One that was readmitted after all has lost nothing.
     let accepted = Command::AcceptLoss(accept(&state));
     state.apply(&accepted).unwrap();
@@ -105,7 +105,7 @@ fn accepting_a_loss_does_not_cover_later_doubts() {
         ended: vec![readmitted],
     });
     state.apply(&command).unwrap();
-    assert_eq!(doubts(&state), [(1, 6, DoubtState::Accepted)]);
+    assert_eq!(doubts(&state), [(1, 6, DoubtStatus::Accepted)]);
 }
 
 #[test]
@@ -116,8 +116,8 @@ fn where_nothing_is_in_doubt_there_is_no_loss_to_accept() {
     state.apply(&note(0, Some(2))).unwrap();
     let other = Some(PartitionIndex::new(9));
     let refused = state.plan_accept_loss(&name("t"), other).unwrap_err();
-    assert!(matches!(refused, Refusal::UnknownPartition { .. }));
+    assert!(matches!(refused, MetadataRefusal::UnknownPartition { .. }));
     state.apply(&Command::AcceptLoss(accept(&state))).unwrap();
     let refused = state.plan_accept_loss(&name("t"), None).unwrap_err();
-    assert!(matches!(refused, Refusal::NothingInDoubt { .. }));
+    assert!(matches!(refused, MetadataRefusal::NothingInDoubt { .. }));
 }

@@ -1,16 +1,16 @@
 //! Partition counts, their growth, and checks of where they were placed.
 
 use super::*;
-use crate::command::{CompleteMoves, CompletedMove, ReassignPartitions, Reassignment};
+use crate::command::{CompleteMoves, CompletedMove, PartitionReassignment, ReassignPartitions};
 
-fn replicas(ids: &[u64]) -> Placement {
-    Placement {
+fn replicas(ids: &[u64]) -> ReplicaPlacement {
+    ReplicaPlacement {
         replicas: ids.iter().copied().map(ReplicaId::new).collect(),
     }
 }
 
-fn placed(replication_factor: u16, partitions: Vec<Placement>) -> Command {
-    Command::CreateTopic(CreateTopic {
+fn placed(replication_factor: u16, partitions: Vec<ReplicaPlacement>) -> Command {
+    Command::CreateTopic(CreateTopicCommand {
         id: topic_id(1),
         name: name("a"),
         replication_factor: ReplicationFactor::new(replication_factor).unwrap(),
@@ -23,7 +23,7 @@ fn placed(replication_factor: u16, partitions: Vec<Placement>) -> Command {
 fn a_partition_count_outside_of_the_limit_is_refused() {
     let mut state = cluster_of(1);
     for wanted in [0, 10_001] {
-        let refusal = Refusal::BadPartitionCount {
+        let refusal = MetadataRefusal::BadPartitionCount {
             wanted: u64::from(wanted),
             limit: 10_000,
         };
@@ -36,20 +36,20 @@ fn a_partition_count_outside_of_the_limit_is_refused() {
 
 #[test]
 fn partitions_beyond_the_clusters_limit_are_refused() {
-    let limits = Limits {
+    let limits = ClusterLimits {
         partitions: 5,
-        ..Limits::default()
+        ..ClusterLimits::default()
     };
     let mut state = cluster_with(1, limits);
     create(&mut state, 1, "a", 3).unwrap();
-    let refusal = Refusal::TooManyPartitions {
+    let refusal = MetadataRefusal::TooManyPartitions {
         wanted: 3,
         have: 3,
         limit: 5,
     };
     assert_eq!(create(&mut state, 2, "b", 3), Err(refusal.clone()));
     assert_eq!(
-        state.plan_partitions(&Circumstances::default(), &name("a"), 6, None),
+        state.plan_partitions(&PlacementHints::default(), &name("a"), 6, None),
         Err(refusal)
     );
     assert!(create(&mut state, 2, "b", 2).is_ok());
@@ -60,13 +60,13 @@ fn partitions_are_added_once_however_often_the_command_comes() {
     let mut state = cluster_of(3);
     create(&mut state, 1, "a", 2).unwrap();
     let command = state
-        .plan_partitions(&Circumstances::default(), &name("a"), 5, None)
+        .plan_partitions(&PlacementHints::default(), &name("a"), 5, None)
         .unwrap();
     let topic = topic_id(1);
     assert_eq!(
         state.apply(&command).unwrap(),
-        Outcome {
-            answer: Answer::PartitionsAdded { topic, total: 5 },
+        CommandOutcome {
+            answer: CommandReply::PartitionsAdded { topic, total: 5 },
             effects: vec![Effect::PartitionsAdded {
                 topic,
                 first: PartitionIndex::new(2),
@@ -76,7 +76,7 @@ fn partitions_are_added_once_however_often_the_command_comes() {
     );
     assert_eq!(
         repeated(&mut state, &command),
-        Answer::PartitionsAdded { topic, total: 5 }
+        CommandReply::PartitionsAdded { topic, total: 5 }
     );
     assert_eq!(state.partition_count(), 5);
 }
@@ -87,8 +87,8 @@ fn partitions_may_only_grow() {
     create(&mut state, 1, "a", 2).unwrap();
     for wanted in [0, 1, 2] {
         assert_eq!(
-            state.plan_partitions(&Circumstances::default(), &name("a"), wanted, None),
-            Err(Refusal::PartitionsMayOnlyGrow { have: 2, wanted })
+            state.plan_partitions(&PlacementHints::default(), &name("a"), wanted, None),
+            Err(MetadataRefusal::PartitionsMayOnlyGrow { have: 2, wanted })
         );
     }
     let nothing = Command::AddPartitions(AddPartitions {
@@ -98,7 +98,7 @@ fn partitions_may_only_grow() {
     });
     assert_eq!(
         refused(&mut state, &nothing),
-        Refusal::PartitionsMayOnlyGrow { have: 2, wanted: 2 }
+        MetadataRefusal::PartitionsMayOnlyGrow { have: 2, wanted: 2 }
     );
 }
 
@@ -107,15 +107,15 @@ fn the_second_of_two_concurrent_additions_is_refused() {
     let mut state = cluster_of(1);
     create(&mut state, 1, "a", 1).unwrap();
     let slower = state
-        .plan_partitions(&Circumstances::default(), &name("a"), 3, None)
+        .plan_partitions(&PlacementHints::default(), &name("a"), 3, None)
         .unwrap();
     let faster = state
-        .plan_partitions(&Circumstances::default(), &name("a"), 2, None)
+        .plan_partitions(&PlacementHints::default(), &name("a"), 2, None)
         .unwrap();
     state.apply(&faster).unwrap();
     assert_eq!(
         refused(&mut state, &slower),
-        Refusal::PartitionsChanged {
+        MetadataRefusal::PartitionsChanged {
             expected: 1,
             have: 2
         }
@@ -128,7 +128,7 @@ fn an_invalid_placement_is_refused() {
     for (command, refusal) in [
         (
             placed(2, vec![replicas(&[0, 1]), replicas(&[0])]),
-            Refusal::WrongReplicaCount {
+            MetadataRefusal::WrongReplicaCount {
                 partition: 1,
                 replicas: 1,
                 wanted: 2,
@@ -136,21 +136,21 @@ fn an_invalid_placement_is_refused() {
         ),
         (
             placed(2, vec![replicas(&[0, 2])]),
-            Refusal::UnknownReplica {
+            MetadataRefusal::UnknownReplica {
                 partition: 0,
                 replica: ReplicaId::new(2),
             },
         ),
         (
             placed(2, vec![replicas(&[1, 1])]),
-            Refusal::ReplicaTwice {
+            MetadataRefusal::ReplicaTwice {
                 partition: 0,
                 replica: ReplicaId::new(1),
             },
         ),
         (
             placed(3, vec![replicas(&[0, 1, 2])]),
-            Refusal::ReplicationFactorTooLarge {
+            MetadataRefusal::ReplicationFactorTooLarge {
                 wanted: 3,
                 brokers: 2,
             },
@@ -164,12 +164,12 @@ fn an_invalid_placement_is_refused() {
 fn a_placement_made_before_a_disk_was_replaced_is_refused() {
     let mut state = cluster_of(1);
     let plan = state
-        .plan_topic(&Circumstances::default(), topic_id(1), &new_topic("a", 1))
+        .plan_topic(&PlacementHints::default(), topic_id(1), &new_topic("a", 1))
         .unwrap();
     state.apply(&register(0, 10, 1)).unwrap();
     assert_eq!(
         refused(&mut state, &plan.command),
-        Refusal::UnknownReplica {
+        MetadataRefusal::UnknownReplica {
             partition: 0,
             replica: ReplicaId::new(0)
         }
@@ -182,7 +182,7 @@ fn the_partitions_of_a_replica_are_listed() {
     let mut one_replica = new_topic("b", 3);
     one_replica.replication_factor = Some(1);
     let plan = state
-        .plan_topic(&Circumstances::default(), topic_id(2), &one_replica)
+        .plan_topic(&PlacementHints::default(), topic_id(2), &one_replica)
         .unwrap();
     state.apply(&plan.command).unwrap();
     create(&mut state, 1, "a", 2).unwrap();
@@ -207,14 +207,14 @@ fn a_move_keeps_the_replicas_per_broker_estimate() {
         topic
             .partitions()
             .iter()
-            .map(|one| one.neighbours)
+            .map(|one| one.replicas_per_broker)
             .collect()
     };
     let factor = u64::from(state.topic(topic_id(1)).unwrap().replication_factor().get());
     assert_eq!(neighbours(&state, 1), [6 * factor / 3; 6]);
     assert_eq!(neighbours(&state, 2), [9 * factor / 3; 3]);
     let more = state
-        .plan_partitions(&Circumstances::default(), &name("a"), 9, None)
+        .plan_partitions(&PlacementHints::default(), &name("a"), 9, None)
         .unwrap();
     state.apply(&more).unwrap();
     let before = [2 * factor; 6].into_iter();
@@ -224,7 +224,7 @@ fn a_move_keeps_the_replicas_per_broker_estimate() {
 
 fn reassigned(epoch: u64, to: &[u64]) -> Command {
     Command::ReassignPartitions(ReassignPartitions {
-        moves: vec![Reassignment {
+        moves: vec![PartitionReassignment {
             topic: topic_id(1),
             partition: PartitionIndex::new(0),
             epoch,

@@ -31,7 +31,7 @@ fn a_created_topic_is_found_by_name_and_by_id() {
 fn creating_a_topic_again_by_its_id_changes_nothing() {
     let mut state = cluster_of(1);
     let plan = state
-        .plan_topic(&Circumstances::default(), topic_id(1), &new_topic("a", 1))
+        .plan_topic(&PlacementHints::default(), topic_id(1), &new_topic("a", 1))
         .unwrap();
     let first = state.apply(&plan.command).unwrap().answer;
     assert_eq!(repeated(&mut state, &plan.command), first);
@@ -41,23 +41,23 @@ fn creating_a_topic_again_by_its_id_changes_nothing() {
 fn a_taken_name_or_id_is_refused() {
     let mut state = cluster_of(1);
     let same_name = state
-        .plan_topic(&Circumstances::default(), topic_id(2), &new_topic("a", 1))
+        .plan_topic(&PlacementHints::default(), topic_id(2), &new_topic("a", 1))
         .unwrap();
     let same_id = state
-        .plan_topic(&Circumstances::default(), topic_id(1), &new_topic("b", 1))
+        .plan_topic(&PlacementHints::default(), topic_id(1), &new_topic("b", 1))
         .unwrap();
     create(&mut state, 1, "a", 1).unwrap();
     let (name, id) = (name("a"), topic_id(1));
     assert_eq!(
         refused(&mut state, &same_name.command),
-        Refusal::TopicExists {
+        MetadataRefusal::TopicExists {
             name: name.clone(),
             id
         }
     );
     assert_eq!(
         refused(&mut state, &same_id.command),
-        Refusal::TopicIdTaken { id, name }
+        MetadataRefusal::TopicIdTaken { id, name }
     );
 }
 
@@ -65,7 +65,7 @@ fn a_taken_name_or_id_is_refused() {
 fn a_late_retry_does_not_recreate_a_deleted_topic() {
     let mut state = cluster_of(1);
     let creation = state
-        .plan_topic(&Circumstances::default(), topic_id(1), &new_topic("a", 2))
+        .plan_topic(&PlacementHints::default(), topic_id(1), &new_topic("a", 2))
         .unwrap();
     state.apply(&creation.command).unwrap();
     let deletion = state.plan_deletion(&name("a")).unwrap();
@@ -78,14 +78,14 @@ fn a_late_retry_does_not_recreate_a_deleted_topic() {
     assert_eq!((state.topic_count(), state.partition_count()), (0, 0));
     assert_eq!(
         repeated(&mut state, &deletion),
-        Answer::TopicDeleted {
+        CommandReply::TopicDeleted {
             topic: topic_id(1),
             existed: false
         }
     );
     assert_eq!(
         refused(&mut state, &creation.command),
-        Refusal::TopicDeletedSince { id: topic_id(1) }
+        MetadataRefusal::TopicDeletedSince { id: topic_id(1) }
     );
     assert!(create(&mut state, 2, "a", 1).is_ok());
 }
@@ -96,7 +96,7 @@ fn deleting_an_unknown_name_is_refused() {
     let name = name("nothing");
     assert_eq!(
         state.plan_deletion(&name),
-        Err(Refusal::UnknownTopic { name: name.clone() })
+        Err(MetadataRefusal::UnknownTopic { name: name.clone() })
     );
 }
 
@@ -106,7 +106,7 @@ fn the_memory_of_deleted_topics_is_bounded() {
     for number in 0..=crate::limits::DELETED_TOPICS_REMEMBERED as u128 {
         let id = TopicId::from_bytes(number.to_be_bytes());
         let plan = state
-            .plan_topic(&Circumstances::default(), id, &new_topic("a", 1))
+            .plan_topic(&PlacementHints::default(), id, &new_topic("a", 1))
             .unwrap();
         state.apply(&plan.command).unwrap();
         state.apply(&Command::DeleteTopic(id)).unwrap();
@@ -119,15 +119,15 @@ fn the_memory_of_deleted_topics_is_bounded() {
 
 #[test]
 fn topics_beyond_the_limit_are_refused() {
-    let limits = Limits {
+    let limits = ClusterLimits {
         topics: 1,
-        ..Limits::default()
+        ..ClusterLimits::default()
     };
     let mut state = cluster_with(1, limits);
     create(&mut state, 1, "a", 1).unwrap();
     assert_eq!(
         create(&mut state, 2, "b", 1),
-        Err(Refusal::TooManyTopics { limit: 1 })
+        Err(MetadataRefusal::TooManyTopics { limit: 1 })
     );
 }
 
@@ -158,21 +158,21 @@ fn bad_config_changes_are_refused() {
     let mut state = cluster_of(1);
     create(&mut state, 1, "a", 1).unwrap();
     let refusal = refused(&mut state, &update(1, &[("retention.mss", "1")], &[]));
-    let Refusal::Config(ConfigError::Unknown { closest, .. }) = refusal else {
+    let MetadataRefusal::Config(ConfigError::Unknown { closest, .. }) = refusal else {
         panic!("{refusal}");
     };
     assert_eq!(closest.as_deref(), Some("retention.ms"));
     assert!(matches!(
         refused(&mut state, &update(1, &[], &["colour"])),
-        Refusal::Config(ConfigError::Unknown { closest: None, .. })
+        MetadataRefusal::Config(ConfigError::Unknown { closest: None, .. })
     ));
     assert!(matches!(
         refused(&mut state, &update(1, &[("segment.bytes", "5")], &[])),
-        Refusal::Config(ConfigError::OutOfBounds { .. })
+        MetadataRefusal::Config(ConfigError::OutOfBounds { .. })
     ));
     assert_eq!(
         refused(&mut state, &update(1, &[("min.insync.replicas", "2")], &[])),
-        Refusal::Config(ConfigError::AboveQuorum {
+        MetadataRefusal::Config(ConfigError::AboveQuorum {
             wanted: 2,
             quorum: 1,
             replicas: 1
@@ -181,10 +181,10 @@ fn bad_config_changes_are_refused() {
     let both = update(1, &[("flush.ms", "1")], &["flush.ms"]);
     assert!(matches!(
         refused(&mut state, &both),
-        Refusal::ConfigSetAndRemoved { .. }
+        MetadataRefusal::ConfigSetAndRemoved { .. }
     ));
     assert_eq!(
         refused(&mut state, &update(9, &[], &[])),
-        Refusal::UnknownTopicId { id: topic_id(9) }
+        MetadataRefusal::UnknownTopicId { id: topic_id(9) }
     );
 }

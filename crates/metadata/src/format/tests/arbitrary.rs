@@ -13,27 +13,27 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 
 use crate::apply::tests::{form, new_topic, register, topic_id};
-use crate::broker::BrokerState;
+use crate::broker::BrokerAdminState;
 use crate::command::{
     AcceptLoss, AcceptedDoubt, AddPartitions, AllocateProducerIds, Command, CompleteMoves,
-    CompletedMove, ConfirmRemoved, CreateTopic, DrainBroker, EndedDoubt, FormCluster, NoteDoubts,
-    NotedDoubt, PartitionPlace, ReassignPartitions, Reassignment, RegisterBroker,
-    UpdateTopicConfigs,
+    CompletedMove, ConfirmRemoved, CreateTopicCommand, DrainBroker, EndedDoubt, FormCluster,
+    NoteDoubts, PartitionReassignment, ReassignPartitions, RegisterBroker, ReportedDoubt,
+    TopicIdPartition, UpdateTopicConfigs,
 };
 use crate::config::ConfigError;
-use crate::limits::Limits;
-use crate::outcome::Answer;
-use crate::placement::Circumstances;
-use crate::refusal::Refusal;
+use crate::limits::ClusterLimits;
+use crate::outcome::CommandReply;
+use crate::placement::PlacementHints;
+use crate::refusal::MetadataRefusal;
 use crate::replication_factor::ReplicationFactor;
 use crate::state::ClusterState;
-use crate::topic::{Partition, Placement};
+use crate::topic::{Partition, ReplicaPlacement};
 
 /// A state after the given number of random commands, most of them valid.
 pub(super) fn run(rng: &mut StdRng, commands: u8) -> ClusterState {
     let mut state = ClusterState::new();
     state
-        .apply(&form(rng.random_range(1..=3), Limits::default()))
+        .apply(&form(rng.random_range(1..=3), ClusterLimits::default()))
         .unwrap();
     for number in 0..commands {
         let command = next_command(rng, &state, number);
@@ -57,13 +57,13 @@ pub(super) fn next_command(rng: &mut StdRng, state: &ClusterState, number: u8) -
         )),
         1..=3 => state
             .plan_topic(
-                &Circumstances::default(),
+                &PlacementHints::default(),
                 topic_id(number),
                 &new_topic(name.as_str(), rng.random_range(1..9)),
             )
             .map(|plan| plan.command),
         4 => state.plan_partitions(
-            &Circumstances::default(),
+            &PlacementHints::default(),
             &name,
             rng.random_range(1..20),
             None,
@@ -99,7 +99,7 @@ fn next_reassignment(rng: &mut StdRng, state: &ClusterState) -> Command {
         let mut borne: Vec<_> = state.brokers().map(|broker| broker.replica).collect();
         borne.shuffle(rng);
         borne.truncate(partition.replicas.len());
-        Reassignment {
+        PartitionReassignment {
             topic: place.topic,
             partition: place.partition,
             epoch: partition.epoch,
@@ -137,7 +137,7 @@ fn next_doubt(rng: &mut StdRng, state: &ClusterState, number: u8) -> Command {
         replica: doubt.replica,
         since: doubt.since,
     });
-    let arisen = NotedDoubt {
+    let arisen = ReportedDoubt {
         topic: place.topic,
         partition: place.partition,
         since: rng.random_range(0..9),
@@ -167,7 +167,7 @@ fn next_doubt(rng: &mut StdRng, state: &ClusterState, number: u8) -> Command {
 fn some_partition<'a>(
     rng: &mut StdRng,
     state: &'a ClusterState,
-) -> Option<(PartitionPlace, &'a Partition)> {
+) -> Option<(TopicIdPartition, &'a Partition)> {
     let all: Vec<_> = state
         .topics()
         .flat_map(|topic| {
@@ -179,7 +179,7 @@ fn some_partition<'a>(
     let (topic, (index, partition)) = all.choose(rng)?;
     let partition_index = PartitionIndex::new(*index);
     Some((
-        PartitionPlace {
+        TopicIdPartition {
             topic: *topic,
             partition: partition_index,
         },
@@ -219,32 +219,32 @@ fn name() -> impl Strategy<Value = TopicName> {
     "[a-zA-Z0-9_-]{1,20}".prop_map(|text| TopicName::new(&text).unwrap())
 }
 
-fn partitions() -> impl Strategy<Value = Vec<Placement>> {
+fn partitions() -> impl Strategy<Value = Vec<ReplicaPlacement>> {
     vec(
-        vec(replica(), 0..4).prop_map(|replicas| Placement { replicas }),
+        vec(replica(), 0..4).prop_map(|replicas| ReplicaPlacement { replicas }),
         0..5,
     )
 }
 
-fn place() -> impl Strategy<Value = PartitionPlace> {
-    (topic(), any::<u32>()).prop_map(|(topic, partition)| PartitionPlace {
+fn place() -> impl Strategy<Value = TopicIdPartition> {
+    (topic(), any::<u32>()).prop_map(|(topic, partition)| TopicIdPartition {
         topic,
         partition: PartitionIndex::new(partition),
     })
 }
 
-fn broker_state() -> impl Strategy<Value = BrokerState> {
+fn broker_state() -> impl Strategy<Value = BrokerAdminState> {
     prop_oneof![
-        Just(BrokerState::Active),
-        any::<u64>().prop_map(|start_counter| BrokerState::Draining { start_counter }),
-        Just(BrokerState::Decommissioning),
-        Just(BrokerState::Decommissioned),
+        Just(BrokerAdminState::Active),
+        any::<u64>().prop_map(|start_counter| BrokerAdminState::Draining { start_counter }),
+        Just(BrokerAdminState::Decommissioning),
+        Just(BrokerAdminState::Decommissioned),
     ]
 }
 
 fn any_move() -> impl Strategy<Value = Command> {
     let reassigned = (place(), any::<u64>(), vec(replica(), 0..4));
-    let reassigned = reassigned.prop_map(|(place, epoch, replicas)| Reassignment {
+    let reassigned = reassigned.prop_map(|(place, epoch, replicas)| PartitionReassignment {
         topic: place.topic,
         partition: place.partition,
         epoch,
@@ -283,7 +283,7 @@ fn any_move() -> impl Strategy<Value = Command> {
                     partition: place.partition,
                     is_lost,
                 });
-                let arisen = arisen.into_iter().map(|(place, since)| NotedDoubt {
+                let arisen = arisen.into_iter().map(|(place, since)| ReportedDoubt {
                     topic: place.topic,
                     partition: place.partition,
                     since,
@@ -308,15 +308,15 @@ fn any_move() -> impl Strategy<Value = Command> {
     ]
 }
 
-fn limits() -> impl Strategy<Value = Limits> {
-    any::<[u32; 4]>().prop_map(
-        |[partitions_per_topic, partitions, topics, brokers]| Limits {
+fn limits() -> impl Strategy<Value = ClusterLimits> {
+    any::<[u32; 4]>().prop_map(|[partitions_per_topic, partitions, topics, brokers]| {
+        ClusterLimits {
             partitions_per_topic,
             partitions,
             topics,
             brokers,
-        },
-    )
+        }
+    })
 }
 
 fn register_broker() -> impl Strategy<Value = RegisterBroker> {
@@ -334,7 +334,7 @@ fn register_broker() -> impl Strategy<Value = RegisterBroker> {
                     number: start.1,
                     nonce: start.2,
                 },
-                bears,
+                existing_replica: bears,
                 grpc_address,
                 peer_address,
                 kafka_address,
@@ -344,9 +344,9 @@ fn register_broker() -> impl Strategy<Value = RegisterBroker> {
     )
 }
 
-fn create_topic() -> impl Strategy<Value = CreateTopic> {
+fn create_topic() -> impl Strategy<Value = CreateTopicCommand> {
     (topic(), name(), 1u16.., partitions(), texts()).prop_map(
-        |(id, name, factor, partitions, configs)| CreateTopic {
+        |(id, name, factor, partitions, configs)| CreateTopicCommand {
             id,
             name,
             replication_factor: ReplicationFactor::new(factor).unwrap(),
@@ -386,28 +386,29 @@ pub(super) fn any_command() -> impl Strategy<Value = Command> {
     ]
 }
 
-fn any_done() -> impl Strategy<Value = Answer> {
+fn any_done() -> impl Strategy<Value = CommandReply> {
     prop_oneof![
-        cluster().prop_map(|cluster| Answer::ClusterFormed { cluster }),
-        Just(Answer::LimitsSet),
+        cluster().prop_map(|cluster| CommandReply::ClusterFormed { cluster }),
+        Just(CommandReply::LimitsSet),
         (replica(), proptest::option::of(replica()))
-            .prop_map(|(replica, replaced)| Answer::BrokerRegistered { replica, replaced }),
+            .prop_map(|(replica, replaced)| CommandReply::BrokerRegistered { replica, replaced }),
         (topic(), any::<u32>())
-            .prop_map(|(topic, partitions)| Answer::TopicCreated { topic, partitions }),
+            .prop_map(|(topic, partitions)| CommandReply::TopicCreated { topic, partitions }),
         (topic(), any::<bool>())
-            .prop_map(|(topic, existed)| Answer::TopicDeleted { topic, existed }),
-        topic().prop_map(|topic| Answer::ConfigsUpdated { topic }),
-        (topic(), any::<u32>()).prop_map(|(topic, total)| Answer::PartitionsAdded { topic, total }),
-        (any::<u64>(), any::<u64>()).prop_map(|(first, count)| Answer::ProducerIds {
+            .prop_map(|(topic, existed)| CommandReply::TopicDeleted { topic, existed }),
+        topic().prop_map(|topic| CommandReply::ConfigsUpdated { topic }),
+        (topic(), any::<u32>())
+            .prop_map(|(topic, total)| CommandReply::PartitionsAdded { topic, total }),
+        (any::<u64>(), any::<u64>()).prop_map(|(first, count)| CommandReply::ProducerIds {
             first: ProducerId::new(first),
             count
         }),
-        any::<u64>().prop_map(|changed| Answer::PartitionsReassigned { changed }),
-        any::<u64>().prop_map(|completed| Answer::MovesCompleted { completed }),
-        vec(place(), 0..4).prop_map(|partitions| Answer::RemovalConfirmed { partitions }),
-        broker_state().prop_map(|state| Answer::BrokerStateSet { state }),
-        any::<u64>().prop_map(|changed| Answer::DoubtsNoted { changed }),
-        any::<u64>().prop_map(|accepted| Answer::LossAccepted { accepted }),
+        any::<u64>().prop_map(|changed| CommandReply::PartitionsReassigned { changed }),
+        any::<u64>().prop_map(|completed| CommandReply::MovesCompleted { completed }),
+        vec(place(), 0..4).prop_map(|partitions| CommandReply::RemovalConfirmed { partitions }),
+        broker_state().prop_map(|state| CommandReply::BrokerStateSet { state }),
+        any::<u64>().prop_map(|changed| CommandReply::DoubtsNoted { changed }),
+        any::<u64>().prop_map(|accepted| CommandReply::LossAccepted { accepted }),
     ]
 }
 
@@ -437,13 +438,14 @@ fn any_config_error() -> impl Strategy<Value = ConfigError> {
     ]
 }
 
-fn any_refusal() -> impl Strategy<Value = Refusal> {
+fn any_refusal() -> impl Strategy<Value = MetadataRefusal> {
     prop_oneof![
-        any_config_error().prop_map(Refusal::Config),
-        Just(Refusal::NotFormed),
-        (cluster(), cluster()).prop_map(|(ours, theirs)| Refusal::OtherCluster { ours, theirs }),
+        any_config_error().prop_map(MetadataRefusal::Config),
+        Just(MetadataRefusal::NotFormed),
+        (cluster(), cluster())
+            .prop_map(|(ours, theirs)| MetadataRefusal::OtherCluster { ours, theirs }),
         (broker(), disk(), any::<u64>(), any::<u64>()).prop_map(
-            |(broker, disk, known, presented)| Refusal::OlderCopyOfDisk {
+            |(broker, disk, known, presented)| MetadataRefusal::OlderCopyOfDisk {
                 broker,
                 disk,
                 known,
@@ -451,32 +453,33 @@ fn any_refusal() -> impl Strategy<Value = Refusal> {
             }
         ),
         (broker(), disk(), any::<u64>(), any::<u64>()).prop_map(
-            |(broker, disk, known, presented)| Refusal::OtherCopyOfDisk {
+            |(broker, disk, known, presented)| MetadataRefusal::OtherCopyOfDisk {
                 broker,
                 disk,
                 known,
                 presented
             }
         ),
-        (name(), topic()).prop_map(|(name, id)| Refusal::TopicExists { name, id }),
+        (name(), topic()).prop_map(|(name, id)| MetadataRefusal::TopicExists { name, id }),
         (any::<u32>(), replica())
-            .prop_map(|(partition, replica)| Refusal::ReplicaTwice { partition, replica }),
+            .prop_map(|(partition, replica)| MetadataRefusal::ReplicaTwice { partition, replica }),
         (any::<u64>(), any::<u32>())
-            .prop_map(|(wanted, limit)| Refusal::BadPartitionCount { wanted, limit }),
+            .prop_map(|(wanted, limit)| MetadataRefusal::BadPartitionCount { wanted, limit }),
         (name(), any::<u32>(), any::<u64>(), any::<u64>()).prop_map(
-            |(topic, partition, expected, have)| Refusal::MoveSuperseded {
+            |(topic, partition, expected, have)| MetadataRefusal::MoveSuperseded {
                 topic,
                 partition,
                 expected,
                 have
             }
         ),
-        (broker(), broker_state()).prop_map(|(broker, state)| Refusal::IsLeaving { broker, state }),
+        (broker(), broker_state())
+            .prop_map(|(broker, state)| MetadataRefusal::IsLeaving { broker, state }),
         (name(), proptest::option::of(any::<u32>()))
-            .prop_map(|(topic, partition)| Refusal::NothingInDoubt { topic, partition }),
+            .prop_map(|(topic, partition)| MetadataRefusal::NothingInDoubt { topic, partition }),
     ]
 }
 
-pub(super) fn any_answer() -> impl Strategy<Value = Result<Answer, Refusal>> {
+pub(super) fn any_answer() -> impl Strategy<Value = Result<CommandReply, MetadataRefusal>> {
     prop_oneof![any_done().prop_map(Ok), any_refusal().prop_map(Err)]
 }

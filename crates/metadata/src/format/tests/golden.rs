@@ -5,8 +5,8 @@ use model::TopicId;
 use super::*;
 use crate::apply::tests::register_as;
 use crate::command::FormCluster;
-use crate::placement::Circumstances;
-use crate::refusal::Refusal;
+use crate::placement::PlacementHints;
+use crate::refusal::MetadataRefusal;
 
 /// Letters and texts as they are, other bytes as `.`, so that the layout can be seen.
 fn readable(bytes: &[u8]) -> String {
@@ -22,7 +22,7 @@ fn a_command_has_these_bytes() {
     let command = Command::FormCluster(FormCluster {
         cluster: cluster_id(),
         initial_brokers: 3,
-        limits: Limits {
+        limits: ClusterLimits {
             partitions_per_topic: 1,
             partitions: 2,
             topics: 0x0102_0304,
@@ -55,7 +55,7 @@ fn an_absent_rack_is_one_byte() {
 #[test]
 fn a_refusal_has_these_bytes() {
     let id = TopicId::from_bytes([7; 16]);
-    let refusal = Err(Refusal::TopicExists {
+    let refusal = Err(MetadataRefusal::TopicExists {
         name: name("ab"),
         id,
     });
@@ -185,12 +185,14 @@ fn without_epochs(mut state: ClusterState) -> ClusterState {
     state
 }
 
-/// The snapshot's state in versions without `neighbours`.
+/// The snapshot's state in versions without `replicas_per_broker`.
 fn without_neighbours() -> ClusterState {
     let mut state = cluster_of(1);
     create(&mut state, 5, "t", 1).unwrap();
     let mut topic = state.remove_topic(topic_id(5)).unwrap().as_ref().clone();
-    topic.partitions_mut().for_each(|one| one.neighbours = 0);
+    topic
+        .partitions_mut()
+        .for_each(|one| one.replicas_per_broker = 0);
     state.insert_topic(topic);
     without_epochs(state)
 }
@@ -235,7 +237,7 @@ fn what_version_4_has_written_is_read() {
 fn a_doubt_has_these_bytes() {
     let mut state = cluster_of(1);
     create(&mut state, 5, "t", 1).unwrap();
-    let doubt = crate::command::NotedDoubt {
+    let doubt = crate::command::ReportedDoubt {
         topic: topic_id(5),
         partition: model::PartitionIndex::new(0),
         since: 7,
@@ -277,7 +279,7 @@ fn what_version_1_has_written_is_read() {
     command.truncate(command.len() - number(0).len());
     assert_eq!(Command::decode(&command), Ok(read));
     let planned = state
-        .plan_partitions(&Circumstances::default(), &name("t"), 3, None)
+        .plan_partitions(&PlacementHints::default(), &name("t"), 3, None)
         .unwrap();
     let mut command = planned.encode().unwrap().to_vec();
     command[3] = 1;
@@ -287,7 +289,7 @@ fn what_version_1_has_written_is_read() {
 #[test]
 fn a_move_has_these_bytes() {
     let mut state = cluster_of(2);
-    let wanted = crate::command::Reassignment {
+    let wanted = crate::command::PartitionReassignment {
         topic: topic_id(5),
         partition: model::PartitionIndex::new(0),
         epoch: 0,
@@ -296,7 +298,7 @@ fn a_move_has_these_bytes() {
     let mut topic = crate::apply::tests::new_topic("t", 1);
     topic.replication_factor = Some(1);
     let mut plan = state
-        .plan_topic(&Circumstances::default(), topic_id(5), &topic)
+        .plan_topic(&PlacementHints::default(), topic_id(5), &topic)
         .unwrap();
     if let Command::CreateTopic(create) = &mut plan.command {
         create.partitions[0].replicas = vec![model::ReplicaId::new(0)];

@@ -5,8 +5,8 @@ use proptest::prelude::*;
 use super::*;
 use crate::apply::tests::{cluster_of, form, new_topic, register, topic_id};
 use crate::command::{Command, CompleteMoves, CompletedMove, ReassignPartitions};
-use crate::limits::Limits;
-use crate::placement::Circumstances;
+use crate::limits::ClusterLimits;
+use crate::placement::PlacementHints;
 use crate::test_seed::seeded_properties;
 
 fn nobody() -> BTreeSet<BrokerId> {
@@ -17,7 +17,9 @@ fn nobody() -> BTreeSet<BrokerId> {
 fn cluster_in(racks: &[Option<u8>]) -> ClusterState {
     let mut state = ClusterState::new();
     let brokers = u32::try_from(racks.len()).unwrap();
-    state.apply(&form(brokers, Limits::default())).unwrap();
+    state
+        .apply(&form(brokers, ClusterLimits::default()))
+        .unwrap();
     for (broker, rack) in (0..).zip(racks) {
         add(&mut state, broker, *rack);
     }
@@ -36,13 +38,13 @@ fn create(state: &mut ClusterState, id: u8, partitions: u32, replicas: u16) {
     let mut topic = new_topic(&format!("t{id}"), partitions);
     topic.replication_factor = Some(replicas);
     let plan = state
-        .plan_topic(&Circumstances::default(), topic_id(id), &topic)
+        .plan_topic(&PlacementHints::default(), topic_id(id), &topic)
         .unwrap();
     state.apply(&plan.command).unwrap();
 }
 
 /// Applies the moves and completes them.
-fn carry_out(state: &mut ClusterState, moves: Vec<Reassignment>) {
+fn carry_out(state: &mut ClusterState, moves: Vec<PartitionReassignment>) {
     let completed = moves.iter().map(|wanted| CompletedMove {
         topic: wanted.topic,
         partition: wanted.partition,
@@ -116,7 +118,7 @@ fn preferred_leaders_are_evened_by_reordering_alone() {
     let mut state = cluster_of(3);
     create(&mut state, 1, 6, 3);
     let all_on_0: Vec<_> = (0..6)
-        .map(|index| Reassignment {
+        .map(|index| PartitionReassignment {
             topic: topic_id(1),
             partition: PartitionIndex::new(index),
             epoch: 0,
@@ -199,7 +201,7 @@ proptest! {
             prop_assert!(rounds <= 100);
         }
         let state_after = state.broker(leaves).unwrap().state;
-        prop_assert_eq!(state_after, crate::BrokerState::Decommissioned);
+        prop_assert_eq!(state_after, crate::BrokerAdminState::Decommissioned);
         let wanted = usize::from(replicas).min(if brokers == 3 { 2 } else { 3 });
         for partition in state.topic(topic_id(1)).unwrap().partitions() {
             prop_assert_eq!(distinct_racks(&state, &partition.replicas), wanted);

@@ -11,13 +11,13 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use super::super::tests::open_on;
-use super::super::{Group, Stop};
+use super::super::{GroupOccupant, RaftGroup};
 use crate::process::SimulatedProcess;
-use crate::raft::proposal::{LogStart, Proposal};
+use crate::raft::proposal::{LogStartChange, Proposal};
 use crate::raft::responder::Proposer;
 
 /// Proposes, and waits for no answer.
-async fn propose(group: &Group, proposal: Proposal) {
+async fn propose(group: &RaftGroup, proposal: Proposal) {
     let term = group.serving_term().unwrap();
     let (answer, _) = oneshot::channel();
     let bytes = None;
@@ -83,7 +83,7 @@ async fn nothing_is_applied_by_two_instances_however_long_the_first_one_takes() 
         for seconds in 1..12 {
             assert!(group.serving().await.serves);
             take(10);
-            let start = LogStart {
+            let start = LogStartChange {
                 to: Offset::ZERO,
                 producers_below: Offset::ZERO,
             };

@@ -3,14 +3,14 @@
 use model::batch::{BatchBuilder, Codec};
 use model::{LogIndex, Timestamp};
 
-use super::super::types::{Committed, Vote};
+use super::super::types::{CommittedTerm, Vote};
 use super::*;
 
 const LEADER: u64 = 7;
 
 fn id(term: u64, index: u64) -> RaftLogId {
     openraft::LogId {
-        leader_id: Committed::new(term),
+        leader_id: CommittedTerm::new(term),
         index,
     }
 }

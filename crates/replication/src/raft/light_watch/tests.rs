@@ -44,7 +44,7 @@ async fn play(
 #[test]
 fn no_wake_up_is_lost_between_threads() {
     let seed = std::env::var("STRAND_WATCH_SEED").map_or_else(
-        |_| crate::process::chance() | 1,
+        |_| crate::process::random_u64() | 1,
         |seed| seed.parse().unwrap(),
     );
     println!("STRAND_WATCH_SEED={seed}");

@@ -8,7 +8,7 @@ use segment_log::LogSettings;
 use segment_log::disk::{Disk, RealDisk, SimulatedDisk};
 
 use super::super::log_store::LogStore;
-use super::super::state_machine::StateMachine;
+use super::super::state_machine::GroupStateMachine;
 use super::super::types::Types;
 use super::harness::open;
 
@@ -18,8 +18,8 @@ type Guard = Box<dyn std::any::Any + Send + Sync>;
 /// Makes a new disk for each test.
 struct Builder(fn() -> (Arc<dyn Disk>, Guard));
 
-impl StoreBuilder<Types, LogStore, StateMachine, Guard> for Builder {
-    async fn build(&self) -> Result<(Guard, LogStore, StateMachine), StorageError<Types>> {
+impl StoreBuilder<Types, LogStore, GroupStateMachine, Guard> for Builder {
+    async fn build(&self) -> Result<(Guard, LogStore, GroupStateMachine), StorageError<Types>> {
         let (disk, guard) = (self.0)();
         let store = open(disk, 1, LogSettings::default());
         let guard = Box::new((guard, store.directory));

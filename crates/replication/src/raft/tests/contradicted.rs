@@ -12,7 +12,7 @@ use super::super::machine::Machine;
 use super::super::types::Vote;
 use super::harness::{Store, simulated};
 use crate::group::tests::surroundings;
-use crate::group::{Group, Opening, Stop};
+use crate::group::{GroupOccupant, OpenGroupSpec, RaftGroup};
 use crate::members::GroupStart;
 
 /// A log of entries of these terms, after one that names the members.
@@ -49,14 +49,14 @@ async fn a_group_opens_without_the_entries_that_contradict_its_snapshot() {
 
         let around = surroundings(disk.mount());
         let _directory = around.directory.clone();
-        let opening = Opening {
+        let opening = OpenGroupSpec {
             id: GroupId::METADATA,
             path: "partitions/t/0".into(),
             key: b"p".to_vec(),
             settings: LogSettings::default(),
             start: GroupStart::alone(ReplicaId::new(0)),
         };
-        let group = Group::open(around, Handle::current(), opening, Machine::partition());
+        let group = RaftGroup::open(around, Handle::current(), opening, Machine::partition());
         let group = group
             .await
             .unwrap_or_else(|error| panic!("{terms:?}: {error}"));

@@ -18,21 +18,21 @@ use super::super::apply::Applied;
 use super::super::entry;
 use super::super::log_store::LogStore;
 use super::super::machine::Machine;
-use super::super::pace::Pace;
+use super::super::pace::CatchUpLimiter;
 use super::super::proposal::Proposal;
 use super::super::recover::recover;
-use super::super::shared::{GroupVotes, Shared};
-use super::super::state_machine::StateMachine;
-use super::super::types::{Committed, Entry, Membership, Payload, RaftLogId, Types};
+use super::super::shared::{GroupShared, GroupVotes};
+use super::super::state_machine::GroupStateMachine;
+use super::super::types::{CommittedTerm, Membership, Payload, RaftLogEntry, RaftLogId, Types};
 use super::super::votes::Votes;
 use crate::group::Newcomer;
 
 /// A group's parts. `directory` keeps the sync threads alive.
 pub(crate) struct Store {
     pub(crate) directory: Arc<LogDirectory>,
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<GroupShared>,
     pub(crate) log: LogStore,
-    pub(crate) machine: StateMachine,
+    pub(crate) machine: GroupStateMachine,
 }
 
 /// With zero sync threads, only explicit syncs happen.
@@ -61,14 +61,14 @@ pub(crate) fn open_at_pace(
         .open_log(Path::new("partitions/t/0"), settings)
         .unwrap();
     let (applied, snapshot): (Applied, _) = recover(&log, Machine::partition()).unwrap();
-    let pace = Arc::new(Pace::new(bytes_per_second));
+    let pace = Arc::new(CatchUpLimiter::new(bytes_per_second));
     let newcomer = Newcomer::open(disk, log.path(), false).unwrap();
-    let shared = Shared::new(log, votes, clock, applied, snapshot, pace, newcomer);
+    let shared = GroupShared::new(log, votes, clock, applied, snapshot, pace, newcomer);
     let shared = Arc::new(shared.unwrap());
     Store {
         directory,
         log: LogStore::new(shared.clone()),
-        machine: StateMachine::new(shared.clone(), TaskTracker::new().token()),
+        machine: GroupStateMachine::new(shared.clone(), TaskTracker::new().token()),
         shared,
     }
 }
@@ -84,7 +84,7 @@ pub(crate) fn simulated(disk: &SimulatedDisk, durability: Durability) -> Store {
 
 pub(crate) fn id(term: u64, index: u64) -> RaftLogId {
     openraft::LogId {
-        leader_id: Committed::new(term),
+        leader_id: CommittedTerm::new(term),
         index,
     }
 }
@@ -102,7 +102,7 @@ impl Store {
         term: u64,
         indices: std::ops::Range<u64>,
     ) -> oneshot::Receiver<std::io::Result<()>> {
-        let entries: Vec<Entry> = indices
+        let entries: Vec<RaftLogEntry> = indices
             .map(|index| {
                 let batch = records(&format!("entry {index}"));
                 let space = self.shared.log.reserve(batch.total_bytes() as u64).unwrap();

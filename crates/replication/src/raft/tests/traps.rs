@@ -75,13 +75,13 @@ async fn what_is_said_to_be_committed_at_a_start_is_never_ahead_of_the_log() {
         store.append(1, 0..1).await;
         store.shared.log.sync().unwrap();
         if seed % 2 == 0 {
-            store.directory.note_ends();
+            store.directory.record_ends();
         }
         for index in 1..6 {
             store.append(1, index..index + 1).await;
         }
         let row = &store.shared.votes;
-        row.votes.note_committed(&row.key, id(1, 5)).unwrap();
+        row.votes.record_committed(&row.key, id(1, 5)).unwrap();
         // Another group's vote makes the hint durable without syncing the log.
         let other = row.votes.save(b"other", Vote::new(1, 0), None);
         other.unwrap();

@@ -4,11 +4,11 @@ use model::batch::{BatchBuilder, Codec};
 use model::{Offset, Timestamp};
 
 use super::*;
-use crate::raft::types::Committed;
+use crate::raft::types::CommittedTerm;
 
 fn id(term: u64, index: u64) -> RaftLogId {
     openraft::LogId {
-        leader_id: Committed::new(term),
+        leader_id: CommittedTerm::new(term),
         index,
     }
 }
@@ -89,10 +89,10 @@ fn votes_have_these_bytes() {
     let mut ask = VoteRequest::new(Vote::new(4, 2), Some(id(3, 9)));
     ask.leadership_transfer = true;
     let golden = [&[1][..], &VOTE_4_2, &ID_3_9, &[1]].concat();
-    assert_layout(ask, encode_ask, decode_ask, &golden);
+    assert_layout(ask, encode_vote_request, decode_vote_request, &golden);
     let asked = VoteResponse::new(Vote::new_committed(4, 2), None, true);
     let golden = [&[1][..], &LEADER_4_2, &[1, 0]].concat();
-    assert_layout(asked, encode_asked, decode_asked, &golden);
+    assert_layout(asked, encode_vote_response, decode_vote_response, &golden);
 }
 
 #[test]
@@ -131,26 +131,42 @@ fn snapshots_and_handovers_have_these_bytes() {
     let transfer = TransferLeaderRequest::new(vote, 5, Some(id(3, 9)));
     let golden = [&[1][..], &LEADER_4_2, &[0, 0, 0, 0, 0, 0, 0, 5], &ID_3_9].concat();
     assert_layout(transfer, encode_transfer, decode_transfer, &golden);
-    assert_layout(Ok(()), encode_handed, decode_handed, &[1, 0]);
+    assert_layout(
+        Ok(()),
+        encode_transfer_response,
+        decode_transfer_response,
+        &[1, 0],
+    );
     let changed = Err(TransferLeaderError::VoteChanged {
         expected: vote,
         actual: Vote::new(4, 2),
     });
     let golden = [&[1, 1][..], &LEADER_4_2, &VOTE_4_2].concat();
-    assert_layout(changed, encode_handed, decode_handed, &golden);
+    assert_layout(
+        changed,
+        encode_transfer_response,
+        decode_transfer_response,
+        &golden,
+    );
     let behind = Err(TransferLeaderError::LogNotFlushed {
         expected: Some(id(3, 9)),
         actual: None,
     });
     let golden = [&[1, 2][..], &ID_3_9, &[0]].concat();
-    assert_layout(behind, encode_handed, decode_handed, &golden);
+    assert_layout(
+        behind,
+        encode_transfer_response,
+        decode_transfer_response,
+        &golden,
+    );
 }
 
 #[test]
 fn a_term_that_no_batch_can_hold_is_refused() {
     let most = u64::from(i32::MAX as u32);
-    let ask = |term, last| encode_ask(&VoteRequest::new(Vote::new(term, 1), Some(id(last, 1))));
-    assert!(decode_ask(&ask(most, most)).is_some());
-    assert_eq!(decode_ask(&ask(most + 1, 1)), None);
-    assert_eq!(decode_ask(&ask(1, most + 1)), None);
+    let ask =
+        |term, last| encode_vote_request(&VoteRequest::new(Vote::new(term, 1), Some(id(last, 1))));
+    assert!(decode_vote_request(&ask(most, most)).is_some());
+    assert_eq!(decode_vote_request(&ask(most + 1, 1)), None);
+    assert_eq!(decode_vote_request(&ask(1, most + 1)), None);
 }

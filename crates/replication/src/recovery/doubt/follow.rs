@@ -7,44 +7,44 @@ use model::batch::Batch;
 use model::{LogId, LogIndex, ReplicaId, Term};
 use segment_log::Log;
 
-use crate::raft::pace::Pace;
+use crate::raft::pace::CatchUpLimiter;
 use crate::raft::shared::{StoredSnapshot, blocking};
 use crate::raft::types::from_raft;
-use crate::recovery::repair::ask::Others;
-use crate::recovery::repair::wire::Standing;
+use crate::recovery::repair::client::RecoveryClient;
+use crate::recovery::repair::wire::ReplicaLogSummary;
 
-pub(super) struct Following {
+pub(super) struct LogCopier {
     pub(super) log: Log,
-    pub(super) others: Others,
-    pub(super) pace: Arc<Pace>,
+    pub(super) others: RecoveryClient,
+    pub(super) pace: Arc<CatchUpLimiter>,
 }
 
 /// The leader whose log was copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Followed {
+pub(super) struct CopiedLeader {
     pub(super) leader: ReplicaId,
     pub(super) term: Term,
 }
 
-impl Following {
+impl LogCopier {
     /// Finds the confirmed leader, then copies and syncs its log. An error is a readable reason; the caller retries.
-    pub(super) async fn run(&self) -> Result<Followed, String> {
-        let (leader, standing) = self.others.standing().await?;
+    pub(super) async fn run(&self) -> Result<CopiedLeader, String> {
+        let (leader, standing) = self.others.leader_summary().await?;
         let Some((term, _)) = standing.rank() else {
             return Err(format!("malformed log summary from leader {leader}"));
         };
         self.take_over(leader, &standing).await?;
-        Ok(Followed { leader, term })
+        Ok(CopiedLeader { leader, term })
     }
 
     /// Copies the most up-to-date log of any replica, if it is ahead of the local one. Minimizes an accepted loss when
     /// no leader can be confirmed. Errors as in [`Self::run`].
     pub(super) async fn run_unconfirmed(&self) -> Result<(), String> {
-        let Some((replica, holdings)) = self.others.most_holdings().await else {
+        let Some((replica, holdings)) = self.others.best_summary().await else {
             return Ok(());
         };
         let log = self.log.clone();
-        let own = blocking(move || Standing::of(&log).map_err(io::Error::other)).await;
+        let own = blocking(move || ReplicaLogSummary::of(&log).map_err(io::Error::other)).await;
         let own = own.map_err(|error| error.to_string())?;
         match holdings.rank() > own.rank() {
             true => self.take_over(replica, &holdings).await,
@@ -52,7 +52,7 @@ impl Following {
         }
     }
 
-    async fn take_over(&self, of: ReplicaId, standing: &Standing) -> Result<(), String> {
+    async fn take_over(&self, of: ReplicaId, standing: &ReplicaLogSummary) -> Result<(), String> {
         let (log, leaders) = (self.log.clone(), standing.clone());
         let cut = blocking(move || cut_to_common(&log, &leaders)).await;
         cut.map_err(|error| error.to_string())?;
@@ -60,7 +60,7 @@ impl Following {
     }
 
     /// Copies the missing entries from `first`, falling back to the other replicas.
-    async fn copy(&self, first: ReplicaId, standing: &Standing) -> Result<(), String> {
+    async fn copy(&self, first: ReplicaId, standing: &ReplicaLogSummary) -> Result<(), String> {
         let others = (self.others.replicas)().into_iter();
         let order: Vec<_> = [first]
             .into_iter()
@@ -89,10 +89,10 @@ impl Following {
         &self,
         from: ReplicaId,
         next: LogIndex,
-        standing: &Standing,
+        standing: &ReplicaLogSummary,
     ) -> Result<(), String> {
         let entries = self.others.entries(from, next, standing.end).await?;
-        let batches = sound(next, entries.batches, standing);
+        let batches = valid_prefix(next, entries.batches, standing);
         if batches.is_empty() {
             return Err(format!("replica {from} has another entry {next}"));
         }
@@ -110,7 +110,7 @@ impl Following {
 }
 
 /// The longest prefix of `batches` with valid CRCs and the leader's terms.
-fn sound(first: LogIndex, batches: Vec<Batch>, standing: &Standing) -> Vec<Batch> {
+fn valid_prefix(first: LogIndex, batches: Vec<Batch>, standing: &ReplicaLogSummary) -> Vec<Batch> {
     let indices = (first.get()..standing.end.get()).map(LogIndex::new);
     let is_sound = |index: LogIndex, batch: &Batch| {
         let term = batch.header().term();
@@ -127,15 +127,15 @@ fn sound(first: LogIndex, batches: Vec<Batch>, standing: &Standing) -> Vec<Batch
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Common {
     /// After this entry; `None` if both start at index 0 and share nothing.
-    Behind(Option<LogIndex>),
+    After(Option<LogIndex>),
     /// The leader has purged the entries that follow this log.
     Deleted,
 }
 
 /// Truncates the entries that the leader does not have. Blocks.
-fn cut_to_common(log: &Log, standing: &Standing) -> io::Result<()> {
+fn cut_to_common(log: &Log, standing: &ReplicaLogSummary) -> io::Result<()> {
     match common(log, standing) {
-        Common::Behind(last) => {
+        Common::After(last) => {
             let ends = log.ends();
             if last.map_or(LogIndex::ZERO, LogIndex::next) < ends.end_index {
                 tracing::warn!(log = %log.path().display(), behind = ?last, end = %ends.end_index, "truncating entries that the leader does not have");
@@ -143,11 +143,11 @@ fn cut_to_common(log: &Log, standing: &Standing) -> io::Result<()> {
             }
             Ok(())
         }
-        Common::Deleted => begin_behind_snapshot(log, standing),
+        Common::Deleted => start_after_snapshot(log, standing),
     }
 }
 
-fn begin_behind_snapshot(log: &Log, standing: &Standing) -> io::Result<()> {
+fn start_after_snapshot(log: &Log, standing: &ReplicaLogSummary) -> io::Result<()> {
     let snapshot = standing.snapshot.clone().and_then(StoredSnapshot::read);
     let place = snapshot.and_then(|stored| Some((stored.position.last?, stored)));
     let Some((last, stored)) = place else {
@@ -173,10 +173,10 @@ fn begin_behind_snapshot(log: &Log, standing: &Standing) -> io::Result<()> {
 }
 
 /// Finds the last entry with the same index and term in both logs, which are identical up to it.
-fn common(log: &Log, standing: &Standing) -> Common {
+fn common(log: &Log, standing: &ReplicaLogSummary) -> Common {
     let ends = log.ends();
     let behind = |last: Option<LogIndex>| match last.map_or(LogIndex::ZERO, LogIndex::next) {
-        next if next >= standing.first => Common::Behind(last),
+        next if next >= standing.first => Common::After(last),
         _ => Common::Deleted,
     };
     let starts: Vec<LogIndex> = {

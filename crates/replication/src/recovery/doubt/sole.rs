@@ -6,25 +6,25 @@ use model::{LogIndex, ReplicaId};
 use openraft::entry::RaftPayload;
 use segment_log::Log;
 
-use crate::raft::checkpoint::Position;
+use crate::raft::checkpoint::AppliedPosition;
 use crate::raft::entry::from_header;
-use crate::raft::persist::Failure;
+use crate::raft::persist::PersistFailure;
 use crate::raft::shared::HEADERS_AT_ONCE;
 use crate::raft::types::Membership;
 
 /// Whether the newest membership in the log, which is applied up to `applied`, has `replica` as its only voter. Blocks.
 pub(crate) fn is_sole_voter(
     log: &Log,
-    applied: &Position,
+    applied: &AppliedPosition,
     replica: ReplicaId,
-) -> Result<bool, Failure> {
+) -> Result<bool, PersistFailure> {
     let members = newest_members(log, applied)?;
     let configs = members.get_joint_config();
     let is_alone = |voters: &std::collections::BTreeSet<u64>| voters.iter().eq([&replica.get()]);
     Ok(!configs.is_empty() && configs.iter().all(is_alone))
 }
 
-fn newest_members(log: &Log, applied: &Position) -> Result<Membership, Failure> {
+fn newest_members(log: &Log, applied: &AppliedPosition) -> Result<Membership, PersistFailure> {
     let mut members = applied.membership.membership().clone();
     let ends = log.ends();
     let mut next: LogIndex = applied.next().max(ends.first_index);

@@ -7,14 +7,14 @@ use model::{Durability, Term};
 use segment_log::{Log, LogSettings};
 use tokio::sync::watch;
 
-use super::door::Door;
-use super::follow::{Followed, Following};
+use super::follow::{CopiedLeader, LogCopier};
+use super::inbox::DoubtInbox;
 use crate::error::is_damage;
-use crate::group::{InDoubt, Stop};
+use crate::group::{GroupOccupant, InDoubt};
 use crate::process;
 use crate::raft::shared::blocking;
 use crate::raft::types::{Vote, to_term};
-use crate::recovery::stand_in::StandIn;
+use crate::recovery::recovery_task::RecoveryTask;
 use crate::recovery::{RETRY_INTERVAL, RecoveringReplica};
 
 /// Occupies a group's slot while its replica is in doubt.
@@ -22,7 +22,7 @@ pub(crate) struct DoubtTask {
     state: watch::Sender<InDoubt>,
     /// Loss is accepted for doubts that arose up to this run.
     accepted: watch::Sender<u64>,
-    task: StandIn,
+    task: RecoveryTask,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ impl DoubtTask {
         Arc::new(Self {
             state: watch::Sender::new(state),
             accepted: watch::Sender::new(accepted),
-            task: StandIn::new("a wait for readmission"),
+            task: RecoveryTask::new("a wait for readmission"),
         })
     }
 
@@ -61,7 +61,7 @@ impl DoubtTask {
     async fn run(&self, what: RecoveringReplica) -> DoubtEnded {
         let mut accepted = self.accepted.subscribe();
         let (log, since) = loop {
-            let (directory, path) = (what.around.directory.clone(), what.path.clone());
+            let (directory, path) = (what.context.directory.clone(), what.path.clone());
             // Copied entries must be synced.
             let settings = LogSettings {
                 durability: Durability::Fsync,
@@ -75,20 +75,20 @@ impl DoubtTask {
                 },
                 // The caller that opens the group has the damage repaired first.
                 Ok(Err(error)) if is_damage(&error) => return DoubtEnded::Otherwise,
-                Ok(Err(error)) => self.tell(&what, None, error.to_string()),
-                Err(error) => self.tell(&what, None, error.to_string()),
+                Ok(Err(error)) => self.report(&what, None, error.to_string()),
+                Err(error) => self.report(&what, None, error.to_string()),
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
         };
-        let door = Door {
+        let door = DoubtInbox {
             log: log.clone(),
             home: what.home.clone(),
         };
-        let _registration = what.around.peers.register(what.group, Arc::new(door));
-        let following = Following {
+        let _registration = what.context.peers.register(what.group, Arc::new(door));
+        let following = LogCopier {
             log: log.clone(),
             others: what.others(),
-            pace: what.around.pace.clone(),
+            pace: what.context.pace.clone(),
         };
         loop {
             let is_accepted = *accepted.borrow_and_update() >= since;
@@ -105,7 +105,7 @@ impl DoubtTask {
             };
             match ended {
                 Ok(ended) => return ended,
-                Err(reason) => self.tell(&what, Some(since), reason),
+                Err(reason) => self.report(&what, Some(since), reason),
             }
             // Waits for the retry interval, or until the loss is accepted.
             let _ = tokio::time::timeout(RETRY_INTERVAL, accepted.changed()).await;
@@ -117,7 +117,7 @@ impl DoubtTask {
         &self,
         what: &RecoveringReplica,
         log: &Log,
-        by: Followed,
+        by: CopiedLeader,
     ) -> Result<(), String> {
         let term = by.term.get();
         let vote = Vote::new_committed(term, by.leader.get());
@@ -134,12 +134,12 @@ impl DoubtTask {
     async fn accept(
         &self,
         what: &RecoveringReplica,
-        following: &Following,
+        following: &LogCopier,
         since: u64,
     ) -> Result<(), String> {
         following.run_unconfirmed().await?;
         let log = &following.log;
-        let replica = what.around.settings.replica.get();
+        let replica = what.context.settings.replica.get();
         let last = log.ends().last.map_or(0, |last| last.term.get());
         let next = move |kept: Vote| Vote::new(kept.leader_id.term.max(last) + 1, replica);
         end_doubt(what, log, next).await?;
@@ -147,7 +147,7 @@ impl DoubtTask {
         Ok(())
     }
 
-    fn tell(&self, what: &RecoveringReplica, since: Option<u64>, state: String) {
+    fn report(&self, what: &RecoveringReplica, since: Option<u64>, state: String) {
         let is_news = self.state.send_if_modified(|known| {
             let now = InDoubt {
                 since: since.unwrap_or(known.since),
@@ -170,7 +170,7 @@ async fn end_doubt(
     log: &Log,
     next: impl FnOnce(Vote) -> Vote + Send + 'static,
 ) -> Result<(), String> {
-    let (votes, key, log) = (what.around.votes.clone(), what.key.clone(), log.clone());
+    let (votes, key, log) = (what.context.votes.clone(), what.key.clone(), log.clone());
     let ended = blocking(move || {
         log.sync().map_err(std::io::Error::other)?;
         let kept = votes.read(&key)?;
@@ -183,7 +183,7 @@ async fn end_doubt(
     ended.await.map_err(|error| error.to_string())
 }
 
-impl Stop for DoubtTask {
+impl GroupOccupant for DoubtTask {
     fn stop(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.task.stop())
     }

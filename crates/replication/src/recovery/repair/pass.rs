@@ -7,37 +7,37 @@ use bytes::Bytes;
 use model::{LogId, LogIndex, ReplicaId};
 use segment_log::{LogRepair, MissingRange, RepairError};
 
-use super::ask::Others;
+use super::client::RecoveryClient;
 use super::task::UnderRepair;
-use super::wire::Standing;
+use super::wire::ReplicaLogSummary;
 use crate::process;
-use crate::raft::pace::Pace;
+use crate::raft::pace::CatchUpLimiter;
 use crate::raft::shared::{GroupVotes, StoredSnapshot};
 use crate::raft::types::{Vote, from_raft};
 
-pub(super) struct Pass {
+pub(super) struct RepairPass {
     pub(super) repair: UnderRepair,
-    pub(super) others: Others,
+    pub(super) others: RecoveryClient,
     pub(super) votes: GroupVotes,
-    pub(super) pace: Arc<Pace>,
+    pub(super) pace: Arc<CatchUpLimiter>,
 }
 
 #[derive(Debug)]
-pub(super) enum Passed {
+pub(super) enum RepairPassOutcome {
     Whole,
     /// Entries are still missing, for this reason.
     Waiting(String),
 }
 
-impl Pass {
+impl RepairPass {
     /// Repeats until the log is complete or there is no progress.
-    pub(super) async fn run(&self) -> Result<Passed, String> {
+    pub(super) async fn run(&self) -> Result<RepairPassOutcome, String> {
         loop {
             let (is_whole, missing) = self
                 .with(|repair| (repair.is_whole(), repair.missing()))
                 .await?;
             if is_whole {
-                return Ok(Passed::Whole);
+                return Ok(RepairPassOutcome::Whole);
             }
             if self.reach_nothing().await? {
                 continue;
@@ -53,7 +53,7 @@ impl Pass {
             if copied > 0 {
                 continue;
             }
-            let why = match self.others.standing().await {
+            let why = match self.others.leader_summary().await {
                 Ok((leader, standing)) if self.reach(leader, &standing).await? => continue,
                 Ok((_, standing)) if self.follow(&standing, missing.first()).await? => continue,
                 Ok(_) => String::new(),
@@ -63,7 +63,7 @@ impl Pass {
             if !self.take_any_snapshot(missed).await? {
                 let reasons = [reason, why];
                 let known: Vec<_> = reasons.into_iter().filter(|r| !r.is_empty()).collect();
-                return Ok(Passed::Waiting(known.join("; ")));
+                return Ok(RepairPassOutcome::Waiting(known.join("; ")));
             }
         }
     }
@@ -95,7 +95,7 @@ impl Pass {
             return Ok(false);
         };
         let taken = self.with(move |repair| match StoredSnapshot::read(bytes) {
-            Some(found) => start_behind(repair, &found, true),
+            Some(found) => start_after(repair, &found, true),
             None => Ok(false),
         });
         taken.await?.map_err(|error| error.to_string())
@@ -187,7 +187,7 @@ impl Pass {
             if !repair.hides_tail() || votes.votes.read(&votes.key)?.is_some() {
                 return Ok(false);
             }
-            let reached = repair.reach(repair.durable_index());
+            let reached = repair.require_up_to(repair.durable_index());
             reached.map(|()| true).map_err(io::Error::other)
         });
         reached.await?.map_err(|error| error.to_string())
@@ -195,7 +195,7 @@ impl Pass {
 
     /// If the tail is unreadable, requires copies up to the leader's log end and raises the vote to its term, as if it
     /// had sent them. Returns false otherwise.
-    async fn reach(&self, leader: ReplicaId, standing: &Standing) -> Result<bool, String> {
+    async fn reach(&self, leader: ReplicaId, standing: &ReplicaLogSummary) -> Result<bool, String> {
         let (votes, end) = (self.votes.clone(), standing.end);
         let Some((term, _)) = standing.rank() else {
             return Ok(false);
@@ -207,7 +207,7 @@ impl Pass {
             }
             tracing::warn!(log = %repair.path().display(), %end, "last segment is partly unreadable, copying up to the leader's log end");
             votes.votes.raise(&votes.key, vote)?;
-            let reached = repair.reach(end);
+            let reached = repair.require_up_to(end);
             reached.map(|()| true).map_err(io::Error::other)
         });
         reached.await?.map_err(|error: io::Error| error.to_string())
@@ -216,7 +216,7 @@ impl Pass {
     /// Reconciles the log with a confirmed leader's. Returns false if nothing changes.
     async fn follow(
         &self,
-        standing: &Standing,
+        standing: &ReplicaLogSummary,
         missing: Option<&MissingRange>,
     ) -> Result<bool, String> {
         let standing = standing.clone();
@@ -244,7 +244,7 @@ enum Copied {
 
 fn follow(
     repair: &mut LogRepair,
-    standing: &Standing,
+    standing: &ReplicaLogSummary,
     missing: Option<LogIndex>,
 ) -> io::Result<bool> {
     let snapshot = standing.snapshot.clone().and_then(StoredSnapshot::read);
@@ -253,8 +253,8 @@ fn follow(
         let own = repair.read_snapshot().ok().flatten();
         let own = own.and_then(StoredSnapshot::read);
         return match own.filter(|own| own.position.last.is_some()) {
-            Some(own) => start_behind(repair, &own, false),
-            None => snapshot.map_or(Ok(false), |leader| start_behind(repair, &leader, true)),
+            Some(own) => start_after(repair, &own, false),
+            None => snapshot.map_or(Ok(false), |leader| start_after(repair, &leader, true)),
         };
     }
     let begins = standing.terms.first().map(|(_, first, _)| *first);
@@ -263,7 +263,7 @@ fn follow(
             let adopted = repair.adopt_terms(&standing.terms);
             return adopted.map(|()| true).map_err(io::Error::other);
         }
-        return snapshot.map_or(Ok(false), |leader| start_behind(repair, &leader, true));
+        return snapshot.map_or(Ok(false), |leader| start_after(repair, &leader, true));
     }
     if repair.lost_snapshot().is_some() {
         return replace_snapshot(repair, standing, snapshot);
@@ -273,7 +273,7 @@ fn follow(
     };
     let is_below = |snapshot: &StoredSnapshot| snapshot.position.next() > missing;
     if let Some(leader) = snapshot.filter(is_below) {
-        return start_behind(repair, &leader, true);
+        return start_after(repair, &leader, true);
     }
     let here = repair.term_at(missing);
     // A confirmed leader has every entry committed up to its term, so nothing past its log end was committed.
@@ -292,12 +292,12 @@ fn follow(
 /// the gap is copied.
 fn replace_snapshot(
     repair: &mut LogRepair,
-    standing: &Standing,
+    standing: &ReplicaLogSummary,
     leader: Option<StoredSnapshot>,
 ) -> io::Result<bool> {
     let leads_up = |leader: &StoredSnapshot| leader.position.next() >= repair.first_index();
     if leader.as_ref().is_some_and(leads_up) {
-        return leader.map_or(Ok(false), |leader| start_behind(repair, &leader, true));
+        return leader.map_or(Ok(false), |leader| start_after(repair, &leader, true));
     }
     if standing.applied < repair.first_index() {
         return Ok(false);
@@ -320,7 +320,7 @@ fn replace_snapshot(
     started.map(|()| true).map_err(io::Error::other)
 }
 
-fn start_behind(
+fn start_after(
     repair: &mut LogRepair,
     snapshot: &StoredSnapshot,
     is_foreign: bool,

@@ -9,21 +9,21 @@ use openraft::raft::ReadPolicy;
 use peers::{PeerReply, PeerRequest, ReplySlot};
 use segment_log::Log;
 
-use super::wire::{Ask, Entries, Snapshot, Standing};
-use crate::group::Group;
+use super::wire::{Entries, RecoveryRequest, ReplicaLogSummary, SnapshotReply};
+use crate::group::RaftGroup;
 use crate::raft::shared::blocking;
 
 /// Byte limit of a response; a single larger entry is still sent.
 pub(super) const ENTRIES_BYTES_MAX: usize = 1 << 20;
 
-pub(crate) async fn answer(group: Arc<Group>, request: PeerRequest, reply: ReplySlot) {
+pub(crate) async fn answer(group: Arc<RaftGroup>, request: PeerRequest, reply: ReplySlot) {
     let log = group.shared.log.clone();
-    reply.settle(match Ask::decode(&request.head) {
-        Some(Ask::Entries { first, end }) => entries(log, first, end).await,
-        Some(Ask::Holdings) => holdings(log).await,
-        Some(Ask::Standing) => standing(&group).await,
-        Some(Ask::Snapshot) => match stored(&group) {
-            Some(bytes) => Ok(Snapshot(bytes).encode()),
+    reply.settle(match RecoveryRequest::decode(&request.head) {
+        Some(RecoveryRequest::Entries { first, end }) => entries(log, first, end).await,
+        Some(RecoveryRequest::LocalSummary) => local_summary(log).await,
+        Some(RecoveryRequest::LeaderSummary) => leader_summary(&group).await,
+        Some(RecoveryRequest::Snapshot) => match stored(&group) {
+            Some(bytes) => Ok(SnapshotReply(bytes).encode()),
             None => Err("no snapshot is here".to_owned()),
         },
         None => Err("malformed recovery request".to_owned()),
@@ -34,10 +34,10 @@ pub(crate) async fn snapshot(log: Log) -> Result<PeerReply, String> {
     let read = blocking(move || log.read_snapshot().map_err(io::Error::other));
     let bytes = read.await.map_err(|error| error.to_string())?;
     let bytes = bytes.ok_or("no snapshot is here")?;
-    Ok(Snapshot(bytes).encode())
+    Ok(SnapshotReply(bytes).encode())
 }
 
-fn stored(group: &Group) -> Option<Bytes> {
+fn stored(group: &RaftGroup) -> Option<Bytes> {
     let snapshot = group.shared.snapshot.lock();
     snapshot.as_ref().map(|stored| stored.bytes.clone())
 }
@@ -65,12 +65,12 @@ pub(crate) async fn entries(log: Log, first: LogIndex, end: LogIndex) -> Result<
 }
 
 /// The log's summary, unconfirmed.
-pub(crate) async fn holdings(log: Log) -> Result<PeerReply, String> {
-    let holdings = blocking(move || Standing::of(&log).map_err(io::Error::other)).await;
+pub(crate) async fn local_summary(log: Log) -> Result<PeerReply, String> {
+    let holdings = blocking(move || ReplicaLogSummary::of(&log).map_err(io::Error::other)).await;
     Ok(holdings.map_err(|error| error.to_string())?.encode())
 }
 
-async fn standing(group: &Group) -> Result<PeerReply, String> {
+async fn leader_summary(group: &RaftGroup) -> Result<PeerReply, String> {
     let term = group.serving_term().map_err(|error| error.to_string())?;
     let raft = group.instances.awake().await;
     let raft = raft.map_err(|error| error.to_string())?;
@@ -79,7 +79,7 @@ async fn standing(group: &Group) -> Result<PeerReply, String> {
     let ready = confirmed.await_ready(&raft).await;
     ready.map_err(|error| error.to_string())?;
     let shared = &group.shared;
-    let standing = Standing {
+    let standing = ReplicaLogSummary {
         // Read first, so that the fields below cover every applied entry.
         applied: shared.applied.read().position.next(),
         terms: shared.log.terms(),

@@ -8,19 +8,19 @@ use parking_lot::Mutex;
 use segment_log::{LogRepair, RepairError};
 use tokio::sync::watch;
 
-use super::door::Door;
-use super::pass::{Pass, Passed};
-use crate::group::Stop;
+use super::inbox::RepairInbox;
+use super::pass::{RepairPass, RepairPassOutcome};
+use crate::group::GroupOccupant;
 use crate::process;
 use crate::raft::shared::GroupVotes;
-use crate::recovery::stand_in::StandIn;
+use crate::recovery::recovery_task::RecoveryTask;
 use crate::recovery::{RETRY_INTERVAL, RecoveringReplica};
 
 /// Occupies a group's slot while its log is repaired.
 pub(crate) struct RepairTask {
     state: watch::Sender<String>,
     repair: UnderRepair,
-    task: StandIn,
+    task: RecoveryTask,
 }
 
 /// The log, from the end of its scan to the end of the repair.
@@ -31,7 +31,7 @@ impl RepairTask {
         Arc::new(Self {
             state: watch::Sender::new("its log is being scanned".to_owned()),
             repair: UnderRepair::default(),
-            task: StandIn::new("a repair"),
+            task: RecoveryTask::new("a repair"),
         })
     }
 
@@ -54,7 +54,7 @@ impl RepairTask {
     async fn run(&self, what: RecoveringReplica, suspects: Vec<PathBuf>) {
         let log = what.path.clone();
         loop {
-            let (directory, path) = (what.around.directory.clone(), what.path.clone());
+            let (directory, path) = (what.context.directory.clone(), what.path.clone());
             let (settings, suspects) = (what.settings.clone(), suspects.clone());
             let repair = self.repair.clone();
             let open = move || {
@@ -71,30 +71,30 @@ impl RepairTask {
                 Ok(Err(error)) => error.to_string(),
                 Err(error) => error.to_string(),
             };
-            self.tell(&log, reason);
+            self.report(&log, reason);
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
-        let door = Door {
+        let door = RepairInbox {
             repair: self.repair.clone(),
             home: what.home.clone(),
         };
-        let _registration = what.around.peers.register(what.group, Arc::new(door));
-        let pass = Pass {
+        let _registration = what.context.peers.register(what.group, Arc::new(door));
+        let pass = RepairPass {
             repair: self.repair.clone(),
             others: what.others(),
             votes: GroupVotes {
-                votes: what.around.votes.clone(),
+                votes: what.context.votes.clone(),
                 key: what.key.into(),
             },
-            pace: what.around.pace.clone(),
+            pace: what.context.pace.clone(),
         };
         loop {
             match pass.run().await {
-                Ok(Passed::Whole) => break,
-                Ok(Passed::Waiting(reason)) | Err(reason) => {
+                Ok(RepairPassOutcome::Whole) => break,
+                Ok(RepairPassOutcome::Waiting(reason)) | Err(reason) => {
                     let missing = pass.with(|repair| missing(repair)).await;
                     let missing = missing.unwrap_or_default();
-                    self.tell(&log, format!("{missing}; no replica has it: {reason}"));
+                    self.report(&log, format!("{missing}; no replica has it: {reason}"));
                 }
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
@@ -102,7 +102,7 @@ impl RepairTask {
         tracing::info!(log = %log.display(), "repaired");
     }
 
-    fn tell(&self, log: &std::path::Path, state: String) {
+    fn report(&self, log: &std::path::Path, state: String) {
         let is_news = self.state.send_if_modified(|known| {
             let is_news = *known != state;
             known.clone_from(&state);
@@ -149,7 +149,7 @@ fn missing(repair: &LogRepair) -> String {
     )
 }
 
-impl Stop for RepairTask {
+impl GroupOccupant for RepairTask {
     fn stop(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.task.stop())
     }

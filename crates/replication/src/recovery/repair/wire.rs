@@ -20,18 +20,18 @@ const VERSION: u8 = 1;
 const TERM_BYTES: usize = 24;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Ask {
+pub(crate) enum RecoveryRequest {
     /// As many entries from `first` on as fit in one response.
     Entries { first: LogIndex, end: LogIndex },
     /// The log summary of a quorum-confirmed leader.
-    Standing,
+    LeaderSummary,
     /// The log summary of the receiver, whatever its role.
-    Holdings,
+    LocalSummary,
     /// The receiver's snapshot, which holds only committed state.
     Snapshot,
 }
 
-impl Ask {
+impl RecoveryRequest {
     pub(crate) fn encode(&self) -> Bytes {
         let mut bytes = BytesMut::new();
         bytes.put_u8(VERSION);
@@ -41,8 +41,8 @@ impl Ask {
                 bytes.put_u64(first.get());
                 bytes.put_u64(end.get());
             }
-            Self::Standing => bytes.put_u8(1),
-            Self::Holdings => bytes.put_u8(2),
+            Self::LeaderSummary => bytes.put_u8(1),
+            Self::LocalSummary => bytes.put_u8(2),
             Self::Snapshot => bytes.put_u8(3),
         }
         bytes.freeze()
@@ -55,8 +55,8 @@ impl Ask {
                 first: LogIndex::new(bytes.try_get_u64().ok()?),
                 end: LogIndex::new(bytes.try_get_u64().ok()?),
             },
-            1 => Self::Standing,
-            2 => Self::Holdings,
+            1 => Self::LeaderSummary,
+            2 => Self::LocalSummary,
             3 => Self::Snapshot,
             _ => return None,
         };
@@ -95,7 +95,7 @@ impl Entries {
 
 /// The bounds, terms and snapshot of a log. Only a leader's summary reports committed entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct ReplicaLogSummary {
     /// End index of the applied, hence committed, entries (exclusive).
     pub(crate) applied: LogIndex,
     /// The first entry that is not deleted. The first term may have begun before it.
@@ -105,7 +105,7 @@ pub(crate) struct Standing {
     pub(crate) snapshot: Option<Bytes>,
 }
 
-impl Standing {
+impl ReplicaLogSummary {
     /// Summarizes a log without reporting anything as committed. Blocks.
     pub(crate) fn of(log: &Log) -> Result<Self, CheckpointError> {
         Ok(Self {
@@ -186,9 +186,9 @@ impl Standing {
 
 /// A replica's snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Snapshot(pub(crate) Bytes);
+pub(crate) struct SnapshotReply(pub(crate) Bytes);
 
-impl Snapshot {
+impl SnapshotReply {
     pub(crate) fn encode(&self) -> PeerReply {
         let mut head = BytesMut::new();
         head.put_u8(VERSION);
@@ -217,12 +217,12 @@ fn version(bytes: &mut &[u8]) -> Option<()> {
 }
 
 /// Counts the message kinds that the bytes decode as, and asserts their round trips.
-pub(super) fn sound(bytes: &[u8]) -> usize {
+pub(super) fn count_round_trips(bytes: &[u8]) -> usize {
     let reply = PeerReply::of_head(Bytes::copy_from_slice(bytes));
     let again = [
-        Ask::decode(bytes).map(|ask| ask.encode()),
+        RecoveryRequest::decode(bytes).map(|ask| ask.encode()),
         Entries::decode(&reply).map(|entries| entries.encode().head),
-        Standing::decode(&reply).map(|standing| standing.encode().head),
+        ReplicaLogSummary::decode(&reply).map(|standing| standing.encode().head),
     ];
     let sound = again.into_iter().flatten();
     sound.inspect(|again| assert_eq!(again, bytes)).count()
@@ -234,7 +234,7 @@ mod tests {
 
     #[test]
     fn asks_and_answers_read_back_and_no_cut_of_them_is_one() {
-        let entries = Ask::Entries {
+        let entries = RecoveryRequest::Entries {
             first: LogIndex::new(0x0102),
             end: LogIndex::new(0x0304),
         };
@@ -243,12 +243,17 @@ mod tests {
             bytes[..],
             [1, 0, 0, 0, 0, 0, 0, 0, 1, 2, 0, 0, 0, 0, 0, 0, 3, 4]
         );
-        for ask in [entries, Ask::Standing, Ask::Holdings, Ask::Snapshot] {
+        for ask in [
+            entries,
+            RecoveryRequest::LeaderSummary,
+            RecoveryRequest::LocalSummary,
+            RecoveryRequest::Snapshot,
+        ] {
             let bytes = ask.encode();
-            assert_eq!(Ask::decode(&bytes), Some(ask));
-            assert!((0..bytes.len()).all(|cut| Ask::decode(&bytes[..cut]).is_none()));
+            assert_eq!(RecoveryRequest::decode(&bytes), Some(ask));
+            assert!((0..bytes.len()).all(|cut| RecoveryRequest::decode(&bytes[..cut]).is_none()));
         }
-        let standing = Standing {
+        let standing = ReplicaLogSummary {
             applied: LogIndex::new(8),
             first: LogIndex::ZERO,
             end: LogIndex::new(9),
@@ -256,28 +261,28 @@ mod tests {
             snapshot: Some(Bytes::from_static(b"snapshot")),
         };
         let reply = standing.encode();
-        assert_eq!(Standing::decode(&reply), Some(standing));
+        assert_eq!(ReplicaLogSummary::decode(&reply), Some(standing));
         for cut in 0..reply.head.len() {
             let cut = PeerReply {
                 head: reply.head.slice(..cut),
                 entries: reply.entries.clone(),
             };
-            assert_eq!(Standing::decode(&cut), None);
+            assert_eq!(ReplicaLogSummary::decode(&cut), None);
         }
-        let snapshot = Snapshot(Bytes::from_static(b"snapshot"));
+        let snapshot = SnapshotReply(Bytes::from_static(b"snapshot"));
         let reply = snapshot.encode();
-        assert_eq!(Snapshot::decode(&reply), Some(snapshot));
+        assert_eq!(SnapshotReply::decode(&reply), Some(snapshot));
         let damaged = PeerReply {
             head: reply.head.clone(),
             entries: vec![Bytes::from_static(b"snapshop")],
         };
-        assert_eq!(Snapshot::decode(&damaged), None);
+        assert_eq!(SnapshotReply::decode(&damaged), None);
         for cut in 0..reply.head.len() {
             let cut = PeerReply {
                 head: reply.head.slice(..cut),
                 entries: reply.entries.clone(),
             };
-            assert_eq!(Snapshot::decode(&cut), None);
+            assert_eq!(SnapshotReply::decode(&cut), None);
         }
     }
 }

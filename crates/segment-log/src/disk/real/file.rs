@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use super::super::linux;
 use super::super::mapping::{self, Mapping};
-use super::super::seam::DiskFile;
+use super::super::traits::DiskFile;
 use super::OpenFile;
 
 /// Source buffer for zero-filling, repeated within one call.
@@ -39,11 +39,11 @@ pub(super) struct RealFile {
     open: Arc<OpenFile>,
     /// Locked during a sync; stores the first failure. The kernel reports a write-back error once per open file, so a
     /// concurrent or later sync would otherwise succeed.
-    failed_sync: Mutex<Option<Failure>>,
+    failed_sync: Mutex<Option<StoredIoError>>,
 }
 
 /// An I/O error that can be returned repeatedly.
-struct Failure {
+struct StoredIoError {
     kind: ErrorKind,
     number: Option<i32>,
     text: String,
@@ -251,7 +251,7 @@ impl DiskFile for RealFile {
         // `fdatasync` on Linux, `F_FULLFSYNC` on macOS.
         self.file
             .sync_data()
-            .inspect_err(|error| *failed = Some(Failure::of(error)))
+            .inspect_err(|error| *failed = Some(StoredIoError::of(error)))
     }
 
     fn release_mapping(&self) {
@@ -259,7 +259,7 @@ impl DiskFile for RealFile {
     }
 }
 
-impl Failure {
+impl StoredIoError {
     fn of(error: &io::Error) -> Self {
         Self {
             kind: error.kind(),

@@ -7,17 +7,17 @@ use std::sync::Arc;
 use rustix::io::Errno;
 
 use super::super::inner_path;
-use super::super::seam::{CacheId, DirectoryEntry, Disk, DiskFile};
+use super::super::traits::{CacheId, DirectoryEntry, Disk, DiskFile};
 use super::SimulatedDisk;
 use super::handle::SimulatedFile;
-use super::names::{DirectoryNode, FileNode, Node, NodeId, Place};
-use super::state::State;
+use super::names::{DirectoryNode, EntryLocation, FileNode, Inode, NodeId};
+use super::state::SimulatedDiskState;
 
 /// Free space reported without a capacity limit: 1 TiB.
 const FREE_BYTES_UNLIMITED: u64 = 1 << 40;
 
 impl SimulatedDisk {
-    fn handle(&self, state: &State, node: NodeId) -> io::Result<Arc<dyn DiskFile>> {
+    fn handle(&self, state: &SimulatedDiskState, node: NodeId) -> io::Result<Arc<dyn DiskFile>> {
         Ok(Arc::new(SimulatedFile {
             state: Arc::clone(&self.state),
             epoch: self.epoch(),
@@ -31,12 +31,12 @@ impl Disk for SimulatedDisk {
     fn create(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         self.state.lock().mutate(self.epoch(), |state| {
             state.take_handle()?;
-            let place = state.names.place(path)?;
+            let place = state.names.locate(path)?;
             let file = FileNode {
                 path: path.to_owned(),
                 ..FileNode::default()
             };
-            let node = state.names.link(place, Node::File(file))?;
+            let node = state.names.link(place, Inode::File(file))?;
             self.handle(state, node)
         })
     }
@@ -89,8 +89,8 @@ impl Disk for SimulatedDisk {
                 }
                 Err(error) if error.kind() == ErrorKind::NotFound => {
                     state.mutate(self.epoch(), |state| {
-                        let place = state.names.place(&made)?;
-                        let node = Node::Directory(DirectoryNode::default());
+                        let place = state.names.locate(&made)?;
+                        let node = Inode::Directory(DirectoryNode::default());
                         state.names.link(place, node)
                     })?;
                 }
@@ -108,7 +108,7 @@ impl Disk for SimulatedDisk {
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.state.lock().mutate(self.epoch(), |state| {
-            let (from, there) = (state.names.place(from)?, state.names.place(to)?);
+            let (from, there) = (state.names.locate(from)?, state.names.locate(to)?);
             let node = state.names.at(&from).ok_or(ErrorKind::NotFound)?;
             state.names.rename(from, there)?;
             if let Ok(file) = state.names.file_mut(node) {
@@ -120,7 +120,7 @@ impl Disk for SimulatedDisk {
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         self.state.lock().mutate(self.epoch(), |state| {
-            let place = state.names.place(path)?;
+            let place = state.names.locate(path)?;
             let node = state.names.at(&place).ok_or(ErrorKind::NotFound)?;
             state.names.file(node)?;
             state.names.unlink(place)
@@ -129,7 +129,7 @@ impl Disk for SimulatedDisk {
 
     fn remove_directory(&self, path: &Path) -> io::Result<()> {
         self.state.lock().mutate(self.epoch(), |state| {
-            let place = state.names.place(path)?;
+            let place = state.names.locate(path)?;
             let node = state.names.at(&place).ok_or(ErrorKind::NotFound)?;
             state.names.directory(node)?;
             remove_below(state, node)?;
@@ -164,13 +164,13 @@ impl Disk for SimulatedDisk {
 }
 
 /// Unlinks a directory's contents, deepest first. A power cut may interrupt this.
-fn remove_below(state: &mut State, directory: NodeId) -> io::Result<()> {
+fn remove_below(state: &mut SimulatedDiskState, directory: NodeId) -> io::Result<()> {
     let entries = state.names.directory(directory)?.cached.clone();
     for (name, node) in entries {
-        if matches!(state.names.node(node), Some(Node::Directory(_))) {
+        if matches!(state.names.node(node), Some(Inode::Directory(_))) {
             remove_below(state, node)?;
         }
-        state.names.unlink(Place { directory, name })?;
+        state.names.unlink(EntryLocation { directory, name })?;
     }
     Ok(())
 }

@@ -3,14 +3,14 @@
 use std::io::{self, ErrorKind};
 use std::ops::Range;
 
-use super::chance::Chance;
+use super::rng::DiskRng;
 
 /// The unit of an atomic device write.
 const SECTOR_BYTES: u64 = 512;
 /// A longer file indicates a bug in the test.
 const LENGTH_MAX: u64 = 1 << 30;
 
-enum Change {
+enum ContentChange {
     Write {
         position: u64,
         bytes: Vec<u8>,
@@ -27,7 +27,7 @@ pub(super) struct Content {
     /// What is certain to survive a power cut.
     durable: Vec<u8>,
     /// Changes since the last sync, in order.
-    unsynced: Vec<Change>,
+    unsynced: Vec<ContentChange>,
 }
 
 impl Content {
@@ -51,7 +51,7 @@ impl Content {
             _ => return Err(ErrorKind::FileTooLarge.into()),
         }
         put(&mut self.cached, position, &bytes);
-        self.unsynced.push(Change::Write { position, bytes });
+        self.unsynced.push(ContentChange::Write { position, bytes });
         Ok(())
     }
 
@@ -62,7 +62,7 @@ impl Content {
         }
         let length = range.end.max(self.length());
         resize(&mut self.cached, length);
-        self.unsynced.push(Change::Zeros(range));
+        self.unsynced.push(ContentChange::Zeros(range));
         Ok(())
     }
 
@@ -71,7 +71,7 @@ impl Content {
             return Err(ErrorKind::FileTooLarge.into());
         }
         resize(&mut self.cached, length);
-        self.unsynced.push(Change::Length(length));
+        self.unsynced.push(ContentChange::Length(length));
         Ok(())
     }
 
@@ -79,9 +79,11 @@ impl Content {
     pub(super) fn sync(&mut self) {
         for change in self.unsynced.drain(..) {
             match change {
-                Change::Write { position, bytes } => put(&mut self.durable, position, &bytes),
-                Change::Zeros(range) => put_zeros(&mut self.durable, range),
-                Change::Length(length) => resize(&mut self.durable, length),
+                ContentChange::Write { position, bytes } => {
+                    put(&mut self.durable, position, &bytes)
+                }
+                ContentChange::Zeros(range) => put_zeros(&mut self.durable, range),
+                ContentChange::Length(length) => resize(&mut self.durable, length),
             }
         }
     }
@@ -93,10 +95,10 @@ impl Content {
     }
 
     /// Simulates a power cut: each unsynced change independently survives, is lost or is torn.
-    pub(super) fn lose_power(&mut self, chance: &mut Chance) {
+    pub(super) fn lose_power(&mut self, chance: &mut DiskRng) {
         for change in std::mem::take(&mut self.unsynced) {
             match change {
-                Change::Write { position, bytes } => match chance.below(4) {
+                ContentChange::Write { position, bytes } => match chance.below(4) {
                     0 => put(&mut self.durable, position, &bytes),
                     1 => {}
                     2 => tear(&mut self.durable, position, &bytes, chance),
@@ -107,7 +109,7 @@ impl Content {
                         resize(&mut self.durable, length);
                     }
                 },
-                Change::Zeros(range) => match chance.below(4) {
+                ContentChange::Zeros(range) => match chance.below(4) {
                     0 => put_zeros(&mut self.durable, range),
                     1 => {}
                     // Data from before a lost truncation survives in some sectors.
@@ -120,7 +122,7 @@ impl Content {
                         resize(&mut self.durable, length);
                     }
                 },
-                Change::Length(length) => {
+                ContentChange::Length(length) => {
                     if chance.coin() {
                         resize(&mut self.durable, length);
                     }
@@ -172,7 +174,7 @@ impl Content {
 }
 
 /// Each sector of the write survives or not.
-fn tear(durable: &mut Vec<u8>, position: u64, bytes: &[u8], chance: &mut Chance) {
+fn tear(durable: &mut Vec<u8>, position: u64, bytes: &[u8], chance: &mut DiskRng) {
     let mut position = position;
     let mut left = bytes;
     while !left.is_empty() {

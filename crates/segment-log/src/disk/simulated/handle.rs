@@ -9,12 +9,12 @@ use model::FilePosition;
 use parking_lot::Mutex;
 use rustix::io::Errno;
 
-use super::super::seam::DiskFile;
+use super::super::traits::DiskFile;
 use super::names::NodeId;
-use super::state::State;
+use super::state::SimulatedDiskState;
 
 pub(super) struct SimulatedFile {
-    pub(super) state: Arc<Mutex<State>>,
+    pub(super) state: Arc<Mutex<SimulatedDiskState>>,
     pub(super) epoch: u64,
     pub(super) node: NodeId,
     /// Keeps the file's bytes while it is open, named or not.

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::super::inner_path;
-use super::chance::Chance;
 use super::content::Content;
+use super::rng::DiskRng;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct NodeId(u64);
@@ -32,26 +32,26 @@ pub(super) struct DirectoryNode {
     durable: BTreeMap<String, NodeId>,
 }
 
-pub(super) enum Node {
+pub(super) enum Inode {
     File(FileNode),
     Directory(DirectoryNode),
 }
 
 /// A name in a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct EntryLocation {
     pub(super) directory: NodeId,
     pub(super) name: String,
 }
 
 /// A directory change that `sync_directory` has not made durable yet.
-enum Change {
-    Link(Place, NodeId),
-    Unlink(Place, NodeId),
-    Move(Place, Place, NodeId),
+enum DirectoryChange {
+    Link(EntryLocation, NodeId),
+    Unlink(EntryLocation, NodeId),
+    Move(EntryLocation, EntryLocation, NodeId),
 }
 
-impl Change {
+impl DirectoryChange {
     fn touches(&self, directory: NodeId) -> bool {
         match self {
             Self::Link(place, _) | Self::Unlink(place, _) => place.directory == directory,
@@ -70,22 +70,22 @@ impl Change {
     }
 }
 
-pub(super) struct Names {
-    nodes: BTreeMap<NodeId, Node>,
+pub(super) struct DirectoryTree {
+    nodes: BTreeMap<NodeId, Inode>,
     next: u64,
-    unsynced: Vec<Change>,
+    unsynced: Vec<DirectoryChange>,
     /// Number of names removed since the last garbage collection.
-    gone: u32,
+    removals: u32,
 }
 
 /// Removals between garbage collections; scanning all nodes costs more than keeping a few.
-const GONE_MAX: u32 = 64;
+const REMOVALS_MAX: u32 = 64;
 
-impl Names {
+impl DirectoryTree {
     /// Clears all read faults.
     pub(super) fn heal_reads(&mut self) {
         for node in self.nodes.values_mut() {
-            if let Node::File(file) = node {
+            if let Inode::File(file) = node {
                 file.bad_ranges.clear();
             }
         }
@@ -93,10 +93,10 @@ impl Names {
 
     pub(super) fn new() -> Self {
         Self {
-            nodes: BTreeMap::from([(ROOT, Node::Directory(DirectoryNode::default()))]),
+            nodes: BTreeMap::from([(ROOT, Inode::Directory(DirectoryNode::default()))]),
             next: 1,
             unsynced: Vec::new(),
-            gone: 0,
+            removals: 0,
         }
     }
 
@@ -114,54 +114,54 @@ impl Names {
     }
 
     /// The directory and name of a path that need not exist; its directory must.
-    pub(super) fn place(&self, path: &Path) -> io::Result<Place> {
+    pub(super) fn locate(&self, path: &Path) -> io::Result<EntryLocation> {
         let names = inner_path::components(path)?;
         let (Some(name), Some(parent)) = (names.last(), path.parent()) else {
             return Err(ErrorKind::InvalidInput.into());
         };
         let directory = self.find(parent)?;
         self.directory(directory)?;
-        Ok(Place {
+        Ok(EntryLocation {
             directory,
             name: (*name).to_owned(),
         })
     }
 
-    pub(super) fn at(&self, place: &Place) -> Option<NodeId> {
+    pub(super) fn at(&self, place: &EntryLocation) -> Option<NodeId> {
         let directory = self.directory(place.directory).ok()?;
         directory.cached.get(&place.name).copied()
     }
 
-    pub(super) fn node(&self, node: NodeId) -> Option<&Node> {
+    pub(super) fn node(&self, node: NodeId) -> Option<&Inode> {
         self.nodes.get(&node)
     }
 
     pub(super) fn directory(&self, node: NodeId) -> io::Result<&DirectoryNode> {
         match self.nodes.get(&node) {
-            Some(Node::Directory(directory)) => Ok(directory),
-            Some(Node::File(_)) => Err(ErrorKind::NotADirectory.into()),
+            Some(Inode::Directory(directory)) => Ok(directory),
+            Some(Inode::File(_)) => Err(ErrorKind::NotADirectory.into()),
             None => Err(ErrorKind::NotFound.into()),
         }
     }
 
     pub(super) fn file(&self, node: NodeId) -> io::Result<&FileNode> {
         match self.nodes.get(&node) {
-            Some(Node::File(file)) => Ok(file),
-            Some(Node::Directory(_)) => Err(ErrorKind::IsADirectory.into()),
+            Some(Inode::File(file)) => Ok(file),
+            Some(Inode::Directory(_)) => Err(ErrorKind::IsADirectory.into()),
             None => Err(ErrorKind::NotFound.into()),
         }
     }
 
     pub(super) fn file_mut(&mut self, node: NodeId) -> io::Result<&mut FileNode> {
         match self.nodes.get_mut(&node) {
-            Some(Node::File(file)) => Ok(file),
-            Some(Node::Directory(_)) => Err(ErrorKind::IsADirectory.into()),
+            Some(Inode::File(file)) => Ok(file),
+            Some(Inode::Directory(_)) => Err(ErrorKind::IsADirectory.into()),
             None => Err(ErrorKind::NotFound.into()),
         }
     }
 
     /// Gives a new node a name. `AlreadyExists`.
-    pub(super) fn link(&mut self, place: Place, node: Node) -> io::Result<NodeId> {
+    pub(super) fn link(&mut self, place: EntryLocation, node: Inode) -> io::Result<NodeId> {
         if self.at(&place).is_some() {
             return Err(ErrorKind::AlreadyExists.into());
         }
@@ -171,21 +171,21 @@ impl Names {
         self.cached_mut(place.directory, |names| {
             names.insert(place.name.clone(), id);
         });
-        self.unsynced.push(Change::Link(place, id));
+        self.unsynced.push(DirectoryChange::Link(place, id));
         Ok(id)
     }
 
-    pub(super) fn unlink(&mut self, place: Place) -> io::Result<()> {
+    pub(super) fn unlink(&mut self, place: EntryLocation) -> io::Result<()> {
         let node = self.at(&place).ok_or(ErrorKind::NotFound)?;
         self.cached_mut(place.directory, |names| {
             names.remove(&place.name);
         });
-        self.unsynced.push(Change::Unlink(place, node));
+        self.unsynced.push(DirectoryChange::Unlink(place, node));
         Ok(())
     }
 
     /// A file at `to` is replaced.
-    pub(super) fn rename(&mut self, from: Place, to: Place) -> io::Result<()> {
+    pub(super) fn rename(&mut self, from: EntryLocation, to: EntryLocation) -> io::Result<()> {
         let node = self.at(&from).ok_or(ErrorKind::NotFound)?;
         if from == to {
             return Ok(());
@@ -202,7 +202,7 @@ impl Names {
         self.cached_mut(to.directory, |names| {
             names.insert(to.name.clone(), node);
         });
-        self.unsynced.push(Change::Move(from, to, node));
+        self.unsynced.push(DirectoryChange::Move(from, to, node));
         Ok(())
     }
 
@@ -216,14 +216,14 @@ impl Names {
         let mut kept = Vec::new();
         for (at, change) in std::mem::take(&mut self.unsynced).into_iter().enumerate() {
             if change.touches(directory) || whole.is_some_and(|whole| at <= whole) {
-                self.gone += u32::from(!matches!(change, Change::Link(..)));
+                self.removals += u32::from(!matches!(change, DirectoryChange::Link(..)));
                 self.make_durable(change);
             } else {
                 kept.push(change);
             }
         }
         self.unsynced = kept;
-        if self.gone >= GONE_MAX {
+        if self.removals >= REMOVALS_MAX {
             self.forget_unreachable();
         }
     }
@@ -234,7 +234,7 @@ impl Names {
     }
 
     /// A power cut: each unsynced change of names survives or not, and so do the files' bytes.
-    pub(super) fn lose_power(&mut self, chance: &mut Chance) {
+    pub(super) fn lose_power(&mut self, chance: &mut DiskRng) {
         for change in std::mem::take(&mut self.unsynced) {
             if chance.coin() {
                 self.make_durable(change);
@@ -242,8 +242,8 @@ impl Names {
         }
         for node in self.nodes.values_mut() {
             match node {
-                Node::Directory(directory) => directory.cached.clone_from(&directory.durable),
-                Node::File(file) => {
+                Inode::Directory(directory) => directory.cached.clone_from(&directory.durable),
+                Inode::File(file) => {
                     file.content.lose_power(chance);
                     file.open = Arc::new(());
                 }
@@ -255,7 +255,7 @@ impl Names {
     /// Closes all files, as when the process dies.
     pub(super) fn close_all(&mut self) {
         for node in self.nodes.values_mut() {
-            if let Node::File(file) = node {
+            if let Inode::File(file) = node {
                 file.open = Arc::new(());
             }
         }
@@ -267,8 +267,8 @@ impl Names {
         self.nodes
             .values()
             .filter_map(|node| match node {
-                Node::Directory(directory) => Some(directory.cached.values()),
-                Node::File(_) => None,
+                Inode::Directory(directory) => Some(directory.cached.values()),
+                Inode::File(_) => None,
             })
             .flatten()
             .filter_map(|id| self.file(*id).ok())
@@ -286,17 +286,17 @@ impl Names {
         Ok(node)
     }
 
-    fn make_durable(&mut self, change: Change) {
+    fn make_durable(&mut self, change: DirectoryChange) {
         match change {
-            Change::Link(place, node) => self.durable_mut(place.directory, |names| {
+            DirectoryChange::Link(place, node) => self.durable_mut(place.directory, |names| {
                 names.insert(place.name, node);
             }),
-            Change::Unlink(place, node) => self.durable_mut(place.directory, |names| {
+            DirectoryChange::Unlink(place, node) => self.durable_mut(place.directory, |names| {
                 if names.get(&place.name) == Some(&node) {
                     names.remove(&place.name);
                 }
             }),
-            Change::Move(from, to, node) => {
+            DirectoryChange::Move(from, to, node) => {
                 self.durable_mut(from.directory, |names| {
                     if names.get(&from.name) == Some(&node) {
                         names.remove(&from.name);
@@ -310,23 +310,23 @@ impl Names {
     }
 
     fn cached_mut(&mut self, id: NodeId, act: impl FnOnce(&mut BTreeMap<String, NodeId>)) {
-        if let Some(Node::Directory(directory)) = self.nodes.get_mut(&id) {
+        if let Some(Inode::Directory(directory)) = self.nodes.get_mut(&id) {
             act(&mut directory.cached);
         }
     }
 
     fn durable_mut(&mut self, id: NodeId, act: impl FnOnce(&mut BTreeMap<String, NodeId>)) {
-        if let Some(Node::Directory(directory)) = self.nodes.get_mut(&id) {
+        if let Some(Inode::Directory(directory)) = self.nodes.get_mut(&id) {
             act(&mut directory.durable);
         }
     }
 
     /// Drops nodes that have no name in either tree, none in a pending change, and no open handle.
     fn forget_unreachable(&mut self) {
-        self.gone = 0;
+        self.removals = 0;
         let mut reached = BTreeSet::new();
         let mut next = vec![ROOT];
-        next.extend(self.unsynced.iter().map(Change::node));
+        next.extend(self.unsynced.iter().map(DirectoryChange::node));
         while let Some(id) = next.pop() {
             if !reached.insert(id) {
                 continue;
@@ -336,7 +336,7 @@ impl Names {
             }
         }
         self.nodes.retain(|id, node| {
-            let is_open = matches!(node, Node::File(file) if Arc::strong_count(&file.open) > 1);
+            let is_open = matches!(node, Inode::File(file) if Arc::strong_count(&file.open) > 1);
             is_open || reached.contains(id)
         });
     }

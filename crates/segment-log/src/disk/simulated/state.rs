@@ -6,12 +6,12 @@ use std::path::Path;
 
 use rustix::io::Errno;
 
-use super::chance::Chance;
-use super::names::Names;
+use super::names::DirectoryTree;
+use super::rng::DiskRng;
 
-pub(super) struct State {
-    pub(super) names: Names,
-    pub(super) chance: Chance,
+pub(super) struct SimulatedDiskState {
+    pub(super) names: DirectoryTree,
+    pub(super) chance: DiskRng,
     /// Incremented by every crash and kill; handles of earlier epochs fail.
     pub(super) epoch: u64,
     /// Incremented by every crash; only synced data survives it.
@@ -29,11 +29,11 @@ pub(super) struct State {
     pub(super) is_dying: bool,
 }
 
-impl State {
+impl SimulatedDiskState {
     pub(super) fn new(seed: u64) -> Self {
         Self {
-            names: Names::new(),
-            chance: Chance::new(seed),
+            names: DirectoryTree::new(),
+            chance: DiskRng::new(seed),
             epoch: 0,
             boot: 0,
             operations: 0,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use model::{Durability, FilePosition, LogIndex};
 
-use super::{Recovery, Scanned};
+use super::{Recovery, ScannedSegment};
 use crate::disk::DiskFile;
 use crate::error::OpenLogError;
 use crate::segment::{ActiveSegment, SegmentFile};
@@ -14,15 +14,15 @@ use crate::segment::{ActiveSegment, SegmentFile};
 const STEP_BYTES: u64 = 1 << 20;
 
 /// The active segment and its file.
-pub(super) type ToGoOn = (ActiveSegment, Arc<dyn DiskFile>);
+pub(super) type ResumedSegment = (ActiveSegment, Arc<dyn DiskFile>);
 
 impl Recovery<'_> {
     /// Returns the segment to append to; `None` if it holds no valid batch.
     pub(super) fn last_segment(
         &mut self,
-        scanned: Scanned,
-    ) -> Result<Option<ToGoOn>, OpenLogError> {
-        let Scanned {
+        scanned: ScannedSegment,
+    ) -> Result<Option<ResumedSegment>, OpenLogError> {
+        let ScannedSegment {
             mut facts,
             index,
             file,
@@ -43,7 +43,7 @@ impl Recovery<'_> {
             return Ok(None);
         }
         let path = self.path.join(facts.name.log_file());
-        self.make_sound(&*file, facts.bytes, noted_position)
+        self.truncate_and_sync(&*file, facts.bytes, noted_position)
             .map_err(|error| self.io(error))?;
         if let Some(reason) = bad {
             tracing::warn!(file = %path.display(), byte = facts.bytes, reason, "cut a torn tail");
@@ -67,7 +67,7 @@ impl Recovery<'_> {
     /// Truncates after the last valid batch, including zeros: the page cache may show zeros from a truncation that the
     /// disk lacks. For `fsync` logs, rewrites the data above the recorded end, because after a failed sync the page
     /// cache shows entries that the disk lacks. Always syncs, because a killed process may not have.
-    pub(super) fn make_sound(
+    pub(super) fn truncate_and_sync(
         &self,
         file: &dyn DiskFile,
         end: u64,

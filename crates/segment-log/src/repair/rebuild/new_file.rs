@@ -5,19 +5,19 @@ use std::io::{self, IoSlice};
 use model::FilePosition;
 use model::batch::BatchHeader;
 
-use super::{Around, Build, COPY_BYTES, SUFFIX, Taken};
+use super::{COPY_BYTES, CopyOutcome, RebuildContext, RebuiltFile, SUFFIX};
 use crate::log::remove_if_there;
 use crate::repair::error::{FillError, RepairError};
-use crate::repair::patient::Patient;
-use crate::repair::runs::Run;
-use crate::repair::survey::{Piece, PieceState, io_error};
-use crate::segment::scan::Window;
-use crate::segment::{IndexEntry, SegmentFacts, SegmentName, SparseIndex};
+use crate::repair::runs::ValidRun;
+use crate::repair::survey::{SegmentCondition, SurveyedSegment, io_error};
+use crate::repair::tolerant_file::TolerantFile;
+use crate::segment::scan::ScanBuffer;
+use crate::segment::{IndexEntry, SegmentName, SegmentSummary, SparseIndex};
 
-impl Around<'_> {
+impl RebuildContext<'_> {
     /// Creates the new file if needed, and copies the old file's leading run.
-    pub(super) fn open(&self, piece: &mut Piece) -> Result<(), FillError> {
-        let PieceState::Damaged(damaged) = &mut piece.state else {
+    pub(super) fn open(&self, piece: &mut SurveyedSegment) -> Result<(), FillError> {
+        let SegmentCondition::Damaged(damaged) = &mut piece.state else {
             return Ok(());
         };
         if damaged.build.is_some() {
@@ -32,26 +32,26 @@ impl Around<'_> {
         let created = remove_if_there(disk, &path).and_then(|()| disk.create(&path));
         let out = created.map_err(io_error(&path))?;
         damaged.next_run = 0;
-        damaged.build = Some(Build {
+        damaged.build = Some(RebuiltFile {
             path,
             out,
-            facts: SegmentFacts::empty(name),
+            facts: SegmentSummary::empty(name),
             index: SparseIndex::default(),
         });
-        self.go_on(piece)
+        self.advance(piece)
     }
 
     /// Copies a run up to its first invalid batch.
     pub(super) fn copy(
         &self,
         name: SegmentName,
-        run: &Run,
-        build: &mut Build,
+        run: &ValidRun,
+        build: &mut RebuiltFile,
     ) -> Result<(), RepairError> {
         let path = self.path.join(name.log_file());
-        let file = Patient::new(self.shared.disk.open(&path).map_err(io_error(&path))?);
+        let file = TolerantFile::new(self.shared.disk.open(&path).map_err(io_error(&path))?);
         let search = self.search(&file, name);
-        let mut window = Window::default();
+        let mut window = ScanBuffer::default();
         let mut position = run.start;
         let (mut bytes, mut headers) = (Vec::new(), Vec::new());
         let mut offset = run.offset;
@@ -79,7 +79,7 @@ impl Around<'_> {
     /// Appends whole batches to the new file.
     pub(super) fn write(
         &self,
-        build: &mut Build,
+        build: &mut RebuiltFile,
         parts: &[&[u8]],
         headers: &[BatchHeader],
     ) -> Result<(), RepairError> {
@@ -103,25 +103,25 @@ impl Around<'_> {
                 position: build.facts.bytes,
                 max_timestamp_before: build.facts.max_timestamp,
             };
-            build.index.note(entry, self.interval);
+            build.index.add_if_due(entry, self.interval);
             build.facts.count(header);
         }
         Ok(())
     }
 
     /// Installs the replacement of a missing file that has reached the segment size, and starts another for the rest.
-    pub(super) fn roll(&self, piece: &mut Piece) -> Result<Taken, FillError> {
-        let PieceState::Damaged(damaged) = &mut piece.state else {
-            return Ok(Taken::Met);
+    pub(super) fn roll(&self, piece: &mut SurveyedSegment) -> Result<CopyOutcome, FillError> {
+        let SegmentCondition::Damaged(damaged) = &mut piece.state else {
+            return Ok(CopyOutcome::Met);
         };
         let Some(build) = damaged.build.take() else {
-            return Ok(Taken::Met);
+            return Ok(CopyOutcome::Met);
         };
-        self.place(&build, true)?;
-        let full = Piece {
+        self.install(&build, true)?;
+        let full = SurveyedSegment {
             name: build.facts.name,
             is_there: true,
-            state: PieceState::Sound(build.facts),
+            state: SegmentCondition::Intact(build.facts),
         };
         damaged.base = build.at();
         piece.name = SegmentName {
@@ -129,13 +129,13 @@ impl Around<'_> {
             base_offset: damaged.base.offset,
         };
         self.open(piece)?;
-        Ok(Taken::Rolled(Box::new(full)))
+        Ok(CopyOutcome::Rolled(Box::new(full)))
     }
 
     /// Replaces the old file with the new one.
-    pub(super) fn finish(&self, piece: &mut Piece) -> Result<(), RepairError> {
+    pub(super) fn finish(&self, piece: &mut SurveyedSegment) -> Result<(), RepairError> {
         let old = piece.is_there.then_some(piece.name);
-        let PieceState::Damaged(damaged) = &mut piece.state else {
+        let SegmentCondition::Damaged(damaged) = &mut piece.state else {
             return Ok(());
         };
         let is_sealed = damaged.end.is_some();
@@ -145,7 +145,7 @@ impl Around<'_> {
         let facts = build.facts;
         let (disk, name) = (&*self.shared.disk, facts.name);
         if facts.bytes > 0 {
-            self.place(build, is_sealed)?;
+            self.install(build, is_sealed)?;
             tracing::info!(file = %self.path.join(name.log_file()).display(), entries = facts.end_index.since(name.base_index), "segment repaired");
         } else {
             remove_if_there(disk, &build.path).map_err(io_error(&build.path))?;
@@ -155,11 +155,11 @@ impl Around<'_> {
         }
         piece.name = name;
         piece.is_there = facts.bytes > 0;
-        piece.state = PieceState::Sound(facts);
+        piece.state = SegmentCondition::Intact(facts);
         Ok(())
     }
 
-    fn place(&self, build: &Build, is_sealed: bool) -> Result<(), RepairError> {
+    fn install(&self, build: &RebuiltFile, is_sealed: bool) -> Result<(), RepairError> {
         let disk = &*self.shared.disk;
         let name = build.facts.name;
         let path = self.path.join(name.log_file());
@@ -193,8 +193,8 @@ impl Around<'_> {
     }
 
     /// Discards the new file, whose content is no longer reliable.
-    pub(super) fn give_up(&self, piece: &mut Piece) {
-        if let PieceState::Damaged(damaged) = &mut piece.state
+    pub(super) fn give_up(&self, piece: &mut SurveyedSegment) {
+        if let SegmentCondition::Damaged(damaged) = &mut piece.state
             && let Some(build) = damaged.build.take()
         {
             damaged.next_run = 0;

@@ -40,7 +40,7 @@ pub(super) fn random(seed: u64, chance: &mut Chance) -> Original {
         }
         if index == count.saturating_sub(chance.below(4)) {
             log.sync().unwrap();
-            directory.note_ends();
+            directory.record_ends();
             noted = log.ends().durable_index.get();
         }
     }
@@ -55,7 +55,7 @@ pub(super) fn random(seed: u64, chance: &mut Chance) -> Original {
         log.purge(LogId { term, index }, offset).unwrap();
     }
     if chance.below(4) > 0 {
-        directory.note_ends();
+        directory.record_ends();
         noted = count;
     }
     let original = Original::of(disk.clone(), &log, noted);

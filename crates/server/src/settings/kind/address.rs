@@ -46,11 +46,11 @@ pub(crate) struct Address {
 const HOST_BYTES_MAX: usize = 253;
 
 /// The kind `HOST:PORT,HOST:PORT`.
-pub(crate) struct Addresses;
+pub(crate) struct AddressListKind;
 
 const ADDRESSES_MAX: usize = 1000;
 
-impl Kind for Addresses {
+impl Kind for AddressListKind {
     type Value = Vec<ListenAddress>;
 
     fn parse(&self, text: &str) -> Result<Vec<ListenAddress>, String> {

@@ -20,7 +20,7 @@ impl AddressTemplate {
     ///
     /// # Errors
     /// The expected form, if the result is not a valid address.
-    pub(crate) fn filled_in(&self, host_name: &str, id: u32) -> Result<ListenAddress, String> {
+    pub(crate) fn expand(&self, host_name: &str, id: u32) -> Result<ListenAddress, String> {
         // Many cloud images set a fully qualified name. Keep it whole only if the template adds no domain.
         let label = host_name.split('.').next().unwrap_or(host_name);
         let text = self
@@ -36,7 +36,7 @@ impl Kind for Template {
 
     fn parse(&self, text: &str) -> Result<AddressTemplate, String> {
         let template = AddressTemplate(text.trim().to_owned());
-        match template.filled_in("host", 0) {
+        match template.expand("host", 0) {
             Ok(_) => Ok(template),
             Err(_) => Err(format!("it must be {}", self.bounds())),
         }
@@ -61,11 +61,11 @@ mod tests {
     #[test]
     fn host_name_and_number_are_filled_in_wherever_they_stand() {
         let template = Template.parse("{hostname}.peers-{id}.svc:7701").unwrap();
-        let filled = template.filled_in("strand-2", 2).unwrap();
+        let filled = template.expand("strand-2", 2).unwrap();
         assert_eq!(filled.to_string(), "strand-2.peers-2.svc:7701");
-        let of_full_name = template.filled_in("strand-2.example.com", 2).unwrap();
+        let of_full_name = template.expand("strand-2.example.com", 2).unwrap();
         assert_eq!(of_full_name, filled);
-        assert!(template.filled_in("no host", 2).is_err());
+        assert!(template.expand("no host", 2).is_err());
         assert_eq!(Template.parse("{host}:1").ok(), None);
     }
 }

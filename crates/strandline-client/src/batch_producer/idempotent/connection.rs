@@ -13,15 +13,15 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::Status;
 
-use super::super::gate::Gate;
+use super::super::gate::SendGate;
 use crate::call_error::CallError;
-use crate::calling::Producers;
-use crate::severing::Severing;
+use crate::close_guard::ConnectionCloseGuard;
 use crate::topic_partition::TopicPartition;
+use crate::unary::Producers;
 
 /// A notification from a connection or a partition count lookup.
 #[derive(Debug)]
-pub(super) enum Event {
+pub(super) enum ProducerEvent {
     /// Results, in the order of the batches.
     Results(u64, Vec<v1::ProduceResult>),
     /// A topic's partition count, or the lookup error.
@@ -31,35 +31,35 @@ pub(super) enum Event {
 }
 
 /// A batch's partition and its id in that partition's queue.
-pub(super) type Sent = (TopicPartition, u64);
+pub(super) type SentBatchId = (TopicPartition, u64);
 
 /// One open stream. Dropping it closes the connection.
 #[derive(Debug)]
-pub(super) struct Connection {
+pub(super) struct ProducerConnection {
     pub(super) number: u64,
     pub(super) address: String,
     /// Set if the connection is dedicated to one partition that blocked others.
     pub(super) only: Option<TopicPartition>,
-    _severing: Severing,
+    _severing: ConnectionCloseGuard,
     outbound: mpsc::UnboundedSender<v1::ProduceStreamRequest>,
-    gate: Arc<Gate>,
+    gate: Arc<SendGate>,
     /// Stream index of the first batch without a result.
     first: u64,
     /// When that batch became the first.
     first_since: Instant,
-    sent: VecDeque<Sent>,
+    sent: VecDeque<SentBatchId>,
 }
 
-impl Connection {
+impl ProducerConnection {
     pub(super) fn open(
         number: u64,
         address: String,
         only: Option<TopicPartition>,
-        (mut api, severing): (Producers, Severing),
-        events: mpsc::UnboundedSender<Event>,
+        (mut api, severing): (Producers, ConnectionCloseGuard),
+        events: mpsc::UnboundedSender<ProducerEvent>,
     ) -> Self {
         let (outbound, queue) = mpsc::unbounded_channel();
-        let gate = Arc::new(Gate::default());
+        let gate = Arc::new(SendGate::default());
         let passes = Arc::clone(&gate);
         let messages =
             UnboundedReceiverStream::new(queue).take_while(move |_| ready(passes.pass()));
@@ -71,7 +71,7 @@ impl Connection {
                     loop {
                         match responses.message().await {
                             Ok(Some(response)) => {
-                                let results = Event::Results(number, response.results);
+                                let results = ProducerEvent::Results(number, response.results);
                                 if events.send(results).is_err() {
                                     return;
                                 }
@@ -83,7 +83,7 @@ impl Connection {
                 }
             };
             // The producer may have been dropped.
-            let _ = events.send(Event::Ended(number, ended));
+            let _ = events.send(ProducerEvent::Ended(number, ended));
         });
         Self {
             number,
@@ -98,7 +98,7 @@ impl Connection {
         }
     }
 
-    pub(super) fn send(&mut self, sent: Sent, message: v1::ProduceStreamRequest) {
+    pub(super) fn send(&mut self, sent: SentBatchId, message: v1::ProduceStreamRequest) {
         if self.sent.is_empty() {
             self.first_since = Instant::now();
         }
@@ -108,7 +108,7 @@ impl Connection {
     }
 
     /// Pops the batch that a result belongs to; `None` if the result is out of order.
-    pub(super) fn answered(&mut self, number: i64) -> Option<Sent> {
+    pub(super) fn answered(&mut self, number: i64) -> Option<SentBatchId> {
         if u64::try_from(number) != Ok(self.first) {
             return None;
         }
@@ -124,7 +124,7 @@ impl Connection {
     }
 
     /// Whether batches of other partitions wait for that result.
-    pub(super) fn holds_others_up(&self) -> bool {
+    pub(super) fn blocks_other_partitions(&self) -> bool {
         let first = self.sent.front().map(|(partition, _)| partition);
         self.sent
             .iter()
@@ -138,7 +138,7 @@ impl Connection {
     }
 
     /// Closes the connection. Returns the batches without a result, and whether each was passed to the network.
-    pub(super) fn abandon(self) -> Vec<(Sent, bool)> {
+    pub(super) fn abandon(self) -> Vec<(SentBatchId, bool)> {
         let left = self.gate.shut();
         let numbered = (self.first..).zip(self.sent);
         numbered

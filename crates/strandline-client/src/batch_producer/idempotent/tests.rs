@@ -7,7 +7,7 @@ use tokio::net::TcpListener;
 use tokio::time::{sleep, timeout};
 
 use super::*;
-use crate::batch_producer::window::Window;
+use crate::batch_producer::window::InFlightWindow;
 use crate::batch_producer::{BatchDelivery, BatchProducer, OutgoingBatch};
 
 /// The delivery timeout.
@@ -79,7 +79,7 @@ fn driver() -> IdempotentDriver {
 }
 
 async fn take(driver: &mut IdempotentDriver, partition: u32) -> BatchDelivery {
-    let room = Window::new(10, 1000).enter(1).await;
+    let room = InFlightWindow::new(10, 1000).acquire(1).await;
     let (in_flight, delivery) = InFlight::new(batch_for(partition), room, 10 * SOON);
     driver.take(in_flight);
     delivery
@@ -125,7 +125,7 @@ async fn a_message_over_the_brokers_limit_is_refused_without_failing_others() {
     let other = take(&mut driver, 1).await;
     driver.send_all(PRODUCER, Instant::now());
     let limit = v1::Error::new(Reason::MessageTooLarge, "the limit is 1");
-    driver.hear(Event::Ended(0, Some(limit.into())));
+    driver.handle_event(ProducerEvent::Ended(0, Some(limit.into())));
     let refused = large.await.unwrap_err();
     assert!(refused.certainly_not_written(), "{refused:?}");
     driver.send_all(PRODUCER, Instant::now() + BACKOFF_MAX);

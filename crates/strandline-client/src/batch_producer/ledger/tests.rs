@@ -11,9 +11,9 @@ use rpc::Reason;
 use super::*;
 use crate::batch_producer::batch::OutgoingBatch;
 use crate::batch_producer::delivery::BatchDelivery;
-use crate::batch_producer::window::Window;
+use crate::batch_producer::window::InFlightWindow;
 
-async fn batch_for(partition: u32, ledger: &mut Ledger) -> BatchDelivery {
+async fn batch_for(partition: u32, ledger: &mut InFlightLedger) -> BatchDelivery {
     let mut builder = BatchBuilder::new(Codec::None);
     builder.push(Timestamp::default(), None, Some(&Bytes::new()), &[]);
     let topic = TopicName::new("t").unwrap();
@@ -22,7 +22,7 @@ async fn batch_for(partition: u32, ledger: &mut Ledger) -> BatchDelivery {
         PartitionIndex::new(partition),
         &builder.build().unwrap(),
     );
-    let room = Window::new(10, 1000).enter(1).await;
+    let room = InFlightWindow::new(10, 1000).acquire(1).await;
     let (in_flight, delivery) = InFlight::new(batch, room, Duration::from_secs(30));
     ledger.push(in_flight);
     delivery
@@ -68,7 +68,7 @@ fn base_offset(delivered: Delivered) -> Offset {
 
 #[tokio::test]
 async fn results_go_to_the_batches_in_the_order_of_sending() {
-    let mut ledger = Ledger::default();
+    let mut ledger = InFlightLedger::default();
     let first = batch_for(0, &mut ledger).await;
     let second = batch_for(0, &mut ledger).await;
     ledger.settle(acknowledged(0, 70)).unwrap();
@@ -80,7 +80,7 @@ async fn results_go_to_the_batches_in_the_order_of_sending() {
 
 #[tokio::test]
 async fn results_that_skip_repeat_or_invent_a_batch_are_rejected() {
-    let mut ledger = Ledger::default();
+    let mut ledger = InFlightLedger::default();
     let _first = batch_for(0, &mut ledger).await;
     assert!(ledger.settle(acknowledged(1, 0)).is_err());
     assert!(ledger.settle(acknowledged(-1, 0)).is_err());
@@ -91,7 +91,7 @@ async fn results_that_skip_repeat_or_invent_a_batch_are_rejected() {
 
 #[tokio::test]
 async fn a_batch_with_a_malformed_acknowledgement_has_an_unknown_outcome() {
-    let mut ledger = Ledger::default();
+    let mut ledger = InFlightLedger::default();
     let delivery = batch_for(0, &mut ledger).await;
     assert!(ledger.settle(acknowledged(0, -7)).is_err());
     let error = delivery.await.unwrap_err();
@@ -103,7 +103,7 @@ async fn a_batch_with_a_malformed_acknowledgement_has_an_unknown_outcome() {
 
 #[tokio::test]
 async fn a_transient_refusal_is_retried() {
-    let mut ledger = Ledger::default();
+    let mut ledger = InFlightLedger::default();
     let mut delivery = batch_for(0, &mut ledger).await;
     ledger.settle(refused(0, Reason::NotLeader)).unwrap();
     assert!(ledger.is_drained() && ledger.must_pause());
@@ -114,7 +114,7 @@ async fn a_transient_refusal_is_retried() {
 
 #[tokio::test]
 async fn a_full_disk_is_reported_at_once() {
-    let mut ledger = Ledger::default();
+    let mut ledger = InFlightLedger::default();
     let delivery = batch_for(0, &mut ledger).await;
     ledger.settle(refused(0, Reason::NoSpace)).unwrap();
     assert!(!ledger.must_pause());
@@ -123,7 +123,7 @@ async fn a_full_disk_is_reported_at_once() {
 
 #[tokio::test]
 async fn what_a_later_batch_has_overtaken_is_not_sent_again() {
-    let mut ledger = Ledger::default();
+    let mut ledger = InFlightLedger::default();
     let overtaken = batch_for(0, &mut ledger).await;
     let mut elsewhere = batch_for(1, &mut ledger).await;
     let _later = batch_for(0, &mut ledger).await;
@@ -137,20 +137,20 @@ async fn what_a_later_batch_has_overtaken_is_not_sent_again() {
 
 #[tokio::test]
 async fn after_a_break_what_had_left_is_unknown_and_the_rest_is_sent_again_in_order() {
-    let mut ledger = Ledger::default();
+    let mut ledger = InFlightLedger::default();
     let left = batch_for(0, &mut ledger).await;
     let _waiting = batch_for(0, &mut ledger).await;
     let _behind = batch_for(1, &mut ledger).await;
     let again = ledger.abandon(1, &broken());
     assert_eq!(again.len(), 2);
-    assert!(again.iter().all(|in_flight| in_flight.setback.is_some()));
+    assert!(again.iter().all(|in_flight| in_flight.last_error.is_some()));
     let error = left.await.unwrap_err();
     assert!(!error.certainly_not_written(), "{error:?}");
 }
 
 #[tokio::test]
 async fn a_late_result_is_ignored_and_later_ones_still_match() {
-    let mut ledger = Ledger::default();
+    let mut ledger = InFlightLedger::default();
     let late = batch_for(0, &mut ledger).await;
     ledger.expire(Instant::now() + Duration::from_secs(31));
     assert!(ledger.is_drained());

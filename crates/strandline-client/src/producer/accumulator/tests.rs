@@ -8,7 +8,7 @@ use model::batch::Records;
 use model::limits::DECOMPRESSED_BYTES_MAX;
 use model::partitioner::partition_for_key;
 
-use super::super::memory::Memory;
+use super::super::memory::ProducerMemory;
 use super::*;
 
 const LINGER: Duration = Duration::from_millis(5);
@@ -17,7 +17,7 @@ const BATCH_BYTES: usize = 1000;
 /// An accumulator with one topic and a fake clock.
 struct Bench {
     accumulator: Accumulator,
-    placement: Placement,
+    placement: StickyPartitioner,
     now: Instant,
 }
 
@@ -26,7 +26,7 @@ impl Bench {
         let partitions = NonZeroU32::new(partitions).unwrap();
         Self {
             accumulator: Accumulator::new(Codec::None, LINGER),
-            placement: Placement::new(partitions, BATCH_BYTES, 0),
+            placement: StickyPartitioner::new(partitions, BATCH_BYTES, 0),
             now: Instant::now(),
         }
     }
@@ -40,7 +40,7 @@ impl Bench {
     }
 
     fn push(&mut self, record: OutgoingRecord) {
-        let room = Memory::new(1).reserve(1).now_or_never().unwrap();
+        let room = ProducerMemory::new(1).reserve(1).now_or_never().unwrap();
         let accepted = AcceptedRecord {
             record,
             timestamp: Timestamp::from_millis(1),
@@ -193,7 +193,7 @@ fn a_full_batch_sends_records_without_a_key_on_to_the_next_partition() {
 #[test]
 fn a_partition_with_many_batches_in_flight_fills_its_next_one_and_blocks_no_other() {
     let mut bench = Bench::new(2);
-    for _ in 0..UNDER_WAY_MAX {
+    for _ in 0..IN_FLIGHT_MAX {
         bench.push(to(1, "a"));
         bench.now += LINGER;
         assert_eq!(bench.ready().len(), 1);
@@ -204,7 +204,7 @@ fn a_partition_with_many_batches_in_flight_fills_its_next_one_and_blocks_no_othe
     assert_eq!(bench.accumulator.next_due(), None);
     bench.push(to(1, "c"));
     // Partition 1, which is slow, is next.
-    bench.placement.move_on();
+    bench.placement.advance();
     bench.push(record("d"));
     bench.now += LINGER;
     assert_eq!(bench.ready(), [(0, strings(&["d"]))]);

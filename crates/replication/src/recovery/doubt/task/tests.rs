@@ -6,7 +6,7 @@ use tokio::runtime::Handle;
 
 use super::*;
 use crate::group::tests::surroundings;
-use crate::raft::types::{Committed, RaftLogId};
+use crate::raft::types::{CommittedTerm, RaftLogId};
 
 #[tokio::test]
 async fn once_a_doubt_has_ended_nothing_passes_for_committed_that_was_so_before() {
@@ -24,7 +24,7 @@ async fn end_doubt_of(leader: Option<u64>, expected: Vote) {
     let (votes, directory) = (around.votes.clone(), around.directory.clone());
     let key = b"p".to_vec();
     let committed = RaftLogId {
-        leader_id: Committed::new(3),
+        leader_id: CommittedTerm::new(3),
         index: 77,
     };
     let vote = Vote::new_committed(3, 1);
@@ -36,20 +36,20 @@ async fn end_doubt_of(leader: Option<u64>, expected: Vote) {
         key: key.clone(),
         settings: LogSettings::default(),
         others: Arc::new(Vec::new),
-        around,
+        context: around,
     };
-    let following = Following {
+    let following = LogCopier {
         log: directory
             .open_log(&what.path, what.settings.clone())
             .unwrap(),
         others: what.others(),
-        pace: what.around.pace.clone(),
+        pace: what.context.pace.clone(),
     };
     let task = DoubtTask::new(1, 1);
     let ended = match leader {
         None => task.accept(&what, &following, 1).await,
         Some(term) => {
-            let by = Followed {
+            let by = CopiedLeader {
                 leader: ReplicaId::new(2),
                 term: Term::new(term).unwrap(),
             };

@@ -1,0 +1,116 @@
+//! The interface to gossip between brokers, outside Raft: leaderships, reachability and load.
+
+use std::collections::HashSet;
+
+use metadata::format::FORMAT_VERSION;
+use model::{BrokerId, GroupId, ReplicaId, Term, TopicId};
+
+/// What gossip says about other brokers. It may be stale; only a group's leader is authoritative.
+pub trait ClusterGossip: Send + Sync + 'static {
+    /// A group's last reported leader; `None` if there is no report or its sender has disconnected.
+    fn leader(&self, group: GroupId) -> Option<LeaderView>;
+
+    /// Always true for this broker.
+    fn is_reachable(&self, broker: BrokerId) -> bool;
+
+    /// The newest version of the metadata's format that another broker reads; `None` where it is not connected.
+    fn metadata_format(&self, broker: BrokerId) -> Option<u8> {
+        self.is_reachable(broker).then_some(FORMAT_VERSION)
+    }
+
+    /// Whether a broker ran the first release at the last contact, connected or not.
+    fn was_of_first_release(&self, _broker: BrokerId) -> bool {
+        false
+    }
+
+    /// A broker's last reported load.
+    fn load(&self, broker: BrokerId) -> Option<BrokerLoad>;
+
+    /// Publishes this broker's load.
+    fn tell_load(&self, load: BrokerLoad);
+
+    /// Publishes the complete list of this broker's leaderships.
+    fn tell_leaderships(&self, leads: Vec<(GroupId, LeaderView)>);
+
+    /// Drops the gossip about a deleted group.
+    fn forget(&self, group: GroupId);
+
+    /// Drops old gossip about all other topics, which arrived after their deletion.
+    fn forget_all_but(&self, _topics: &HashSet<TopicId>) {}
+
+    /// Updates the brokers to connect to.
+    fn brokers_changed(&self, brokers: Vec<BrokerAddress>);
+
+    /// The replica ids that reachable peers report; available before the metadata is.
+    fn replicas(&self) -> Vec<ReplicaId> {
+        Vec::new()
+    }
+}
+
+/// A group's leader and in-sync set.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LeaderView {
+    pub leader: ReplicaId,
+    pub term: Term,
+    /// The in-sync voters, including the leader.
+    pub in_sync: Vec<ReplicaId>,
+}
+
+/// A broker's load.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct BrokerLoad {
+    /// The bytes of all its logs.
+    pub disk_bytes: u64,
+    /// How many partitions have a replica there.
+    pub replicas: u64,
+    /// How many of them lead.
+    pub leaders: u64,
+    /// Whether it is transferring its leaderships because it drains or stops.
+    pub is_leaving: bool,
+    /// The most replicas that it takes; earlier versions do not say.
+    pub replicas_max: Option<u64>,
+    /// Bytes that are free on its disk; earlier versions do not say.
+    pub free_bytes: Option<u64>,
+}
+
+/// Where a broker is.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BrokerAddress {
+    pub broker: BrokerId,
+    pub replica: ReplicaId,
+    /// Where other brokers reach it: `host:port`.
+    pub peer_address: String,
+    /// Whether it is fully decommissioned.
+    pub has_left: bool,
+}
+
+/// The implementation for a standalone broker.
+#[derive(Clone, Copy, Debug)]
+pub struct NoGossip {
+    /// The only broker there is.
+    pub broker: BrokerId,
+}
+
+impl ClusterGossip for NoGossip {
+    fn leader(&self, _group: GroupId) -> Option<LeaderView> {
+        None
+    }
+
+    fn is_reachable(&self, broker: BrokerId) -> bool {
+        broker == self.broker
+    }
+
+    fn load(&self, _broker: BrokerId) -> Option<BrokerLoad> {
+        None
+    }
+
+    fn tell_load(&self, _load: BrokerLoad) {}
+
+    fn tell_leaderships(&self, _leads: Vec<(GroupId, LeaderView)>) {}
+
+    fn forget(&self, _group: GroupId) {}
+
+    fn brokers_changed(&self, _brokers: Vec<BrokerAddress>) {}
+}

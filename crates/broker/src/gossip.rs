@@ -1,0 +1,82 @@
+//! Gossips this broker's leaderships and load to all peers until shutdown.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::{GroupId, PartitionIndex};
+
+use crate::Broker;
+use crate::cluster::leaders;
+use crate::cluster_gossip::LeaderView;
+
+/// How often leaderships are published.
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// The load is published every this many intervals.
+const LOAD_EVERY: u32 = 10;
+
+/// Gossip about deleted topics is dropped every this many intervals.
+const SWEEP_EVERY: u32 = 60;
+
+pub(crate) async fn run(broker: Arc<Broker>) {
+    let mut round = 0;
+    loop {
+        publish_leaderships(&broker);
+        if round % LOAD_EVERY == 0 {
+            broker.neighbours.tell_load(broker.load());
+        }
+        if round % SWEEP_EVERY == 0 {
+            sweep(&broker);
+        }
+        round = round.wrapping_add(1);
+        tokio::select! {
+            () = tokio::time::sleep(INTERVAL) => {}
+            () = broker.wait_for_shutdown() => return,
+        }
+    }
+}
+
+/// Publishes this broker's leaderships with their in-sync sets.
+pub(crate) fn publish_leaderships(broker: &Broker) {
+    broker.neighbours.tell_leaderships(leaderships(broker));
+}
+
+/// Drops gossip about deleted topics, if the local metadata is current.
+fn sweep(broker: &Broker) {
+    if broker.joined().is_ok() && broker.metadata.status().leader.is_some() {
+        let topics = broker.state(|state| state.topics().map(|topic| topic.id()).collect());
+        broker.neighbours.forget_all_but(&topics);
+    }
+}
+
+fn leaderships(broker: &Broker) -> Vec<(GroupId, LeaderView)> {
+    let here = broker.replica();
+    let mut leads = Vec::new();
+    for topic in broker.partitions.topics().values() {
+        for (index, slot) in (0..).zip(&topic.slots) {
+            let Some(partition) = slot.open().filter(|one| one.group.leader().0 == Some(here))
+            else {
+                continue;
+            };
+            let status = partition.group.status();
+            if status.leader == Some(here)
+                && let Some(view) = leaders::of_status(&status)
+            {
+                let group = GroupId::Log {
+                    topic: topic.topic.id(),
+                    partition: PartitionIndex::new(index),
+                };
+                leads.push((group, view));
+            }
+        }
+    }
+    for coordinator in broker.coordinators.iter() {
+        let status = coordinator.group().map(|group| group.status());
+        if let Some(status) = status.filter(|status| status.leader == Some(here))
+            && let Some(view) = leaders::of_status(&status)
+        {
+            leads.push((coordinator.group_id(), view));
+        }
+    }
+    leads
+}

@@ -1,0 +1,237 @@
+//! The group API of [`Broker`]: queues requests for a coordinator that this broker leads.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use model::{BrokerId, GroupName};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep};
+
+use super::coordinator::confirm;
+use super::delete::DeleteGroup;
+use super::describe::{DescribeGroup, listing};
+use super::request::CoordinatorRequest;
+use super::work::PendingGroupRequest;
+use super::{
+    ClassicHeartbeat, CommitOffsets, CommittedOffset, CoordinatorShard, DeleteOffsets,
+    FetchOffsets, GroupDetails, GroupHeartbeat, GroupOverview, JoinClassicGroup, JoinGroup,
+    JoinedGeneration, LeaveGroup, MemberAssignment, SyncClassicGroup,
+};
+use crate::{Broker, ChangeError, CommitError, DeleteOffsetError, GroupError};
+
+/// The default session timeout, longer than a coordinator failover. A broken connection is detected much sooner.
+pub const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The longest interval between a member's heartbeats.
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
+
+/// Bounds of session timeouts; the longest is Kafka's.
+const SESSION_TIMEOUTS: std::ops::RangeInclusive<Duration> =
+    Duration::from_secs(1)..=Duration::from_secs(30 * 60);
+
+/// How long a request waits for a coordinator to be elected.
+const COORDINATOR_WAIT_MAX: Duration = Duration::from_secs(5);
+
+const COORDINATOR_RETRY: Duration = Duration::from_millis(20);
+
+impl Broker {
+    /// The broker that coordinates a group, as far as this one knows.
+    pub fn coordinator_of(&self, group: &GroupName) -> Option<BrokerId> {
+        self.leader_of_coordinator(self.coordinators.of(group))
+    }
+
+    /// Each coordinator's broker; `None` if unknown.
+    pub fn coordinators(&self) -> Vec<Option<BrokerId>> {
+        let all = self.coordinators.iter();
+        all.map(|one| self.leader_of_coordinator(one)).collect()
+    }
+
+    fn leader_of_coordinator(&self, coordinator: &CoordinatorShard) -> Option<BrokerId> {
+        let told = self.neighbours.leader(coordinator.group_id());
+        let told = told.map(|view| (view.term, view.leader));
+        let own = coordinator.group().and_then(|group| {
+            let status = group.status();
+            Some((status.term, status.leader?, group.hears_leader()))
+        });
+        let newest = match own {
+            // An isolated replica remembers its last leader for ever, possibly itself: members must try other brokers.
+            Some((term, _, false)) => told.filter(|(newer, _)| *newer > term),
+            Some((term, leader, true)) => {
+                let known = [(term, leader)].into_iter().chain(told);
+                known.max_by_key(|(term, _)| *term)
+            }
+            None => told,
+        };
+        self.broker_of(newest?.1)
+    }
+
+    /// Joins a group or updates a member's subscription. A joining member holds no partitions.
+    pub async fn join_group(&self, request: JoinGroup) -> Result<MemberAssignment, GroupError> {
+        check_session_timeout(request.settings.session_timeout_ms)?;
+        request.settings.subscription.check()?;
+        self.call_coordinator(request).await
+    }
+
+    /// Renews a member's session, reports the partitions that it holds and returns its assignment.
+    ///
+    /// # Errors
+    /// After [`GroupError::UnknownMember`] the member must release all partitions and rejoin.
+    pub async fn heartbeat_group(
+        &self,
+        request: GroupHeartbeat,
+    ) -> Result<MemberAssignment, GroupError> {
+        self.call_coordinator(request).await
+    }
+
+    /// Leaves a group.
+    pub async fn leave_group(&self, request: LeaveGroup) -> Result<(), GroupError> {
+        self.call_coordinator(request).await
+    }
+
+    /// Commits offsets: one result for each, in the same order.
+    ///
+    /// # Errors
+    /// [`GroupError`]: nothing was committed, or that is unknown.
+    pub async fn commit_offsets(
+        &self,
+        request: CommitOffsets,
+    ) -> Result<Vec<Result<(), CommitError>>, GroupError> {
+        self.call_coordinator(request).await
+    }
+
+    /// Fetches a group's committed offsets.
+    pub async fn committed_offsets(
+        &self,
+        request: FetchOffsets,
+    ) -> Result<Vec<CommittedOffset>, GroupError> {
+        self.call_coordinator(request).await
+    }
+
+    /// The groups that this broker coordinates, by name. Other brokers coordinate others: see [`Broker::coordinators`].
+    ///
+    /// # Errors
+    /// [`ChangeError`], where a quorum does not confirm that it does.
+    pub async fn list_groups(&self) -> Result<Vec<GroupOverview>, ChangeError> {
+        let mut groups = Vec::new();
+        for coordinator in self.coordinators.iter() {
+            let Some(group) = coordinator.group().filter(|group| group.serves()) else {
+                continue;
+            };
+            confirm(self, group).await?;
+            group.read(|machine| {
+                let kept = machine.groups().groups.iter();
+                groups.extend(kept.map(|(name, kept)| listing(name, &kept.group)));
+            });
+        }
+        groups.sort_by(|left, right| left.group.cmp(&right.group));
+        Ok(groups)
+    }
+
+    /// Deletes committed offsets: one result per partition, in request order.
+    ///
+    /// # Errors
+    /// [`GroupError`]: nothing was deleted, or the outcome is unknown.
+    pub async fn delete_offsets(
+        &self,
+        request: DeleteOffsets,
+    ) -> Result<Vec<Result<(), DeleteOffsetError>>, GroupError> {
+        self.call_coordinator(request).await
+    }
+
+    /// One group, with its members and offsets.
+    pub async fn describe_group(&self, group: GroupName) -> Result<GroupDetails, GroupError> {
+        self.call_coordinator(DescribeGroup { group }).await
+    }
+
+    /// Deletes a group that has no members, with all that it has committed.
+    pub async fn delete_group(&self, group: GroupName) -> Result<(), GroupError> {
+        self.call_coordinator(DeleteGroup { group }).await
+    }
+
+    /// Joins a classic group; returns once the join phase completes.
+    pub async fn join_classic_group(
+        &self,
+        request: JoinClassicGroup,
+    ) -> Result<JoinedGeneration, GroupError> {
+        check_session_timeout(request.session_timeout_ms)?;
+        self.call_coordinator(request).await
+    }
+
+    /// Returns a classic member's assignment. The leader's request supplies all assignments.
+    pub async fn sync_classic_group(&self, request: SyncClassicGroup) -> Result<Bytes, GroupError> {
+        self.call_coordinator(request).await
+    }
+
+    /// Renews a classic member's session.
+    pub async fn heartbeat_classic_group(
+        &self,
+        request: ClassicHeartbeat,
+    ) -> Result<(), GroupError> {
+        self.call_coordinator(request).await
+    }
+
+    /// Queues a request, waiting up to `COORDINATOR_WAIT_MAX` for an election.
+    async fn call_coordinator<R: CoordinatorRequest>(
+        &self,
+        request: R,
+    ) -> Result<R::Answer, GroupError> {
+        let coordinator = self.coordinators.of(request.group());
+        let deadline = Instant::now() + COORDINATOR_WAIT_MAX;
+        let name = request.group().clone();
+        let unavailable = |reason| GroupError::Unavailable {
+            group: name.clone(),
+            reason,
+        };
+        let here = self.settings.identity.broker;
+        loop {
+            if self.is_stopping() {
+                return Err(unavailable(ChangeError::ShuttingDown));
+            }
+            if let Some(reason) = coordinator.problem() {
+                return Err(unavailable(ChangeError::Stopped {
+                    reason: reason.to_owned(),
+                }));
+            }
+            if coordinator
+                .group()
+                .is_some_and(|group| group.serves() || group.status().stopped.is_some())
+            {
+                break;
+            }
+            let leader = self.leader_of_coordinator(coordinator);
+            if leader.is_some_and(|leader| leader != here) || Instant::now() >= deadline {
+                let coordinator = leader.filter(|leader| *leader != here);
+                return Err(GroupError::NotCoordinator {
+                    group: name,
+                    coordinator,
+                });
+            }
+            sleep(COORDINATOR_RETRY).await;
+        }
+        let (caller, answered) = oneshot::channel();
+        let work = PendingGroupRequest {
+            request,
+            answer: None,
+            caller,
+        };
+        if coordinator.queue.send(Box::new(work)).await.is_err() {
+            return Err(unavailable(ChangeError::ShuttingDown));
+        }
+        answered
+            .await
+            .unwrap_or_else(|_| Err(unavailable(ChangeError::OutcomeUnknown)))
+    }
+}
+
+fn check_session_timeout(wanted_ms: u32) -> Result<(), GroupError> {
+    let wanted = Duration::from_millis(wanted_ms.into());
+    let millis = |bound: &Duration| bound.as_millis() as u64;
+    match SESSION_TIMEOUTS.contains(&wanted) {
+        true => Ok(()),
+        false => Err(GroupError::SessionTimeout {
+            wanted_ms: wanted_ms.into(),
+            min_ms: millis(SESSION_TIMEOUTS.start()),
+            max_ms: millis(SESSION_TIMEOUTS.end()),
+        }),
+    }
+}

@@ -1,0 +1,113 @@
+//! A session's produce streams to remote leaders, each opened by its first batch.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use broker::ProduceSession;
+use model::batch::Batch;
+use model::{Acks, BrokerId, Offset, PartitionIndex, TopicName};
+use prost::Message as _;
+use rpc::{v1, wire_offset};
+use tokio::sync::Semaphore;
+
+use super::answer::{ProduceSlotTag, failed, forwarded_result};
+use super::session::answer;
+use crate::forward::{ForwardTarget, Forwarder, LeaderHints, LeaderStream};
+
+pub(super) struct LeaderStreams {
+    forward: Forwarder,
+    hints: LeaderHints,
+    lanes: HashMap<BrokerId, (ForwardTarget, LeaderStream)>,
+    /// Remaining window for forwarded batches, in bytes.
+    free: Arc<Semaphore>,
+    bytes_max: usize,
+}
+
+impl LeaderStreams {
+    /// Allows `bytes_max` bytes in flight, or one larger batch.
+    pub(super) fn new(forward: Forwarder, hints: LeaderHints, bytes_max: usize) -> Self {
+        Self {
+            forward,
+            hints,
+            lanes: HashMap::new(),
+            free: Arc::new(Semaphore::new(bytes_max)),
+            bytes_max,
+        }
+    }
+
+    /// Forwards a batch. The leader's result fills a slot of the session.
+    pub(super) async fn forward_batch(
+        &mut self,
+        session: &mut ProduceSession<ProduceSlotTag>,
+        asked: v1::ProduceResult,
+        leader: ForwardTarget,
+        request: v1::ProduceStreamRequest,
+    ) {
+        let bytes = request.encoded_len().min(self.bytes_max);
+        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+        // Never closed.
+        let share = self.free.clone().acquire_many_owned(bytes).await.ok();
+        let hints = self.hints.clone();
+        let lane = match self.lane(&leader) {
+            Ok(lane) => lane,
+            Err(error) => {
+                return answer(session, ProduceSlotTag::Final(failed(asked, error))).await;
+            }
+        };
+        if request.acks == i32::from(v1::Acks::None) {
+            return lane.send_only(&leader, request, share);
+        }
+        let slot = session
+            .own_slot(ProduceSlotTag::Pending(asked.clone()))
+            .await;
+        let from = leader.clone();
+        let answered = move |said| {
+            slot.answer(ProduceSlotTag::Final(forwarded_result(
+                asked, said, &from, &hints,
+            )));
+            drop(share);
+        };
+        lane.send(&leader, request, Box::new(answered));
+    }
+
+    /// The partition's leader, if it is known and remote.
+    pub(super) fn remote_leader(
+        &self,
+        topic: &TopicName,
+        partition: PartitionIndex,
+    ) -> Option<ForwardTarget> {
+        self.forward.remote_leader(topic, partition)
+    }
+
+    /// Returns the stream to a leader, reopening it if it broke or the address changed.
+    fn lane(&mut self, target: &ForwardTarget) -> Result<&LeaderStream, v1::Error> {
+        let open = self.lanes.get(&target.broker);
+        let is_good = open.is_some_and(|(to, lane)| to == target && !lane.is_broken());
+        if !is_good {
+            let lane = LeaderStream::open(&self.forward, target)?;
+            self.lanes.insert(target.broker, (target.clone(), lane));
+        }
+        let open = self.lanes.get(&target.broker);
+        open.map(|(_, lane)| lane)
+            .ok_or_else(|| target.unreachable("it has no connection"))
+    }
+}
+
+/// Builds the forwarded request without re-encoding the batch.
+pub(super) fn outgoing(
+    topic: &TopicName,
+    partition: PartitionIndex,
+    batch: &Batch,
+    expected: Option<Offset>,
+    acks: Acks,
+) -> v1::ProduceStreamRequest {
+    v1::ProduceStreamRequest {
+        batch: Some(v1::ProduceBatch {
+            topic: topic.to_string(),
+            partition: Some(rpc::wire_partition(partition)),
+            payload: Some(v1::produce_batch::Payload::Encoded(batch.to_bytes())),
+            expected_base_offset: expected.map(wire_offset),
+        }),
+        acks: v1::Acks::from(acks).into(),
+    }
+}

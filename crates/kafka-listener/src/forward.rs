@@ -1,0 +1,75 @@
+//! Forwards a request to another broker over the Kafka protocol.
+
+use std::time::Duration;
+
+use broker::Broker;
+use kafka_wire::{ApiRequest, Wire, WireReader, request_frame};
+use model::BrokerId;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+/// The client id that marks a forwarded request, which is not forwarded again.
+pub(crate) const FORWARDED_CLIENT_ID: &str = "strandline-broker";
+
+const ANSWER_MAX: Duration = Duration::from_secs(30);
+
+const RESPONSE_BYTES_MAX: u32 = 8 << 20;
+
+/// Sends a request to another broker, without retries. The error is a human-readable message.
+pub(crate) async fn forward<R: ApiRequest>(
+    broker: &Broker,
+    to: BrokerId,
+    request: &R,
+    version: i16,
+) -> Result<R::Response, String> {
+    let asked = timeout(
+        ANSWER_MAX,
+        ask(broker.kafka_addresses_of(to), request, version),
+    )
+    .await;
+    let answer = asked.unwrap_or_else(|_| Err(format!("no answer for {ANSWER_MAX:?}")));
+    answer.map_err(|reason| format!("broker {to}: {reason}"))
+}
+
+/// Uses the first address that accepts a connection: some listeners are reachable only from outside.
+async fn ask<R: ApiRequest>(
+    addresses: Vec<String>,
+    request: &R,
+    version: i16,
+) -> Result<R::Response, String> {
+    let mut reason = "it has no address".to_owned();
+    for address in addresses {
+        match TcpStream::connect(&address).await {
+            Ok(stream) => return round_trip(stream, request, version, FORWARDED_CLIENT_ID).await,
+            Err(error) => reason = format!("{address}: {error}"),
+        }
+    }
+    Err(reason)
+}
+
+/// Sends one request as `client_id` and reads the response.
+pub(crate) async fn round_trip<R: ApiRequest>(
+    mut stream: TcpStream,
+    request: &R,
+    version: i16,
+    client_id: &str,
+) -> Result<R::Response, String> {
+    let frame = request_frame(request, version, 0, client_id).map_err(|error| error.to_string())?;
+    let broken = |error: std::io::Error| error.to_string();
+    stream.write_all(&frame.concat()).await.map_err(broken)?;
+    let length = stream.read_u32().await.map_err(broken)?;
+    if length > RESPONSE_BYTES_MAX {
+        return Err(format!(
+            "a response of {length} bytes exceeds the limit of {RESPONSE_BYTES_MAX}"
+        ));
+    }
+    let mut bytes = Vec::new();
+    let mut answer = stream.take(length.into());
+    answer.read_to_end(&mut bytes).await.map_err(broken)?;
+    let mut reader = WireReader::new(bytes.into());
+    let form = R::API.form(version);
+    let header = R::API.read_response_header(version, &mut reader);
+    let answer = header.and_then(|_| R::Response::read(&mut reader, form));
+    answer.map_err(|error| error.to_string())
+}

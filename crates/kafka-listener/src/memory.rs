@@ -1,0 +1,71 @@
+//! Memory budgets for requests and responses, shared by all connections.
+//!
+//! ```text
+//! arriving   1/2   bytes of incoming requests; held while a request waits for its next budget
+//! answering  1/4   decoded requests that are handled at once
+//! waiting    1/8   decoded requests that wait for records or group members; never blocks
+//! unsent     1/8   large responses not yet written to the socket; never blocks
+//! ```
+
+use broker::{ByteBudget, ByteShare, RequestMemoryPool};
+
+/// Smaller amounts are not counted: the connection limit bounds them.
+const UNCOUNTED_BYTES: usize = 16 << 10;
+
+/// The last quarter of the waiting share is for requests that take less than this.
+const SMALL_WAITING_BYTES: usize = 512 << 10;
+
+/// The memory budgets of requests and responses.
+#[derive(Clone, Debug)]
+pub struct KafkaMemory {
+    pub(crate) arriving: RequestMemoryPool,
+    answering: ByteBudget,
+    waiting: ByteBudget,
+    unsent: ByteBudget,
+}
+
+impl KafkaMemory {
+    /// Splits `bytes` into the budgets, for requests of up to `request_bytes_max` bytes.
+    pub fn new(request_bytes_max: usize, bytes: usize) -> Self {
+        Self {
+            arriving: RequestMemoryPool::new(request_bytes_max, bytes / 2),
+            answering: ByteBudget::new(bytes as u64 / 4),
+            waiting: ByteBudget::new(bytes as u64 / 8),
+            unsent: ByteBudget::new(bytes as u64 / 8),
+        }
+    }
+
+    /// Waits for memory to decode a request.
+    pub(crate) async fn answer(&self, bytes: usize) -> ByteShare {
+        match bytes < UNCOUNTED_BYTES {
+            true => None,
+            false => self.answering.take(bytes as u64).await,
+        }
+    }
+
+    /// Reserves memory for a request that may wait; `None` if exhausted.
+    pub(crate) fn try_wait(&self, bytes: usize) -> Option<ByteShare> {
+        let (held, most) = (self.waiting.held(), self.waiting.bytes_max());
+        let for_large = most - most / 4;
+        let counted = for_large.min(bytes as u64);
+        let is_in_last_quarter = held + counted > for_large;
+        match bytes {
+            ..UNCOUNTED_BYTES => Some(None),
+            SMALL_WAITING_BYTES.. if is_in_last_quarter => None,
+            _ => self.waiting.try_take(counted),
+        }
+    }
+
+    /// Reserves memory for an unsent response; `None` if exhausted.
+    pub(crate) fn try_keep(&self, bytes: usize) -> Option<ByteShare> {
+        match bytes < UNCOUNTED_BYTES {
+            true => Some(None),
+            false => self.unsent.try_take(bytes as u64),
+        }
+    }
+
+    /// Whether over half of the response budget is in use. Slow readers are then disconnected.
+    pub(crate) fn is_short_for_responses(&self) -> bool {
+        self.unsent.held() > self.unsent.bytes_max() / 2
+    }
+}

@@ -1,0 +1,37 @@
+//! Reports evictions of idempotent producers, whose retries may then be written twice.
+
+use std::path::Path;
+use std::time::Duration;
+
+use metrics::{Counter, counter};
+use tokio::time::Instant;
+
+use crate::producers::PRODUCERS_MAX;
+
+/// Minimum interval between warnings per partition.
+const WARN_INTERVAL: Duration = Duration::from_secs(60);
+
+pub(super) struct EvictionReporter {
+    producers: Counter,
+    told: Option<Instant>,
+}
+
+impl EvictionReporter {
+    pub(super) fn new() -> Self {
+        Self {
+            producers: counter!("strandline_producers_forgotten_total"),
+            told: None,
+        }
+    }
+
+    pub(super) fn record(&mut self, producers: usize, log: &Path) {
+        if producers == 0 {
+            return;
+        }
+        self.producers.increment(producers as u64);
+        if self.told.is_none_or(|told| told.elapsed() >= WARN_INTERVAL) {
+            self.told = Some(Instant::now());
+            tracing::warn!(log = %log.display(), producers, limit = PRODUCERS_MAX, "idempotent producers evicted at the limit: their retried batches may be written twice");
+        }
+    }
+}

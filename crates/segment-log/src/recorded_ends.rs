@@ -1,0 +1,139 @@
+//! The journal of recorded ends. Everything below a log's recorded end is durable, so bad data there is damage.
+//!
+//! Key: the log's directory, hashed if too long. Value: `u64 end index, u64 end offset`.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use model::{LogIndex, Offset};
+use parking_lot::Mutex;
+
+use crate::disk::Disk;
+use crate::journal::{JournalError, KEY_BYTES_MAX, KeyedJournal, Values};
+use crate::planted::{self, Bug};
+use crate::small_file::PayloadReader;
+
+pub(crate) const NOTED_ENDS_FILE: &str = "noted-ends";
+
+/// An exclusive end of a log, as index and offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct EndPosition {
+    pub(crate) index: LogIndex,
+    pub(crate) offset: Offset,
+}
+
+pub(crate) struct RecordedEnds {
+    journal: KeyedJournal,
+    /// The latest recorded ends, including those not synced yet.
+    latest: Mutex<Values>,
+}
+
+impl RecordedEnds {
+    pub(crate) fn open(disk: Arc<dyn Disk>) -> Result<Self, JournalError> {
+        let (journal, latest) = KeyedJournal::open(disk, Path::new(NOTED_ENDS_FILE))?;
+        Ok(Self {
+            journal,
+            latest: Mutex::new(latest),
+        })
+    }
+
+    pub(crate) fn of(&self, log: &Path) -> Option<EndPosition> {
+        let latest = self.latest.lock();
+        let mut fields = PayloadReader(latest.get(&key(log))?);
+        Some(EndPosition {
+            index: LogIndex::new(fields.u64()?),
+            offset: Offset::new(fields.u64()?),
+        })
+    }
+
+    /// Records a durable end. The record becomes durable with the next sync.
+    pub(crate) fn record(&self, log: &Path, end: EndPosition) -> Result<(), JournalError> {
+        let value = [end.index.get(), end.offset.get()]
+            .map(u64::to_be_bytes)
+            .concat();
+        self.put(log, value)
+    }
+
+    /// Durably lowers a recorded end, before bytes above it change. `None` removes the log. On error the old end
+    /// remains.
+    pub(crate) fn lower(&self, log: &Path, end: Option<EndPosition>) -> Result<(), JournalError> {
+        let Some(noted) = self.of(log) else {
+            return Ok(());
+        };
+        match end {
+            Some(_) if planted::has(Bug::KeepNotedEnd) => return Ok(()),
+            Some(end) if noted <= end => return Ok(()),
+            Some(end) => self.record(log, end)?,
+            None => self.put(log, Vec::new())?,
+        }
+        self.journal.sync().inspect_err(|_| {
+            // Restore it, or a retry would assume it is lowered although the file may disagree. An existing key is
+            // never too long.
+            let _ = self.record(log, noted);
+        })
+    }
+
+    pub(crate) fn sync(&self) -> Result<(), JournalError> {
+        self.journal.sync()
+    }
+
+    fn put(&self, log: &Path, value: Vec<u8>) -> Result<(), JournalError> {
+        let key = key(log);
+        let mut latest = self.latest.lock();
+        self.journal.append(&key, &value)?;
+        if value.is_empty() {
+            latest.remove(&key);
+        } else {
+            latest.insert(key, value);
+        }
+        Ok(())
+    }
+}
+
+/// The key of a log: its path, or if too long, a checksum of the path and its suffix.
+pub(crate) fn key(log: &Path) -> Vec<u8> {
+    let path = log.as_os_str().as_encoded_bytes();
+    if path.len() <= KEY_BYTES_MAX {
+        return path.to_vec();
+    }
+    let kept = path.len() - (KEY_BYTES_MAX - 4);
+    let tail = path.get(kept..).unwrap_or_default();
+    [&crc32fast::hash(path).to_be_bytes(), tail].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::SimulatedDisk;
+
+    #[test]
+    fn an_end_that_could_not_be_lowered_is_lowered_by_a_retry() {
+        for forgets in [false, true] {
+            let disk = SimulatedDisk::new(1);
+            let noted = RecordedEnds::open(disk.mount()).unwrap();
+            let log = Path::new("log");
+            let end = |index| EndPosition {
+                index: LogIndex::new(index),
+                offset: Offset::new(index),
+            };
+            noted.record(log, end(200)).unwrap();
+            noted.sync().unwrap();
+            disk.set_capacity(1);
+            // Use up the preallocated space.
+            for other in 0_u64.. {
+                let path = format!("{other:060}");
+                noted.record(Path::new(&path), end(1)).unwrap();
+                if noted.sync().is_err() {
+                    break;
+                }
+            }
+            let lower = (!forgets).then(|| end(100));
+            assert!(noted.lower(log, lower).is_err());
+            disk.set_capacity(1 << 30);
+            noted.lower(log, lower).unwrap();
+            disk.crash();
+            let found = RecordedEnds::open(disk.mount()).unwrap().of(log);
+            assert_eq!(found, lower);
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! An HTTP server connection that holds a slot, records its activity and fails once evicted.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::atomic::Ordering;
+use std::task::{Context, Poll, ready};
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+use tonic::transport::server::{Connected, TcpConnectInfo};
+
+use crate::connections::ConnectionSlot;
+
+/// The empty line that ends the head of an HTTP/1 request, and the preface of HTTP/2.
+const END_OF_HEAD: &[u8] = b"\r\n\r\n";
+
+/// A connection, its slot, and a guard `P` that is released with it.
+pub(crate) struct TrackedStream<P> {
+    stream: TcpStream,
+    slot: ConnectionSlot,
+    /// Number of consecutive [`END_OF_HEAD`] bytes matched.
+    head_end_matched: usize,
+    _with: P,
+}
+
+impl<P> TrackedStream<P> {
+    pub(crate) fn new(stream: TcpStream, slot: ConnectionSlot, with: P) -> Self {
+        Self {
+            stream,
+            slot,
+            head_end_matched: 0,
+            _with: with,
+        }
+    }
+
+    fn check_open(&self, context: &Context<'_>) -> io::Result<()> {
+        match self.slot.activity.poll_closed(context) {
+            Poll::Ready(()) => Err(io::ErrorKind::ConnectionAborted.into()),
+            Poll::Pending => Ok(()),
+        }
+    }
+
+    fn received(&mut self, bytes: &[u8]) {
+        self.slot.activity.touch();
+        for byte in bytes {
+            match END_OF_HEAD.get(self.head_end_matched) {
+                Some(next) => {
+                    self.head_end_matched = if byte == next {
+                        self.head_end_matched + 1
+                    } else {
+                        0
+                    }
+                }
+                None => break,
+            }
+        }
+        if self.head_end_matched == END_OF_HEAD.len() {
+            self.slot.activity.complete_handshake();
+        }
+    }
+
+    fn sent(&self, bytes: usize) -> usize {
+        self.slot.activity.touch();
+        (self.slot.activity.sent_bytes).fetch_add(bytes, Ordering::Relaxed);
+        bytes
+    }
+}
+
+impl<P: Unpin> AsyncRead for TrackedStream<P> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        self.check_open(context)?;
+        let before = buffer.filled().len();
+        ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
+        self.received(buffer.filled().get(before..).unwrap_or_default());
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<P: Unpin> AsyncWrite for TrackedStream<P> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(context, &[io::IoSlice::new(bytes)])
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        parts: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        self.check_open(context)?;
+        let written = Pin::new(&mut self.stream).poll_write_vectored(context, parts);
+        written.map_ok(|bytes| self.sent(bytes))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+}
+
+impl<P> Connected for TrackedStream<P> {
+    type ConnectInfo = TcpConnectInfo;
+
+    fn connect_info(&self) -> TcpConnectInfo {
+        self.stream.connect_info()
+    }
+}

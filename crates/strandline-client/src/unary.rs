@@ -1,0 +1,109 @@
+//! Unary calls with failover.
+//!
+//! If a broker is unreachable or temporarily unavailable, the call moves to the next known one. A call that may have
+//! taken effect is retried only if it is idempotent.
+
+use std::time::Duration;
+
+use rpc::v1::cluster_client::ClusterClient;
+use rpc::v1::consumer_client::ConsumerClient;
+use rpc::v1::group_client::GroupClient;
+use rpc::v1::producer_client::ProducerClient;
+use rpc::v1::topic_client::TopicClient;
+use tokio::time::{Instant, sleep};
+use tonic::transport::Channel;
+use tonic::{Request, Response, Status};
+
+use crate::call_error::CallError;
+use crate::client::Client;
+
+const BACKOFF_MIN: Duration = Duration::from_millis(20);
+const BACKOFF_MAX: Duration = Duration::from_millis(500);
+
+/// When a call may be retried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RetryPolicy {
+    /// The call is idempotent.
+    Always,
+    /// Only if it certainly had no effect.
+    IfNotDone,
+}
+
+/// A generated gRPC client on a connection to one broker.
+pub(crate) trait ServiceClient {
+    /// Creates a client that accepts responses of up to `message_bytes_max` bytes.
+    fn over(channel: Channel, message_bytes_max: usize) -> Self;
+}
+
+macro_rules! apis {
+    ($($name:ident = $client:ident)*) => {$(
+        pub(crate) type $name = $client<Channel>;
+
+        impl ServiceClient for $name {
+            fn over(channel: Channel, message_bytes_max: usize) -> Self {
+                Self::new(channel).max_decoding_message_size(message_bytes_max)
+            }
+        }
+    )*};
+}
+
+apis! {
+    Clusters = ClusterClient
+    Consumers = ConsumerClient
+    Groups = GroupClient
+    Producers = ProducerClient
+    Topics = TopicClient
+}
+
+impl Client {
+    /// Tries brokers until one responds, the request timeout elapses, or all known ones are unreachable.
+    pub(crate) async fn call<A: ServiceClient, M: Clone, R>(
+        &self,
+        repeat: RetryPolicy,
+        message: M,
+        send: impl AsyncFn(&mut A, Request<M>) -> Result<Response<R>, Status>,
+    ) -> Result<R, CallError> {
+        let end = Instant::now() + self.request_timeout();
+        let mut backoff = BACKOFF_MIN;
+        let mut out_of_reach = 0;
+        loop {
+            let (address, channel) = self.current_broker();
+            let mut request = Request::new(message.clone());
+            request.set_timeout(end.saturating_duration_since(Instant::now()));
+            let mut api = A::over(channel, self.message_bytes_max());
+            let error = match send(&mut api, request).await {
+                Ok(response) => return Ok(response.into_inner()),
+                Err(status) => self.call_error_at(&status, &address),
+            };
+            if error.should_fail_over() {
+                self.discover_and_fail_over(&address, !error.is_no_answer())
+                    .await;
+            }
+            let may_repeat = match repeat {
+                RetryPolicy::Always => error.should_fail_over() || error.outcome_is_unknown(),
+                RetryPolicy::IfNotDone => error.should_fail_over() && error.certainly_not_done(),
+            };
+            out_of_reach = if error.is_no_answer() {
+                out_of_reach + 1
+            } else {
+                0
+            };
+            if !may_repeat || out_of_reach >= self.brokers_known() || Instant::now() + backoff > end
+            {
+                return Err(error);
+            }
+            if !error.is_no_answer() {
+                sleep(backoff).await;
+                backoff = (backoff * 2).min(BACKOFF_MAX);
+            }
+        }
+    }
+
+    /// Switches away from a broker. If it is the only known one and still `answers`, first asks it for the others.
+    pub(crate) async fn discover_and_fail_over(&self, address: &str, answers: bool) {
+        if answers && self.brokers_known() == 1 {
+            self.learn_others().await;
+        }
+        self.fail_over_from(address);
+    }
+}
