@@ -1,6 +1,8 @@
-//! The house rules that a compiler does not know: which crate may name which, who knows openraft, where `unsafe` is.
+//! Rules that the compiler does not check: dependencies between crates, where openraft and `unsafe` may appear.
 
 #![allow(clippy::expect_used, clippy::unwrap_used)]
+
+mod words;
 
 use std::collections::BTreeMap;
 use std::fs;

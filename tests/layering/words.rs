@@ -1,0 +1,72 @@
+//! Rules for names and pages: type names are unique, and the pages cite only log lines that exist.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::{root, sources};
+
+const README_LINES_MAX: usize = 120;
+
+#[test]
+fn no_two_types_share_a_name() {
+    let mut files_by_name = BTreeMap::<_, Vec<_>>::new();
+    let sources = product_sources();
+    for (path, text) in &sources {
+        for name in text.lines().filter_map(defined_type) {
+            files_by_name.entry(name).or_default().push(path);
+        }
+    }
+    assert!(files_by_name.contains_key("Offset"));
+    files_by_name.retain(|_, files| files.len() > 1);
+    assert!(files_by_name.is_empty(), "{files_by_name:#?}");
+}
+
+#[test]
+fn every_listed_log_line_is_in_the_code() {
+    let sources = product_sources();
+    let continued = sources.iter().flat_map(|(_, text)| text.split("\\\n"));
+    let code: String = continued.map(str::trim_start).collect();
+    let page = page("deploy/LOGS.md");
+    let rows = page.lines().filter_map(|line| line.strip_prefix("| `"));
+    let mut listed: Vec<_> = rows.filter_map(|row| row.split('`').next()).collect();
+    assert!(listed.len() > 10, "the table is missing");
+    listed.retain(|message| !code.contains(message));
+    assert!(listed.is_empty(), "no longer logged: {listed:#?}");
+}
+
+#[test]
+fn the_readme_is_short() {
+    assert!(page("README.md").lines().count() <= README_LINES_MAX);
+}
+
+fn page(path: &str) -> String {
+    fs::read_to_string(root().join(path)).expect("the page exists")
+}
+
+/// The crates' sources without their tests.
+fn product_sources() -> Vec<(PathBuf, String)> {
+    let is_product = |path: &Path| {
+        let is_test = path.ends_with("tests.rs") || path.iter().any(|part| part == "tests");
+        path.starts_with("crates") && !is_test
+    };
+    let mut sources = sources();
+    sources.retain(|(path, _)| is_product(path));
+    for (_, text) in &mut sources {
+        let tests = text.find("#[cfg(test)]\nmod tests {");
+        text.truncate(tests.unwrap_or(text.len()));
+    }
+    sources
+}
+
+/// The name of the struct, enum, trait or alias that a line defines. An indented `type` is an associated type.
+fn defined_type(line: &str) -> Option<&str> {
+    let mut words = line.split_whitespace();
+    let is_definition = match words.find(|word| !word.starts_with("pub"))? {
+        "struct" | "enum" | "trait" => true,
+        "type" => !line.starts_with(' '),
+        _ => false,
+    };
+    let name = words.next()?.split(|c: char| !c.is_alphanumeric()).next()?;
+    (is_definition && !name.is_empty()).then_some(name)
+}
