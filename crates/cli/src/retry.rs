@@ -25,9 +25,9 @@ struct RetryNotice {
 
 impl RetryNotice {
     /// Reports a failure once it has lasted `REPORT_AFTER`.
-    fn note(&mut self, since: Instant, error: &impl Display, patience: Duration) {
+    fn note(&mut self, since: Instant, error: &impl Display, retry_for: Duration) {
         if since.elapsed() >= REPORT_AFTER && !std::mem::replace(&mut self.has_spoken, true) {
-            notice(&format!("{error}; trying again for {patience:?}"));
+            notice(&format!("{error}; trying again for {retry_for:?}"));
         }
     }
 }
@@ -35,7 +35,7 @@ impl RetryNotice {
 /// Retries until success, a permanent error or the timeout. The timeout also covers a single slow attempt, in which the
 /// client tries several brokers.
 pub(crate) async fn retry_transient<T, E: Into<CliError>>(
-    patience: Duration,
+    retry_for: Duration,
     is_passing: impl Fn(&E) -> bool,
     ask: impl AsyncFn() -> Result<T, E>,
 ) -> Result<T, CliError> {
@@ -43,32 +43,32 @@ pub(crate) async fn retry_transient<T, E: Into<CliError>>(
     let mut notes = RetryNotice::default();
     let mut last: Option<CliError> = None;
     loop {
-        let rest = patience.saturating_sub(began.elapsed());
+        let rest = retry_for.saturating_sub(began.elapsed());
         let mut asking = pin!(timeout(rest, ask()));
         let in_time = tokio::select! {
             answer = &mut asking => answer,
             () = sleep_until(began + REPORT_AFTER) => {
                 let known = last.as_ref().map_or("no answer yet", CliError::message);
-                notes.note(began, &known, patience);
+                notes.note(began, &known, retry_for);
                 asking.await
             }
         };
         match in_time {
-            Ok(Err(error)) if is_passing(&error) && began.elapsed() < patience => {
+            Ok(Err(error)) if is_passing(&error) && began.elapsed() < retry_for => {
                 let failure: CliError = error.into();
-                notes.note(began, &failure.message(), patience);
+                notes.note(began, &failure.message(), retry_for);
                 last = Some(failure);
                 sleep(RETRY_DELAY).await;
             }
             Ok(answer) => return answer.map_err(Into::into),
-            Err(_) => return Err(last.unwrap_or_else(|| unanswered(patience))),
+            Err(_) => return Err(last.unwrap_or_else(|| unanswered(retry_for))),
         }
     }
 }
 
-fn unanswered(patience: Duration) -> CliError {
+fn unanswered(retry_for: Duration) -> CliError {
     let message = format!(
-        "no answer within {patience:?}: no broker is available, or the cluster is still forming"
+        "no answer within {retry_for:?}: no broker is available, or the cluster is still forming"
     );
     CliError::new(ExitKind::Unavailable, "TIMED_OUT", message)
 }
@@ -76,7 +76,7 @@ fn unanswered(patience: Duration) -> CliError {
 /// Reports the failures that a consumer is retrying. Never returns.
 pub(crate) async fn report_retries(
     mut trouble: watch::Receiver<Option<Trouble>>,
-    patience: Duration,
+    retry_for: Duration,
 ) {
     let mut notes = RetryNotice::default();
     loop {
@@ -88,7 +88,7 @@ pub(crate) async fn report_retries(
             }
             continue;
         };
-        notes.note(since, &error, patience);
+        notes.note(since, &error, retry_for);
         let speaks_at = (since + REPORT_AFTER).max(Instant::now() + REPORT_AFTER / 10);
         tokio::select! {
             changed = trouble.changed() => if changed.is_err() {

@@ -1,8 +1,8 @@
 //! The cluster's state as a pure state machine: brokers, replica ids, topics, configs, producer ids.
 //!
-//! [`ClusterState::apply`] takes a [`Command`] and returns an [`CommandOutcome`] or a [`MetadataRefusal`]. Every replica applies the
-//! same commands in the same order, so it reads only the state and the command. The proposer makes every random or
-//! heuristic choice (a topic's id, its placement) and puts it in the command; [`plan`] builds such commands.
+//! [`ClusterState::apply`] takes a [`Command`] and returns a [`CommandOutcome`] or a [`MetadataRefusal`]. Every replica
+//! applies the same commands in the same order, so it reads only the state and the command. The proposer makes every
+//! random or heuristic choice (a topic's id, its placement) and puts it in the command; [`plan`] builds such commands.
 //!
 //! This crate has no I/O, async, clock or Raft.
 

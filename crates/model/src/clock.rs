@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_simulated_clock_moves_only_when_told() {
+    fn a_simulated_clock_moves_only_when_advanced() {
         let clock = SimulatedClock::new(Timestamp::from_millis(5));
         let other = clock.clone();
         clock.advance(Duration::from_millis(7));

@@ -29,11 +29,15 @@ pub(crate) async fn check(
 ) {
     broker.registered().await;
     let identity = broker.settings().identity.clone();
-    let (grpc, told) = (identity.grpc_address, identity.kafka_address);
-    let told = told.unwrap_or_default();
+    let (grpc, kafka_address) = (identity.grpc_address, identity.kafka_address);
+    let kafka_address = kafka_address.unwrap_or_default();
     tokio::join!(
         warn_if_unreachable(AdvertisedListener::Grpc(broker), grpc, listened_at.0),
-        warn_if_unreachable(AdvertisedListener::Kafka(kafka), told, listened_at.1),
+        warn_if_unreachable(
+            AdvertisedListener::Kafka(kafka),
+            kafka_address,
+            listened_at.1
+        ),
     );
 }
 

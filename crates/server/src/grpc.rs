@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! accept ── a slot and a window for the connection ──▶ one tonic server per core and window size
-//!   └─ admission: a slot for each call ── arriving: memory for each message ──▶ grpc-api
+//!   └─ admission: a slot for each call ── request_body: memory for each message ──▶ grpc-api
 //! ```
 
 mod accept;

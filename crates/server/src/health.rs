@@ -149,17 +149,17 @@ impl Health {
 
     /// Publishes readiness changes to the gRPC health service. Never returns.
     pub(crate) async fn publish_changes(&self, reporter: HealthReporter) {
-        let mut told = None;
+        let mut published = None;
         loop {
             let asked = Instant::now();
             let report = self.report();
             let took = asked.elapsed();
-            if told != Some(report.ready) {
+            if published != Some(report.ready) {
                 grpc_api::set_serving(&reporter, report.ready).await;
-                if told.is_some() {
+                if published.is_some() {
                     log_change(&report);
                 }
-                told = Some(report.ready);
+                published = Some(report.ready);
             }
             let pause = if report.ready {
                 POLL_READY

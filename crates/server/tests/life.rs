@@ -48,13 +48,15 @@ struct Running {
 impl Running {
     fn start(settings: Settings) -> Self {
         let (stop, stopped) = oneshot::channel();
-        let (tell, told) = std::sync::mpsc::channel();
+        let (ready_sender, ready_receiver) = std::sync::mpsc::channel();
         let thread = std::thread::spawn(move || {
             serve(settings, async { drop(stopped.await) }, move |ready| {
-                tell.send(ready.clone()).unwrap();
+                ready_sender.send(ready.clone()).unwrap();
             })
         });
-        let ready = told.recv_timeout(Duration::from_secs(30)).unwrap();
+        let ready = ready_receiver
+            .recv_timeout(Duration::from_secs(30))
+            .unwrap();
         Self {
             ready,
             stop,
@@ -111,8 +113,8 @@ fn serves(address: SocketAddr, service: &str) {
         .enable_all()
         .build()
         .unwrap();
-    let patience = Duration::from_secs(30);
-    let asked = runtime.block_on(async { tokio::time::timeout(patience, asking).await });
+    let time_limit = Duration::from_secs(30);
+    let asked = runtime.block_on(async { tokio::time::timeout(time_limit, asking).await });
     asked.unwrap_or_else(|_| panic!("{service:?} does not serve"));
 }
 
@@ -130,7 +132,7 @@ fn a_broker_starts_is_ready_shows_its_metrics_and_stops_cleanly_again_and_again(
         assert_ne!(
             broker.ready.grpc.port(),
             0,
-            "the port that the system chose is told"
+            "the port that the system chose is reported"
         );
         let ready = get(broker.ready.http, "/readyz");
         assert!(ready.starts_with("HTTP/1.1 200 "), "{ready}");

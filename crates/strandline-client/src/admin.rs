@@ -25,7 +25,7 @@ use crate::client::Client;
 /// timeout. A non-idempotent change that may already have been applied is not retried.
 ///
 /// ```no_run
-/// use client::{Client, NewTopic};
+/// use strandline_client::{Client, NewTopic};
 ///
 /// # async fn create() -> Result<(), Box<dyn std::error::Error>> {
 /// let client = Client::connect("127.0.0.1:7700")?;

@@ -136,10 +136,10 @@ impl BatchConsumer {
         if self.places.remove(partition).is_none() {
             return;
         }
-        let goes_on = |stream: &mut SubscribeStream| {
+        let stays_open = |stream: &mut SubscribeStream| {
             !stream.leave(partition) || !stream.partitions.is_empty()
         };
-        self.streams.retain(|_, stream| goes_on(stream));
+        self.streams.retain(|_, stream| stays_open(stream));
         self.ready.retain(|(_, result)| !is_of(result, partition));
     }
 

@@ -178,8 +178,8 @@ mod tests {
         let brokers = BrokerPool::new(&["a:1".to_owned()], Arc::default()).unwrap();
         brokers.fail_over_from("a:1");
         assert_eq!(brokers.current().0, "a:1", "there is no other");
-        let told = ["b:1", "no address", "c:1"];
-        brokers.learn(told.into_iter().map(str::to_owned));
+        let advertised = ["b:1", "no address", "c:1"];
+        brokers.learn(advertised.into_iter().map(str::to_owned));
         let mut seen = Vec::new();
         for _ in 0..4 {
             let current = brokers.current().0;
@@ -187,7 +187,7 @@ mod tests {
             seen.push(current);
         }
         assert_eq!(seen, ["a:1", "b:1", "c:1", "a:1"]);
-        brokers.fail_over_from("somebody:1");
+        brokers.fail_over_from("unknown:1");
         assert_eq!(brokers.current().0, "b:1");
         brokers.unreachable_addresses().mark("c:1");
         brokers.fail_over_from("b:1");

@@ -38,10 +38,11 @@ use progress::OffsetTracker;
 
 /// Reads records, preserving the order within each partition.
 ///
-/// In a group each record is processed at least once: if a consumer dies, another one reads its uncommitted records again.
+/// In a group each record is processed at least once: if a consumer dies, another one reads its uncommitted records
+/// again.
 ///
 /// ```no_run
-/// use client::{Client, Consumer, ConsumerSettings, Subscription, TopicName};
+/// use strandline_client::{Client, Consumer, ConsumerSettings, Subscription, TopicName};
 ///
 /// # async fn consume() -> Result<(), Box<dyn std::error::Error>> {
 /// let client = Client::connect("127.0.0.1:7700")?;

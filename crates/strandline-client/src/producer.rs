@@ -97,7 +97,7 @@ impl ProducerSettings {
 /// that.
 ///
 /// ```no_run
-/// use client::{Client, OutgoingRecord, Producer, ProducerSettings, TopicName};
+/// use strandline_client::{Client, OutgoingRecord, Producer, ProducerSettings, TopicName};
 ///
 /// # async fn produce() -> Result<(), Box<dyn std::error::Error>> {
 /// let client = Client::connect("127.0.0.1:7700")?;
@@ -128,7 +128,7 @@ impl Producer {
     pub fn open(client: &Client, settings: ProducerSettings) -> Self {
         // Bounded by `memory`, which every record reserves before it is queued.
         let (queue, inputs) = mpsc::unbounded_channel();
-        let (tell, ended) = watch::channel(None);
+        let (ended_sender, ended) = watch::channel(None);
         let producer = Self {
             queue,
             memory: Arc::new(ProducerMemory::new(settings.memory_bytes)),
@@ -136,7 +136,7 @@ impl Producer {
             ended,
         };
         let driver = ProducerDriver::new(client.clone(), settings, inputs);
-        tokio::spawn(async move { tell.send_replace(Some(driver.run().await)) });
+        tokio::spawn(async move { ended_sender.send_replace(Some(driver.run().await)) });
         producer
     }
 

@@ -5,7 +5,8 @@ use thiserror::Error;
 
 use crate::config::ConfigError;
 
-/// Why a command, answer or snapshot cannot be decoded. `at` is a byte position in the message.
+/// Why a command, answer or snapshot cannot be decoded. `at` is a byte offset in the message: the start of the item for
+/// a wrong type or length, its end for a bad value or key.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum DecodeError {

@@ -78,9 +78,9 @@ records! {
 
 const REGISTER_BROKER_FIELDS: usize = 9;
 
-/// (broker, disk, start counter, gRPC address, peer address, rack or absent, replica id or absent, epoch, Kafka
-/// address or absent); version 1 has no such id: brokers formed their clusters alone, with their own numbers. Version 4 has no
-/// epoch, version 5 no Kafka address.
+/// (broker, disk, start counter, gRPC address, peer address, rack or absent, replica id or absent, epoch, Kafka address
+/// or absent); version 1 has no replica id: each broker ran standalone and used its broker id. Version 4 has no epoch,
+/// version 5 no Kafka address.
 impl Encodable for RegisterBroker {
     fn write(&self, writer: &mut ItemWriter) {
         writer.list(REGISTER_BROKER_FIELDS);
@@ -122,8 +122,8 @@ impl Encodable for RegisterBroker {
 
 const BROKER_FIELDS: usize = 10;
 
-/// (id, disk, replica, start counter, gRPC address, peer address, rack or absent, state, epoch, Kafka address or absent);
-/// version 1 has no state: all are active. Version 4 has no epoch, version 5 no Kafka address.
+/// (id, disk, replica, start counter, gRPC address, peer address, rack or absent, state, epoch, Kafka address or
+/// absent); version 1 has no state: all are active. Version 4 has no epoch, version 5 no Kafka address.
 impl Encodable for BrokerRecord {
     fn write(&self, writer: &mut ItemWriter) {
         writer.list(BROKER_FIELDS);
@@ -176,8 +176,9 @@ fn read_or_default<T: Encodable + Default>(
 
 const PARTITION_FIELDS: usize = 7;
 
-/// (replicas, those to be removed, epoch, settled epoch, where it moves from, neighbours, doubts); version 1 has the replicas
-/// only: nothing has ever moved. Version 2 has no neighbours: all partitions heartbeat at the full rate. Version 3 has no doubts.
+/// (replicas, those to be removed, epoch, settled epoch, previous replicas, replicas per broker, doubts); version 1 has
+/// the replicas only: nothing has ever moved. Version 2 has no replicas per broker: all partitions heartbeat at the
+/// full rate. Version 3 has no doubts.
 impl Encodable for Partition {
     fn write(&self, writer: &mut ItemWriter) {
         writer.list(PARTITION_FIELDS);

@@ -49,7 +49,7 @@ pub enum HeaderError {
 pub struct BatchHeader([u8; HEADER_BYTES]);
 
 impl BatchHeader {
-    /// Parses the first 61 bytes.
+    /// Parses the first 61 bytes. Fails if the length, magic, base offset or last offset delta is invalid.
     pub fn parse(bytes: &[u8]) -> Result<Self, HeaderError> {
         let head = bytes
             .first_chunk::<HEADER_BYTES>()

@@ -42,8 +42,9 @@ impl RecordSurvey {
     }
 }
 
-/// Whether the header's largest timestamp may be too small, so that retention would delete fresh records. Kafka's broker computes
-/// it itself, and clients rely on that: kafkajs counts only the timestamps that it was given, Sarama before 1.45.1 writes -1.
+/// Whether the header's largest timestamp may be too small, so that retention would delete fresh records. Kafka's
+/// broker computes it itself, and clients rely on that: kafkajs counts only the timestamps that it was given, Sarama
+/// before 1.45.1 writes -1.
 pub fn may_understate_time(header: &BatchHeader, now: Timestamp) -> bool {
     let claimed = header.max_timestamp();
     claimed < header.base_timestamp() || claimed.plus(RECENT) < now

@@ -138,7 +138,7 @@ fn check_timestamps(
         .timestamp_after_max
         .map_or(Timestamp::from_millis(i64::MAX), |max| now.plus(max));
     let header = batch.header();
-    // The base timestamp is the first record's. In a valid header the max timestamp is never below it.
+    // The base timestamp is the first record's. Both are checked, because a client may understate the max timestamp.
     for timestamp in [header.base_timestamp(), header.max_timestamp()] {
         if timestamp < earliest || timestamp > latest {
             return Err(InvalidBatch::TimestampOutOfRange {

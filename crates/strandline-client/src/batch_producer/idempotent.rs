@@ -46,7 +46,7 @@ pub(super) struct IdempotentDriver {
     next_connection: u64,
     silence_max: Duration,
     events: mpsc::UnboundedReceiver<ProducerEvent>,
-    tell: mpsc::UnboundedSender<ProducerEvent>,
+    event_sender: mpsc::UnboundedSender<ProducerEvent>,
 }
 
 /// A partition's queue and its destination.
@@ -68,7 +68,7 @@ impl IdempotentDriver {
         settings: BatchProducerSettings,
         queue: mpsc::UnboundedReceiver<InFlight>,
     ) -> Self {
-        let (tell, events) = mpsc::unbounded_channel();
+        let (event_sender, events) = mpsc::unbounded_channel();
         Self {
             client,
             settings,
@@ -80,7 +80,7 @@ impl IdempotentDriver {
             next_connection: 0,
             silence_max: SILENCE_MAX,
             events,
-            tell,
+            event_sender,
         }
     }
 
@@ -182,7 +182,10 @@ impl IdempotentDriver {
     fn take(&mut self, in_flight: InFlight) {
         if in_flight.batch.partition().is_some() {
             self.push(in_flight);
-        } else if let Some(placed) = self.placing.take(in_flight, &self.client, &self.tell) {
+        } else if let Some(placed) = self
+            .placing
+            .take(in_flight, &self.client, &self.event_sender)
+        {
             self.push(placed);
         }
     }
@@ -257,7 +260,8 @@ impl IdempotentDriver {
             .producer_api_at(&wanted, ConnectionPurpose::Streams);
         let number = self.next_connection;
         self.next_connection += 1;
-        let connection = ProducerConnection::open(number, wanted, only, api, self.tell.clone());
+        let connection =
+            ProducerConnection::open(number, wanted, only, api, self.event_sender.clone());
         self.connections.insert(number, connection);
         Some(number)
     }
@@ -273,9 +277,12 @@ impl IdempotentDriver {
                 }
             }
             ProducerEvent::Partitions(topic, answer) => {
-                let placed =
-                    self.placing
-                        .handle_partition_count(&topic, answer, &self.client, &self.tell);
+                let placed = self.placing.handle_partition_count(
+                    &topic,
+                    answer,
+                    &self.client,
+                    &self.event_sender,
+                );
                 placed.into_iter().for_each(|placed| self.push(placed));
             }
             ProducerEvent::Ended(number, status) => {

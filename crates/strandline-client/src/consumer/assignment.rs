@@ -23,7 +23,7 @@ impl Consumer {
                 self.losses = state.losses;
                 self.release_all();
             }
-            self.assigned = state.told.map(|told| told.assigned).unwrap_or_default();
+            self.assigned = state.told.map(|grant| grant.assigned).unwrap_or_default();
             self.stop_revoked(&state.holds);
             self.look_up_new_partitions(Duration::ZERO);
             if let Some(trouble) = state.trouble {
@@ -101,10 +101,10 @@ impl Consumer {
             return;
         }
         // Claim them first, so that no other member commits to them.
-        let Some((told, taken)) = member.take(&new) else {
+        let Some((grant, taken)) = member.take(&new) else {
             return;
         };
-        let (who, settings) = ((member.group.clone(), told), self.settings.clone());
+        let (who, settings) = ((member.group.clone(), grant), self.settings.clone());
         self.lookup = Some(StartOffsetLookup::begin(who, settings, taken, after));
     }
 

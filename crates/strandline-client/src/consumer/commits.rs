@@ -102,13 +102,13 @@ impl Consumer {
         let offsets = self.progress.uncommitted(wanted);
         let member = self.member.as_ref().filter(|_| !offsets.is_empty());
         // Progress from before a membership loss must not be committed.
-        let told =
+        let committer =
             member.and_then(|member| Some((member.group.clone(), member.grant(self.losses)?)));
-        let Some((group, told)) = told else {
+        let Some((group, grant)) = committer else {
             return false;
         };
         let committed = offsets.clone();
-        let task = tokio::spawn(async move { group.commit(&told, &committed).await });
+        let task = tokio::spawn(async move { group.commit(&grant, &committed).await });
         self.commits.under_way = Some((offsets, task));
         true
     }

@@ -66,14 +66,14 @@ impl CoordinatorClient {
     /// Reports the held partitions and long-polls for a new assignment.
     pub(super) async fn heartbeat(
         &self,
-        told: &MemberGrant,
+        grant: &MemberGrant,
         holds: &BTreeSet<TopicPartition>,
         wait: std::time::Duration,
     ) -> Result<MemberGrant, CallError> {
         let request = v1::HeartbeatRequest {
             group: self.name.clone(),
-            member: told.member.clone(),
-            generation: told.generation,
+            member: grant.member.clone(),
+            generation: grant.generation,
             holds: by_topic(holds),
             max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
         };
@@ -82,7 +82,7 @@ impl CoordinatorClient {
             .call(RetryPolicy::Always, request, Groups::heartbeat)
             .await?;
         Ok(MemberGrant {
-            member: told.member.clone(),
+            member: grant.member.clone(),
             generation: answer.generation,
             assigned: self.read(answer.assigned)?,
         })
@@ -126,7 +126,7 @@ impl CoordinatorClient {
 
     pub(super) async fn commit(
         &self,
-        told: &MemberGrant,
+        grant: &MemberGrant,
         offsets: &BTreeMap<TopicPartition, Offset>,
     ) -> Result<(), ConsumeError> {
         let offset = |(of, offset): (&TopicPartition, &Offset)| v1::CommitOffset {
@@ -137,8 +137,8 @@ impl CoordinatorClient {
         };
         let request = v1::CommitOffsetsRequest {
             group: self.name.clone(),
-            member: told.member.clone(),
-            generation: told.generation,
+            member: grant.member.clone(),
+            generation: grant.generation,
             offsets: offsets.iter().map(offset).collect(),
         };
         let answer = self

@@ -39,7 +39,7 @@ pub(super) struct StartOffsetLookup {
 impl StartOffsetLookup {
     /// Starts the lookup after a delay.
     pub(super) fn begin(
-        (group, told): (CoordinatorClient, MemberGrant),
+        (group, grant): (CoordinatorClient, MemberGrant),
         settings: ConsumerSettings,
         wanted: BTreeSet<TopicPartition>,
         after: Duration,
@@ -48,7 +48,7 @@ impl StartOffsetLookup {
         let (finds, found) = mpsc::channel(wanted.len().max(1));
         let search = StartOffsetTask {
             group,
-            told,
+            grant,
             settings,
             missing: wanted.clone(),
             finds: finds.clone(),
@@ -75,7 +75,7 @@ impl StartOffsetLookup {
 struct StartOffsetTask {
     group: CoordinatorClient,
     /// The member identity for commits.
-    told: MemberGrant,
+    grant: MemberGrant,
     settings: ConsumerSettings,
     missing: BTreeSet<TopicPartition>,
     finds: mpsc::Sender<Result<StartOffset, ConsumeError>>,
@@ -92,10 +92,10 @@ impl StartOffsetTask {
                 Ok(()) => continue,
             };
             let is_passing = trouble.is_passing();
-            let is_told = !is_passing || since.elapsed() >= self.settings.retry_for;
-            if is_told {
+            let should_report = !is_passing || since.elapsed() >= self.settings.retry_for;
+            if should_report {
                 since = Instant::now();
-                // If the channel is full, the error is dropped.
+                // If the channel is full, the error is dropped: the consumer has yet to read the earlier results.
                 let _ = self.finds.try_send(Err(trouble));
             }
             sleep(if is_passing {
@@ -136,7 +136,7 @@ impl StartOffsetTask {
         }
         if !ends.is_empty() {
             // Commit now, so that the next owner does not start at a later end offset.
-            self.group.commit(&self.told, &ends).await?;
+            self.group.commit(&self.grant, &ends).await?;
         }
         for (partition, end) in ends {
             self.find(partition, end, Some(end)).await;

@@ -118,10 +118,10 @@ impl MembershipHandle {
     ) -> Option<(MemberGrant, BTreeSet<TopicPartition>)> {
         let mut taken = None;
         self.state.send_if_modified(|state| {
-            if let Some(told) = &state.told {
-                let held = wanted & &told.assigned;
+            if let Some(grant) = &state.told {
+                let held = wanted & &grant.assigned;
                 state.holds.extend(held.iter().cloned());
-                taken = Some((told.clone(), held));
+                taken = Some((grant.clone(), held));
             }
             false
         });
@@ -186,7 +186,7 @@ impl MembershipTask {
             let sent = Instant::now();
             let joining = self.group.join(id.clone(), &self.wanted, &self.settings);
             let error = match joining.await {
-                Ok(told) => return (told, sent),
+                Ok(grant) => return (grant, sent),
                 Err(error) => error,
             };
             let is_silent_for_long = silent_since.elapsed() >= self.settings.retry_for;
@@ -200,9 +200,9 @@ impl MembershipTask {
         }
     }
 
-    fn apply_grant(&self, told: MemberGrant, sent: Instant) {
+    fn apply_grant(&self, grant: MemberGrant, sent: Instant) {
         self.state.send_modify(|state| {
-            state.told = Some(told);
+            state.told = Some(grant);
             state.certain_until = sent + self.settings.session_timeout;
             state.heard = sent;
             state.trouble = None;
@@ -211,30 +211,34 @@ impl MembershipTask {
 
     /// Sends heartbeats until the membership is lost.
     async fn heartbeat_loop(&self) {
-        let patience = self.settings.session_timeout / 3;
+        let heartbeat_timeout = self.settings.session_timeout / 3;
         let mut changes = self.state.subscribe();
         loop {
             let state = changes.borrow_and_update().clone();
-            let Some(told) = state.told else { return };
-            let holds = &told.assigned | &state.holds;
-            let is_settled = holds == told.assigned;
+            let Some(grant) = state.told else { return };
+            let holds = &grant.assigned | &state.holds;
+            let is_settled = holds == grant.assigned;
             if !is_settled {
                 // There is nothing to report until the consumer releases a partition.
                 let _ = timeout(
-                    HEARTBEAT_WAIT_MAX.min(patience),
+                    HEARTBEAT_WAIT_MAX.min(heartbeat_timeout),
                     self.wait_for_release(&mut changes, &holds),
                 )
                 .await;
             }
             let state = changes.borrow_and_update().clone();
-            let holds = &told.assigned | &state.holds;
+            let holds = &grant.assigned | &state.holds;
             let wait = if is_settled {
-                HEARTBEAT_WAIT_MAX.min(patience)
+                HEARTBEAT_WAIT_MAX.min(heartbeat_timeout)
             } else {
                 Duration::ZERO
             };
             let sent = Instant::now();
-            let answer = timeout(wait + patience, self.group.heartbeat(&told, &holds, wait)).await;
+            let answer = timeout(
+                wait + heartbeat_timeout,
+                self.group.heartbeat(&grant, &holds, wait),
+            )
+            .await;
             match answer {
                 Ok(Ok(next)) => self.apply_grant(next, sent),
                 Ok(Err(CallError::Refused(refusal)))
@@ -270,8 +274,8 @@ impl MembershipTask {
         held: &BTreeSet<TopicPartition>,
     ) {
         let has_let_go = |state: &ConsumerMembershipState| {
-            let told = state.told.as_ref().map(|told| &told.assigned);
-            told.is_none_or(|assigned| (assigned | &state.holds) != *held)
+            let assigned = state.told.as_ref().map(|grant| &grant.assigned);
+            assigned.is_none_or(|assigned| (assigned | &state.holds) != *held)
         };
         // Cannot fail, because `self` owns a sender.
         let _ = changes.wait_for(has_let_go).await;

@@ -64,7 +64,8 @@ fn write_all(mut queue: mpsc::Receiver<OutputChunk>, ends: bool) -> io::Result<(
             }
             continue;
         };
-        // `head` reads a whole buffer and drops most of it. A reader that comes back for the last record has used all before it.
+        // `head` reads a whole buffer and drops most of it. A reader that comes back for the last record has consumed
+        // all earlier ones.
         let (most, last) = piece.split_at(last);
         for part in [most, last] {
             stdout.write_all(part)?;

@@ -51,7 +51,7 @@ impl Supervisor {
         let arguments = own
             .map(|(place, id)| (id, arguments(id, place, home, &places, flags)))
             .collect();
-        let (told, events) = unbounded_channel();
+        let (event_sender, events) = unbounded_channel();
         let mut cluster = Self {
             fate: home.describe(),
             arguments,
@@ -59,7 +59,7 @@ impl Supervisor {
             ready: BTreeSet::new(),
             announced: false,
             places,
-            event_sender: told,
+            event_sender,
             events,
         };
         for id in 0..brokers {

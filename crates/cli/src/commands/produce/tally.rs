@@ -39,9 +39,9 @@ struct PendingLines {
 
 impl Tally {
     /// With `prints_json`, prints each acknowledged batch as JSON.
-    pub(super) fn new(tells: bool) -> Self {
+    pub(super) fn new(prints_json: bool) -> Self {
         Self {
-            prints_json: tells,
+            prints_json,
             ..Self::default()
         }
     }

@@ -125,7 +125,8 @@ impl LineProducer<'_> {
     ) -> Result<(), CliError> {
         let mut give_up_at = self.is_interrupted.then(|| Instant::now() + LAST_WAIT);
         while self.tally.waits() {
-            let patience = sleep_until(give_up_at.unwrap_or_else(|| Instant::now() + LAST_WAIT));
+            let give_up_timer =
+                sleep_until(give_up_at.unwrap_or_else(|| Instant::now() + LAST_WAIT));
             select! {
                 biased;
                 settled = self.tally.settle_next() => settled?,
@@ -134,7 +135,7 @@ impl LineProducer<'_> {
                     give_up_at = Some(Instant::now() + LAST_WAIT);
                     self.give_up(CliError::new(ExitKind::Failed, "INTERRUPTED", "interrupted before every record was acknowledged"));
                 }
-                () = patience, if give_up_at.is_some() => {
+                () = give_up_timer, if give_up_at.is_some() => {
                     self.tally.abandon();
                     return Ok(());
                 }

@@ -9,7 +9,7 @@ use crate::limits::ClusterLimits;
 use crate::placement::PlacementHints;
 use crate::test_seed::seeded_properties;
 
-fn nobody() -> BTreeSet<BrokerId> {
+fn no_brokers() -> BTreeSet<BrokerId> {
     BTreeSet::new()
 }
 
@@ -60,7 +60,7 @@ fn carry_out(state: &mut ClusterState, moves: Vec<PartitionReassignment>) {
 
 /// (leaders, replicas) of each broker.
 fn loads(state: &ClusterState) -> Vec<(u64, u64)> {
-    let bearers = state.placement_candidates(&nobody());
+    let bearers = state.placement_candidates(&no_brokers());
     bearers.iter().map(|b| (b.leaders, b.replicas)).collect()
 }
 
@@ -81,7 +81,7 @@ fn distinct_racks(state: &ClusterState, replicas: &[ReplicaId]) -> usize {
 fn an_even_cluster_is_left_alone() {
     let mut state = cluster_of(3);
     create(&mut state, 1, 6, 3);
-    assert_eq!(state.plan_rebalance(&nobody()), Ok(vec![]));
+    assert_eq!(state.plan_rebalance(&no_brokers()), Ok(vec![]));
 }
 
 #[test]
@@ -89,13 +89,13 @@ fn a_new_broker_gets_its_share_and_no_more_is_moved_than_that() {
     let mut state = cluster_of(3);
     create(&mut state, 1, 40, 3);
     add(&mut state, 3, None);
-    let moves = state.plan_rebalance(&nobody()).unwrap();
+    let moves = state.plan_rebalance(&no_brokers()).unwrap();
     let new = ReplicaId::new(3);
     let copied = moves.iter().filter(|m| m.replicas.contains(&new)).count();
     assert_eq!(copied, 30);
     carry_out(&mut state, moves);
     assert!(loads(&state).iter().all(|load| *load == (10, 30)));
-    assert_eq!(state.plan_rebalance(&nobody()), Ok(vec![]));
+    assert_eq!(state.plan_rebalance(&no_brokers()), Ok(vec![]));
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn brokers_that_drain_or_cannot_be_reached_neither_give_nor_get() {
         start_counter: 1,
     };
     state.apply(&Command::DrainBroker(drain)).unwrap();
-    assert_eq!(state.plan_rebalance(&nobody()), Ok(vec![]));
+    assert_eq!(state.plan_rebalance(&no_brokers()), Ok(vec![]));
 }
 
 #[test]
@@ -130,17 +130,17 @@ fn preferred_leaders_are_evened_by_reordering_alone() {
         })
         .collect();
     carry_out(&mut state, all_on_0);
-    assert_eq!(state.plan_rebalance(&nobody()).unwrap().len(), 4);
+    assert_eq!(state.plan_rebalance(&no_brokers()).unwrap().len(), 4);
     // A founder that has not opened the groups yet could no longer vote afterwards.
     let away = BTreeSet::from([BrokerId::new(2)]);
     assert_eq!(state.plan_even_leaders(&away, 1), vec![]);
     for _ in 0..6 {
-        let moves = state.plan_even_leaders(&nobody(), 1);
+        let moves = state.plan_even_leaders(&no_brokers(), 1);
         assert!(moves.len() <= 1);
         carry_out(&mut state, moves);
     }
     assert!(loads(&state).iter().all(|load| *load == (2, 6)));
-    assert_eq!(state.plan_even_leaders(&nobody(), 1), vec![]);
+    assert_eq!(state.plan_even_leaders(&no_brokers(), 1), vec![]);
 }
 
 proptest! {
@@ -163,7 +163,7 @@ proptest! {
             .topics()
             .flat_map(|topic| (0..).zip(topic.partitions()).map(|(i, p)| ((topic.id(), i), distinct_racks(&state, &p.replicas))))
             .collect();
-        let moves = state.plan_rebalance(&nobody()).unwrap();
+        let moves = state.plan_rebalance(&no_brokers()).unwrap();
         carry_out(&mut state, moves);
         for topic in state.topics() {
             for (index, partition) in (0..).zip(topic.partitions()) {
@@ -174,7 +174,7 @@ proptest! {
         if racks.iter().all(Option::is_none) {
             prop_assert!(spread(loads.iter().map(|load| load.1)) <= 1, "{:?}", loads);
         }
-        prop_assert_eq!(state.plan_rebalance(&nobody()), Ok(vec![]));
+        prop_assert_eq!(state.plan_rebalance(&no_brokers()), Ok(vec![]));
     }
 
     #[test]
@@ -191,7 +191,7 @@ proptest! {
         state.apply(&Command::DecommissionBroker(leaves)).unwrap();
         let mut rounds = 0;
         loop {
-            let moves = state.plan_decommission(leaves, &nobody(), at_a_time);
+            let moves = state.plan_decommission(leaves, &no_brokers(), at_a_time);
             if moves.is_empty() {
                 break;
             }

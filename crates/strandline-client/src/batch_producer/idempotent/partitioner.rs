@@ -47,7 +47,7 @@ impl DeferredPartitioner {
         &mut self,
         in_flight: InFlight,
         client: &Client,
-        tell: &mpsc::UnboundedSender<ProducerEvent>,
+        event_sender: &mpsc::UnboundedSender<ProducerEvent>,
     ) -> Option<InFlight> {
         let topic = in_flight.batch.topic().clone();
         if let Some(partitions) = self.partitions.get(&topic) {
@@ -59,7 +59,7 @@ impl DeferredPartitioner {
                 client.clone(),
                 topic,
                 Duration::ZERO,
-                tell.clone(),
+                event_sender.clone(),
             ));
         }
         None
@@ -71,7 +71,7 @@ impl DeferredPartitioner {
         topic: &TopicName,
         answer: Result<NonZeroU32, CallError>,
         client: &Client,
-        tell: &mpsc::UnboundedSender<ProducerEvent>,
+        event_sender: &mpsc::UnboundedSender<ProducerEvent>,
     ) -> Vec<InFlight> {
         self.asking.remove(topic);
         let waiting = std::mem::take(&mut self.waiting);
@@ -98,7 +98,7 @@ impl DeferredPartitioner {
                         client.clone(),
                         topic.clone(),
                         RETRY_DELAY,
-                        tell.clone(),
+                        event_sender.clone(),
                     ));
                 }
                 Vec::new()
@@ -155,10 +155,10 @@ async fn fetch_partition_count(
     client: Client,
     topic: TopicName,
     after: Duration,
-    tell: mpsc::UnboundedSender<ProducerEvent>,
+    event_sender: mpsc::UnboundedSender<ProducerEvent>,
 ) {
     sleep(after).await;
     let answer = client.admin().partitions_to_produce_to(&topic).await;
     // The producer may have been dropped.
-    let _ = tell.send(ProducerEvent::Partitions(topic, answer));
+    let _ = event_sender.send(ProducerEvent::Partitions(topic, answer));
 }
