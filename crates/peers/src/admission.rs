@@ -123,12 +123,12 @@ impl PeerContext {
 
 /// Removes unknown brokers that stay disconnected, until the network stops.
 pub(crate) async fn remove_disconnected(shared: Arc<PeerContext>) {
-    let patience = shared.settings.limits.forget_after;
+    let forget_after = shared.settings.limits.forget_after;
     let mut stopped = shared.stop.subscribe();
     let mut gone: BTreeMap<BrokerId, Instant> = BTreeMap::new();
     loop {
         tokio::select! {
-            () = sleep(patience / 4) => {}
+            () = sleep(forget_after / 4) => {}
             _ = stopped.wait_for(|stop| *stop) => return,
         }
         let now = Instant::now();
@@ -138,7 +138,7 @@ pub(crate) async fn remove_disconnected(shared: Arc<PeerContext>) {
         gone.retain(|broker, _| known.contains(broker) && is_gone(broker));
         for broker in known.into_iter().filter(is_gone) {
             let since = *gone.entry(broker).or_insert(now);
-            if now.duration_since(since) >= patience {
+            if now.duration_since(since) >= forget_after {
                 tracing::info!(%broker, "removed a disconnected broker that is not a member");
                 shared.forget(broker);
                 gone.remove(&broker);

@@ -99,7 +99,8 @@ pub enum BootstrapAction {
     Answer { to: BrokerId, round: PromiseRound },
     /// Broadcast the persisted status.
     Broadcast,
-    /// Request a replica id from `cluster` through one of its members. The result is [`BootstrapEvent::ReplicaIdAssigned`].
+    /// Request a replica id from `cluster` through one of its members. The result is
+    /// [`BootstrapEvent::ReplicaIdAssigned`].
     RequestReplicaId {
         through: BrokerId,
         cluster: ClusterId,

@@ -114,8 +114,8 @@ impl LeaderTable {
             return;
         }
         state.own.insert(group, leadership.clone());
-        for untold in state.pending.values_mut() {
-            untold.groups.insert(group);
+        for unsent in state.pending.values_mut() {
+            unsent.groups.insert(group);
         }
         let changed = state.take(group, leadership, self.me);
         drop(state);
@@ -126,8 +126,8 @@ impl LeaderTable {
     pub fn forget(&self, group: GroupId) {
         let mut state = self.state.lock();
         state.own.remove(&group);
-        for untold in state.pending.values_mut() {
-            untold.groups.remove(&group);
+        for unsent in state.pending.values_mut() {
+            unsent.groups.remove(&group);
         }
         let was_own = state.groups.get(&group).is_some_and(|t| t.by == self.me);
         if was_own {
@@ -152,7 +152,7 @@ impl LeaderTable {
         let before = state.groups.len();
         state
             .groups
-            .retain(|group, told| told.at.elapsed() < age || exists(*group));
+            .retain(|group, report| report.at.elapsed() < age || exists(*group));
         let has_changed = state.groups.len() < before;
         let LeaderTableState { groups, own, .. } = &mut *state;
         own.retain(|group, _| groups.contains_key(group));
@@ -166,8 +166,8 @@ impl LeaderTable {
         if state.numbers.insert(self.me, numbers) == Some(numbers) {
             return;
         }
-        for untold in state.pending.values_mut() {
-            untold.numbers = true;
+        for unsent in state.pending.values_mut() {
+            unsent.numbers = true;
         }
         drop(state);
         self.notify_if(true);
@@ -176,14 +176,14 @@ impl LeaderTable {
     /// The latest report about a group.
     pub fn leader_of(&self, group: GroupId) -> Option<ReportedLeadership> {
         let state = self.state.lock();
-        state.groups.get(&group).map(|told| state.show(told))
+        state.groups.get(&group).map(|report| state.show(report))
     }
 
     /// The latest report about every group.
     pub fn leaders(&self) -> Vec<(GroupId, ReportedLeadership)> {
         let state = self.state.lock();
         let all = state.groups.iter();
-        all.map(|(group, told)| (*group, state.show(told)))
+        all.map(|(group, report)| (*group, state.show(report)))
             .collect()
     }
 
@@ -205,12 +205,12 @@ impl LeaderTable {
     /// Schedules a full update for a peer whose stream has just begun.
     pub(crate) fn begin(&self, peer: BrokerId) {
         let mut state = self.state.lock();
-        let untold = PendingGossip {
+        let unsent = PendingGossip {
             begins: true,
             groups: state.own.keys().copied().collect(),
             numbers: state.numbers.contains_key(&self.me),
         };
-        state.pending.insert(peer, untold);
+        state.pending.insert(peer, unsent);
     }
 
     /// Discards the pending updates of a peer whose stream has ended.
@@ -222,28 +222,28 @@ impl LeaderTable {
     pub(crate) fn next_for(&self, peer: BrokerId, groups_max: usize) -> Option<GossipUpdate> {
         let mut state = self.state.lock();
         let LeaderTableState {
-            pending: untold,
+            pending: unsent,
             own,
             numbers,
             ..
         } = &mut *state;
-        let untold = untold.get_mut(&peer)?;
-        if !untold.begins && untold.groups.is_empty() && !untold.numbers {
+        let unsent = unsent.get_mut(&peer)?;
+        if !unsent.begins && unsent.groups.is_empty() && !unsent.numbers {
             return None;
         }
         let mut leaders = Vec::new();
         while leaders.len() < groups_max
-            && let Some(group) = untold.groups.pop_first()
+            && let Some(group) = unsent.groups.pop_first()
         {
             if let Some(leadership) = own.get(&group) {
                 leaders.push((group, leadership.clone()));
             }
         }
-        let tells_numbers = std::mem::take(&mut untold.numbers);
+        let sends_numbers = std::mem::take(&mut unsent.numbers);
         Some(GossipUpdate {
-            begins: std::mem::take(&mut untold.begins),
+            begins: std::mem::take(&mut unsent.begins),
             leaders,
-            numbers: numbers.get(&self.me).copied().filter(|_| tells_numbers),
+            numbers: numbers.get(&self.me).copied().filter(|_| sends_numbers),
         })
     }
 
@@ -258,9 +258,9 @@ impl LeaderTable {
         let mut changed = begins;
         if begins {
             // A full update retracts every leadership that it does not repeat.
-            for told in state.groups.values_mut().filter(|told| told.by == from) {
-                told.leadership.leader = None;
-                told.leadership.in_sync.clear();
+            for report in state.groups.values_mut().filter(|report| report.by == from) {
+                report.leadership.leader = None;
+                report.leadership.in_sync.clear();
             }
         }
         for (group, leadership) in leaders {
@@ -281,7 +281,7 @@ impl LeaderTable {
         state.numbers.remove(&peer);
         state.pending.remove(&peer);
         state.disconnected_since.remove(&peer);
-        state.groups.retain(|_, told| told.by != peer);
+        state.groups.retain(|_, report| report.by != peer);
         drop(state);
         self.notify_if(true);
     }
@@ -326,11 +326,14 @@ impl LeaderTableState {
         true
     }
 
-    fn show(&self, told: &LeaderReport) -> ReportedLeadership {
+    fn show(&self, report: &LeaderReport) -> ReportedLeadership {
         ReportedLeadership {
-            leadership: told.leadership.clone(),
-            by: told.by,
-            disconnected_for: self.disconnected_since.get(&told.by).map(Instant::elapsed),
+            leadership: report.leadership.clone(),
+            by: report.by,
+            disconnected_for: self
+                .disconnected_since
+                .get(&report.by)
+                .map(Instant::elapsed),
         }
     }
 }

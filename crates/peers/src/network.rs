@@ -50,7 +50,8 @@ const SHUTDOWN_WAIT_MAX: Duration = Duration::from_secs(3);
 /// let network = PeerNetwork::start(peer_settings, Some(listener), cores.handles())?;
 /// // Returns at once for a broker alone, and for a data directory that is a member already.
 /// let member = form(&network, &mut identity_file, fresh_cluster_id, &joining).await?;
-/// let replication = Replication::open(directory, clock, cores, ReplicationSettings::new(member.replica), network.clone())?;
+/// let replication_settings = ReplicationSettings::new(member.replica);
+/// let replication = Replication::open(directory, clock, cores, replication_settings, network.clone())?;
 /// // The metadata group: GroupStart::Found(the first 3, or 5, of member.initial_brokers), else GroupStart::Join.
 /// network.set_policy(policy);                           // once the metadata is open
 /// network.addresses().register(brokers_of_the_metadata);    // and on every change of them

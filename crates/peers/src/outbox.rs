@@ -215,9 +215,10 @@ impl Outbox {
             );
         }
         if state.has_gossip {
-            let told = gossip();
-            state.has_gossip = !told.is_empty();
-            told.into_iter()
+            let frames = gossip();
+            state.has_gossip = !frames.is_empty();
+            frames
+                .into_iter()
                 .for_each(|message| write(&mut writer, message));
         }
         while writer.bytes() < COALESCE_BYTES {

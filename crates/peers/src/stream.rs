@@ -76,16 +76,16 @@ impl RequestStream {
             let (leaders, peer) = (&self.leaders, self.peer);
             let gossip = || match leaders.next_for(peer, LEADERS_PER_FRAME) {
                 None => Vec::new(),
-                Some(telling) => {
-                    let mut told = Vec::new();
-                    if telling.begins || !telling.leaders.is_empty() {
-                        told.push(PeerFrame::Leaders {
-                            begins: telling.begins,
-                            leaders: telling.leaders,
+                Some(update) => {
+                    let mut frames = Vec::new();
+                    if update.begins || !update.leaders.is_empty() {
+                        frames.push(PeerFrame::Leaders {
+                            begins: update.begins,
+                            leaders: update.leaders,
                         });
                     }
-                    told.extend(telling.numbers.map(PeerFrame::Numbers));
-                    told
+                    frames.extend(update.numbers.map(PeerFrame::Numbers));
+                    frames
                 }
             };
             match self.outbox.next(self.stream, due, gossip, context) {

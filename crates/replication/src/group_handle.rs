@@ -9,7 +9,8 @@ use crate::group::RaftGroup;
 use crate::members::{Follower, Members, Reconfigured};
 use crate::status::GroupStatus;
 
-/// A handle to a Raft group of either kind. [`LogGroup`](crate::LogGroup) and [`StateGroup`](crate::StateGroup) dereference to it.
+/// A handle to a Raft group of either kind. [`LogGroup`](crate::LogGroup) and [`StateGroup`](crate::StateGroup)
+/// dereference to it.
 #[derive(Clone)]
 pub struct GroupHandle {
     pub(crate) group: Arc<RaftGroup>,

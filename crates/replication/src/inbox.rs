@@ -198,7 +198,7 @@ mod tests {
     use peers::ReplyOutcome;
 
     #[test]
-    fn no_more_than_so_many_heartbeats_wait_and_nothing_else_is_refused() {
+    fn only_heartbeats_are_refused_at_the_queue_limit() {
         let (queue, mut delivered) = mpsc::unbounded_channel();
         let inbox = Inbox::new(Weak::new());
         *inbox.queue.lock() = Some(queue);

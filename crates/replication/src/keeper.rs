@@ -61,7 +61,7 @@ pub(crate) struct Keeper {
     shared: Arc<GroupShared>,
     instances: Arc<Instances>,
     replica: ReplicaId,
-    follower_patience: Duration,
+    slow_follower_timeout: Duration,
     hibernate_after: Duration,
     leadership: watch::Sender<Leadership>,
 }
@@ -79,7 +79,7 @@ impl Keeper {
             shared: instances.shared.clone(),
             instances,
             replica: settings.replica,
-            follower_patience: settings.slow_follower_timeout,
+            slow_follower_timeout: settings.slow_follower_timeout,
             hibernate_after: settings.hibernate_after,
             leadership: watch::Sender::new(leadership.unwrap_or_default()),
         }
@@ -270,15 +270,15 @@ impl Keeper {
     /// Times out proposals with an unknown outcome. A partitioned leader neither commits them nor learns of its
     /// successor.
     async fn expire_proposals(&self) {
-        let patience = self.instances.election_timeout * PROPOSAL_ELECTION_TIMEOUTS;
+        let timeout = self.instances.election_timeout * PROPOSAL_ELECTION_TIMEOUTS;
         loop {
             self.shared.waiting.wait_non_empty().await;
             while let Some(since) = self.shared.waiting.since() {
                 let now = Instant::now();
                 // Proposals of a confirmed term keep waiting and are checked again.
-                let until = (since + patience).max(now + patience / 4);
+                let until = (since + timeout).max(now + timeout / 4);
                 Box::pin(tokio::time::sleep_until(until)).await;
-                let Some(before) = Instant::now().checked_sub(patience) else {
+                let Some(before) = Instant::now().checked_sub(timeout) else {
                     continue;
                 };
                 let given_up = self.shared.waiting.give_up(before, self.term_led());
@@ -323,7 +323,7 @@ impl Keeper {
             let since = *held_up_since.get_or_insert(now);
             if moved {
                 held_up_since = None;
-            } else if now.duration_since(since) >= self.follower_patience {
+            } else if now.duration_since(since) >= self.slow_follower_timeout {
                 self.stop_sending_purgeable();
             }
             let called = self.shared.keeper.notified();
@@ -385,7 +385,7 @@ impl Keeper {
                 return Some(false);
             }
         };
-        let told = async {
+        let triggered = async {
             let raft = self.instances.awake().await.ok()?;
             raft.trigger().snapshot().await.ok()?;
             let mut snapshot = raft.watch_snapshot_progress();
@@ -393,7 +393,7 @@ impl Keeper {
             raft.trigger().purge_log(last.index).await.ok()
         };
         // If the instance stops, a retry notifies its successor.
-        if told.await.is_none() {
+        if triggered.await.is_none() {
             return Some(false);
         }
         // openraft purges asynchronously, once no follower is being sent these entries.

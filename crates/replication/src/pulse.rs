@@ -7,9 +7,9 @@
 //!           ◀─ tickets ended there ───────────────────────
 //! ```
 //!
-//! An answered pulse is a heartbeat, and its acknowledgement, for every [`Ticket`] of its session that has not ended. A pulse
-//! without an answer ends the session with all its tickets, so the end of a ticket is never missed; the leaders then issue new
-//! ones. This module knows neither groups nor Raft.
+//! An answered pulse is a heartbeat, and its acknowledgement, for every [`Ticket`] of its session that has not ended. A
+//! pulse without an answer ends the session with all its tickets, so the end of a ticket is never missed; the leaders
+//! then issue new ones. This module knows neither groups nor Raft.
 
 mod contact;
 mod session;

@@ -9,8 +9,8 @@
 //! Each sync appends one frame. A crash can tear only the last one, because a frame is
 //! synced before the next is written: a bad frame followed by another, valid or not, is damage. So is a bad first
 //! one, which was synced before the file got its name. Zeros are reserved ahead of the frames, so that a full
-//! disk does not fail writes at once. Opening and growing past [`COMPACT_BYTES`] rewrite the file. It does not know what keys
-//! and values mean.
+//! disk does not fail writes at once. Opening and growing past [`COMPACT_BYTES`] rewrite the file. It does not know
+//! what keys and values mean.
 
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};

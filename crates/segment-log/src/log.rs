@@ -2,7 +2,7 @@
 //!
 //! Four locks, always taken in this order:
 //! - `cutting`: held during a truncation or purge.
-//! - `round`: held during a flush, truncation or reset.
+//! - `flushing`: held during a flush, truncation or reset.
 //! - `writer`: held while writing; never across a sync while appends may arrive.
 //! - `state`: in-memory positions; held briefly, never across I/O. Readers take only this lock.
 
@@ -219,14 +219,14 @@ impl Log {
 
     /// Registers a callback for a final write or sync failure. It runs on the thread that detects the failure, or
     /// immediately if the log has already failed.
-    pub fn on_failure(&self, tell: OnFailure) {
+    pub fn on_failure(&self, callback: OnFailure) {
         let mut state = self.inner.state.lock();
         if state.failed.is_none() {
-            state.on_failure = Some(tell);
+            state.on_failure = Some(callback);
             return;
         }
         drop(state);
-        tell();
+        callback();
     }
 
     /// Frees the tail cache of an idle log, if all entries are written.

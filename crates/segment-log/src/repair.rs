@@ -3,8 +3,8 @@
 //! A replica stays responsible for entries that damage made unreadable. So only [`LogRepair::cut_from`] and
 //! [`LogRepair::start_behind`], which follow a leader's *committed* log, may lower the durable end.
 //!
-//! - A partly unreadable segment may hide entries that were acknowledged but not yet recorded. [`LogRepair::require_up_to`]
-//!   sets how far copies are required.
+//! - A partly unreadable segment may hide entries that were acknowledged but not yet recorded.
+//!   [`LogRepair::require_up_to`] sets how far copies are required.
 //! - A segment above the recorded end that the copies do not connect to is a leftover of an interrupted truncation, and
 //!   is deleted.
 //! - An unusable snapshot is also damage if the entries below it are deleted. Its replacement is followed by
@@ -132,7 +132,7 @@ impl LogRepair {
             && self.segments.iter().all(SurveyedSegment::is_intact)
     }
 
-    /// The missing ranges, ascending. Empty while the term table is lost.
+    /// The missing ranges, ascending. Empty while the term table is lost, because they cannot be determined.
     pub fn missing(&self) -> Vec<MissingRange> {
         let ranges = self.segments.iter().flat_map(|piece| piece.missing(self));
         ranges.collect()

@@ -15,8 +15,8 @@
 //! **A log has a key from before its first unsynced acknowledgement** until it is opened with only synced
 //! acknowledgements, regardless of its current setting. It is *in doubt* if a power cut was detected after the run in
 //! its key. Doubt is therefore derived, and needs no write to begin or persist: every start finds it until
-//! [`Runs::mark_complete`] records that the log is complete again or the loss is accepted. Logs that always synced before
-//! acknowledging have no key and are never in doubt; nor are logs created after the power cut.
+//! [`Runs::mark_complete`] records that the log is complete again or the loss is accepted. Logs that always synced
+//! before acknowledging have no key and are never in doubt; nor are logs created after the power cut.
 //!
 //! A run ends cleanly only if all such logs are synced, including those that a killed earlier run left unsynced and
 //! this run has not opened.

@@ -1,4 +1,5 @@
-//! Bounds the number of logs whose last segment is open for writing, so that a broker can hold more logs than it may open files.
+//! Bounds the number of logs whose last segment is open for writing, so that a broker can hold more logs than it may
+//! open files.
 //!
 //! The log that opened its file first closes it first. That costs it a sync, and its next append another one.
 

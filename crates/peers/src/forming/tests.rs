@@ -139,8 +139,10 @@ impl World {
                 }
                 broker.kept = standing;
             }
-            BootstrapAction::Broadcast => self.tell(number, None, None),
-            BootstrapAction::Answer { to, round } => self.tell(number, Some(to.get()), Some(round)),
+            BootstrapAction::Broadcast => self.send_status(number, None, None),
+            BootstrapAction::Answer { to, round } => {
+                self.send_status(number, Some(to.get()), Some(round))
+            }
             BootstrapAction::RequestPromise { to, promise, round } => {
                 assert_eq!(promise.initial_brokers, initial);
                 let promise = (promise.cluster, promise.initial_brokers);
@@ -159,7 +161,7 @@ impl World {
         }
     }
 
-    fn tell(&mut self, from: u32, to: Option<u32>, round: Option<PromiseRound>) {
+    fn send_status(&mut self, from: u32, to: Option<u32>, round: Option<PromiseRound>) {
         let broker = &self.brokers[from as usize];
         let (disk, kept) = (broker.disk, pack(broker.kept));
         for to in 0..self.brokers.len() as u32 {
@@ -285,7 +287,7 @@ impl World {
                 return;
             }
             for number in 0..self.brokers.len() as u32 {
-                self.tell(number, None, None);
+                self.send_status(number, None, None);
                 self.step(number, BootstrapEvent::Tick, None);
             }
             for message in std::mem::take(&mut self.flying) {
@@ -344,7 +346,7 @@ fn chaos(seed: u64, disks: bool) -> World {
         let crash = (random.below(6) == 0).then(|| random.below(5));
         match random.below(12) {
             0 => world.step(number, BootstrapEvent::Tick, crash),
-            1 | 2 => world.tell(number, None, None),
+            1 | 2 => world.send_status(number, None, None),
             3 if random.below(3) == 0 => world.restart(number),
             4 => world.give(number),
             _ => {
@@ -428,9 +430,9 @@ fn two_brokers_form_one_cluster_in_a_thousand_states_of_the_world_with_crashes_a
             std::iter::once(None).chain((0..points).map(Some))
         };
         for number in 0..2 {
-            let mut told = world.clone();
-            told.tell(number, None, None);
-            open.push((told, crashes));
+            let mut announced = world.clone();
+            announced.send_status(number, None, None);
+            open.push((announced, crashes));
             for crash in crash_points(crashes) {
                 let mut next = world.clone();
                 next.step(number, BootstrapEvent::Tick, crash);

@@ -12,8 +12,8 @@ fn led(term: u64, leader: u64) -> GroupLeadership {
 }
 
 fn leader(table: &LeaderTable, group: u16) -> Option<u64> {
-    let told = table.leader_of(GroupId::State(group))?;
-    told.leadership.leader.map(|leader| leader.get())
+    let reported = table.leader_of(GroupId::State(group))?;
+    reported.leadership.leader.map(|leader| leader.get())
 }
 
 #[test]
@@ -120,6 +120,6 @@ async fn sweep_removes_a_late_report_of_a_deleted_group_and_keeps_one_of_a_new_g
         .collect();
     left.sort();
     assert_eq!(left, [kept, new]);
-    let told = table.next_for(OTHER, 10).unwrap();
-    assert_eq!(told.leaders, [], "a swept group is not gossiped");
+    let update = table.next_for(OTHER, 10).unwrap();
+    assert_eq!(update.leaders, [], "a swept group is not gossiped");
 }

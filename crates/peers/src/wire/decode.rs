@@ -56,9 +56,9 @@ pub(crate) fn decode(bytes: Bytes) -> Result<PeerFrame, Malformed> {
             let replies = all.replies.into_iter().map(of_reply);
             PeerFrame::HeartbeatReplies(replies.collect::<Result<_, _>>()?)
         }
-        Body::Standing(told) => PeerFrame::Standing {
-            standing: of_standing(told.standing)?,
-            round: told.round.map(of_round),
+        Body::Standing(report) => PeerFrame::Standing {
+            standing: of_standing(report.standing)?,
+            round: report.round.map(of_round),
         },
         Body::PromiseAsked(asked) => PeerFrame::PromiseAsked {
             promise: Promise {
@@ -67,10 +67,10 @@ pub(crate) fn decode(bytes: Bytes) -> Result<PeerFrame, Malformed> {
             },
             round: asked.round.map(of_round).ok_or(Malformed::Field("round"))?,
         },
-        Body::Leaders(told) => {
-            let leaders = told.leaders.into_iter().map(of_leader);
+        Body::Leaders(report) => {
+            let leaders = report.leaders.into_iter().map(of_leader);
             PeerFrame::Leaders {
-                begins: told.begins,
+                begins: report.begins,
                 leaders: leaders.collect::<Result<_, _>>()?,
             }
         }

@@ -303,8 +303,10 @@ async fn leaders_are_gossiped_in_full_at_first_and_then_as_they_change() {
     let second = brokers[1].start();
     let third = brokers[2].start();
     let knows = |running: &Running, group, term| {
-        let told = running.network.leaders().leader_of(GroupId::State(group));
-        told.is_some_and(|told| told.leadership == led(term) && told.disconnected_for.is_none())
+        let reported = running.network.leaders().leader_of(GroupId::State(group));
+        reported.is_some_and(|reported| {
+            reported.leadership == led(term) && reported.disconnected_for.is_none()
+        })
     };
     until("the whole table is known", || {
         [&second, &third]
@@ -319,8 +321,8 @@ async fn leaders_are_gossiped_in_full_at_first_and_then_as_they_change() {
     .await;
     first.stop().await;
     until("the reporting broker is marked disconnected", || {
-        let told = second.network.leaders().leader_of(GroupId::State(7));
-        told.is_some_and(|told| told.disconnected_for.is_some())
+        let reported = second.network.leaders().leader_of(GroupId::State(7));
+        reported.is_some_and(|reported| reported.disconnected_for.is_some())
     })
     .await;
     join_all([second.stop(), third.stop()]).await;

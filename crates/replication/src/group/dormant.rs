@@ -74,7 +74,8 @@ impl Dormant {
         heard().filter(has_quorum).max()
     }
 
-    /// Whether this replica leads, and a quorum still hibernates under it after this call: so no other was elected before.
+    /// Whether this replica leads, and a quorum still hibernates under it after this call: so no other was elected
+    /// before.
     pub(crate) async fn confirm(&self) -> bool {
         let asked = self.followers().iter();
         let asked = asked.filter_map(|one| one.known.lock().ticket.as_ref().map(Ticket::confirm));

@@ -99,7 +99,8 @@ impl Instances {
         (has_quorum && followers.iter().all(needs_nothing)).then_some(dormant)
     }
 
-    /// Replaces the instance by `dormant`, if that is its whole state and no caller uses it. The caller holds `replacing`.
+    /// Replaces the instance by `dormant`, if that is its whole state and no caller uses it. The caller holds
+    /// `replacing`.
     async fn hibernate(&self, dormant: Dormant) {
         let Some(raft) = self.current() else { return };
         if self.is_closed() || !self.uses.close() {
@@ -124,7 +125,8 @@ impl Instances {
         }
     }
 
-    /// Whether the instance has this vote and log, all of it applied and answered, and no change of members is under way.
+    /// Whether the instance has this vote and log, all of it applied and answered, and no change of members is under
+    /// way.
     fn is_idle(&self, raft: &Instance, vote: Vote, last: RaftLogId) -> bool {
         let metrics = raft.metrics().borrow_watched().clone();
         let members = metrics.membership_config.membership();

@@ -115,7 +115,8 @@ fn leave_term(
     led: Vote,
     replica: ReplicaId,
 ) -> Result<(), OpenGroupError> {
-    // Consumers may have read the lost records. The records that replace them need another term, also after a crash here.
+    // Consumers may have read the lost records. The records that replace them need another term, also after a crash
+    // here.
     let next = Vote::new(led.leader_id.term + 1, replica.get());
     let committed = votes.votes.committed(&votes.key);
     let committed = committed.map_err(|source| OpenGroupError::Contents { source })?;

@@ -77,8 +77,8 @@ impl RaftGroup {
             Step::CatchUp { replica, lag } => Ok(Reconfigured::CatchingUp { replica, lag }),
             // An empty change leaves the joint configuration.
             Step::Finish => {
-                let nobody = ChangeMembers::AddVoterIds(BTreeSet::new());
-                self.change(raft, nobody).await
+                let no_change = ChangeMembers::AddVoterIds(BTreeSet::new());
+                self.change(raft, no_change).await
             }
             Step::Change(change) => self.change(raft, change).await,
             Step::HandOver(to) => match self.hand_over(to).await {

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::instance::Instance;
 
-/// Counts the callers that use the running instance, so that it is not shut down meanwhile. The lowest bit is set while the
-/// instance is being shut down or there is none.
+/// Counts the callers that use the running instance, so that it is not shut down meanwhile. The lowest bit is set while
+/// the instance is being shut down or there is none.
 pub(super) struct Uses(AtomicU64);
 
 const CLOSED: u64 = 1;

@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_make_a_whole_and_one_that_is_missing_is_told() {
+    fn parts_are_assembled_and_a_missing_part_is_an_error() {
         let mut parts = SnapshotAssembler::default();
         let (leader, other) = (ReplicaId::new(2), ReplicaId::new(3));
         assert_eq!(whole(parts.take(leader, &part(0, 13))).unwrap(), WHOLE);

@@ -40,7 +40,8 @@ async fn keep_one(instances: &Instances, dormant: &Dormant, follower: &DormantPe
     loop {
         let is_held = tokio::select! {
             is_held = Box::pin(issue(instances, dormant, follower)) => is_held,
-            // Only a running leader without a quorum falls silent. Pulses would keep its last followers from electing another.
+            // Only a running leader without a quorum falls silent. Pulses would keep its last followers from electing
+            // another.
             () = Box::pin(loses_quorum(instances, dormant)), if dormant.followers().len() > 2 => false,
         };
         if !is_held {

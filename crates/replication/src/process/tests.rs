@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn a_simulated_process_stands_still_goes_on_and_dies_with_all_it_spawned() {
+async fn a_simulated_process_pauses_resumes_and_dies_with_all_it_spawned() {
     let process = SimulatedProcess::new(1);
     let beats = Arc::new(AtomicU64::new(0));
     let counted = beats.clone();

@@ -147,7 +147,7 @@ fn the_silent_are_forgotten_by_where_they_stand_in_the_log_and_by_number() {
 }
 
 #[test]
-fn whoever_goes_on_is_not_silent_however_long_ago_it_began() {
+fn a_producer_expires_by_its_last_batch_not_its_first() {
     let mut producers = after(&[
         batch(1, 0, 0, 1, 0),
         batch(2, 0, 0, 1, 1),

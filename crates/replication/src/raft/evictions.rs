@@ -13,14 +13,14 @@ const WARN_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) struct EvictionReporter {
     producers: Counter,
-    told: Option<Instant>,
+    warned_at: Option<Instant>,
 }
 
 impl EvictionReporter {
     pub(super) fn new() -> Self {
         Self {
             producers: counter!("strandline_producers_forgotten_total"),
-            told: None,
+            warned_at: None,
         }
     }
 
@@ -29,8 +29,11 @@ impl EvictionReporter {
             return;
         }
         self.producers.increment(producers as u64);
-        if self.told.is_none_or(|told| told.elapsed() >= WARN_INTERVAL) {
-            self.told = Some(Instant::now());
+        if self
+            .warned_at
+            .is_none_or(|warned_at| warned_at.elapsed() >= WARN_INTERVAL)
+        {
+            self.warned_at = Some(Instant::now());
             tracing::warn!(log = %log.display(), producers, limit = PRODUCERS_MAX, "idempotent producers evicted at the limit: their retried batches may be written twice");
         }
     }

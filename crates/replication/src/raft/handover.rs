@@ -67,13 +67,13 @@ impl Handover {
     /// Notifies all voters and waits for the reachable ones.
     pub(crate) async fn send(self, network: &Network, timeout: Duration) {
         let request = TransferLeaderRequest::new(self.vote, self.heir, self.matched);
-        let told = self.voters.into_iter().map(|voter| {
+        let calls = self.voters.into_iter().map(|voter| {
             let mut client = network.client(voter, RequestKind::Append);
             let (request, option) = (request.clone(), RPCOption::new(timeout));
             async move { client.transfer_leader(request, option).await }
         });
-        for heard in join_all(told).await {
-            if let Err(error) = heard {
+        for outcome in join_all(calls).await {
+            if let Err(error) = outcome {
                 tracing::debug!(%error, "leadership transfer not delivered to a voter");
             }
         }

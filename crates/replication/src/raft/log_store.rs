@@ -132,8 +132,8 @@ impl RaftLogStorage<Types> for LogStore {
         };
         appended.map_err(io::Error::other)?;
         if changes_members && has_one_member(shared) {
-            // openraft sends entries to the new member once this returns. A replica whose disk says that it is alone resumes its
-            // term after a crash, and would use their ids again.
+            // openraft sends entries to the new member once this returns. A replica whose disk says that it is alone
+            // resumes its term after a crash, and would use their ids again.
             Box::pin(persist(&self.shared, |shared| Ok(shared.log.sync()?))).await?;
         }
         Ok(())

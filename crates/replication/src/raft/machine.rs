@@ -15,8 +15,8 @@ use crate::state_group::StateMachine;
 pub(crate) enum Machine {
     Partition {
         state: PartitionMachine,
-        /// Producers evicted since the last [`Machine::take_forgotten`]. A `u32` here shares a word with the enum's tag, so
-        /// the tag costs a partition no memory.
+        /// Producers evicted since the last [`Machine::take_forgotten`]. A `u32` here shares a word with the enum's
+        /// tag, so the tag costs a partition no memory.
         forgotten: u32,
     },
     Commands(Arc<dyn SharedMachine>),
@@ -126,8 +126,8 @@ impl Machine {
     }
 }
 
-/// A partition: `u64 log start`, then the producers, then the manifest of settled segments: `u32 count`, 0 until there are
-/// any. What was written before there was a manifest ends where it would begin.
+/// A partition: `u64 log start`, then the producers, then the manifest of settled segments: `u32 count`, 0 until there
+/// are any. What was written before there was a manifest ends where it would begin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PartitionMachine {
     log_start: Offset,

@@ -154,8 +154,8 @@ fn newest_checkpoint(log: &Log) -> Result<Option<StoredSnapshot>, OpenGroupError
     Ok(None)
 }
 
-/// The bases of checkpoints of entries that the log holds, ascending. One beyond its end must not be taken: openraft would
-/// wipe the log to close the gap.
+/// The bases of checkpoints of entries that the log holds, ascending. One beyond its end must not be taken: openraft
+/// would wipe the log to close the gap.
 fn usable_bases(log: &Log) -> Result<Vec<LogIndex>, OpenGroupError> {
     let first = log.ends().first_index;
     let mut bases = log.checkpoints()?;

@@ -14,7 +14,8 @@ use super::types::RaftLogId;
 pub(crate) struct Replay(Mutex<Option<(RaftLogId, Vec<ReplicaId>)>>);
 
 impl Replay {
-    /// The followers have acknowledged the log up to `last`. Nothing may be asked of the instance before [`Replay::end`].
+    /// The followers have acknowledged the log up to `last`. Nothing may be asked of the instance before
+    /// [`Replay::end`].
     pub(crate) fn begin(&self, last: RaftLogId, followers: Vec<ReplicaId>) {
         *self.0.lock() = Some((last, followers));
     }

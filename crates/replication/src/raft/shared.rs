@@ -125,9 +125,9 @@ impl GroupShared {
             committed = committed.min(log.ends().last.map(to_raft));
         }
         let log_failed = Arc::new(Notify::new());
-        let tell = log_failed.clone();
+        let on_failure = log_failed.clone();
         // `notify_one` stores a permit for a later waiter.
-        log.on_failure(Box::new(move || tell.notify_one()));
+        log.on_failure(Box::new(move || on_failure.notify_one()));
         let shared = Self {
             committed: Arc::new(Mutex::new(committed)),
             log,

@@ -1,6 +1,7 @@
 //! Checkpoints and the snapshot: tiny, lagging, and durable before anything is purged. All of this blocks.
 //!
-//! A checkpoint is the state as of a segment's base. The one at the base up to which the log may go becomes the snapshot.
+//! A checkpoint is the state as of a segment's base. The one at the base up to which the log may go becomes the
+//! snapshot.
 
 use std::io;
 

@@ -81,7 +81,8 @@ impl PendingProposals {
         self.queue.lock().waiters.shrink_to_fit();
     }
 
-    /// Answers all proposers with "unknown". For a closed group: a proposal that raced the shutdown may have no other answer.
+    /// Answers all proposers with "unknown". For a closed group: a proposal that raced the shutdown may have no other
+    /// answer.
     pub(crate) fn give_all_up(&self) {
         let waiters = {
             let mut queue = self.queue.lock();

@@ -7,11 +7,13 @@
 //! append    u8 version, vote, id of the entry before, id of the last committed, u32 entries, then the header of each
 //!           (61 bytes); their record blocks travel after the head, one by one
 //! ask       u8 version, vote, id of the last entry, u8 1 for a leadership transfer
-//! snapshot  u8 version, vote, u32 CRC-32 of the whole snapshot, u64 its size, u64 part offset; the part follows the head
+//! snapshot  u8 version, vote, u32 CRC-32 of the whole snapshot, u64 its size, u64 part offset;
+//!           the part follows the head
 //! transfer  u8 version, vote, u64 the next leader, id of the last entry
 //! hibernate u8 version, u64 session, u64 ticket, u64 the leader, id of the last entry, which is of its term
 //!
-//! appended  u8 version, u8 1 if the replica is no newcomer, then u8 0, id up to which the logs match | u8 1, id that is not there | u8 2, the higher vote
+//! appended  u8 version, u8 1 if the replica is no newcomer,
+//!           then u8 0, id up to which the logs match | u8 1, id that is not there | u8 2, the higher vote
 //! asked     u8 version, vote, u8 1 if granted, id of the last entry
 //! installed u8 version, vote
 //! handed    u8 version, then u8 0 | u8 1, vote expected, vote found | u8 2, id expected, id flushed

@@ -78,13 +78,13 @@ mod tests {
     async fn a_call_in_flight_has_ended_when_the_task_is_stopped() {
         let stand_in = RecoveryTask::new("a test");
         let (begun, mut has_begun) = watch::channel(false);
-        let (go_on, may_go_on) = mpsc::channel::<()>();
+        let (resume, resumed) = mpsc::channel::<()>();
         let order = Arc::new(Mutex::new(Vec::new()));
         let (in_call, in_close) = (order.clone(), order.clone());
         let task = async move {
             let call = process::blocking(move || {
                 begun.send_replace(true);
-                may_go_on.recv().unwrap();
+                resumed.recv().unwrap();
                 in_call.lock().push("call");
             });
             call.await.unwrap();
@@ -99,7 +99,7 @@ mod tests {
         assert!(futures_util::poll!(&mut stopping).is_pending());
         tokio::task::yield_now().await;
         assert!(futures_util::poll!(&mut stopping).is_pending());
-        go_on.send(()).unwrap();
+        resume.send(()).unwrap();
         stopping.await;
         assert_eq!(*order.lock(), ["call", "close"]);
     }

@@ -13,14 +13,14 @@ use crate::harness::{Answers, Process, batch, read_all, small_segments};
 
 /// What was acknowledged to clients over all runs of the broker.
 #[derive(Default)]
-struct Told {
+struct Reported {
     /// Batch by base offset.
     acknowledged: BTreeMap<u64, String>,
     log_start: u64,
     next: u64,
 }
 
-impl Told {
+impl Reported {
     /// Checks the invariants after a start.
     fn check(&mut self, group: &LogGroup, seed: u64) {
         let status = group.status();
@@ -69,7 +69,7 @@ async fn live(
     disk: &SimulatedDisk,
     durability: Durability,
     chance: &mut Chance,
-    told: &mut Told,
+    reported: &mut Reported,
     seed: u64,
 ) {
     let settings = LogSettings {
@@ -78,29 +78,29 @@ async fn live(
     };
     let process = Process::start(disk.mount());
     let group = process.serve(&settings).await;
-    told.check(&group, seed);
+    reported.check(&group, seed);
     let answers = Arc::new(Answers::default());
     let sink: Arc<dyn AnswerSink> = answers.clone();
-    let first = told.next;
+    let first = reported.next;
     for _ in 0..chance.below(40) {
-        let text = format!("<{}", told.next);
+        let text = format!("<{}", reported.next);
         // One record per batch, so the offset identifies it.
-        let proposed = group.propose(batch(&format!("{text}>"), 1), &sink, told.next);
+        let proposed = group.propose(batch(&format!("{text}>"), 1), &sink, reported.next);
         proposed.await.unwrap();
         match chance.below(8) {
             0 => {
-                answers.wait_for(told.next).await;
+                answers.wait_for(reported.next).await;
             }
             1 => {
                 let high_watermark = group.status().high_watermark.get();
                 let to = Offset::new(chance.below(high_watermark + 1));
                 let never = Timestamp::from_millis(0);
                 let moved = group.set_log_start(to, never).await.unwrap();
-                told.log_start = told.log_start.max(moved.get());
+                reported.log_start = reported.log_start.max(moved.get());
             }
             _ => {}
         }
-        told.next += 1;
+        reported.next += 1;
     }
     // Crash with work in flight.
     for _ in 0..chance.below(20) {
@@ -112,11 +112,11 @@ async fn live(
     }
     drop(group);
     process.vanish().await;
-    for tag in first..told.next {
+    for tag in first..reported.next {
         match answers.get(tag) {
             Some(ProduceOutcome::Appended { base_offset, .. }) => {
                 let text = format!("<{tag}");
-                told.acknowledged.insert(base_offset.get(), text);
+                reported.acknowledged.insert(base_offset.get(), text);
             }
             Some(ProduceOutcome::Unknown) => {}
             other => panic!("seed {seed}: batch {tag} got {other:?}"),
@@ -128,14 +128,14 @@ async fn lives(durability: Durability, seed: u64) {
     println!("STRAND_TEST_SEED={seed}");
     let disk = SimulatedDisk::new(seed);
     let mut chance = Chance(seed);
-    let mut told = Told::default();
+    let mut reported = Reported::default();
     for _ in 0..12 {
-        live(&disk, durability, &mut chance, &mut told, seed).await;
+        live(&disk, durability, &mut chance, &mut reported, seed).await;
     }
     let process = Process::start(disk.mount());
     let group = process.serve(&small_segments()).await;
-    told.check(&group, seed);
-    assert!(!told.acknowledged.is_empty());
+    reported.check(&group, seed);
+    assert!(!reported.acknowledged.is_empty());
     drop(group);
     process.stop().await;
 }

@@ -115,7 +115,7 @@ impl States {
                 }
             };
             let tried = tokio::time::timeout(PATIENCE, tried).await;
-            tried.expect("somebody serves in time");
+            tried.expect("a replica serves in time");
             self.sum += 1;
         }
     }

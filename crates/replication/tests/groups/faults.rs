@@ -82,7 +82,7 @@ async fn after_a_failed_sync_nothing_is_acknowledged_and_reads_continue() {
     let status = stopped(&group).await;
     let reason = status.stopped.expect("it has stopped");
     assert!(reason.contains(".log"), "{reason}");
-    assert!(status.serves, "the only voter goes on serving reads");
+    assert!(status.serves, "the only voter keeps serving reads");
     assert_eq!(status.high_watermark, Offset::new(5));
     assert_eq!(read_all(&group, Offset::ZERO).len(), 5);
     let again = produce(&group, batch("more", 1)).await;

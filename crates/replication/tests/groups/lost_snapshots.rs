@@ -1,4 +1,5 @@
-//! A log group's snapshot is lost, and no checkpoint can stand in for it: the replica stays stopped until it has another.
+//! A log group's snapshot is lost, and no checkpoint can stand in for it: the replica stays stopped until it has
+//! another.
 
 use std::path::PathBuf;
 

@@ -14,7 +14,7 @@ const ALTERED: usize = 3;
 const HEADER_BYTES: usize = 61;
 
 /// Alters the first appends with entries, and checks that the group is unaffected.
-async fn goes_on_after(alter: impl Fn(&mut PeerRequest) + Send + Sync + 'static) {
+async fn recovers_after(alter: impl Fn(&mut PeerRequest) + Send + Sync + 'static) {
     let cluster = Cluster::of_three().await;
     for n in 0..5 {
         cluster.produce(batch(&format!("value {n}"), 1)).await;
@@ -51,7 +51,7 @@ fn change_headers(request: &mut PeerRequest, change: impl Fn(&mut [u8])) {
 
 #[tokio::test]
 async fn a_flipped_bit() {
-    goes_on_after(|request| {
+    recovers_after(|request| {
         let mut records = request.entries[0].to_vec();
         *records.last_mut().unwrap() ^= 1;
         request.entries[0] = records.into();
@@ -62,22 +62,22 @@ async fn a_flipped_bit() {
 #[tokio::test]
 async fn offsets_that_do_not_adjoin_the_log() {
     // The base offset is outside the batch's checksum.
-    goes_on_after(|request| change_headers(request, |header| header[7] += 1)).await;
+    recovers_after(|request| change_headers(request, |header| header[7] += 1)).await;
 }
 
 #[tokio::test]
 async fn a_term_that_the_leader_is_not_in() {
-    goes_on_after(|request| change_headers(request, |header| header[15] += 1)).await;
+    recovers_after(|request| change_headers(request, |header| header[15] += 1)).await;
 }
 
 #[tokio::test]
 async fn a_missing_entry() {
-    goes_on_after(|request| drop(request.entries.pop())).await;
+    recovers_after(|request| drop(request.entries.pop())).await;
 }
 
 #[tokio::test]
 async fn a_malformed_head() {
-    goes_on_after(|request| request.head = request.head.slice(..9)).await;
+    recovers_after(|request| request.head = request.head.slice(..9)).await;
 }
 
 #[tokio::test]
@@ -140,7 +140,7 @@ async fn an_empty_replica_grants_no_vote() {
     let leader = cluster.leader().await;
     cluster.crash(leader).await;
     let next = cluster.leader().await;
-    let vote = caught.lock().clone().expect("somebody stood for election");
+    let vote = caught.lock().clone().expect("a replica stood for election");
     // A replica that waits to be added.
     cluster.start(9).await;
     let refused = cluster.network.send(next, 9, vote).await;

@@ -96,7 +96,8 @@ pub(super) fn populate(
     Ok(())
 }
 
-/// Whether the filesystem that `root` is on never overwrites a block: btrfs, ZFS or bcachefs, by the magic numbers of statfs(2).
+/// Whether the filesystem that `root` is on never overwrites a block: btrfs, ZFS or bcachefs, by the magic numbers of
+/// statfs(2).
 #[cfg(target_os = "linux")]
 pub(super) fn copies_on_write(root: &Path) -> bool {
     const MAGIC_NUMBERS: [u32; 3] = [0x9123_683e, 0x2fc1_2fc1, 0xca45_1a4e];

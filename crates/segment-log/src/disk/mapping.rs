@@ -64,8 +64,8 @@ impl Mapping {
             && starts.all(|start| {
                 let bytes = step.min(range.end - start);
                 let address = self.map.as_mut_ptr().wrapping_add(start);
-                // SAFETY: the address is that of a page of the map, the bytes lie within it, and `states` has room for one
-                // byte for each of their pages. Nothing of the map is touched.
+                // SAFETY: the address is that of a page of the map, the bytes lie within it, and `states` has room for
+                // one byte for each of their pages. Nothing of the map is touched.
                 let result =
                     unsafe { libc::mincore(address.cast(), bytes, states.as_mut_ptr().cast()) };
                 let mut states = states.iter().take(bytes.div_ceil(page));

@@ -1,6 +1,8 @@
-//! Closes the last segment's file when [too many](crate::writable_files) are open, and opens it again for the next write.
+//! Closes the last segment's file when [too many](crate::writable_files) are open, and opens it again for the next
+//! write.
 //!
-//! Only a file that is synced to its end is closed: the kernel may report a failed write-back to no handle that is opened later.
+//! Only a file that is synced to its end is closed: the kernel may report a failed write-back to no handle that is
+//! opened later.
 
 use std::sync::Arc;
 

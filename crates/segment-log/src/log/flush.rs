@@ -1,6 +1,6 @@
 //! One flush: write staged batches, `fdatasync`, run callbacks in log order. Also handles failures.
 //!
-//! Group flushes of logs with small writes are in [`super::round_of_many`].
+//! Group flushes of logs with small writes are in [`super::group_flush`].
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -242,9 +242,9 @@ impl LogInner {
     pub(super) fn latch(&self, failed: &SyncFailed) {
         if failed.is_final {
             self.stop(failed, || self.report_stop(failed));
-            let told = self.state.lock().on_failure.take();
-            if let Some(tell) = told {
-                tell();
+            let on_failure = self.state.lock().on_failure.take();
+            if let Some(callback) = on_failure {
+                callback();
             }
         }
     }

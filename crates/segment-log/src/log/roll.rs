@@ -7,7 +7,8 @@ use super::{Log, LogInner};
 use crate::error::SyncFailed;
 
 impl Log {
-    /// Seals a non-empty active segment whose first append is `segment_age` old. Returns whether it did. Blocks.
+    /// Seals a non-empty active segment whose first append is `segment_age` old. Returns whether it did. An error means
+    /// that the log has stopped. Blocks.
     pub fn roll_if_due(&self, now: Timestamp) -> Result<bool, SyncFailed> {
         let due = {
             let state = self.inner.state.lock();
@@ -20,7 +21,7 @@ impl Log {
         if due { self.roll() } else { Ok(false) }
     }
 
-    /// Seals the active segment, if there is one. Blocks.
+    /// Seals the active segment, if there is one. An error means that the log has stopped. Blocks.
     pub fn roll(&self) -> Result<bool, SyncFailed> {
         let inner = &self.inner;
         let _round = inner.flushing.lock();

@@ -48,8 +48,8 @@ impl Unsealed {
 }
 
 impl LogInner {
-    /// Syncs the directory for new segments, then seals full ones in log order. The caller holds the `round` lock but
-    /// not `writer`. After a transient failure, the next flush does the rest.
+    /// Syncs the directory for new segments, then seals full ones in log order. The caller holds the `flushing` lock
+    /// but not `writer`. After a transient failure, the next flush does the rest.
     pub(super) fn seal_all(&self, mut unsealed: Unsealed) -> Result<(), SyncFailed> {
         if unsealed.names {
             let synced = self.shared.disk.sync_directory(&self.path);

@@ -17,7 +17,7 @@ pub(super) const SPARE_FILE: &str = "spare";
 const SPARES_MAX: usize = 16;
 
 impl LogInner {
-    /// Creates the spare file if it will be needed soon and space is plentiful. The caller holds the `round` lock.
+    /// Creates the spare file if it will be needed soon and space is plentiful. The caller holds the `flushing` lock.
     /// Blocks.
     pub(super) fn prepare_spare(self: &Arc<Self>) {
         let wanted = {

@@ -66,7 +66,7 @@ pub(super) struct LogMemoryState {
     pub(super) queued: bool,
     /// Counts truncations and purges. A read that fails concurrently with one does not indicate damage.
     pub(super) cuts: u64,
-    /// Whether it is durably recorded that the log may acknowledge before syncing.
+    /// Whether it is durably recorded that the log may acknowledge before syncing. Until then it syncs first.
     pub(super) may_ack_before_sync: bool,
     /// Written and not yet synced, in bytes: `page-cache` only.
     pub(super) unsynced_bytes: u64,

@@ -111,10 +111,10 @@ fn a_term_never_ends_before_a_consumed_offset_whatever_was_purged() {
         trimmed.trim(LogIndex::new(chance.random_range(0..=own as u64)));
         for table in [by_snapshot, trimmed] {
             for (offset, epoch) in history.positions() {
-                let told = table.end_of(epoch, log_end).unwrap();
+                let reported = table.end_of(epoch, log_end).unwrap();
                 assert!(
-                    told.end >= offset && told.term >= epoch,
-                    "{epoch} read up to {offset}: {told:?} of {table:?}"
+                    reported.end >= offset && reported.term >= epoch,
+                    "{epoch} read up to {offset}: {reported:?} of {table:?}"
                 );
             }
             // The same holds for a looked-up offset and epoch, including the log end.
@@ -122,8 +122,8 @@ fn a_term_never_ends_before_a_consumed_offset_whatever_was_purged() {
                 let Some(epoch) = table.term_of(offset) else {
                     continue;
                 };
-                let told = history.table_from(0).end_of(epoch, log_end).unwrap();
-                assert!(told.end >= offset && told.term >= epoch, "{offset}");
+                let reported = history.table_from(0).end_of(epoch, log_end).unwrap();
+                assert!(reported.end >= offset && reported.term >= epoch, "{offset}");
             }
         }
     }

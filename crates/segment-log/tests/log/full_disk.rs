@@ -88,8 +88,8 @@ fn a_waiting_log_resumes_automatically() {
         LogDirectory::open(disk.mount(), clock, LogDirectorySettings::default()).unwrap();
     let log = directory.open_log(path(), LogSettings::default()).unwrap();
     disk.set_capacity(0);
-    let (told, answer) = mpsc::channel();
-    let done = Box::new(move |outcome: Result<(), _>| told.send(outcome.is_ok()).unwrap());
+    let (sender, answer) = mpsc::channel();
+    let done = Box::new(move |outcome: Result<(), _>| sender.send(outcome.is_ok()).unwrap());
     log.append(LogIndex::ZERO, vec![records(0, 1, 1, 10, 0)], done)
         .unwrap();
     assert!(answer.recv_timeout(Duration::from_millis(250)).is_err());
@@ -104,8 +104,8 @@ fn a_directory_can_be_closed_while_entries_wait_and_their_callbacks_fail() {
     let directory = directory(disk.mount());
     let log = directory.open_log(path(), LogSettings::default()).unwrap();
     disk.set_capacity(0);
-    let (told, answer) = mpsc::channel();
-    let done = Box::new(move |outcome: Result<(), _>| told.send(outcome.is_ok()).unwrap());
+    let (sender, answer) = mpsc::channel();
+    let done = Box::new(move |outcome: Result<(), _>| sender.send(outcome.is_ok()).unwrap());
     log.append(LogIndex::ZERO, vec![records(0, 1, 1, 10, 0)], done)
         .unwrap();
     assert!(directory.close().is_err());

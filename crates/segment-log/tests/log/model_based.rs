@@ -191,11 +191,11 @@ impl Run {
 
     fn collect_acknowledged(&mut self) {
         let durable = self.log().ends().durable_index.get();
-        let told = self.acknowledged.load(Ordering::SeqCst);
+        let acknowledged = self.acknowledged.load(Ordering::SeqCst);
         if self.settings.durability == Durability::Fsync && self.log().failed().is_none() {
             assert!(
-                told <= durable.max(self.model.first),
-                "told {told}, durable {durable}"
+                acknowledged <= durable.max(self.model.first),
+                "acknowledged {acknowledged}, durable {durable}"
             );
         }
         self.model.safe_end = self.model.safe_end.max(durable.min(self.model.end()));

@@ -25,12 +25,12 @@ fn entries_appended_on_a_real_disk_are_acknowledged_in_order_and_found_again() {
         ..LogSettings::default()
     };
     let log = directory.open_log(path(), settings.clone()).unwrap();
-    let (told, answers) = mpsc::channel();
+    let (sender, answers) = mpsc::channel();
     let count = 500;
     for index in 0..count {
-        let told = told.clone();
+        let sender = sender.clone();
         let done =
-            Box::new(move |outcome: Result<(), _>| told.send((index, outcome.is_ok())).unwrap());
+            Box::new(move |outcome: Result<(), _>| sender.send((index, outcome.is_ok())).unwrap());
         let batch = records(index, 1, 1, 500, 0);
         log.append(LogIndex::new(index), vec![batch], done).unwrap();
     }

@@ -116,9 +116,9 @@ impl Store {
                 }
             })
             .collect();
-        let (callback, told) = signal();
+        let (callback, flushed) = signal();
         self.log.append(entries, callback).await.unwrap();
-        told
+        flushed
     }
 
     /// Appends a change of members.
@@ -129,7 +129,7 @@ impl Store {
             log_id: id(term, index),
             payload: Payload::Membership(members.unwrap()),
         };
-        let (callback, _told) = signal();
+        let (callback, _flushed) = signal();
         self.log.append([entry], callback).await.unwrap();
     }
 

@@ -10,9 +10,9 @@ use super::harness::simulated;
 async fn an_entry_that_is_kept_is_found_however_many_purges_cut_across_the_read() {
     let disk = SimulatedDisk::new(1);
     let mut store = simulated(&disk, Durability::Fsync);
-    let told = store.append(1, 0..1_000).await;
+    let flushed = store.append(1, 0..1_000).await;
     store.shared.log.sync().unwrap();
-    told.await.unwrap().unwrap();
+    flushed.await.unwrap().unwrap();
     drop(store);
     disk.kill();
     // Reopened, so that nothing is read from memory.

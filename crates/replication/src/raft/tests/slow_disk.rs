@@ -15,20 +15,20 @@ use segment_log::disk::{CacheId, DirectoryEntry, Disk, DiskFile, SimulatedDisk};
 use super::harness::{id, open};
 
 /// Long enough for any machine.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Signals and blocks when a snapshot file is created, until released.
 struct Slow {
     disk: Arc<dyn Disk>,
     reached: SyncSender<()>,
-    go_on: Mutex<Receiver<()>>,
+    resumed: Mutex<Receiver<()>>,
 }
 
 impl Disk for Slow {
     fn create(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         if path.to_string_lossy().contains("snapshot") {
             self.reached.send(()).unwrap();
-            self.go_on.lock().recv().unwrap();
+            self.resumed.lock().recv().unwrap();
         }
         self.disk.create(path)
     }
@@ -77,11 +77,11 @@ impl Disk for Slow {
 #[tokio::test]
 async fn the_snapshot_can_be_read_while_a_newer_one_is_being_stored() {
     let (reached, is_reached) = sync_channel(0);
-    let (goes_on, go_on) = sync_channel(0);
+    let (resume, resumed) = sync_channel(0);
     let disk = Arc::new(Slow {
         disk: SimulatedDisk::new(1).mount(),
         reached,
-        go_on: Mutex::new(go_on),
+        resumed: Mutex::new(resumed),
     });
     let mut store = open(disk, 0, LogSettings::default());
     for (entries, before) in [(0..3, None), (3..6, Some(id(1, 2)))] {
@@ -90,14 +90,14 @@ async fn the_snapshot_can_be_read_while_a_newer_one_is_being_stored() {
         let shared = store.shared.clone();
         let storing = std::thread::spawn(move || shared.snapshot_applied());
         is_reached.recv().unwrap();
-        let (tell, told) = sync_channel(1);
+        let (found_sender, found_receiver) = sync_channel(1);
         let looking = std::thread::spawn(move || {
             let found = store.machine.get_current_snapshot().now_or_never();
-            tell.send(found).unwrap();
+            found_sender.send(found).unwrap();
             store
         });
-        let found = told.recv_timeout(PATIENCE);
-        goes_on.send(()).unwrap();
+        let found = found_receiver.recv_timeout(TEST_TIMEOUT);
+        resume.send(()).unwrap();
         storing.join().unwrap().unwrap();
         store = looking.join().unwrap();
         let found = found.expect("it does not wait for the disk").unwrap();

@@ -20,10 +20,10 @@ use super::harness::{id, simulated};
 async fn a_vote_is_saved_only_once_every_earlier_append_is_durable() {
     let disk = SimulatedDisk::new(1);
     let mut store = simulated(&disk, Durability::Fsync);
-    let mut told = store.append(1, 0..3).await;
-    assert!(told.try_recv().is_err(), "nothing is synced yet");
+    let mut flushed = store.append(1, 0..3).await;
+    assert!(flushed.try_recv().is_err(), "nothing is synced yet");
     store.log.save_vote(&Vote::new(2, 0)).await.unwrap();
-    assert!(told.try_recv().unwrap().is_ok());
+    assert!(flushed.try_recv().unwrap().is_ok());
     assert_eq!(store.shared.log.ends().durable_index, LogIndex::new(3));
 }
 

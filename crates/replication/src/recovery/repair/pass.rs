@@ -129,8 +129,8 @@ impl RepairPass {
                 match filled {
                     Ok(filled) => {
                         next = next.plus(filled.taken as u64);
-                        let goes_on = filled.next.is_some_and(|more| more.first == next);
-                        if !goes_on {
+                        let continues = filled.next.is_some_and(|more| more.first == next);
+                        if !continues {
                             return Ok(Copied::Some(next.since(range.first).max(1)));
                         }
                         if filled.taken == 0 {

@@ -75,7 +75,8 @@ impl RealFile {
         Ok(grown)
     }
 
-    /// Reads a range into the page cache. Unlike a page fault or an advice, a read reports a bad sector on every kernel.
+    /// Reads a range into the page cache. Unlike a page fault or an advice, a read reports a bad sector on every
+    /// kernel.
     fn read_in(&self, range: Range<usize>) -> io::Result<()> {
         let mut buffer = vec![0; range.len().min(READ_IN_BYTES)];
         for start in range.clone().step_by(READ_IN_BYTES) {
