@@ -87,8 +87,8 @@ impl RequestMemory {
         self.reserve = reserve;
     }
 
-    /// Only requests that hold nothing yet queue, and their first steps are small: a large step at the head of the queue would
-    /// collect all that is free, and small requests would wait for it.
+    /// Only requests that hold nothing yet queue, and their first steps are small: a large step at the head of the
+    /// queue would collect all that is free, and small requests would wait for it.
     async fn take(&mut self, bytes: usize) {
         let first_step = self
             .memory

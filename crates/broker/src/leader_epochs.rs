@@ -57,14 +57,16 @@ impl Broker {
             partition,
         };
         let own = own.map(|own| own.group.leader());
-        let told = self.neighbours.leader(group);
-        let told = told.map(|told| (Some(told.leader), told.term));
+        let gossiped = self.neighbours.leader(group);
+        let gossiped = gossiped.map(|gossiped| (Some(gossiped.leader), gossiped.term));
         // A term has one leader, so the local replica is as reliable as gossip. Gossip from an older term is stale.
-        let (leader, term) = match (own, told) {
-            (Some(own), Some(told)) if told.1 > own.1 || (told.1 == own.1 && own.0.is_none()) => {
-                told
+        let (leader, term) = match (own, gossiped) {
+            (Some(own), Some(gossiped))
+                if gossiped.1 > own.1 || (gossiped.1 == own.1 && own.0.is_none()) =>
+            {
+                gossiped
             }
-            (own, told) => own.or(told)?,
+            (own, gossiped) => own.or(gossiped)?,
         };
         Some((self.broker_of(leader?)?, term))
     }

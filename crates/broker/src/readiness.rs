@@ -146,8 +146,8 @@ impl Broker {
             partition: partition.partition,
         };
         let view = self.leader_view(&partition.topic, group)?;
-        let has_told = !view.in_sync.is_empty();
-        has_told.then(|| view.in_sync.contains(&self.replica()))
+        let has_reported = !view.in_sync.is_empty();
+        has_reported.then(|| view.in_sync.contains(&self.replica()))
     }
 
     fn metadata_problem(&self) -> Option<String> {
@@ -264,9 +264,9 @@ impl Broker {
                 .iter()
                 .any(|voter| !self.is_replica_reachable(*voter))
         };
-        let waits_in_vain = self.started.elapsed() > OTHERS_WAIT_MAX;
+        let has_timed_out = self.started.elapsed() > OTHERS_WAIT_MAX;
         judge(ReadinessInputs {
-            is_unrecoverable_here: is_lost || (!can_spare_one && waits_in_vain && is_one_away()),
+            is_unrecoverable_here: is_lost || (!can_spare_one && has_timed_out && is_one_away()),
             leader: status.leader.filter(is_there),
             leads: status.leader == Some(self.replica()),
             serves: status.serves,

@@ -39,8 +39,8 @@ impl Broker {
         }
     }
 
-    /// Leaves, refuses new work, waits until `deadline` at most for what is in flight and for the loops in the background,
-    /// then stops the groups. Long polls answer at once.
+    /// Leaves, refuses new work, waits until `deadline` at most for what is in flight and for the loops in the
+    /// background, then stops the groups. Long polls answer at once.
     pub async fn shutdown(&self, deadline: Instant) {
         self.leave(deadline).await;
         self.stop.send_replace(true);

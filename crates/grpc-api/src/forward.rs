@@ -196,9 +196,9 @@ impl LeaderHints {
         {
             return error;
         }
-        let told = error.metadata.get("leader").and_then(|id| id.parse().ok());
+        let reported = error.metadata.get("leader").and_then(|id| id.parse().ok());
         let here = self.0.settings().identity.broker;
-        let leader = told
+        let leader = reported
             .map(BrokerId::new)
             .or_else(|| self.leader_of(&error.metadata))
             .filter(|leader| *leader != here);

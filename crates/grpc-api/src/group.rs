@@ -96,8 +96,8 @@ impl GroupService {
         let wanted = requests::heartbeat(&call)?;
         let group = wanted.group.clone();
         let here = async {
-            let told = self.broker.heartbeat_group(wanted.clone()).await?;
-            Ok(responses::heartbeat(told, self.coordinator_here()))
+            let assignment = self.broker.heartbeat_group(wanted.clone()).await?;
+            Ok(responses::heartbeat(assignment, self.coordinator_here()))
         };
         self.at_coordinator(&group, call, here, |mut api, request| async move {
             api.heartbeat(request).await

@@ -7,8 +7,8 @@
 //!   └─ send       responses, in the order of the requests; records go from the page cache to the socket
 //! failure ── maps broker errors to Kafka error codes
 //! ```
-//! As in Kafka, a connection's requests are handled one at a time. Only produce requests are pipelined: their batches are
-//! submitted before earlier responses are sent.
+//! As in Kafka, a connection's requests are handled one at a time. Only produce requests are pipelined: their batches
+//! are submitted before earlier responses are sent.
 
 mod call;
 mod closed;

@@ -54,9 +54,9 @@ impl KafkaProtocolListener {
             round_trip(stream, &ApiVersionsRequest::default(), 0, &name).await
         };
         let asked = timeout(ANSWER_MAX, ask).await;
-        let has_come = self.own_call.0.send_replace(String::new()).is_empty();
+        let was_received = self.own_call.0.send_replace(String::new()).is_empty();
         match asked {
-            _ if has_come => Ok(()),
+            _ if was_received => Ok(()),
             Ok(Ok(_)) => Err(AddressProbeError::OtherBroker),
             Ok(Err(reason)) => Err(AddressProbeError::NotReached(reason)),
             Err(_) => {

@@ -91,7 +91,8 @@ impl Broker {
     /// Checks a peer's replica id, disk and start against the local metadata.
     ///
     /// # Errors
-    /// [`MetadataRefusal`]: the disk was replaced, is another broker's, is an older copy of itself, or its broker has left.
+    /// [`MetadataRefusal`]: the disk was replaced, is another broker's, is an older copy of itself, or its broker has
+    /// left.
     pub fn judge_peer(
         &self,
         broker: BrokerId,

@@ -40,12 +40,13 @@ impl Broker {
         };
         let local = self.partitions.find(topic, partition).ok();
         let own = local.map(|found| found.partition.group.status());
-        let told = self.neighbours.leader(group);
+        let gossiped = self.neighbours.leader(group);
         // Ignore gossip from an older term, even if the new term has no leader yet.
-        let is_over = |told: &LeaderView| own.as_ref().is_some_and(|own| told.term < own.term);
+        let is_over =
+            |gossiped: &LeaderView| own.as_ref().is_some_and(|own| gossiped.term < own.term);
         newest(
             own.as_ref().and_then(of_status),
-            told.filter(|told| !is_over(told)),
+            gossiped.filter(|gossiped| !is_over(gossiped)),
         )
     }
 }
@@ -60,14 +61,18 @@ pub(crate) fn of_status(status: &GroupStatus) -> Option<LeaderView> {
 }
 
 /// Prefers the newer term, then the view with an in-sync set.
-fn newest(own: Option<LeaderView>, told: Option<LeaderView>) -> Option<LeaderView> {
-    match (own, told) {
-        (Some(own), Some(told)) => {
-            let is_newer = told.term > own.term;
-            let knows_more = told.term == own.term && own.in_sync.is_empty();
-            Some(if is_newer || knows_more { told } else { own })
+fn newest(own: Option<LeaderView>, gossiped: Option<LeaderView>) -> Option<LeaderView> {
+    match (own, gossiped) {
+        (Some(own), Some(gossiped)) => {
+            let is_newer = gossiped.term > own.term;
+            let knows_more = gossiped.term == own.term && own.in_sync.is_empty();
+            Some(if is_newer || knows_more {
+                gossiped
+            } else {
+                own
+            })
         }
-        (own, told) => own.or(told),
+        (own, gossiped) => own.or(gossiped),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Lost partitions: so many disks were replaced that the remaining replicas are no quorum.
+//! Lost partitions: after disk replacements, the remaining replicas cannot form a quorum.
 
 use metadata::{Partition, Topic};
 use model::{PartitionIndex, TopicName};

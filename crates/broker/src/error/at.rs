@@ -4,7 +4,8 @@ use std::fmt;
 
 use model::{PartitionIndex, TopicName};
 
-/// An error of one partition. The broker passes bare errors internally and adds topic and partition where a result leaves it.
+/// An error of one partition. The broker passes bare errors internally and adds topic and partition where a result
+/// leaves it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct At<E> {
     /// The topic that the request named.

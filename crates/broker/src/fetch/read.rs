@@ -41,8 +41,8 @@ pub(super) enum FetchDelivery {
     FromFiles,
 }
 
-/// Reads in the order given, at most `bytes_max` but for the first batch. What may have to come from the disk is read on a
-/// blocking thread.
+/// Reads in the order given, at most `bytes_max` but for the first batch. What may have to come from the disk is read
+/// on a blocking thread.
 pub(super) async fn read_all(
     wanted: &[PartitionFetch],
     found: &[FoundPartition],

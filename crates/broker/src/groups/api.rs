@@ -47,20 +47,20 @@ impl Broker {
     }
 
     fn leader_of_coordinator(&self, coordinator: &CoordinatorShard) -> Option<BrokerId> {
-        let told = self.neighbours.leader(coordinator.group_id());
-        let told = told.map(|view| (view.term, view.leader));
+        let gossiped = self.neighbours.leader(coordinator.group_id());
+        let gossiped = gossiped.map(|view| (view.term, view.leader));
         let own = coordinator.group().and_then(|group| {
             let status = group.status();
             Some((status.term, status.leader?, group.hears_leader()))
         });
         let newest = match own {
             // An isolated replica remembers its last leader for ever, possibly itself: members must try other brokers.
-            Some((term, _, false)) => told.filter(|(newer, _)| *newer > term),
+            Some((term, _, false)) => gossiped.filter(|(newer, _)| *newer > term),
             Some((term, leader, true)) => {
-                let known = [(term, leader)].into_iter().chain(told);
+                let known = [(term, leader)].into_iter().chain(gossiped);
                 known.max_by_key(|(term, _)| *term)
             }
-            None => told,
+            None => gossiped,
         };
         self.broker_of(newest?.1)
     }

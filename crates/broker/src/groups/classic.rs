@@ -2,12 +2,12 @@
 //! join, picks a leader and distributes the leader's assignment; it assigns nothing itself (but see `mixed`).
 //!
 //! ```text
-//! Empty ──join──▶ Preparing ──all have joined, or time is over──▶ Completing ──the leader assigns──▶ Stable
+//! Empty ──join──▶ Preparing ──all have joined, or timeout ──────▶ Completing ──the leader assigns──▶ Stable
 //!                     ▲────────── join, leave, session expiry, new subscription  ──────────┴─────────────┘
 //! ```
 //!
-//! Source: Kafka's `ClassicGroup`. One thing differs: each step of a rebalance is replicated, so it survives a change of
-//! coordinator.
+//! Source: Kafka's `ClassicGroup`. One thing differs: each step of a rebalance is replicated, so it survives a change
+//! of coordinator.
 
 pub(super) mod embedded;
 pub(super) mod join;

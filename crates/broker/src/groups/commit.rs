@@ -56,9 +56,9 @@ impl CoordinatorRequest for CommitOffsets {
 
     fn decide(
         &mut self,
-        desk: &mut DecisionContext<'_, '_>,
+        context: &mut DecisionContext<'_, '_>,
     ) -> Option<Result<Self::Answer, GroupError>> {
-        Some(self.commit(desk.round))
+        Some(self.commit(context.round))
     }
 }
 

@@ -29,9 +29,9 @@ impl CoordinatorRequest for FetchOffsets {
 
     fn decide(
         &mut self,
-        desk: &mut DecisionContext<'_, '_>,
+        context: &mut DecisionContext<'_, '_>,
     ) -> Option<Result<Self::Answer, GroupError>> {
-        let round = &desk.round;
+        let round = &context.round;
         let kept = round.stored(&self.group);
         let find = |place: &NamedPartition| kept?.offsets.get(&round.partition(place)?).cloned();
         let all = || {

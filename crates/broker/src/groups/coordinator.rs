@@ -285,11 +285,11 @@ impl<'a> ActiveCoordinator<'a> {
         if work.is_abandoned() {
             return work.lose(&mut self.sessions, round.now);
         }
-        let mut desk = DecisionContext {
+        let mut context = DecisionContext {
             round,
             sessions: &mut self.sessions,
         };
-        if work.decide(&mut desk) {
+        if work.decide(&mut context) {
             self.decided.push(work);
         } else {
             let held = self.parked.entry(work.group().clone());
@@ -363,7 +363,7 @@ impl<'a> ActiveCoordinator<'a> {
                 self.known_version = Some(decided.version + 1);
                 Ok(())
             }
-            // An entry whose outcome was unknown has come first.
+            // An entry whose outcome was unknown was applied first.
             _ => Err(ChangeError::NotLeader { leader: None }),
         }
     }
@@ -377,11 +377,11 @@ async fn catch_up(
     queue: &mut CoordinatorQueue,
 ) {
     let known = group.read(|machine| machine.groups().metadata);
-    let patience = Instant::now() + QUORUM_WAIT_MAX;
+    let refuse_from = Instant::now() + QUORUM_WAIT_MAX;
     while broker.metadata.applied_index().get() < known {
         tokio::select! {
             () = sleep(CATCH_UP_INTERVAL) => {}
-            Some(work) = queue.recv(), if Instant::now() >= patience => {
+            Some(work) = queue.recv(), if Instant::now() >= refuse_from => {
                 work.refuse(&ChangeError::NotLeader { leader: None });
             }
         }

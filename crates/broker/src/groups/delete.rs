@@ -24,13 +24,13 @@ impl CoordinatorRequest for DeleteGroup {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
         let group = self.group.clone();
-        Some(match desk.round.group(&self.group) {
+        Some(match context.round.group(&self.group) {
             None => Err(GroupError::UnknownGroup { group }),
             Some(known) if !known.is_empty() => Err(GroupError::HasMembers { group }),
             Some(_) => {
-                desk.round.remove(&self.group);
+                context.round.remove(&self.group);
                 Ok(())
             }
         })

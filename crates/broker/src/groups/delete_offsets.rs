@@ -27,9 +27,9 @@ impl CoordinatorRequest for DeleteOffsets {
 
     fn decide(
         &mut self,
-        desk: &mut DecisionContext<'_, '_>,
+        context: &mut DecisionContext<'_, '_>,
     ) -> Option<Result<Self::Answer, GroupError>> {
-        let round = &mut *desk.round;
+        let round = &mut *context.round;
         let Some(group) = round.group(&self.group) else {
             let group = self.group.clone();
             return Some(Err(GroupError::UnknownGroup { group }));

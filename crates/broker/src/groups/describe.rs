@@ -76,10 +76,10 @@ impl CoordinatorRequest for DescribeGroup {
 
     fn decide(
         &mut self,
-        desk: &mut DecisionContext<'_, '_>,
+        context: &mut DecisionContext<'_, '_>,
     ) -> Option<Result<Self::Answer, GroupError>> {
         let name = &self.group;
-        let Some(kept) = desk.round.stored(name) else {
+        let Some(kept) = context.round.stored(name) else {
             return Some(Err(GroupError::UnknownGroup {
                 group: name.clone(),
             }));
@@ -87,13 +87,13 @@ impl CoordinatorRequest for DescribeGroup {
         let group = &kept.group;
         let offsets = kept.offsets.iter();
         let committed =
-            offsets.filter_map(|(of, one)| Some((desk.round.named_partition(of)?, one.clone())));
+            offsets.filter_map(|(of, one)| Some((context.round.named_partition(of)?, one.clone())));
         Some(Ok(GroupDetails {
             listing: listing(name, group),
             epoch: group.epoch,
             assignor: assignor(group),
             last_assignor: group.consumer.assignor.as_str(),
-            members: members(group, desk.round),
+            members: members(group, context.round),
             committed: committed.collect(),
         }))
     }

@@ -1,11 +1,11 @@
 //! A coordinator's replicated state machine.
 //!
 //! ```text
-//! u8  the version of the format, 1; then the entry or the whole state, as postcard writes it (https://postcard.jamesmunns.com)
+//! u8  the format version, 1; then the entry or the whole state, in postcard (https://postcard.jamesmunns.com)
 //! ```
 //!
-//! postcard encodes fields and variants by position. To change a stored type, ship the reader one release before the writer:
-//! in a rolling upgrade, a replica of the older release stops at an entry that it cannot read.
+//! postcard encodes fields and variants by position. To change a stored type, ship the reader one release before the
+//! writer: in a rolling upgrade, a replica of the older release stops at an entry that it cannot read.
 
 use bytes::Bytes;
 use replication::StateMachine;

@@ -109,15 +109,15 @@ impl CoordinatorRequest for JoinGroup {
 
     fn decide(
         &mut self,
-        desk: &mut DecisionContext<'_, '_>,
+        context: &mut DecisionContext<'_, '_>,
     ) -> Option<Result<MemberAssignment, GroupError>> {
         // An earlier decision may not have been committed.
-        if !self.has_joined || member(desk.round, &self.group, &self.member).is_err() {
-            match self.enter_any_group(desk) {
+        if !self.has_joined || member(context.round, &self.group, &self.member).is_err() {
+            match self.enter_any_group(context) {
                 Err(error) => return Some(Err(error)),
                 Ok(has_news) => {
                     self.has_joined = true;
-                    desk.renew_session(&self.group, &self.member);
+                    context.renew_session(&self.group, &self.member);
                     // The target assignment is computed after all joins of this round.
                     if has_news {
                         return None;
@@ -125,15 +125,16 @@ impl CoordinatorRequest for JoinGroup {
                 }
             }
         }
-        desk.round
+        context
+            .round
             .reconcile_member(&self.group, &self.member, &BTreeSet::new(), 0);
-        Some(current_assignment(desk.round, &self.group, &self.member))
+        Some(current_assignment(context.round, &self.group, &self.member))
     }
 }
 
 impl JoinGroup {
-    fn enter_any_group(&self, desk: &mut DecisionContext<'_, '_>) -> Result<bool, GroupError> {
-        let (round, name) = (&mut *desk.round, &self.group);
+    fn enter_any_group(&self, context: &mut DecisionContext<'_, '_>) -> Result<bool, GroupError> {
+        let (round, name) = (&mut *context.round, &self.group);
         round.check_capacity(name, self.settings.subscription.bytes())?;
         super::mixed::check_may_mix(round, name, GroupProtocol::Consumer)?;
         upgrade_to_consumer(round, name)?;
@@ -144,7 +145,7 @@ impl JoinGroup {
         }
         // It may have replaced a classic member of the same instance, or have been refused.
         round.downgrade_to_classic(name);
-        desk.sessions.advance_rebalance(name, desk.round);
+        context.sessions.advance_rebalance(name, context.round);
         entered
     }
 
@@ -234,10 +235,10 @@ impl CoordinatorRequest for GroupHeartbeat {
 
     fn decide(
         &mut self,
-        desk: &mut DecisionContext<'_, '_>,
+        context: &mut DecisionContext<'_, '_>,
     ) -> Option<Result<MemberAssignment, GroupError>> {
         let (name, id) = (&self.group, &self.member);
-        let member = match member(desk.round, name, id) {
+        let member = match member(context.round, name, id) {
             Ok(member) => member,
             Err(error) => return Some(Err(error)),
         };
@@ -256,28 +257,30 @@ impl CoordinatorRequest for GroupHeartbeat {
             Some(places) => {
                 let known = places.iter();
                 known
-                    .filter_map(|place| desk.round.partition(place))
+                    .filter_map(|place| context.round.partition(place))
                     .collect()
             }
             None => member.owned().copied().collect::<BTreeSet<_>>(),
         });
         if self.heard.is_none() {
-            self.heard = desk.renew_session(name, id);
+            self.heard = context.renew_session(name, id);
             // The session must not expire during the long poll.
-            let longest = desk.next_renewal(name, id);
+            let longest = context.next_renewal(name, id);
             self.answer_by = longest.map_or(self.answer_by, |by| by.min(self.answer_by));
         }
         if let Some(held) = held {
-            desk.round.reconcile_member(name, id, &held, self.epoch);
+            context.round.reconcile_member(name, id, &held, self.epoch);
         }
-        let told = current_assignment(desk.round, name, id);
-        let is_news = |told: &MemberAssignment| {
-            let holds_other = |held: &BTreeSet<NamedPartition>| told.partitions != *held;
-            told.epoch != self.epoch || self.held.as_ref().is_some_and(holds_other)
+        let assignment = current_assignment(context.round, name, id);
+        let is_news = |assignment: &MemberAssignment| {
+            let holds_other = |held: &BTreeSet<NamedPartition>| assignment.partitions != *held;
+            assignment.epoch != self.epoch || self.held.as_ref().is_some_and(holds_other)
         };
-        let waits =
-            told.as_ref().is_ok_and(|told| !is_news(told)) && desk.round.now < self.answer_by;
-        (!waits).then_some(told)
+        let waits = assignment
+            .as_ref()
+            .is_ok_and(|assignment| !is_news(assignment))
+            && context.round.now < self.answer_by;
+        (!waits).then_some(assignment)
     }
 
     fn ask_again_at(&self) -> Option<Instant> {
@@ -298,8 +301,8 @@ impl CoordinatorRequest for LeaveGroup {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
-        let known = desk.round.group(&self.group);
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
+        let known = context.round.group(&self.group);
         if known
             .and_then(|group| group.session_policy(&self.member))
             .is_none()
@@ -307,8 +310,10 @@ impl CoordinatorRequest for LeaveGroup {
             return Some(Err(unknown_member(&self.group, &self.member)));
         }
         let gone = BTreeSet::from([self.member.clone()]);
-        desk.round.remove_members(&self.group, &gone);
-        desk.sessions.advance_rebalance(&self.group, desk.round);
+        context.round.remove_members(&self.group, &gone);
+        context
+            .sessions
+            .advance_rebalance(&self.group, context.round);
         Some(Ok(()))
     }
 }

@@ -46,7 +46,8 @@ pub(super) fn upgrade_to_consumer(
     Ok(())
 }
 
-/// Refuses a new member whose protocol differs from the group's while any broker runs the first release.
+/// Refuses a new member whose protocol differs from the group's while any broker runs the first release, which could
+/// not coordinate a mixed group.
 pub(super) fn check_may_mix(
     round: &CoordinatorRound<'_>,
     name: &GroupName,

@@ -20,7 +20,7 @@ pub(crate) trait CoordinatorRequest: Send + 'static {
     /// The response is sent after the changes commit; otherwise the caller gets an error.
     fn decide(
         &mut self,
-        desk: &mut DecisionContext<'_, '_>,
+        context: &mut DecisionContext<'_, '_>,
     ) -> Option<Result<Self::Answer, GroupError>>;
 
     /// When a parked request must be decided again at the latest.
@@ -41,14 +41,14 @@ pub(crate) struct DecisionContext<'r, 'a> {
 impl DecisionContext<'_, '_> {
     /// Renews a member's session and returns its renewal count; `None` for an unknown member.
     pub(crate) fn renew_session(&mut self, group: &GroupName, member: &MemberId) -> Option<u64> {
-        let patience = self.round.group(group)?.session_policy(member)?;
+        let policy = self.round.group(group)?.session_policy(member)?;
         let now = self.round.now;
-        Some(self.sessions.renew(group, member, patience, now))
+        Some(self.sessions.renew(group, member, policy, now))
     }
 
     /// When to renew the session of a parked member, which sends nothing until it gets its response.
     pub(crate) fn next_renewal(&self, group: &GroupName, member: &MemberId) -> Option<Instant> {
-        let patience = self.round.group(group)?.session_policy(member)?;
-        Some(self.round.now + patience.timeout / 3)
+        let policy = self.round.group(group)?.session_policy(member)?;
+        Some(self.round.now + policy.timeout / 3)
     }
 }

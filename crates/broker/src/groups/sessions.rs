@@ -62,8 +62,8 @@ impl MemberSessions {
             let group = &kept.group;
             for member in group.members().chain(group.classic.issued.keys()) {
                 let is_known = self.members.contains_key(&(name.clone(), member.clone()));
-                if let Some(patience) = group.session_policy(member).filter(|_| !is_known) {
-                    self.renew(name, member, patience, now);
+                if let Some(policy) = group.session_policy(member).filter(|_| !is_known) {
+                    self.renew(name, member, policy, now);
                 }
             }
         }
@@ -88,11 +88,11 @@ impl MemberSessions {
         &mut self,
         group: &GroupName,
         member: &MemberId,
-        patience: SessionPolicy,
+        policy: SessionPolicy,
         now: Instant,
     ) -> u64 {
         let key = (group.clone(), member.clone());
-        let expires = now + patience.timeout;
+        let expires = now + policy.timeout;
         let session = self.members.entry(key).or_insert(MemberSession {
             expires,
             heard: 0,
@@ -100,7 +100,7 @@ impl MemberSessions {
             revocation: None,
         });
         session.expires = expires;
-        session.is_instance = patience.is_static;
+        session.is_instance = policy.is_static;
         session.heard += 1;
         session.heard
     }
@@ -243,7 +243,7 @@ fn revocation(
 ) -> Option<Revocation> {
     let member = group.consumer.members.get(member)?;
     let revoking = &member.revoking;
-    let goes_on = |known: &mut Revocation| {
+    let is_pending = |known: &mut Revocation| {
         known.partitions.retain(|of| revoking.contains_key(of));
         !known.partitions.is_empty()
     };
@@ -251,6 +251,6 @@ fn revocation(
         partitions: revoking.keys().copied().collect(),
         at_latest: now + Duration::from_millis(member.settings.rebalance_timeout_ms.into()),
     };
-    let known = known.and_then(|mut known| goes_on(&mut known).then_some(known));
+    let known = known.and_then(|mut known| is_pending(&mut known).then_some(known));
     (!revoking.is_empty()).then(|| known.unwrap_or_else(begin))
 }

@@ -13,7 +13,7 @@ pub(crate) trait CoordinatorWork: Send {
     fn group(&self) -> &GroupName;
 
     /// Returns whether the response is ready.
-    fn decide(&mut self, desk: &mut DecisionContext<'_, '_>) -> bool;
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> bool;
 
     /// Whether a quorum must confirm the leadership before the response.
     fn is_read(&self) -> bool;
@@ -46,8 +46,8 @@ impl<R: CoordinatorRequest> CoordinatorWork for PendingGroupRequest<R> {
         self.request.group()
     }
 
-    fn decide(&mut self, desk: &mut DecisionContext<'_, '_>) -> bool {
-        self.answer = self.request.decide(desk);
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> bool {
+        self.answer = self.request.decide(context);
         self.answer.is_some()
     }
 

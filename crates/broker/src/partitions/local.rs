@@ -97,8 +97,8 @@ impl LocalPartition {
     }
 
     /// Whether this replica is in sync, by the latest report of any leader. False before the first report.
-    pub(crate) fn keeps_up(&self, told: Option<bool>) -> bool {
-        if let Some(keeps_up) = told {
+    pub(crate) fn keeps_up(&self, reported: Option<bool>) -> bool {
+        if let Some(keeps_up) = reported {
             self.kept_up.store(keeps_up, Ordering::Relaxed);
         }
         self.kept_up.load(Ordering::Relaxed)

@@ -104,12 +104,12 @@ impl Reconciler {
             opening.retain(|wanted| self.stored.contains(&wanted.group()));
         }
         let opened = open_all(broker, opening).await;
-        let told = !is_registered || doubts::report(broker).await;
+        let reported = !is_registered || doubts::report(broker).await;
         broker
             .partitions
             .reconciled
             .send_if_modified(|reconciled| std::mem::replace(reconciled, applied) != applied);
-        opened && told && self.doomed.is_empty()
+        opened && reported && self.doomed.is_empty()
     }
 
     /// Cancels the deletion of partitions that moved back, and closes their groups so that they reopen normally.

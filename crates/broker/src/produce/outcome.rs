@@ -40,7 +40,7 @@ pub(super) fn result_of(
     result.map_err(|error| partition.at(error))
 }
 
-/// The one that promises less.
+/// The weaker of two durability levels.
 pub(super) fn weaker(one: Durability, other: Durability) -> Durability {
     match (one, other) {
         (Durability::Fsync, Durability::Fsync) => Durability::Fsync,

@@ -6,7 +6,7 @@
 //! The log alone cannot detect this, because it accepts any sequence number from an unknown producer.
 //!
 //! Not covered, and left to the log's own sequence check:
-//! - batches that had passed [`Refused::check`] when the one before them was refused;
+//! - batches that had passed [`RecentRefusals::check`] when the one before them was refused;
 //! - batches whose slots were abandoned on a timeout: their refusals are not recorded;
 //! - batches forwarded to another broker: they are neither recorded nor checked here;
 //! - batches that the session takes more than 10 s after the refusal, because earlier ones waited that long.

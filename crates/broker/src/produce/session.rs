@@ -18,7 +18,8 @@ use super::{Destination, ProduceResult};
 use crate::partitions::{LocalPartition, Located};
 use crate::{At, Broker, PartitionError, ProduceBatchError};
 
-/// Submits batches, each under a label of the caller's. Dropping it ends the session; what was submitted is still answered.
+/// Submits batches, each under a label of the caller's. Dropping it ends the session; what was submitted is still
+/// answered.
 pub struct ProduceSession<L = u64> {
     broker: Arc<Broker>,
     last_topic: LastTopic,
@@ -58,11 +59,11 @@ impl Broker {
 }
 
 impl<L: Send + 'static> ProduceSession<L> {
-    /// Submits a batch as it came from the client. Its result, good or bad, comes out of [`ProduceResults`] with `tag`; a batch with
-    /// [`Acks::None`] has none.
+    /// Submits a batch as it came from the client. Its result, good or bad, comes out of [`ProduceResults`] with `tag`;
+    /// a batch with [`Acks::None`] has none.
     ///
-    /// Waits until a missing topic is created, while this broker takes the partition over, while too many bytes are in flight,
-    /// and while `produce_session_batches_max` results are not taken: take them meanwhile.
+    /// Waits until a missing topic is created, while this broker takes the partition over, while too many bytes are in
+    /// flight, and while `produce_session_batches_max` results are not taken: take them meanwhile.
     pub async fn submit(
         &mut self,
         topic: &TopicName,
@@ -123,7 +124,8 @@ impl<L: Send + 'static> ProduceSession<L> {
         })
     }
 
-    /// The runtime that most batches go to, once that is clear: submitted from there, they need not wake another thread.
+    /// The runtime that most batches go to, once that is clear: submitted from there, they need not wake another
+    /// thread.
     pub fn home(&self) -> Option<&Handle> {
         self.home.core()
     }

@@ -211,8 +211,8 @@ impl<L> ResultSlots<L> {
         }
     }
 
-    /// Moves the results that are ready to `results`, up to the first that is not, or to `most`. False once there will be
-    /// none.
+    /// Moves the results that are ready to `results`, up to the first that is not, or to `most`. False once there will
+    /// be none.
     pub(super) async fn take(&self, results: &mut Vec<ProduceResult<L>>, most: usize) -> bool {
         loop {
             {

@@ -120,7 +120,7 @@ async fn a_session_takes_no_more_than_its_room_until_results_are_taken() {
 }
 
 #[tokio::test]
-async fn batches_without_acknowledgement_need_nobody_who_takes_results() {
+async fn batches_without_acknowledgement_need_no_reader_of_results() {
     let order = order(1);
     for tag in 0..10 {
         let place = order.begin(tag, Acks::None, None).await;
@@ -131,7 +131,7 @@ async fn batches_without_acknowledgement_need_nobody_who_takes_results() {
 }
 
 #[tokio::test]
-async fn results_that_nobody_takes_any_more_make_room() {
+async fn abandoned_results_free_their_slots() {
     let order = order(1);
     let place = order.begin(1, Acks::Quorum, None).await;
     order.abandon();
@@ -140,7 +140,7 @@ async fn results_that_nobody_takes_any_more_make_room() {
 }
 
 #[tokio::test]
-async fn whoever_gives_up_gets_what_is_known_behind_a_batch_that_is_stuck() {
+async fn giving_up_returns_the_results_known_after_a_stuck_batch() {
     let order = order(4);
     let mut places = Vec::new();
     for tag in 1..=4 {

@@ -47,8 +47,8 @@ impl Broker {
         })
     }
 
-    /// Places the topic, proposes it, and waits until it shows in the table. Until the deadline it waits for the cluster's
-    /// first brokers to register, where they are needed.
+    /// Places the topic, proposes it, and waits until it shows in the table. Until the deadline it waits for the
+    /// cluster's first brokers to register, where they are needed.
     pub(crate) async fn propose_topic(
         &self,
         new: &TopicSpec,

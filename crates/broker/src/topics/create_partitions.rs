@@ -8,8 +8,8 @@ use super::placing::PlacementGuard;
 use crate::{Broker, ChangeError};
 
 impl Broker {
-    /// Adds partitions until there are `total`, and waits until the local ones are open. `placement` names the brokers of
-    /// each new one; without it they are spread.
+    /// Adds partitions until there are `total`, and waits until the local ones are open. `placement` names the brokers
+    /// of each new one; without it they are spread.
     ///
     /// # Errors
     /// [`ChangeError::Refused`] where there are that many, or too many.

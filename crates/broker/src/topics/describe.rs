@@ -24,7 +24,7 @@ impl Broker {
     /// One topic with its configs.
     ///
     /// # Errors
-    /// [`metadata::Refusal::UnknownTopic`].
+    /// [`metadata::MetadataRefusal::UnknownTopic`].
     pub fn topic(&self, name: &TopicName) -> Result<TopicDetails, ChangeError> {
         let topic = self.state(|state| state.require_topic(name).cloned())?;
         Ok(TopicDetails {

@@ -79,7 +79,7 @@ async fn a_fetch_at_the_end_waits_until_something_is_produced() {
 }
 
 #[tokio::test]
-async fn a_fetch_that_waits_in_vain_answers_empty_in_time() {
+async fn a_fetch_without_records_returns_empty_in_time() {
     let node = node().await;
     node.create("t", 1, &[]).await;
     let answer = node
@@ -211,8 +211,8 @@ async fn a_waiting_fetch_learns_at_once_that_its_topic_was_deleted_or_the_broker
         .unwrap();
 }
 
-/// The order is forced: the read of the cold partition waits for the only blocking thread while the other partition, which
-/// was read before it, gets a record.
+/// The order is forced: the read of the cold partition waits for the only blocking thread while the other partition,
+/// which was read before it, gets a record.
 #[test]
 fn a_record_that_comes_between_the_read_and_the_wait_for_more_is_not_missed() {
     let runtime = tokio::runtime::Builder::new_current_thread()

@@ -220,7 +220,7 @@ impl Node {
     pub(crate) async fn fetch_waiting(&self, topic: &str, offset: u64) -> FetchOutput {
         let fetch = self.broker.fetch(request(topic, offset, 10 * PATIENCE));
         let answered = tokio::time::timeout(PATIENCE, fetch).await;
-        answered.expect("it is answered before it has waited in vain")
+        answered.expect("the fetch returns before its wait expires")
     }
 
     /// Every value of partition 0, from the log start to the end as it is now.
@@ -254,7 +254,7 @@ pub(crate) async fn eventually(what: &str, mut has_happened: impl AsyncFnMut() -
         }
     };
     if tokio::time::timeout(PATIENCE, waiting).await.is_err() {
-        panic!("in vain: {what}");
+        panic!("timed out waiting until: {what}");
     }
 }
 

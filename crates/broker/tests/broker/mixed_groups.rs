@@ -63,7 +63,8 @@ fn consumer(group: &GroupName, member: &str) -> JoinGroup {
     JoinGroup::new(group.clone(), MemberId::new(member).unwrap(), wanted, None)
 }
 
-/// A classic member whose subscription the coordinator can read: it refuses any other in a mixed group, whatever the release.
+/// A classic member whose subscription the coordinator can read: it refuses any other in a mixed group, whatever the
+/// release.
 fn classic(group: &GroupName, member: &str) -> JoinClassicGroup {
     JoinClassicGroup {
         group: group.clone(),

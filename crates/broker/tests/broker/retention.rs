@@ -54,7 +54,7 @@ async fn old_segments_go_with_their_files_and_stay_gone_after_a_restart() {
 }
 
 #[tokio::test]
-async fn a_quiet_topic_is_emptied_and_goes_on_at_its_offset() {
+async fn an_idle_topic_is_emptied_and_continues_at_its_offset() {
     let node = start(SimulatedDisk::new(1).mount()).await;
     node.create("t", 1, &[("retention.ms", "3600000")]).await;
     fill(&node, 3).await;

@@ -185,7 +185,7 @@ async fn added_partitions_take_batches_at_once() {
 }
 
 #[tokio::test]
-async fn a_topic_created_anew_never_meets_old_records_or_files() {
+async fn a_recreated_topic_never_sees_old_records_or_files() {
     let disk = SimulatedDisk::new(1);
     let node = start(disk.mount()).await;
     node.produce_values("t", numbered("old", 20)).await;

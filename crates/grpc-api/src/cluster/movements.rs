@@ -137,13 +137,13 @@ impl Movements {
         });
         let mut moves = Vec::new();
         for group in groups {
-            let mut told = HashMap::new();
+            let mut reported = HashMap::new();
             if let (Some(target), Some(forward)) = (&group.target, &forward) {
-                told = fetch_move_progress(target, forward, request, deadline).await;
+                reported = fetch_move_progress(target, forward, request, deadline).await;
             }
             moves.extend(group.parts.into_iter().map(|(place, shown)| {
                 let shown = wire_move(shown);
-                let known = told.remove(&(shown.topic.clone(), shown.partition));
+                let known = reported.remove(&(shown.topic.clone(), shown.partition));
                 (place, known.unwrap_or(shown))
             }));
         }
@@ -169,7 +169,7 @@ async fn fetch_move_progress(
         Ok(answer) => {
             let moves = answer.into_inner().moves.into_iter();
             moves
-                .map(|told| ((told.topic.clone(), told.partition), told))
+                .map(|one| ((one.topic.clone(), one.partition), one))
                 .collect()
         }
         Err(_) => HashMap::new(),

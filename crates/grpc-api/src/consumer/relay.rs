@@ -160,7 +160,7 @@ impl Relay {
             }
             let grants = self.grants;
             let heartbeat = self.heartbeat_interval;
-            let told = tokio::select! {
+            let outgoing = tokio::select! {
                 biased;
                 wish = requests.next(), if grants => {
                     self.handle_request(wish.transpose())?;
@@ -173,9 +173,9 @@ impl Relay {
                     Some((v1::SubscribeResponse::default(), None))
                 }
             };
-            if let Some(told) = told {
+            if let Some(outgoing) = outgoing {
                 sender
-                    .send(Ok(told))
+                    .send(Ok(outgoing))
                     .await
                     .map_err(|_| SubscriptionEnd::Done)?;
             }

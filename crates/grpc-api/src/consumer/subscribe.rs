@@ -297,7 +297,7 @@ impl SubscriptionCursor {
     fn advance(&mut self, read: FetchResults) -> (v1::SubscribeResponse, Option<FetchPermit>) {
         let used_bytes = i64::try_from(read.used_bytes).unwrap_or(i64::MAX);
         self.credit = self.credit.saturating_sub(used_bytes);
-        let mut told = Vec::new();
+        let mut to_send = Vec::new();
         let (mut waiting, mut served) = (Vec::new(), Vec::new());
         for (mut wanted, result) in self.partitions.drain(..).zip(read.results) {
             let has_records = !result.records.is_empty() || !result.batches.is_empty();
@@ -311,13 +311,13 @@ impl SubscriptionCursor {
                 .push(wanted);
             }
             if has_records || result.error.is_some() {
-                told.push(result);
+                to_send.push(result);
             }
         }
         waiting.append(&mut served);
         self.partitions = waiting;
         let message = v1::SubscribeResponse {
-            results: told,
+            results: to_send,
             used_bytes,
         };
         (message, Some(read.permit))

@@ -33,9 +33,9 @@ pub struct GroupLag {
 
 impl GroupLags {
     /// Returns the lag of every partition with a committed offset. Omits those whose leader does not respond within
-    /// `patience`.
-    pub async fn collect(&self, patience: Duration) -> Vec<GroupLag> {
-        let deadline = Deadline::within(patience);
+    /// `timeout`.
+    pub async fn collect(&self, timeout: Duration) -> Vec<GroupLag> {
+        let deadline = Deadline::within(timeout);
         // If this broker cannot confirm that it is the coordinator, another one reports the lag.
         let groups = deadline.bound(self.0.broker.list_groups()).await;
         let groups = groups.and_then(Result::ok).unwrap_or_default();

@@ -139,10 +139,10 @@ fn generation(generation: i32) -> Result<u32, InvalidField> {
     u32::try_from(generation).map_err(|_| InvalidField::new("generation", generation, expected))
 }
 
-fn millis_or(told: Duration, default: u32) -> u32 {
-    match u32::try_from(told.as_millis()).unwrap_or(u32::MAX) {
+fn millis_or(requested: Duration, default: u32) -> u32 {
+    match u32::try_from(requested.as_millis()).unwrap_or(u32::MAX) {
         0 => default,
-        told => told,
+        millis => millis,
     }
 }
 

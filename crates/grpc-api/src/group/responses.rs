@@ -13,25 +13,25 @@ use crate::failure;
 
 pub(super) fn joined(
     member: &MemberId,
-    told: MemberAssignment,
+    assignment: MemberAssignment,
     coordinator: Option<v1::Leader>,
 ) -> v1::JoinGroupResponse {
     v1::JoinGroupResponse {
         member: member.to_string(),
-        generation: told.epoch.cast_signed(),
-        assigned: by_topic(&told.partitions),
+        generation: assignment.epoch.cast_signed(),
+        assigned: by_topic(&assignment.partitions),
         heartbeat_interval_ms: i32::try_from(HEARTBEAT_INTERVAL.as_millis()).unwrap_or(i32::MAX),
         coordinator,
     }
 }
 
 pub(super) fn heartbeat(
-    told: MemberAssignment,
+    assignment: MemberAssignment,
     coordinator: Option<v1::Leader>,
 ) -> v1::HeartbeatResponse {
     v1::HeartbeatResponse {
-        generation: told.epoch.cast_signed(),
-        assigned: by_topic(&told.partitions),
+        generation: assignment.epoch.cast_signed(),
+        assigned: by_topic(&assignment.partitions),
         coordinator,
     }
 }

@@ -28,8 +28,10 @@ pub(super) struct GroupRpcCall<T> {
 
 impl<T> GroupRpcCall<T> {
     pub(super) fn of(request: Request<T>, forward: &Forwarder) -> Self {
-        let told = request.metadata().get(CLIENT_HEADER);
-        let told = told.and_then(|host| host.to_str().ok()).map(str::to_owned);
+        let reported = request.metadata().get(CLIENT_HEADER);
+        let reported = reported
+            .and_then(|host| host.to_str().ok())
+            .map(str::to_owned);
         let seen = || {
             request
                 .remote_addr()
@@ -37,7 +39,7 @@ impl<T> GroupRpcCall<T> {
         };
         Self {
             deadline: Deadline::of(request.metadata()),
-            client_host: told.or_else(seen).unwrap_or_default(),
+            client_host: reported.or_else(seen).unwrap_or_default(),
             forward: forward.permitted(request.metadata()),
             message: request.into_inner(),
         }

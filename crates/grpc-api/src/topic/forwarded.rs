@@ -78,8 +78,8 @@ impl TopicService {
                 match &there {
                     Ok(there) => {
                         let mut there = there.iter();
-                        let told = there.find(|told| told.partition == result.partition);
-                        result = told.cloned().unwrap_or(result);
+                        let remote = there.find(|remote| remote.partition == result.partition);
+                        result = remote.cloned().unwrap_or(result);
                     }
                     Err(error) => result.error = Some(error.clone()),
                 }

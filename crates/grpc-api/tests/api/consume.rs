@@ -25,7 +25,7 @@ async fn a_long_poll_is_answered_as_soon_as_there_is_something() {
 }
 
 #[tokio::test]
-async fn a_poll_in_vain_ends_before_the_deadline_of_the_call() {
+async fn an_empty_poll_ends_before_the_deadline_of_the_call() {
     let stage = Stage::open().await;
     stage.create("t", 1, &[]).await;
     let poll = async || {
@@ -191,7 +191,7 @@ async fn offsets_are_found_by_name_and_by_time_to_the_record() {
 }
 
 #[tokio::test]
-async fn requests_that_make_no_sense_are_refused_as_a_whole() {
+async fn malformed_requests_are_refused_as_a_whole() {
     let stage = Stage::open().await;
     let fetch = |change: fn(&mut v1::FetchRequest)| {
         let mut request = v1::FetchRequest {

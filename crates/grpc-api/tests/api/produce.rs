@@ -174,7 +174,7 @@ async fn without_acks_only_refusals_are_reported_and_nothing_waits() {
 }
 
 #[tokio::test]
-async fn a_call_that_makes_no_sense_is_refused_as_a_whole() {
+async fn a_malformed_call_is_refused_as_a_whole() {
     let stage = Stage::open().await;
     let produce = |batches, acks| {
         let mut producer = stage.producer();

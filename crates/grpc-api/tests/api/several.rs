@@ -63,8 +63,8 @@ impl Several {
     }
 
     async fn open_on(network: Arc<network::Network>) -> Self {
-        let hearsay = Arc::<hearsay::Hearsay>::default();
-        let starting = (0..BROKERS).map(|id| member(id, network.clone(), hearsay.clone()));
+        let gossip = Arc::<hearsay::Hearsay>::default();
+        let starting = (0..BROKERS).map(|id| member(id, network.clone(), gossip.clone()));
         let several = Self(join_all(starting).await);
         for member in &several.0 {
             eventually(|| member.broker.readiness().is_ready()).await;
@@ -122,7 +122,7 @@ impl Several {
     }
 }
 
-async fn member(id: u32, network: Arc<network::Network>, hearsay: Arc<hearsay::Hearsay>) -> Member {
+async fn member(id: u32, network: Arc<network::Network>, gossip: Arc<hearsay::Hearsay>) -> Member {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let direct = listener.local_addr().unwrap();
     let relay = Relay::before(direct).await;
@@ -158,7 +158,7 @@ async fn member(id: u32, network: Arc<network::Network>, hearsay: Arc<hearsay::H
             rack: None,
         })
     };
-    let neighbours = hearsay.of(BrokerId::new(id));
+    let neighbours = gossip.of(BrokerId::new(id));
     let broker =
         Broker::start_with_peers(replication.unwrap(), neighbours, clock.clone(), settings);
     let broker = broker.await.unwrap();

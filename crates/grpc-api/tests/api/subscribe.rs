@@ -165,7 +165,7 @@ async fn a_partition_error_is_reported_once_and_the_last_ends_the_stream() {
 }
 
 #[tokio::test]
-async fn a_subscription_that_makes_no_sense_is_refused() {
+async fn a_malformed_subscription_is_refused() {
     let stage = Stage::open().await;
     stage.create("t", 1, &[]).await;
     let plain = v1::RecordFormat::Plain;

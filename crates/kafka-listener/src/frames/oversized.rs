@@ -29,8 +29,8 @@ struct OversizedProduceReader<'a> {
 }
 
 impl KafkaFrameReader {
-    /// Continues after [`KafkaFrameReader::next`] rejected a request of `bytes` bytes. Returns it without its records; `None` if
-    /// it is not a produce request or cannot be read. Not cancel safe.
+    /// Continues after [`KafkaFrameReader::next`] rejected a request of `bytes` bytes. Returns it without its records;
+    /// `None` if it is not a produce request or cannot be read. Not cancel safe.
     pub(crate) async fn without_records(
         &mut self,
         stream: &TcpStream,
@@ -132,7 +132,8 @@ impl OversizedProduceReader<'_> {
         Some(())
     }
 
-    /// The length of a string or a list, which has `width` bytes in versions that are not flexible. That of a null is 0.
+    /// The length of a string or a list, which has `width` bytes in versions that are not flexible. That of a null is
+    /// 0.
     async fn length(&mut self, width: usize) -> Option<usize> {
         match self.is_flexible {
             true => Some(self.varint().await?.saturating_sub(1)),

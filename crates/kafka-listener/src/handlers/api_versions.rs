@@ -22,7 +22,8 @@ fn advertised(api: Api) -> ApiVersion {
     ApiVersion {
         api_key: api as i16,
         min_version: match api {
-            // librdkafka before 2.11 compresses nothing where old versions are missing (KAFKA-18659). It does not use them.
+            // librdkafka before 2.11 compresses nothing where old versions are missing (KAFKA-18659). It does not use
+            // them.
             Api::Produce => 0,
             _ => *versions.start(),
         },

@@ -82,7 +82,7 @@ async fn answer(
     if epoch == LEAVES_FOR_A_WHILE {
         return Ok((member, epoch, None));
     }
-    let told = match u32::try_from(epoch) {
+    let current = match u32::try_from(epoch) {
         Ok(0) => join(&group, &member, &request, MemberSettings::default(), call).await?,
         Ok(epoch) => stay(&group, &member, epoch, &request, call).await?,
         Err(_) => {
@@ -90,7 +90,11 @@ async fn answer(
             return Err((ErrorCode::InvalidRequest, reason));
         }
     };
-    Ok((member, told.epoch.cast_signed(), Some(told.partitions)))
+    Ok((
+        member,
+        current.epoch.cast_signed(),
+        Some(current.partitions),
+    ))
 }
 
 /// Joins, or updates the member's settings. Omitted fields keep their values from `before`.
@@ -163,7 +167,7 @@ async fn stay(
             let (group, member) = (group.clone(), member.clone());
             Err(refused(GroupError::UnknownMember { group, member }))
         }
-        told => told.map_err(refused),
+        result => result.map_err(refused),
     }
 }
 

@@ -184,8 +184,8 @@ impl PendingProduceResponse {
     /// that. Returns the encoded response, or `None` for `acks=0`.
     ///
     /// # Errors
-    /// [`KafkaCloseReason::NotTaken`] if a batch with `acks=0` was refused. Closing the connection makes the client refresh its
-    /// metadata.
+    /// [`KafkaCloseReason::NotTaken`] if a batch with `acks=0` was refused. Closing the connection makes the client
+    /// refresh its metadata.
     pub(crate) async fn finish(
         mut self,
         results: &mut ProduceResults<ProduceResponseIndex>,

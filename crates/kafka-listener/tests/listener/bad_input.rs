@@ -67,10 +67,13 @@ async fn an_unsupported_api_versions_request_gets_the_supported_versions() {
         .read_response_header(0, &mut answer)
         .unwrap();
     assert_eq!(said, 9);
-    let told = ApiVersionsResponse::read(&mut answer, Api::ApiVersions.form(0)).unwrap();
-    assert_eq!(told.error_code, ErrorCode::UnsupportedVersion.into());
+    let versions = ApiVersionsResponse::read(&mut answer, Api::ApiVersions.form(0)).unwrap();
+    assert_eq!(versions.error_code, ErrorCode::UnsupportedVersion.into());
     assert_eq!(
-        (told.api_keys[0].api_key, told.api_keys[0].max_version),
+        (
+            versions.api_keys[0].api_key,
+            versions.api_keys[0].max_version
+        ),
         (18, 4)
     );
     // The connection stays usable.

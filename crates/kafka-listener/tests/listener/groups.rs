@@ -154,14 +154,14 @@ async fn a_consumer_protocol_member_receives_and_releases_partitions() {
     assert!(b.member_epoch > 0, "who has nothing yet is in: {b:?}");
     assert_eq!(b.assignment.unwrap().topic_partitions, []);
     // A heartbeat that omits the owned partitions releases none.
-    let told = client.ask(&beat("a", a.member_epoch, None), 1).await;
-    let left = told.assignment.unwrap().topic_partitions;
+    let revoking = client.ask(&beat("a", a.member_epoch, None), 1).await;
+    let left = revoking.assignment.unwrap().topic_partitions;
     assert_eq!(left[0].partitions.len(), 2);
     let waits = client.ask(&beat("b", b.member_epoch, None), 1).await;
     assert_eq!(waits.assignment.unwrap().topic_partitions, []);
     held[0].partitions.clone_from(&left[0].partitions);
     client
-        .ask(&beat("a", told.member_epoch, Some(&held)), 1)
+        .ask(&beat("a", revoking.member_epoch, Some(&held)), 1)
         .await;
     let given = client.ask(&beat("b", b.member_epoch, None), 1).await;
     let given = given.assignment.unwrap().topic_partitions;

@@ -188,6 +188,6 @@ async fn an_epoch_ends_where_its_records_do_and_of_one_that_never_was_nothing_is
         (0, epoch, 2)
     );
     let newer = epoch_end(&mut client, epoch + 1).await;
-    let told = (newer.error_code, newer.leader_epoch, newer.end_offset);
-    assert_eq!(told, (0, -1, -1), "the client starts over");
+    let reported = (newer.error_code, newer.leader_epoch, newer.end_offset);
+    assert_eq!(reported, (0, -1, -1), "the client starts over");
 }

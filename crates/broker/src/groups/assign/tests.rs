@@ -95,7 +95,7 @@ fn who_joins_takes_its_share_from_the_others_and_nothing_else_moves() {
     }
     let group = everybody(1..20, &[0]);
     let now = assign(ServerAssignor::Uniform, &[1_000], &group, &before);
-    assert_eq!(moved(&before, &now), 0, "who leaves gives, and nobody else");
+    assert_eq!(moved(&before, &now), 0, "only the leaver's partitions move");
 }
 
 fn groups() -> impl Strategy<Value = (Vec<u32>, Subscribers)> {
@@ -109,7 +109,7 @@ fn groups() -> impl Strategy<Value = (Vec<u32>, Subscribers)> {
 
 proptest! {
     #[test]
-    fn every_partition_has_one_subscriber_and_nobody_has_two_more_than_another_who_could_have_them(
+    fn every_partition_has_one_owner_and_eligible_members_differ_by_at_most_one(
         (topics, members) in groups(),
         (others, earlier) in groups(),
     ) {

@@ -1,4 +1,5 @@
-//! The consumer protocol embedded in a classic group: Kafka's `ConsumerProtocolSubscription` and `ConsumerProtocolAssignment`.
+//! The consumer protocol embedded in a classic group: Kafka's `ConsumerProtocolSubscription` and
+//! `ConsumerProtocolAssignment`.
 //!
 //! ```text
 //! subscription  i16 version, list of topic, user data, from version 1 on: partitions that it owns

@@ -70,18 +70,18 @@ impl CoordinatorRequest for JoinClassicGroup {
 
     fn decide(
         &mut self,
-        desk: &mut DecisionContext<'_, '_>,
+        context: &mut DecisionContext<'_, '_>,
     ) -> Option<Result<JoinedGeneration, GroupError>> {
         let is_first_decision = self.progress.member().is_none();
         let id = match self.progress.member() {
             Some(id) => id.clone(),
-            None => match self.enter(desk) {
+            None => match self.enter(context) {
                 Ok(id) => id,
                 Err(error) => return Some(Err(error)),
             },
         };
-        self.progress.renew_session(desk, &self.group, &id);
-        let known = desk.round.group(&self.group);
+        self.progress.renew_session(context, &self.group, &id);
+        let known = context.round.group(&self.group);
         let Some(member) = known.and_then(|group| group.classic.members.get(&id)) else {
             return Some(Err(unknown_member(&self.group, &id)));
         };
@@ -91,18 +91,20 @@ impl CoordinatorRequest for JoinClassicGroup {
                 return None;
             }
             let owned = member.subscription().unwrap_or_default().owned;
-            mixed::reconcile_member(desk.round, &self.group, &id, &owned);
-            let group = desk.round.group(&self.group)?;
+            mixed::reconcile_member(context.round, &self.group, &id, &owned);
+            let group = context.round.group(&self.group)?;
             return Some(self.joined_mixed(group, id));
         }
         // Another rebalance began before the response was sent: join that one too.
         if known.is_some_and(|group| group.classic.phase == ClassicPhase::Preparing)
             && !member.has_joined
         {
-            self.mark_joined(desk, &id);
+            self.mark_joined(context, &id);
         }
-        desk.sessions.advance_rebalance(&self.group, desk.round);
-        let group = desk.round.group(&self.group)?;
+        context
+            .sessions
+            .advance_rebalance(&self.group, context.round);
+        let group = context.round.group(&self.group)?;
         (group.classic.phase != ClassicPhase::Preparing)
             .then(|| Ok(joined(&group.classic, group.epoch, id)))
     }
@@ -138,8 +140,8 @@ pub(crate) fn check_instance(
 
 impl JoinClassicGroup {
     /// Adds the member and returns its id. Starts a rebalance if the change affects other members.
-    fn enter(&self, desk: &mut DecisionContext<'_, '_>) -> Result<MemberId, GroupError> {
-        let round = &mut *desk.round;
+    fn enter(&self, context: &mut DecisionContext<'_, '_>) -> Result<MemberId, GroupError> {
+        let round = &mut *context.round;
         let group = round.group(&self.group);
         let own_bytes = protocol_metadata_bytes(&self.protocols);
         round.check_capacity(&self.group, own_bytes)?;
@@ -168,7 +170,7 @@ impl JoinClassicGroup {
         if !is_known && self.must_know_id && self.instance.is_none() {
             let classic = &mut round.group_mut(&self.group).classic;
             classic.issued.insert(id.clone(), self.session_timeout_ms);
-            desk.renew_session(&self.group, &id);
+            context.renew_session(&self.group, &id);
             return Err(GroupError::MemberIdRequired {
                 group: self.group.clone(),
                 member: id,
@@ -176,7 +178,7 @@ impl JoinClassicGroup {
         }
         round.add_bytes(own_bytes);
         let Some(subscription) = subscription else {
-            self.add_member(desk, &id, replaced);
+            self.add_member(context, &id, replaced);
             return Ok(id);
         };
         let member = self.as_member(None);
@@ -288,11 +290,11 @@ impl JoinClassicGroup {
 
     fn add_member(
         &self,
-        desk: &mut DecisionContext<'_, '_>,
+        context: &mut DecisionContext<'_, '_>,
         id: &MemberId,
         replaced: Option<MemberId>,
     ) {
-        let classic = &mut desk.round.group_mut(&self.group).classic;
+        let classic = &mut context.round.group_mut(&self.group).classic;
         classic.issued.remove(id);
         classic.protocol_type.clone_from(&self.protocol_type);
         let replaced = replaced.filter(|old| old != id);
@@ -317,11 +319,11 @@ impl JoinClassicGroup {
         if is_news {
             classic.rebalance();
         }
-        self.mark_joined(desk, id);
+        self.mark_joined(context, id);
     }
 
-    fn mark_joined(&self, desk: &mut DecisionContext<'_, '_>, id: &MemberId) {
-        let classic = &mut desk.round.group_mut(&self.group).classic;
+    fn mark_joined(&self, context: &mut DecisionContext<'_, '_>, id: &MemberId) {
+        let classic = &mut context.round.group_mut(&self.group).classic;
         if let Some(member) = classic.members.get_mut(id)
             && !member.has_joined
         {

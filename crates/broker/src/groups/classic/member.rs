@@ -43,8 +43,8 @@ impl ClassicMember {
 }
 
 pub(crate) fn protocol_metadata_bytes(protocols: &[JoinProtocol]) -> usize {
-    let told = protocols
+    let sizes = protocols
         .iter()
         .map(|one| one.name.len() + one.metadata.len());
-    told.sum()
+    sizes.sum()
 }

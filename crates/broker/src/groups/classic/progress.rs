@@ -28,12 +28,12 @@ impl RequestProgress {
     /// Renews the waiting member's session.
     pub(super) fn renew_session(
         &mut self,
-        desk: &mut DecisionContext<'_, '_>,
+        context: &mut DecisionContext<'_, '_>,
         group: &GroupName,
         member: &MemberId,
     ) {
-        let count = desk.renew_session(group, member);
-        let heard = count.zip(desk.next_renewal(group, member));
+        let count = context.renew_session(group, member);
+        let heard = count.zip(context.next_renewal(group, member));
         self.0 = heard.map(|(count, again_at)| WaitingMember {
             member: member.clone(),
             count,

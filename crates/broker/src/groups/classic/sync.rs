@@ -42,11 +42,11 @@ pub struct ClassicHeartbeat {
 
 /// Checks the member id, instance id and generation.
 fn check_member(
-    desk: &DecisionContext<'_, '_>,
+    context: &DecisionContext<'_, '_>,
     (name, id, instance): (&GroupName, &MemberId, Option<&str>),
     generation: u32,
 ) -> Result<(), GroupError> {
-    let group = desk.round.group(name);
+    let group = context.round.group(name);
     let group = group.ok_or_else(|| unknown_member(name, id))?;
     check_instance(name, group, instance, id)?;
     if !group.classic.members.contains_key(id) {
@@ -65,8 +65,8 @@ fn check_member(
 }
 
 /// Whether the coordinator assigns.
-fn is_mixed(desk: &DecisionContext<'_, '_>, name: &GroupName) -> bool {
-    let group = desk.round.group(name);
+fn is_mixed(context: &DecisionContext<'_, '_>, name: &GroupName) -> bool {
+    let group = context.round.group(name);
     group.is_some_and(|group| !group.consumer.members.is_empty())
 }
 
@@ -77,8 +77,11 @@ impl CoordinatorRequest for SyncClassicGroup {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut DecisionContext<'_, '_>) -> Option<Result<Bytes, GroupError>> {
-        self.sync(desk).transpose()
+    fn decide(
+        &mut self,
+        context: &mut DecisionContext<'_, '_>,
+    ) -> Option<Result<Bytes, GroupError>> {
+        self.sync(context).transpose()
     }
 
     fn ask_again_at(&self) -> Option<Instant> {
@@ -91,20 +94,21 @@ impl CoordinatorRequest for SyncClassicGroup {
 }
 
 impl SyncClassicGroup {
-    fn sync(&mut self, desk: &mut DecisionContext<'_, '_>) -> Result<Option<Bytes>, GroupError> {
+    fn sync(&mut self, context: &mut DecisionContext<'_, '_>) -> Result<Option<Bytes>, GroupError> {
         let member = (&self.group, &self.member, self.instance.as_deref());
-        check_member(desk, member, self.generation)?;
-        self.progress.renew_session(desk, &self.group, &self.member);
-        if is_mixed(desk, &self.group) {
+        check_member(context, member, self.generation)?;
+        self.progress
+            .renew_session(context, &self.group, &self.member);
+        if is_mixed(context, &self.group) {
             return Ok(Some(mixed::assignment(
-                desk.round,
+                context.round,
                 &self.group,
                 &self.member,
             )));
         }
         let bytes = self.assignments.values().map(Bytes::len).sum();
-        desk.round.check_capacity(&self.group, bytes)?;
-        let classic = &mut desk.round.group_mut(&self.group).classic;
+        context.round.check_capacity(&self.group, bytes)?;
+        let classic = &mut context.round.group_mut(&self.group).classic;
         let leads = classic.leader.as_ref() == Some(&self.member);
         if classic.phase == ClassicPhase::Completing && leads {
             if bytes > GROUP_BYTES_MAX {
@@ -116,9 +120,9 @@ impl SyncClassicGroup {
                 });
             }
             classic.assign(std::mem::take(&mut self.assignments));
-            desk.round.add_bytes(bytes);
+            context.round.add_bytes(bytes);
         }
-        let classic = &desk.round.group_mut(&self.group).classic;
+        let classic = &context.round.group_mut(&self.group).classic;
         match classic.phase {
             ClassicPhase::Preparing => Err(GroupError::RebalanceInProgress {
                 group: self.group.clone(),
@@ -141,17 +145,17 @@ impl CoordinatorRequest for ClassicHeartbeat {
         &self.group
     }
 
-    fn decide(&mut self, desk: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
         let member = (&self.group, &self.member, self.instance.as_deref());
-        let checked = check_member(desk, member, self.generation);
+        let checked = check_member(context, member, self.generation);
         if checked.is_ok() {
-            desk.renew_session(&self.group, &self.member);
+            context.renew_session(&self.group, &self.member);
         }
         let mut is_joining = || {
-            if is_mixed(desk, &self.group) {
-                return mixed::must_join_again(desk.round, &self.group, &self.member);
+            if is_mixed(context, &self.group) {
+                return mixed::must_join_again(context.round, &self.group, &self.member);
             }
-            let group = desk.round.group(&self.group);
+            let group = context.round.group(&self.group);
             group.is_some_and(|group| group.classic.phase == ClassicPhase::Preparing)
         };
         let is_joining = checked.is_ok() && is_joining();

@@ -136,16 +136,16 @@ fn who_comes_later_makes_all_join_again_in_a_new_generation() {
 }
 
 #[test]
-fn a_new_member_may_be_told_its_id_first() {
+fn a_new_member_may_receive_its_id_first() {
     let mut stage = Stage::of(&[]);
     let first = JoinClassicGroup {
         must_know_id: true,
         ..joining("a", &["range"])
     };
-    let told = stage.answer(first.clone());
+    let response = stage.answer(first.clone());
     assert!(
-        matches!(&told, Err(GroupError::MemberIdRequired { member: id, .. }) if *id == member("a")),
-        "{told:?}"
+        matches!(&response, Err(GroupError::MemberIdRequired { member: id, .. }) if *id == member("a")),
+        "{response:?}"
     );
     let mut second = JoinClassicGroup {
         member: Some(member("a")),
@@ -159,7 +159,7 @@ fn a_new_member_may_be_told_its_id_first() {
 }
 
 #[test]
-fn a_client_that_never_comes_with_its_id_holds_nobody_up_for_longer_than_its_session() {
+fn a_pending_member_delays_a_rebalance_for_at_most_its_session_timeout() {
     let mut stage = Stage::of(&[]);
     let (a, b) = pair(&mut stage);
     stage.answer(syncing(&a, &[])).unwrap();
@@ -211,8 +211,11 @@ fn who_waits_for_others_to_join_is_not_taken_for_dead() {
     // The other member is busy for longer than a session timeout, but sends heartbeats.
     for _ in 0..5 {
         stage.pass(Duration::from_secs(3));
-        let told = stage.answer(beating(&b));
-        assert!(matches!(told, Err(GroupError::RebalanceInProgress { .. })));
+        let response = stage.answer(beating(&b));
+        assert!(matches!(
+            response,
+            Err(GroupError::RebalanceInProgress { .. })
+        ));
         assert!(
             stage.ask(&mut waits).is_none(),
             "asked again as often as it says"
@@ -227,7 +230,7 @@ fn who_waits_for_others_to_join_is_not_taken_for_dead() {
 }
 
 #[test]
-fn a_group_that_was_left_by_all_begins_anew() {
+fn a_group_is_reset_after_all_members_leave() {
     let mut stage = Stage::of(&[]);
     let (a, b) = pair(&mut stage);
     for joined in [a, b] {
@@ -300,8 +303,8 @@ fn one_protocol_is_spoken_at_a_time_and_an_empty_group_may_change_it() {
     };
     leave(&mut stage, &a);
     leave(&mut stage, &b);
-    let told = stage.join("c", settings(&["t"])).unwrap();
-    assert!(told.epoch > a.generation, "generations go on");
+    let response = stage.join("c", settings(&["t"])).unwrap();
+    assert!(response.epoch > a.generation, "generations continue");
     let refused = stage.answer(joining("a", &["range"]));
     assert!(
         matches!(refused, Err(GroupError::OtherProtocol { .. })),

@@ -17,11 +17,11 @@ fn offset(offset: u64) -> NewOffset {
     }
 }
 
-fn by(name: &str, told: &MemberAssignment) -> Option<Committer> {
+fn by(name: &str, assignment: &MemberAssignment) -> Option<Committer> {
     Some(Committer {
         member: member(name),
         instance: None,
-        epoch: told.epoch,
+        epoch: assignment.epoch,
         must_own: true,
     })
 }
@@ -59,13 +59,13 @@ fn a_member_commits_for_what_it_owns_until_it_has_given_it_up() {
     commit(&mut stage, by("a", &first), place("t", 1), 5)
         .unwrap()
         .unwrap();
-    let told = stage.beat("a", &first).unwrap();
+    let assignment = stage.beat("a", &first).unwrap();
     // It finishes what it has begun.
     commit(&mut stage, by("a", &first), place("t", 1), 6)
         .unwrap()
         .unwrap();
-    stage.beat("a", &told).unwrap();
-    let late = commit(&mut stage, by("a", &told), place("t", 1), 7).unwrap();
+    stage.beat("a", &assignment).unwrap();
+    let late = commit(&mut stage, by("a", &assignment), place("t", 1), 7).unwrap();
     assert!(
         matches!(late, Err(CommitError::NotOwned { .. })),
         "{late:?}"
@@ -110,20 +110,20 @@ fn a_commit_from_before_the_partition_was_away_comes_too_late() {
 fn without_a_member_only_an_empty_group_commits() {
     let mut stage = Stage::of(&[("t", 1)]);
     commit(&mut stage, None, place("t", 0), 4).unwrap().unwrap();
-    let told = stage.join("a", settings(&["t"])).unwrap();
+    let assignment = stage.join("a", settings(&["t"])).unwrap();
     let refused = commit(&mut stage, None, place("t", 0), 5);
     assert!(
         matches!(refused, Err(GroupError::HasMembers { .. })),
         "{refused:?}"
     );
-    let stranger = commit(&mut stage, by("b", &told), place("t", 0), 5);
+    let stranger = commit(&mut stage, by("b", &assignment), place("t", 0), 5);
     assert!(
         matches!(stranger, Err(GroupError::UnknownMember { .. })),
         "{stranger:?}"
     );
     let future = MemberAssignment {
-        epoch: told.epoch + 1,
-        ..told
+        epoch: assignment.epoch + 1,
+        ..assignment
     };
     let future = commit(&mut stage, by("a", &future), place("t", 0), 5);
     assert!(
@@ -137,8 +137,8 @@ fn without_a_member_only_an_empty_group_commits() {
 fn kafkas_clients_are_fenced_by_their_generation_alone() {
     let mut stage = Stage::of(&[("t", 2)]);
     let first = stage.join("a", settings(&["t"])).unwrap();
-    let kafkas = |told: &MemberAssignment| {
-        by("a", told).map(|by| Committer {
+    let kafkas = |assignment: &MemberAssignment| {
+        by("a", assignment).map(|by| Committer {
             must_own: false,
             ..by
         })
@@ -193,7 +193,7 @@ fn what_cannot_be_committed_is_refused_by_itself() {
 }
 
 #[test]
-fn a_topic_made_anew_begins_with_nothing_committed() {
+fn a_recreated_topic_has_no_committed_offsets() {
     let mut stage = Stage::of(&[("t", 1)]);
     commit(&mut stage, None, place("t", 0), 4).unwrap().unwrap();
     stage.delete("t");
@@ -218,8 +218,8 @@ fn a_dead_groups_offsets_are_kept_for_as_long_as_is_set_and_a_living_ones_for_ev
         session_timeout_ms: u32::MAX,
         ..settings(&["t"])
     };
-    let told = stage.join("a", lasting).unwrap();
-    commit(&mut stage, by("a", &told), place("t", 0), 4)
+    let assignment = stage.join("a", lasting).unwrap();
+    commit(&mut stage, by("a", &assignment), place("t", 0), 4)
         .unwrap()
         .unwrap();
     stage.pass(2 * hour);

@@ -1,4 +1,5 @@
-//! The limits of one coordinator, at their real sizes. `Stage` serializes the whole state in every round, which is too slow here.
+//! The limits of one coordinator, at their real sizes. `Stage` serializes the whole state in every round, which is too
+//! slow here.
 
 use std::sync::Arc;
 

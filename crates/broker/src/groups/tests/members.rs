@@ -9,8 +9,9 @@ use super::super::{
 use super::stage::{Stage, group, member, place, settings, topic};
 use crate::GroupError;
 
-fn partitions(told: &MemberAssignment) -> Vec<u32> {
-    told.partitions
+fn partitions(assignment: &MemberAssignment) -> Vec<u32> {
+    assignment
+        .partitions
         .iter()
         .map(|(_, partition)| partition.get())
         .collect()
@@ -21,7 +22,7 @@ fn is_unknown<T: std::fmt::Debug>(answer: Result<T, GroupError>) -> bool {
 }
 
 #[test]
-fn a_partition_changes_hands_only_once_its_owner_has_given_it_up_and_nobody_else_pauses() {
+fn a_partition_moves_only_after_its_release_and_other_members_do_not_pause() {
     let mut stage = Stage::of(&[("t", 4)]);
     let first = stage.join("a", settings(&["t"])).unwrap();
     assert_eq!(partitions(&first), [0, 1, 2, 3]);
@@ -31,22 +32,22 @@ fn a_partition_changes_hands_only_once_its_owner_has_given_it_up_and_nobody_else
         [],
         "the first one processes them still"
     );
-    let told = stage.beat("a", &first).unwrap();
-    assert_eq!(partitions(&told), [0, 1]);
-    assert_eq!(told.epoch, first.epoch, "it was given nothing");
+    let assignment = stage.beat("a", &first).unwrap();
+    assert_eq!(partitions(&assignment), [0, 1]);
+    assert_eq!(assignment.epoch, first.epoch, "it was given nothing");
     assert_eq!(partitions(&stage.beat("b", &second).unwrap()), []);
     // It still holds them while it finishes.
     let busy = Told {
         partitions: first.partitions.clone(),
-        epoch: told.epoch,
+        epoch: assignment.epoch,
     };
     stage.beat("a", &busy).unwrap();
     assert_eq!(partitions(&stage.beat("b", &second).unwrap()), []);
     assert_eq!(stage.group().unwrap().state(), GroupState::Reconciling);
-    stage.beat("a", &told).unwrap();
+    stage.beat("a", &assignment).unwrap();
     let given = stage.beat("b", &second).unwrap();
     assert_eq!(partitions(&given), [2, 3]);
-    assert!(given.epoch > told.epoch);
+    assert!(given.epoch > assignment.epoch);
     assert_eq!(stage.group().unwrap().state(), GroupState::Stable);
 }
 
@@ -67,21 +68,21 @@ fn a_heartbeat_that_comes_late_gives_up_nothing_that_was_given_since() {
         [],
         "a processes it, whatever it said long ago"
     );
-    let told = stage.beat("a", &joined).unwrap();
-    stage.beat("a", &told).unwrap();
+    let assignment = stage.beat("a", &joined).unwrap();
+    stage.beat("a", &assignment).unwrap();
     assert_eq!(partitions(&stage.beat("b", &late).unwrap()).len(), 1);
 }
 
 #[test]
 fn a_heartbeat_waits_for_news_and_not_for_ever() {
     let mut stage = Stage::of(&[("t", 2)]);
-    let told = stage.join("a", settings(&["t"])).unwrap();
+    let assignment = stage.join("a", settings(&["t"])).unwrap();
     let by = stage.now + Duration::from_secs(3);
     let mut held = GroupHeartbeat::new(
         group(),
         member("a"),
-        told.epoch,
-        told.partitions.clone(),
+        assignment.epoch,
+        assignment.partitions.clone(),
         by,
     );
     assert!(stage.ask(&mut held).is_none());
@@ -98,7 +99,10 @@ fn a_heartbeat_waits_for_news_and_not_for_ever() {
     assert!(stage.ask(&mut quiet).is_none());
     stage.pass(Duration::from_secs(3));
     assert_eq!(
-        stage.ask(&mut quiet).expect("its time has come").unwrap(),
+        stage
+            .ask(&mut quiet)
+            .expect("its deadline has passed")
+            .unwrap(),
         news
     );
 }
@@ -106,13 +110,16 @@ fn a_heartbeat_waits_for_news_and_not_for_ever() {
 #[test]
 fn no_heartbeat_waits_so_long_that_its_member_runs_out_of_time() {
     let mut stage = Stage::of(&[("t", 2)]);
-    let told = stage.join("a", settings(&["t"])).unwrap();
+    let assignment = stage.join("a", settings(&["t"])).unwrap();
     let by = stage.now + Duration::from_secs(60);
-    let held = told.partitions.clone();
-    let mut patient = GroupHeartbeat::new(group(), member("a"), told.epoch, held, by);
+    let held = assignment.partitions.clone();
+    let mut patient = GroupHeartbeat::new(group(), member("a"), assignment.epoch, held, by);
     assert!(stage.ask(&mut patient).is_none());
     stage.pass(Duration::from_secs(4));
-    assert_eq!(stage.ask(&mut patient).expect("is answered").unwrap(), told);
+    assert_eq!(
+        stage.ask(&mut patient).expect("is answered").unwrap(),
+        assignment
+    );
 }
 
 #[test]
@@ -131,14 +138,14 @@ fn who_is_silent_loses_everything_and_has_to_join_again() {
 #[test]
 fn whose_connection_breaks_is_missed_sooner_unless_it_is_heard_of_again() {
     let mut stage = Stage::of(&[("t", 2)]);
-    let told = stage.join("a", settings(&["t"])).unwrap();
+    let assignment = stage.join("a", settings(&["t"])).unwrap();
     let by = stage.now + Duration::from_secs(5);
     let heartbeat = || {
         GroupHeartbeat::new(
             group(),
             member("a"),
-            told.epoch,
-            told.partitions.clone(),
+            assignment.epoch,
+            assignment.partitions.clone(),
             by,
         )
     };
@@ -148,12 +155,12 @@ fn whose_connection_breaks_is_missed_sooner_unless_it_is_heard_of_again() {
     assert!(stage.ask(&mut again).is_none());
     let lose = |stage: &mut Stage, request: &GroupHeartbeat| {
         use super::super::request::CoordinatorRequest;
-        stage.round(|desk| request.is_lost(desk.sessions, desk.round.now));
+        stage.round(|context| request.is_lost(context.sessions, context.round.now));
     };
     lose(&mut stage, &lost);
     stage.pass(Duration::from_secs(4));
     assert!(
-        stage.beat("a", &told).is_ok(),
+        stage.beat("a", &assignment).is_ok(),
         "another connection has taken over"
     );
     let mut last = heartbeat();
@@ -161,7 +168,7 @@ fn whose_connection_breaks_is_missed_sooner_unless_it_is_heard_of_again() {
     assert!(stage.ask(&mut last).is_none());
     lose(&mut stage, &last);
     stage.pass(Duration::from_secs(4));
-    assert!(is_unknown(stage.beat("a", &told)));
+    assert!(is_unknown(stage.beat("a", &assignment)));
 }
 
 #[test]
@@ -200,7 +207,7 @@ fn an_instance_takes_over_what_its_last_run_had_and_fences_it() {
     assert_eq!(next.partitions, first.partitions);
     assert!(
         next.epoch > second.epoch,
-        "commits of the last run are told by their generation"
+        "commits of the last run are recognized by their generation"
     );
     assert!(is_unknown(stage.beat("a-1", &first)));
     assert_eq!(stage.beat("b-1", &second).unwrap(), second, "nothing moves");
@@ -216,24 +223,24 @@ fn new_partitions_and_topics_are_noticed_and_those_deleted_are_let_go() {
         },
         ..settings(&[])
     };
-    let mut told = stage.join("a", by_pattern).unwrap();
-    assert_eq!(told.partitions, [place("logs-a", 0)].into());
+    let mut assignment = stage.join("a", by_pattern).unwrap();
+    assert_eq!(assignment.partitions, [place("logs-a", 0)].into());
     stage.create("logs-b", 1);
     stage.create("my-logs-c", 1);
     stage.create("later", 1);
     stage.grow("logs-a", 1);
-    told = stage.beat("a", &told).unwrap();
+    assignment = stage.beat("a", &assignment).unwrap();
     let all = [
         place("logs-a", 0),
         place("logs-a", 1),
         place("logs-b", 0),
         place("later", 0),
     ];
-    assert_eq!(told.partitions, all.into());
+    assert_eq!(assignment.partitions, all.into());
     stage.delete("logs-a");
-    told = stage.beat("a", &told).unwrap();
+    assignment = stage.beat("a", &assignment).unwrap();
     assert_eq!(
-        told.partitions,
+        assignment.partitions,
         [place("logs-b", 0), place("later", 0)].into()
     );
 }
@@ -241,11 +248,11 @@ fn new_partitions_and_topics_are_noticed_and_those_deleted_are_let_go() {
 #[test]
 fn another_coordinator_keeps_the_members_and_gives_them_their_time() {
     let mut stage = Stage::of(&[("t", 2)]);
-    let told = stage.join("a", settings(&["t"])).unwrap();
+    let assignment = stage.join("a", settings(&["t"])).unwrap();
     stage.pass(Duration::from_secs(9));
     stage.fail_over();
     stage.pass(Duration::from_secs(9));
-    assert_eq!(stage.beat("a", &told).unwrap(), told);
+    assert_eq!(stage.beat("a", &assignment).unwrap(), assignment);
 }
 
 #[test]
@@ -278,8 +285,8 @@ fn a_group_has_no_more_members_than_it_may() {
     let mut stage = Stage::of(&[("t", 1)]);
     stage.join("a", settings(&["t"])).unwrap();
     let limit = super::super::group::MEMBERS_MAX;
-    stage.round(|desk| {
-        let members = &mut desk.round.group_mut(&group()).consumer.members;
+    stage.round(|context| {
+        let members = &mut context.round.group_mut(&group()).consumer.members;
         let known = members.values().next().unwrap().clone();
         let idle = super::super::consumer::ConsumerMember {
             settings: known.settings.clone(),
@@ -306,14 +313,17 @@ fn who_is_killed_is_missed_soon_but_an_instance_is_waited_for_as_long_as_its_ses
         instance: Some("pod-0".to_owned()),
         ..settings(&["t"])
     };
-    let waits = |stage: &mut Stage, name: &str, told: &MemberAssignment| {
-        let (held, by) = (told.partitions.clone(), stage.now + Duration::from_secs(3));
-        let mut beat = GroupHeartbeat::new(group(), member(name), told.epoch, held, by);
+    let waits = |stage: &mut Stage, name: &str, assignment: &MemberAssignment| {
+        let (held, by) = (
+            assignment.partitions.clone(),
+            stage.now + Duration::from_secs(3),
+        );
+        let mut beat = GroupHeartbeat::new(group(), member(name), assignment.epoch, held, by);
         assert!(stage.ask(&mut beat).is_none());
         beat
     };
-    let told = stage.join("a", instance).unwrap();
-    let beat = waits(&mut stage, "a", &told);
+    let assignment = stage.join("a", instance).unwrap();
+    let beat = waits(&mut stage, "a", &assignment);
     stage.break_off(&beat);
     stage.pass(Duration::from_secs(9));
     assert!(
@@ -327,8 +337,8 @@ fn who_is_killed_is_missed_soon_but_an_instance_is_waited_for_as_long_as_its_ses
     stage.pass(Duration::from_secs(2));
     assert!(stage.group().unwrap().is_empty(), "its session is over");
 
-    let told = stage.join("b", settings(&["t"])).unwrap();
-    let beat = waits(&mut stage, "b", &told);
+    let assignment = stage.join("b", settings(&["t"])).unwrap();
+    let beat = waits(&mut stage, "b", &assignment);
     stage.break_off(&beat);
     stage.pass(Duration::from_secs(3));
     assert!(stage.group().unwrap().is_empty());
@@ -343,14 +353,14 @@ fn a_member_that_takes_an_instances_place_gives_up_what_it_had_itself() {
     };
     let first = stage.join("a", settings(&["t"])).unwrap();
     let second = stage.join("b", instance.clone()).unwrap();
-    let told = stage.beat("a", &first).unwrap();
-    stage.beat("a", &told).unwrap();
+    let assignment = stage.beat("a", &first).unwrap();
+    stage.beat("a", &assignment).unwrap();
     assert_eq!(partitions(&stage.beat("b", &second).unwrap()).len(), 2);
-    let told = stage.join("a", instance).unwrap();
+    let assignment = stage.join("a", instance).unwrap();
     assert_eq!(
-        partitions(&told),
+        partitions(&assignment),
         [0, 1, 2, 3],
-        "nobody else is left to have them"
+        "no other member is left to own them"
     );
 }
 
@@ -418,17 +428,17 @@ fn each_partition_may_take_its_time_to_be_given_up_whatever_was_before() {
 }
 
 #[test]
-fn what_a_full_round_has_put_off_is_done_by_whoever_coordinates_next() {
+fn the_next_coordinator_completes_work_that_a_full_round_deferred() {
     let mut stage = Stage::of(&[("t", 2)]);
     let first = stage.join("a", settings(&["t"])).unwrap();
     stage.join("b", settings(&["t"])).unwrap();
-    let told = stage.beat("a", &first).unwrap();
-    stage.beat("a", &told).unwrap();
+    let assignment = stage.beat("a", &first).unwrap();
+    stage.beat("a", &assignment).unwrap();
     stage.is_full = true;
     let (group, member) = (group(), member("b"));
     stage.answer(LeaveGroup { group, member }).unwrap();
     assert_eq!(stage.group().unwrap().state(), GroupState::Reconciling);
     stage.is_full = false;
     stage.fail_over();
-    assert_eq!(partitions(&stage.beat("a", &told).unwrap()), [0, 1]);
+    assert_eq!(partitions(&stage.beat("a", &assignment).unwrap()), [0, 1]);
 }

@@ -200,7 +200,7 @@ fn a_classic_member_keeps_its_partitions_while_the_only_other_member_restarts() 
 }
 
 #[test]
-fn a_kafka_streams_application_shares_its_group_with_nobody() {
+fn a_kafka_streams_application_does_not_share_its_group() {
     let streams = || {
         let mut join = request("old", &BTreeSet::new());
         join.protocols[0].name = "stream".to_owned();

@@ -161,13 +161,13 @@ impl Stage {
             aim(&mut round);
         }
         self.sessions.expire(&mut round);
-        let mut desk = DecisionContext {
+        let mut context = DecisionContext {
             round: &mut round,
             sessions: &mut self.sessions,
         };
-        let answer = decide(&mut desk);
+        let answer = decide(&mut context);
         if !is_full {
-            aim(desk.round);
+            aim(context.round);
         }
         let changes = round.decided().changes;
         if !changes.is_empty() {
@@ -192,11 +192,11 @@ impl Stage {
         &mut self,
         request: &mut R,
     ) -> Option<Result<R::Answer, GroupError>> {
-        self.round(|desk| {
-            let answer = request.decide(desk);
+        self.round(|context| {
+            let answer = request.decide(context);
             answer.or_else(|| {
-                aim(desk.round);
-                request.decide(desk)
+                aim(context.round);
+                request.decide(context)
             })
         })
     }
@@ -226,20 +226,20 @@ impl Stage {
     pub(super) fn beat(
         &mut self,
         name: &str,
-        told: &MemberAssignment,
+        assignment: &MemberAssignment,
     ) -> Result<MemberAssignment, GroupError> {
-        let held = told.partitions.clone();
+        let held = assignment.partitions.clone();
         self.answer(GroupHeartbeat::new(
             group(),
             member(name),
-            told.epoch,
+            assignment.epoch,
             held,
             self.now,
         ))
     }
 
     pub(super) fn forget_the_old(&mut self, retention: Duration) {
-        self.round(|desk| expire_offsets(desk.round, retention));
+        self.round(|context| expire_offsets(context.round, retention));
     }
 
     pub(super) fn group(&self) -> Option<&GroupRecord> {

@@ -16,7 +16,7 @@ use crate::test_seed::seeded;
 /// A consumer as it sees itself.
 #[derive(Clone, Default)]
 struct Consumer {
-    told: MemberAssignment,
+    assignment: MemberAssignment,
     /// What it processes: it may take a while to stop.
     holds: BTreeSet<NamedPartition>,
     heard_at: Option<tokio::time::Instant>,
@@ -40,9 +40,9 @@ impl Storm {
             (0..6, _) if self.consumers.len() < 8 => {
                 self.born += 1;
                 let name = format!("m-{}", self.born);
-                let told = self.stage.join(&name, settings(&["t", "u"])).unwrap();
+                let assignment = self.stage.join(&name, settings(&["t", "u"])).unwrap();
                 self.consumers.insert(name.clone(), Consumer::default());
-                self.hear(&name, told);
+                self.hear(&name, assignment);
             }
             // It crashes without leaving, and stops processing.
             (6..8, Some(name)) => drop(self.consumers.remove(&name)),
@@ -75,27 +75,35 @@ impl Storm {
         let Some(consumer) = self.consumers.get_mut(name) else {
             return;
         };
-        let (told, chance) = (&consumer.told.partitions, &mut self.chance);
+        let (assignment, chance) = (&consumer.assignment.partitions, &mut self.chance);
         consumer
             .holds
-            .retain(|place| told.contains(place) || chance.random_bool(0.5));
+            .retain(|place| assignment.contains(place) || chance.random_bool(0.5));
     }
 
     fn beat(&mut self, name: &str) {
         let consumer = &self.consumers[name];
         let (id, holds) = (member(name), consumer.holds.clone());
-        let mut request =
-            GroupHeartbeat::new(group(), id, consumer.told.epoch, holds, self.stage.now);
+        let mut request = GroupHeartbeat::new(
+            group(),
+            id,
+            consumer.assignment.epoch,
+            holds,
+            self.stage.now,
+        );
         if self.chance.random_bool(0.1) {
             self.late.push(request.clone());
         }
         let sent = self.stage.now;
-        let answer = self.stage.ask(&mut request).expect("its time has come");
+        let answer = self
+            .stage
+            .ask(&mut request)
+            .expect("its deadline has passed");
         match answer {
             // The response is either lost or applied.
             Ok(_) if self.chance.random_bool(0.1) => {}
-            Ok(told) => {
-                self.hear(name, told);
+            Ok(assignment) => {
+                self.hear(name, assignment);
                 self.consumers.get_mut(name).unwrap().heard_at = Some(sent);
             }
             Err(GroupError::UnknownMember { .. }) => drop(self.consumers.remove(name)),
@@ -103,11 +111,11 @@ impl Storm {
         }
     }
 
-    fn hear(&mut self, name: &str, told: MemberAssignment) {
+    fn hear(&mut self, name: &str, assignment: MemberAssignment) {
         let now = self.stage.now;
         let consumer = self.consumers.get_mut(name).unwrap();
-        consumer.holds.extend(told.partitions.iter().cloned());
-        consumer.told = told;
+        consumer.holds.extend(assignment.partitions.iter().cloned());
+        consumer.assignment = assignment;
         consumer.heard_at = Some(now);
     }
 
@@ -134,8 +142,8 @@ impl Storm {
             let names: Vec<_> = self.consumers.keys().cloned().collect();
             for name in names {
                 let consumer = self.consumers.get_mut(&name).unwrap();
-                let told = consumer.told.partitions.clone();
-                consumer.holds.retain(|place| told.contains(place));
+                let assignment = consumer.assignment.partitions.clone();
+                consumer.holds.retain(|place| assignment.contains(place));
                 self.beat(&name);
             }
             self.stage.pass(Duration::from_millis(500));
@@ -143,7 +151,7 @@ impl Storm {
         let held: usize = self
             .consumers
             .values()
-            .map(|one| one.told.partitions.len())
+            .map(|one| one.assignment.partitions.len())
             .sum();
         let topics = self
             .stage
@@ -151,7 +159,10 @@ impl Storm {
             .topics()
             .map(|topic| topic.partition_count() as usize);
         assert_eq!(held, topics.sum::<usize>(), "everything is processed");
-        let loads = self.consumers.values().map(|one| one.told.partitions.len());
+        let loads = self
+            .consumers
+            .values()
+            .map(|one| one.assignment.partitions.len());
         let (least, most) = (loads.clone().min().unwrap(), loads.max().unwrap());
         assert!(most <= least + 1, "{least} and {most}");
     }
@@ -171,11 +182,11 @@ fn no_partition_is_processed_by_two_and_in_the_end_everything_is() {
         for _ in 0..600 {
             storm.step();
         }
-        let told = storm.stage.join("last", settings(&["t", "u"])).unwrap();
+        let assignment = storm.stage.join("last", settings(&["t", "u"])).unwrap();
         storm
             .consumers
             .insert("last".to_owned(), Consumer::default());
-        storm.hear("last", told);
+        storm.hear("last", assignment);
         storm.settle();
     }
 }

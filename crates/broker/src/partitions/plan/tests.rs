@@ -85,7 +85,7 @@ fn a_new_topic_is_opened_and_a_known_one_left_alone() {
 }
 
 #[test]
-fn a_topic_created_anew_under_its_old_name_gets_new_slots_and_the_old_ones_are_closed() {
+fn a_recreated_topic_gets_new_slots_and_the_old_ones_are_closed() {
     let mut state = cluster(1);
     create(&mut state, 1, "a", 2);
     let first = step(&TopicMap::new(), &state);

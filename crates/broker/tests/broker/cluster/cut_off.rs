@@ -24,14 +24,14 @@ fn are_led(stage: &Stage) -> Vec<bool> {
 }
 
 #[tokio::test]
-async fn where_no_quorum_is_left_nobody_names_the_last_leader_until_there_is_one_again() {
+async fn no_broker_reports_the_last_leader_until_the_quorum_is_back() {
     let stage = Stage::of(3).await;
     stage.create(0, "t", 1, 3).await;
     stage.leader("t").await;
     for broker in 0..3 {
         stage.cut_off(broker);
     }
-    eventually("nobody names a leader", async || {
+    eventually("no broker reports a leader", async || {
         named(&stage) == [None; 3] && are_led(&stage) == [false; 3]
     })
     .await;

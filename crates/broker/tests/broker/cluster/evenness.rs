@@ -31,8 +31,8 @@ async fn topics_that_are_created_at_the_same_time_are_spread_and_leaders_even_ou
  {
     let stage = Stage::of(3).await;
     let mut topics: Vec<String> = (0..30).map(|number| format!("t{number}")).collect();
-    // Ten at a time through one broker after the other: each knows at once only what it places itself, so how far brokers that
-    // place at the same time overshoot depends on the scheduler.
+    // Ten at a time through one broker after the other: each knows at once only what it places itself, so how far
+    // brokers that place at the same time overshoot depends on the scheduler.
     for (via, some) in (0..).zip(topics.chunks(10)) {
         join_all(some.iter().map(|topic| stage.create(via, topic, 1, 2))).await;
         eventually("the next broker knows them", async || {

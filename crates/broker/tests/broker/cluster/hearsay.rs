@@ -20,7 +20,7 @@ impl Hearsay {
     pub(super) fn of(self: &Arc<Self>, broker: BrokerId) -> Arc<dyn ClusterGossip> {
         Arc::new(Ear {
             broker,
-            hearsay: self.clone(),
+            gossip: self.clone(),
         })
     }
 
@@ -38,32 +38,32 @@ impl Hearsay {
 
 struct Ear {
     broker: BrokerId,
-    hearsay: Arc<Hearsay>,
+    gossip: Arc<Hearsay>,
 }
 
 impl ClusterGossip for Ear {
     fn leader(&self, group: GroupId) -> Option<LeaderView> {
-        let leaders = self.hearsay.leaders.lock();
+        let leaders = self.gossip.leaders.lock();
         leaders.get(&group).map(|(_, view)| view.clone())
     }
 
     fn is_reachable(&self, broker: BrokerId) -> bool {
-        !self.hearsay.gone.lock().contains(&broker)
+        !self.gossip.gone.lock().contains(&broker)
     }
 
     fn load(&self, broker: BrokerId) -> Option<BrokerLoad> {
-        self.hearsay.loads.lock().get(&broker).copied()
+        self.gossip.loads.lock().get(&broker).copied()
     }
 
     fn tell_load(&self, load: BrokerLoad) {
-        self.hearsay.loads.lock().insert(self.broker, load);
+        self.gossip.loads.lock().insert(self.broker, load);
     }
 
     fn tell_leaderships(&self, leads: Vec<(GroupId, LeaderView)>) {
-        if self.hearsay.gone.lock().contains(&self.broker) {
+        if self.gossip.gone.lock().contains(&self.broker) {
             return;
         }
-        let mut leaders = self.hearsay.leaders.lock();
+        let mut leaders = self.gossip.leaders.lock();
         leaders.retain(|_, (teller, _)| *teller != self.broker);
         for (group, view) in leads {
             let known = leaders.get(&group);
@@ -74,19 +74,19 @@ impl ClusterGossip for Ear {
     }
 
     fn forget(&self, group: GroupId) {
-        self.hearsay.leaders.lock().remove(&group);
+        self.gossip.leaders.lock().remove(&group);
     }
 
     fn brokers_changed(&self, brokers: Vec<BrokerAddress>) {
         let known = brokers
             .into_iter()
             .map(|known| (known.broker, known.replica));
-        self.hearsay.replicas.lock().extend(known);
+        self.gossip.replicas.lock().extend(known);
     }
 
     fn replicas(&self) -> Vec<ReplicaId> {
-        let gone = self.hearsay.gone.lock();
-        let known = self.hearsay.replicas.lock();
+        let gone = self.gossip.gone.lock();
+        let known = self.gossip.replicas.lock();
         let others = known
             .iter()
             .filter(|(broker, _)| **broker != self.broker && !gone.contains(broker));

@@ -34,7 +34,7 @@ async fn where_all_brokers_are_to_stop_none_waits_for_another_also_once_some_are
         stage.broker(0).drain(BrokerId::new(broker)).await.unwrap();
     }
     stage.stop(2).await;
-    eventually("nobody waits for broker 2", async || {
+    eventually("no broker waits for broker 2", async || {
         let broker = seen(&stage);
         broker.needed_by == 0 && broker.leaders == broker.leads_alone
     })
@@ -49,7 +49,7 @@ async fn a_broker_that_is_about_to_stop_does_not_count_on_another_that_is() {
         let brokers = stage.broker(0).describe_cluster().brokers;
         (brokers[1].needed_by, brokers[2].needed_by)
     };
-    eventually("nobody is needed", async || needed(&stage) == (0, 0)).await;
+    eventually("no broker is needed", async || needed(&stage) == (0, 0)).await;
     for broker in [2, 1] {
         let draining = stage.broker(0).drain(BrokerId::new(broker)).await;
         draining.unwrap();

@@ -38,11 +38,11 @@ async fn a_partition_moves_with_its_records_and_leaves_no_files_behind() {
         eventually("the old files are gone", async || !stage.has_files(at, "t")).await;
         let moved = reader.fetch(&wanted).await.partitions.remove(0);
         let leader = Some(BrokerId::new(to));
-        let is_told = matches!(
+        let names_leader = matches!(
             moved,
-            Err(At { error: FetchError::Partition(PartitionError::NotLeader { leader: told, .. }), .. }) if told == leader
+            Err(At { error: FetchError::Partition(PartitionError::NotLeader { leader: reported, .. }), .. }) if reported == leader
         );
-        assert!(is_told, "{moved:?}");
+        assert!(names_leader, "{moved:?}");
         assert_eq!(stage.leader("t").await, to);
         assert_eq!(stage.values("t").await, values);
         at = to;
@@ -133,7 +133,7 @@ async fn replicas_stand_on_different_racks_also_after_a_broker_was_decommissione
 }
 
 #[tokio::test]
-async fn a_move_goes_on_after_its_leader_and_the_newcomer_were_killed() {
+async fn a_move_resumes_after_its_leader_and_the_new_replica_were_killed() {
     let mut stage = Stage::of(4).await;
     stage.create(0, "t", 1, 3).await;
     let values = numbered("v", 100);
@@ -155,7 +155,7 @@ async fn a_move_goes_on_after_its_leader_and_the_newcomer_were_killed() {
     assert_eq!(shown.epoch, 1);
     // A pending replica is not under-replication, but the move reports its unreachable broker.
     let moves = || stage.broker(leader).moves(None);
-    eventually("it is said why it does not go on", async || {
+    eventually("the move reports what blocks it", async || {
         let problem = moves()[0].problem.clone().unwrap_or_default();
         problem.contains(&format!("broker {new} is not there"))
     })

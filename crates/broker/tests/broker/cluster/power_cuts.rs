@@ -42,7 +42,7 @@ async fn after_a_power_cut_of_one_its_replica_comes_back_by_itself() {
     stage.start(1).await;
     stage.all_ready().await;
     assert_eq!(stage.values("lax").await, values);
-    eventually("the doubt is over for everybody", async || {
+    eventually("the doubt has ended on every broker", async || {
         (0..3).all(|via| doubts(&stage, via).is_empty())
     })
     .await;
@@ -66,7 +66,7 @@ async fn after_a_power_cut_of_all_an_operator_accepts_the_loss_of_page_cache_top
         stage.cut_power(broker).await;
     }
     stage.start_all(&[0, 1, 2]).await;
-    eventually("everybody knows all doubts", async || {
+    eventually("every broker knows all doubts", async || {
         (0..3).all(|via| doubts(&stage, via).len() == 3)
     })
     .await;

@@ -38,7 +38,7 @@ async fn change_leader(stage: &Stage) -> Option<Term> {
 }
 
 #[tokio::test]
-async fn a_replica_far_behind_makes_no_broker_ready_while_a_new_leader_has_told_nothing_yet() {
+async fn a_lagging_replica_keeps_its_broker_unready_before_a_new_leader_reports() {
     let stage = Stage::of(3).await;
     stage.create(0, "t", 1, 3).await;
     let leader = stage.leader("t").await;
@@ -54,13 +54,13 @@ async fn a_replica_far_behind_makes_no_broker_ready_while_a_new_leader_has_told_
     let limit = ReplicationSettings::new(ReplicaId::new(0)).in_sync_lag_max;
     let values = numbered("v", limit as usize + 100);
     stage.node(leader).produce_values("t", values).await;
-    eventually("it is told that it is behind", async || {
+    eventually("it learns that it is behind", async || {
         missing(&stage, slow) == [NotReadyReason::CatchingUp]
     })
     .await;
     for _ in 0..2 {
         let before = change_leader(&stage).await;
-        eventually("the next leader has told who keeps up", async || {
+        eventually("the next leader has reported its in-sync set", async || {
             assert_ne!(missing(&stage, slow), []);
             told(&stage, slow) > before
         })
@@ -84,7 +84,7 @@ async fn no_replica_counts_as_behind_because_leaders_change_or_it_has_just_arriv
     };
     for _ in 0..2 {
         let before = change_leader(&stage).await;
-        eventually("the next leader has told who keeps up", async || {
+        eventually("the next leader has reported its in-sync set", async || {
             none_is_behind(&stage);
             (0..3).all(|broker| told(&stage, broker) > before)
         })
@@ -136,7 +136,7 @@ async fn partitions_that_can_spare_no_replica_do_not_take_the_other_brokers_from
         };
         assert!((0..3).any(is_halved), "broker {left}");
     }
-    eventually("whoever leads one knows that it is alone", async || {
+    eventually("each leader knows that it is alone", async || {
         [0, 1].iter().all(|left| {
             let described = stage.broker(*left).topic(&name("pairs")).unwrap();
             let mut led = described.partitions.iter().filter(|partition| {
@@ -151,7 +151,7 @@ async fn partitions_that_can_spare_no_replica_do_not_take_the_other_brokers_from
 }
 
 #[tokio::test]
-async fn of_two_brokers_the_one_that_is_left_is_ready_whoever_led_the_metadata() {
+async fn the_survivor_of_two_brokers_is_ready_whichever_led_the_metadata() {
     let mut stage = Stage::of(2).await;
     stage.create(0, "t", 2, 1).await;
     for gone in [0, 1] {
@@ -163,7 +163,7 @@ async fn of_two_brokers_the_one_that_is_left_is_ready_whoever_led_the_metadata()
 }
 
 #[tokio::test]
-async fn partitions_that_nobody_can_hand_over_make_no_other_broker_unready() {
+async fn partitions_that_cannot_be_transferred_make_no_other_broker_unready() {
     let mut stage = Stage::of(3).await;
     stage.create(0, "t", 1, 1).await;
     let holder = stage.leader("t").await;

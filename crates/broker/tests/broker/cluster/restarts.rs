@@ -10,7 +10,7 @@ use super::stage::{Stage, partition};
 use crate::harness::{batch, eventually, name, numbered};
 
 #[tokio::test]
-async fn a_broker_that_finds_nobody_starts_and_says_what_it_waits_for() {
+async fn a_broker_that_finds_no_peer_starts_and_reports_what_it_waits_for() {
     let mut stage = Stage::of(3).await;
     stage.create(0, "t", 2, 3).await;
     let values = numbered("v", 30);
@@ -19,7 +19,7 @@ async fn a_broker_that_finds_nobody_starts_and_says_what_it_waits_for() {
         stage.kill(broker).await;
     }
     stage.start(1).await;
-    eventually("it says that nobody leads", async || {
+    eventually("it reports that there is no leader", async || {
         let readiness = stage.broker(1).readiness();
         assert!(!readiness.is_ready());
         readiness.metadata.unwrap().contains("no leader")
@@ -62,7 +62,7 @@ async fn a_partition_whose_only_disk_was_replaced_says_so_and_what_can_be_done()
     let away = stage.broker(other).why_leaderless(&name("t"), partition(0));
     assert_eq!(away, None, "its broker may come back");
     stage.join(holder).await;
-    eventually("the loss is told", async || {
+    eventually("the loss is reported", async || {
         let why = stage.broker(other).why_leaderless(&name("t"), partition(0));
         matches!(
             why,
@@ -98,7 +98,7 @@ async fn no_broker_that_is_to_stop_waits_for_a_partition_that_is_lost() {
     for lost in &replicas[..2] {
         stage.join(*lost).await;
     }
-    eventually("the loss is told", async || {
+    eventually("the loss is reported", async || {
         let why = stage.broker(left).why_leaderless(&name("t"), partition(0));
         matches!(
             why,
@@ -109,7 +109,7 @@ async fn no_broker_that_is_to_stop_waits_for_a_partition_that_is_lost() {
         )
     })
     .await;
-    eventually("nobody needs it", async || needed(&stage) == 0).await;
+    eventually("it is no longer needed", async || needed(&stage) == 0).await;
 }
 
 #[tokio::test]

@@ -36,7 +36,7 @@ struct Member {
 /// The brokers of one test.
 pub(super) struct Stage {
     pub(super) network: Arc<Network>,
-    hearsay: Arc<Hearsay>,
+    gossip: Arc<Hearsay>,
     members: BTreeMap<u32, Member>,
     disks: u8,
     racks: &'static [&'static str],
@@ -52,7 +52,7 @@ impl Stage {
     pub(super) async fn on_racks(brokers: u32, racks: &'static [&'static str]) -> Self {
         let mut stage = Self {
             network: Arc::default(),
-            hearsay: Arc::default(),
+            gossip: Arc::default(),
             members: BTreeMap::new(),
             disks: 0,
             racks,
@@ -73,7 +73,10 @@ impl Stage {
         // Each has applied its own registration, but perhaps no later one.
         for via in &all {
             let known = || stage.broker(*via).describe_cluster().brokers.len();
-            eventually("everybody knows all", async || known() == all.len()).await;
+            eventually("every broker knows all brokers", async || {
+                known() == all.len()
+            })
+            .await;
         }
         stage
     }
@@ -149,11 +152,11 @@ impl Stage {
             leader_balance_after: Duration::from_millis(500),
             ..BrokerSettings::new(self.identity(broker))
         };
-        self.hearsay.set_gone(BrokerId::new(broker), false);
+        self.gossip.set_gone(BrokerId::new(broker), false);
         let around = Around {
             groups: ReplicationSettings::new(member.replica),
             peers: self.network.of(member.replica),
-            neighbours: self.hearsay.of(BrokerId::new(broker)),
+            neighbours: self.gossip.of(BrokerId::new(broker)),
         };
         start_among(member.mounted.clone().unwrap(), settings, around)
     }
@@ -166,7 +169,7 @@ impl Stage {
         );
         self.members.insert(broker, member);
         let command = registration(&self.identity(broker), None).unwrap();
-        let via = *self.running().first().expect("somebody runs");
+        let via = *self.running().first().expect("a broker is running");
         // As the peer protocol does: through the metadata leader.
         let mut answer = Bytes::new();
         eventually("the metadata is led", async || {
@@ -202,7 +205,7 @@ impl Stage {
     pub(super) async fn stop(&mut self, broker: u32) {
         let node = self.members.get_mut(&broker).unwrap().node.take();
         node.expect("runs").stop().await;
-        self.hearsay.set_gone(BrokerId::new(broker), true);
+        self.gossip.set_gone(BrokerId::new(broker), true);
     }
 
     /// Kills the process and drops unsynced data.
@@ -217,7 +220,7 @@ impl Stage {
 
     async fn vanish(&mut self, broker: u32, end: impl FnOnce(&SimulatedDisk)) {
         self.cut_off(broker);
-        self.hearsay.set_gone(BrokerId::new(broker), true);
+        self.gossip.set_gone(BrokerId::new(broker), true);
         let member = self.members.get_mut(&broker).unwrap();
         end(&member.disk);
         member.node.take().expect("runs").stop().await;
@@ -343,7 +346,7 @@ impl Stage {
             leading.max().map(|(_, broker)| broker)
         };
         let found = std::cell::Cell::new(None);
-        eventually("somebody leads", async || {
+        eventually("a leader is elected", async || {
             found.set(find());
             found.get().is_some()
         })
@@ -421,7 +424,7 @@ impl Stage {
             }
         };
         let tried = tokio::time::timeout(PATIENCE, tries);
-        tried.await.expect("somebody serves")
+        tried.await.expect("a broker serves")
     }
 
     /// Waits until all running brokers see this state of a broker.

@@ -18,11 +18,11 @@ const TOPIC: &str = "t";
 #[tokio::test]
 async fn a_broker_that_has_not_joined_says_not_ready_instead_of_what_it_knew() {
     let network = Arc::<network::Network>::default();
-    let hearsay = Arc::<hearsay::Hearsay>::default();
+    let gossip = Arc::<hearsay::Hearsay>::default();
     for other in 0..2 {
         network.cut(2, other);
     }
-    let starting = (0..BROKERS).map(|id| member(id, network.clone(), hearsay.clone()));
+    let starting = (0..BROKERS).map(|id| member(id, network.clone(), gossip.clone()));
     let members = join_all(starting).await;
     eventually(|| members[0].broker.joined().is_ok()).await;
     let create = v1::CreateTopicRequest {
