@@ -1,5 +1,5 @@
-# For `promtool test rules`: series minute by minute, and the alerts that must stand at a time. The rules are those of
-# kubernetes/components/monitoring, without their descriptions. An alert without exp_alerts must be silent.
+# Input for `promtool test rules`: series at one-minute steps, and the alerts that must fire at given times. The rules
+# come from kubernetes/components/monitoring, without their descriptions. An alert without exp_alerts must not fire.
 rule_files: [without-advice.yaml]
 evaluation_interval: 1m
 tests:
@@ -12,7 +12,7 @@ tests:
         values: 1x30
       - series: strandline_brokers{namespace="n", job="strandline-brokers", instance="broker-0"}
         values: 2x30
-      # One that has just started does not know of any broker yet.
+      # A broker that has just started knows no brokers yet.
       - series: strandline_brokers{namespace="n", job="strandline-brokers", instance="broker-1"}
         values: 0x3 2x30
       - series: strandline_ready{instance="broker-0"}

@@ -1,4 +1,4 @@
-"""What the overlays amount to: built by kustomize, read once."""
+"""Builds the overlays with kustomize and caches the result."""
 
 import atexit
 import functools
@@ -16,7 +16,7 @@ OVERLAYS = ["base", "overlays/development", "overlays/production", WITH_OUTSIDE]
 
 
 def needs(tool, lacking):
-    """Skips a test where there is no such tool; the last lines of the run say so."""
+    """Skips a test if the tool is missing, and reports that at the end of the run."""
     if not tool:
         say_at_the_end(f"deploy/check: CHECKS WERE SKIPPED: {lacking}")
     return unittest.skipUnless(tool, lacking)
@@ -24,12 +24,12 @@ def needs(tool, lacking):
 
 @functools.cache
 def say_at_the_end(line):
-    """Says it once."""
+    """Prints the line once, at exit."""
     atexit.register(print, line, file=sys.stderr)
 
 
 def builder():
-    """The command that builds a directory of kustomize; `None` where there is none."""
+    """The command that builds a kustomize directory, or `None` if no such tool is installed."""
     if shutil.which("kustomize"):
         return ["kustomize", "build"]
     if shutil.which("kubectl"):

@@ -1,4 +1,4 @@
-# The Prometheus operator's kinds, as far as they are used here: Kubernetes' own schemas do not have them.
+# Schemas for the parts of the Prometheus operator's kinds that are used here. Kubernetes' schemas do not include them.
 ServiceMonitor:
   type: object
   additionalProperties: false

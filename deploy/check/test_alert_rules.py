@@ -1,4 +1,4 @@
-"""The alert rules: good by promtool, and firing when they should."""
+"""The alert rules pass promtool's check and fire when they should."""
 
 import pathlib
 import shutil
@@ -20,10 +20,10 @@ class AlertRules(unittest.TestCase):
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
         self.directory = pathlib.Path(directory.name)
-        # What the operator hands to Prometheus.
+        # The Prometheus operator passes only `spec` to Prometheus.
         spec = yaml.safe_load(RULES.read_text())["spec"]
         (self.directory / "alert-rules.yaml").write_text(yaml.safe_dump(spec))
-        # The tests would have to repeat every word of advice.
+        # Drop the descriptions, or the tests would have to repeat them word for word.
         for group in spec["groups"]:
             for rule in group["rules"]:
                 del rule["annotations"]["description"]

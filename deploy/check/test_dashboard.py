@@ -1,4 +1,4 @@
-"""The dashboard: what it asks for exists, and Prometheus understands the questions."""
+"""The dashboard's metrics exist, and its queries are valid PromQL."""
 
 import json
 import pathlib
@@ -20,7 +20,7 @@ QUERIES = [target["expr"] for panel in PANELS for target in panel["targets"]]
 
 
 def metrics(text):
-    """Our metrics and those of the process that a text names; the parts of a histogram by its name."""
+    """The Strandline and process metrics in a text. A histogram's series map to its base name."""
     found = re.findall(r"\b((?:strandline|process)_[a-z_]+)\b(?!\()", text)
     return {re.sub(r"_(bucket|sum|count)$", "", name) for name in found}
 

@@ -1,4 +1,4 @@
-"""The manifests: good by Kubernetes' schemas, and with what a broker needs in them."""
+"""The manifests match Kubernetes' schemas and contain what a broker needs."""
 
 import pathlib
 import unittest
@@ -9,7 +9,7 @@ import yaml
 
 import manifests
 
-# The oldest that is promised, the first that tells pods their zone, and the newest whose schemas there are.
+# The oldest supported version, the first that labels pods with their zone, and the newest with available schemas.
 VERSIONS = ["1.32", "1.35", "1.37"]
 # The label in which the StatefulSet's controller gives each pod its number.
 POD_INDEX = "apps.kubernetes.io/pod-index"

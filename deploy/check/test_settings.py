@@ -1,4 +1,4 @@
-"""What the manifests tell the binary: every flag, variable and setting is one that it takes."""
+"""The binary accepts every flag, variable and setting in the manifests."""
 
 import configparser
 import os
@@ -14,7 +14,7 @@ import yaml
 import manifests
 
 STRAND = os.environ.get("STRAND", str(manifests.DEPLOY.parent / "target/debug/strand"))
-# A host name of its own, which needs root.
+# Runs a command under its own host name. Needs root.
 ON_HOST = ["unshare", "--uts", "sh", "-c", 'echo "$0" >/proc/sys/kernel/hostname && exec "$@"']
 
 
@@ -31,7 +31,7 @@ def variables_of_the_image():
 @manifests.needs(runs_with_a_host_name(), "giving a process a host name of its own needs root and unshare")
 class Settings(unittest.TestCase):
     def in_force(self, host, arguments, variables):
-        """The settings of a broker that is started so, as it prints them: checked, with templates as they are."""
+        """The effective settings that a broker prints for these arguments: validated, with templates unexpanded."""
         ran = subprocess.run(
             [*ON_HOST, host, STRAND, *arguments, "--print-config"],
             env={"PATH": os.environ["PATH"], **variables},
@@ -127,7 +127,7 @@ class Commands(unittest.TestCase):
             self.assertEqual(binary, "/strand")
             ran = subprocess.run([STRAND, *arguments, "--help"], capture_output=True, text=True, check=False)
             self.assertEqual(ran.returncode, 0, ran.stderr)
-            # Help is shown whatever else is asked: each flag must stand in it.
+            # --help ignores the other arguments, so check that the help lists each flag.
             flags = [argument.split("=")[0] for argument in arguments if argument.startswith("--")]
             for flag in flags:
                 self.assertIn(flag, ran.stdout)

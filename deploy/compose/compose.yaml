@@ -1,23 +1,23 @@
 # Three brokers on one machine, from the image of deploy/image:
 #   docker compose --file deploy/compose/compose.yaml up
-# Whichever of them is asked answers for all: strand topic list --server 127.0.0.1:7700 (or :7710, :7720). Metrics and
-# health are at 7702, 7712 and 7722.
-# Kafka clients on this machine connect to 127.0.0.1:9092 (or :9102, :9112); those in containers of the network
-# strandline_default to broker-0:29092 (or broker-1, broker-2). Each is told the addresses of the listener it came through.
+# Any broker serves any request: strand topic list --server 127.0.0.1:7700 (or :7710, :7720). Metrics and health checks
+# are on ports 7702, 7712 and 7722. Kafka clients on this machine connect to 127.0.0.1:9092 (or :9102, :9112). Containers
+# in the network strandline_default connect to broker-0:29092 (or broker-1, broker-2). Each listener advertises its own
+# addresses.
 name: strandline
 
 x-broker: &broker
   image: strandline
   command:
     - broker
-    # The number at the end of the host's name.
+    # The id is the number at the end of the host name.
     - --id=hostname
     - --cluster-name=compose
     - --cluster-peers=broker-0:7701,broker-1:7701,broker-2:7701
     - --advertise-peer={hostname}:7701
-    # Clients outside this network cannot follow this address; then the broker that they reach sends their requests on.
+    # Clients outside this network cannot reach this address. The broker that they connect to forwards their requests.
     - --advertise-grpc={hostname}:7700
-    # Once all brokers have this listener, those of the first release cannot come back: add it after an upgrade has proved good.
+    # Once all brokers have this listener, you cannot roll back to the first release. Add it after verifying the upgrade.
     - --kafka-listeners=inside=0.0.0.0:29092
     - --advertise-kafka-listeners=inside={hostname}:29092
     - --shutdown-timeout=30s
@@ -25,7 +25,7 @@ x-broker: &broker
     context: ../..
     dockerfile: deploy/image/Dockerfile
   restart: on-failure
-  # Finishing what is in flight, at most 30 s, and more.
+  # Longer than the 30 s that a broker may take to finish in-flight requests.
   stop_grace_period: 60s
   # Each partition and each connection takes an open file. Docker Engine 29 gives containers 1,024 (moby/moby#51485).
   ulimits:
@@ -38,7 +38,7 @@ services:
   broker-0:
     <<: *broker
     hostname: broker-0
-    # A Kafka client goes to the address that it is told, so for this machine's clients that must be this machine's.
+    # Kafka clients connect to the advertised address, so it must be reachable from this machine.
     environment: {STRAND_KAFKA: "0.0.0.0:9092", STRAND_ADVERTISE_KAFKA: "127.0.0.1:9092"}
     ports: ["127.0.0.1:7700:7700", "127.0.0.1:7702:7702", "127.0.0.1:9092:9092"]
     volumes: ["data-0:/var/lib/strandline"]

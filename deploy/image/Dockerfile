@@ -1,6 +1,6 @@
 # syntax=docker/dockerfile:1
-# The image: one static binary, nothing else: no shell, no libraries, no package manager. It runs as a user without a
-# name, and needs to write to the data volume only. Build it from the top of the repository:
+# The image holds one static binary: no shell, libraries or package manager. It runs as a numeric user and writes only to
+# the data volume. Build it from the repository root:
 #   docker build --file deploy/image/Dockerfile --tag strandline .
 FROM rust:1.95-bookworm AS build
 WORKDIR /source
@@ -12,7 +12,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,targe
 
 FROM scratch
 COPY --from=build /out/strand /strand
-# A volume that is made here starts as this directory is: owned by the broker's user.
+# A new volume inherits this directory's owner, the broker's user.
 COPY --from=build --chown=65532:65532 /out/var/lib/strandline /var/lib/strandline
 USER 65532:65532
 VOLUME /var/lib/strandline

@@ -12,10 +12,10 @@ import tempfile
 
 READY_S = 60
 READY = re.compile(r"strand broker \d+ ready: grpc ([^,]+), kafka ([^,]+), http ([^,]+), ")
-# Below the ports that Linux hands out by itself: a connection could take one of those while its broker is not listening.
+# Below Linux's ephemeral ports: an outgoing connection could take one of those while its broker is not listening.
 PORTS = range(10_000, 32_768)
 
-# From a random place, so that runs side by side keep apart.
+# Start at a random port, so that concurrent runs do not collide.
 ports = itertools.islice(itertools.cycle(PORTS), random.randrange(len(PORTS)), None)
 
 
@@ -32,7 +32,7 @@ class Broker:
             raise
 
     def close(self):
-        """Ends it."""
+        """Stops the broker."""
         stop(self.process)
         self.home.cleanup()
 
@@ -56,7 +56,7 @@ class Cluster:
         ]
         self.processes = [self.start(id) for id in range(3)]
         try:
-            # None is ready before all are there.
+            # No broker is ready until all have started.
             for process in self.processes:
                 wait_until_ready(process)
         except RuntimeError:
@@ -67,7 +67,7 @@ class Cluster:
         return start(os.path.join(self.home.name, str(id)), *self.flags[id])
 
     def kill(self, id):
-        """As a power cut would, but for the page cache."""
+        """Simulates a crash. The page cache survives."""
         self.processes[id].kill()
         stop(self.processes[id])
 
@@ -109,7 +109,7 @@ def stop(process):
 
 
 def free_addresses(count):
-    """Nobody listens there now, and no earlier call has returned them."""
+    """Unused addresses that no earlier call has returned."""
     addresses = []
     while len(addresses) < count:
         port = next(ports)

@@ -1,5 +1,5 @@
-"""What a client in everyday use costs a broker: CPU seconds per GB with librdkafka on the Kafka port, and with the very same
-batches over gRPC from Python. In turns, median of several rounds; `benches` has the floors, and clients that add less."""
+"""Measures the broker's CPU seconds per GB with librdkafka on the Kafka port, and with the same
+batches over gRPC from Python. Reports the median of alternating rounds. `benches` has baselines and lighter clients."""
 
 import os
 import statistics

@@ -1,12 +1,12 @@
-"""Speaks with a driver: the small program that has a Kafka client do things, in the client's own language.
+"""Controls a driver: a small program that operates a Kafka client, written in the client's own language.
 
 A driver gets the bootstrap address as its argument. It reads commands from stdin, a JSON object a line with the command's
-name in `do`, and answers each with a line on stdout; what went wrong is `{"error": {"code": ..., "message": ...}}`, and what
+name in `do`, and answers each with a line on stdout; an error is `{"error": {"code": ..., "message": ...}}`, and what
 the client cannot do has code `NOT_IN_CLIENT`. A driver has at most one producer and one consumer at a time.
 
     about                                         version, codecs, protocols (of groups), lacks (see `records.py`)
     open_producer  acks codec idempotent          acks: "0", "1", "all"
-    send           topic records                  offsets, once all are acknowledged; null where the client is not told
+    send           topic records                  offsets, once all are acknowledged; null where the client reports none
     close_producer
     open_consumer  topic group reset protocol     without a group it reads all partitions from offset 0
     poll           max_wait_ms                    records, errors: as soon as there are any
@@ -37,13 +37,13 @@ import subprocess
 import tempfile
 import threading
 
-# Longer than clients try to send a record.
+# Longer than the clients' delivery timeouts.
 ANSWER_S = 130
 LAST_WORDS_MAX = 4_000
 
 
 class ClientError(Exception):
-    """What a client says went wrong."""
+    """An error that a client reports."""
 
     def __init__(self, client, command, code, message):
         super().__init__(f"{client}: {command}: {code}: {message}")
@@ -51,11 +51,11 @@ class ClientError(Exception):
 
 
 class NotInClient(ClientError):
-    """A client has no such thing."""
+    """The client does not support the operation."""
 
 
 class Driver:
-    """A driver that runs; use it as a context manager."""
+    """A running driver. Use it as a context manager."""
 
     def __init__(self, name, command, bootstrap):
         self.name = name
@@ -74,7 +74,7 @@ class Driver:
         self.answers.put(None)
 
     def do(self, command, **arguments):
-        """The answer to a command; raises what the client says went wrong. Threads take turns."""
+        """Runs a command and returns the response, or raises the client's error. Thread-safe."""
         with self.lock:
             answer = self.ask({"do": command, **arguments})
         if answer is None:
@@ -86,7 +86,7 @@ class Driver:
         return answer
 
     def ask(self, command):
-        """None where it does not answer."""
+        """Returns None if the driver does not respond."""
         try:
             self.process.stdin.write(json.dumps(command) + "\n")
             self.process.stdin.flush()
@@ -99,7 +99,7 @@ class Driver:
         return self.log.read()[-LAST_WORDS_MAX:]
 
     def close(self):
-        """Ends the client without a good-bye: scenarios close what they opened."""
+        """Kills the client. Scenarios must close what they opened."""
         self.process.kill()
         self.process.wait()
         self.reading.join()

@@ -1,5 +1,5 @@
 """Reads a topic as a member of a consumer group, over plain gRPC: start it as often as you like, and the topic's partitions are
-shared out. Prints `partition offset value` for each record.
+divided among the members. Prints `partition offset value` for each record.
 
     python group_member.py 127.0.0.1:7700 GROUP TOPIC
 
@@ -25,11 +25,11 @@ class Member:
         self.consumer = consumer_pb2_grpc.ConsumerStub(channel)
         self.group, self.topic = group, topic
         self.me = {"group": group, "member": str(uuid.uuid4())}
-        self.positions = {}  # By partition, for all that it holds: the next offset to read.
+        self.positions = {}  # The next offset to read in each assigned partition.
         self.stopping = False
 
     def run(self):
-        """Reads until it is to stop, whatever happens to brokers in the meantime."""
+        """Reads until stopped, across broker failures."""
         while not self.stopping:
             try:
                 self.take_part()
@@ -40,7 +40,7 @@ class Member:
                 time.sleep(0.5)
 
     def take_part(self):
-        """Joins, reads what it is given, and leaves. One heartbeat is always under way: its answer waits until there is news."""
+        """Joins, reads the assigned partitions, and leaves. One heartbeat is always in flight, as a long poll."""
         self.positions = {}
         joined = self.groups.JoinGroup(group_pb2.JoinGroupRequest(**self.me, topics=[self.topic]), timeout=10)
         self.generation, self.interval_ms = joined.generation, joined.heartbeat_interval_ms
@@ -66,7 +66,7 @@ class Member:
         return self.groups.Heartbeat.future(request, timeout=self.interval_ms / 1000 + 10)
 
     def follow(self, told):
-        """Holds what it is told to. All that was printed is committed, so it can give a partition up by forgetting it."""
+        """Applies an assignment. Everything printed is committed, so revoked partitions are simply dropped."""
         self.generation = told.generation
         assigned = {partition for topic in told.assigned for partition in topic.partitions}
         self.positions = {partition: offset for partition, offset in self.positions.items() if partition in assigned}
@@ -79,7 +79,7 @@ class Member:
                 self.positions[committed.partition] = committed.offset
 
     def read(self):
-        """Prints what there is, then commits it. Waits only shortly, to hear soon of what it is to give up."""
+        """Prints available records, then commits them. Waits only briefly, to notice revocations quickly."""
         places = [
             consumer_pb2.FetchPartition(topic=self.topic, partition=partition, offset=offset)
             for partition, offset in self.positions.items()
@@ -106,7 +106,7 @@ class Member:
 
 
 def reason(error):
-    """Why a call failed, in a word for programs; None where no broker said it."""
+    """The machine-readable reason of a failed call, or None if no broker sent one."""
     status = rpc_status.from_call(error)
     info = error_details_pb2.ErrorInfo()
     for detail in status.details if status else []:

@@ -1,4 +1,4 @@
-"""Writes down what a client did and was told, for the checker of the fault tests (`tests/checker`, which tells the format)."""
+"""Records a client's operations and results for the fault tests' checker. `tests/checker` defines the format."""
 
 import itertools
 import json
@@ -9,13 +9,13 @@ now = time.monotonic_ns
 
 
 class History:
-    """One topic's. Whoever adds to it says when the operation began; it ends now."""
+    """The history of one topic. The caller passes each operation's start time; the end time is now."""
 
     def __init__(self):
         self.lock = threading.Lock()
         self.events = []
         self.numbers = itertools.count()
-        # Each does one thing after the other.
+        # The operations of one process are sequential.
         self.processes = itertools.count()
         self.next_offsets = {}
 
@@ -31,13 +31,13 @@ class History:
         self.add(process, began, "ok", {"f": "send", "partition": partition, "values": values}, told)
 
     def not_known(self, began, partition, numbers):
-        """Nobody knows which of these were written."""
+        """Records writes whose outcome is unknown."""
         for number in numbers:
             action = {"f": "send", "partition": partition, "values": [f"{partition}/{number}"]}
             self.add(next(self.processes), began, "info", action)
 
     def polled(self, process, began, partition, found, last_reading=False):
-        """`found`: pairs of offset and number. A consumer does not tell where a partition ends: at its last record, say."""
+        """`found` holds (offset, number) pairs. Consumers do not report the end offset, so the last record stands in."""
         first = self.next_offsets.get(process, 0)
         behind = found[-1][0] + 1
         self.next_offsets[process] = behind

@@ -21,7 +21,7 @@ COMMANDS = {
     "franz-go": [GO, "franz-go"],
     "sarama": [GO, "sarama"],
 }
-# The one that does what others cannot: it has all of it.
+# Supports every command, so it runs those that other clients lack.
 REFERENCE = "confluent-kafka"
 # `run` names those that it could install.
 CHOSEN = os.environ.get("STRAND_TEST_CLIENTS", " ".join(COMMANDS)).split()

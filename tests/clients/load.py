@@ -1,4 +1,4 @@
-"""A client that produces and another that consumes, on and on, whatever happens to brokers."""
+"""A producer and a consumer that run continuously, across broker failures."""
 
 import collections
 import concurrent.futures
@@ -14,7 +14,7 @@ BATCH = 20
 PAUSE_S = 0.1
 POLL_MS = 500
 LAST_READING_S = 60
-# What a consumer must never be told: that the log is not the one that it knows.
+# Consumer errors that indicate lost or truncated records.
 IS_LOSS = re.compile("(?i)out.?of.?range|truncat|offset.?reset|no.?offset")
 
 
@@ -42,7 +42,7 @@ class Load:
         while not self.stopping.wait(PAUSE_S):
             for partition in self.partitions:
                 first = self.next_number[partition]
-                # Never sent again: where the client gives up, nobody knows what became of them.
+                # Never sent again: if the client gives up, the outcome is unknown.
                 self.next_number[partition] += BATCH
                 numbers = range(first, first + BATCH)
                 began = now()
@@ -54,7 +54,8 @@ class Load:
                 except ClientError as error:
                     self.refused.append(str(error))
                     self.history.not_known(began, partition, numbers)
-                    # A producer that gave up may count its sequence wrongly: its next records would pass for those.
+                    # A producer that gave up may reuse sequence numbers, and its next records would be dropped as
+                    # duplicates.
                     self.open_producer()
 
     def consume(self):
@@ -63,7 +64,7 @@ class Load:
                 self.read[partition] += found
 
     def poll(self, readers, last_reading=False):
-        """What comes next, by partition: pairs of offset and number."""
+        """The next records by partition, as (offset, number) pairs."""
         began = now()
         answer = self.consumer.do("poll", max_wait_ms=POLL_MS)
         self.errors += [str(error) for error in answer["errors"]]
@@ -72,7 +73,7 @@ class Load:
             found[record["partition"]].append((record["offset"], int(record["value"])))
         for partition, records in found.items():
             if records[0][0] < self.history.next_offsets.get(readers[partition], 0):
-                # Some clients begin anew where a connection breaks; the others are found out by `verdict`.
+                # Some clients rewind after a broken connection. `verdict` reports those that must not.
                 readers[partition] = next(self.history.processes)
                 self.history.next_offsets[readers[partition]] = records[0][0]
             self.history.polled(readers[partition], began, partition, records, last_reading)
@@ -89,7 +90,7 @@ class Load:
             self.poll(readers, last_reading=True)
 
     def progress(self):
-        """How many records are acknowledged, and how many read, of the partition where that is the least."""
+        """The lowest counts of acknowledged and of read records over all partitions."""
         for running in self.running:
             if running.done():
                 running.result()
@@ -97,7 +98,7 @@ class Load:
         return least(self.acknowledged), least(self.read)
 
     def last_words(self):
-        """What both clients logged, for people."""
+        """Both clients' logs, for failure messages."""
         return f"{self.progress()} {self.refused}\n{self.producer.last_words()}\n---\n{self.consumer.last_words()}"
 
     def has_read_all(self):
@@ -111,7 +112,7 @@ class Load:
         self.running[0].result()
 
     def stop(self):
-        """Raises what went wrong in a thread."""
+        """Stops the threads and re-raises their errors."""
         self.stopping.set()
         self.ending.set()
         self.threads.shutdown()
@@ -119,7 +120,7 @@ class Load:
             done.result()
 
     def verdict(self, may_read_again):
-        """What is wrong with what was read; empty where all is well."""
+        """The problems in the records read. Empty if there are none."""
         wrong = [error for error in self.errors if IS_LOSS.search(error)]
         for partition, found in self.read.items():
             where = f"partition {partition}: "

@@ -1,4 +1,4 @@
-"""A member of a consumer group, as applications have them."""
+"""A typical consumer group member."""
 
 import concurrent.futures
 import threading
@@ -9,7 +9,7 @@ POLL_MS = 200
 
 
 class Member:
-    """Polls, processes and commits in a thread, on and on, until it is told to leave."""
+    """Polls, processes and commits in a thread until `leave`."""
 
     def __init__(self, client, topic, group, protocol="classic"):
         self.client = client
@@ -31,12 +31,12 @@ class Member:
         try:
             self.client.do("commit")
         except ClientError:
-            # Partitions are changing hands: whoever gets them reads again what is not committed. Or it is kcat, which commits
-            # by itself.
+            # During a rebalance, the next owner reads uncommitted records again. kcat also ends up here: it commits by
+            # itself.
             pass
 
     def leave(self):
-        """Raises what went wrong while it ran."""
+        """Leaves the group and re-raises the thread's error."""
         self.leaving.set()
         self.thread.shutdown()
         self.running.result()

@@ -1,4 +1,4 @@
-"""Records that clients send, and what must be the same when they come back."""
+"""Test records, and the fields that must survive a round trip."""
 
 LONG_AGO_MS = 1_700_000_000_000
 ALL_BYTES = "".join(map(chr, range(256)))
@@ -15,7 +15,7 @@ def record(value=None, key=None, partition=0, timestamp=None, headers=()):
 
 
 def awkward_records(partition, lacks=()):
-    """With everything that may get lost on the way, but for what a client cannot send: `lacks` of its driver."""
+    """Edge-case records, except those that the client cannot send (its driver's `lacks`)."""
     headers = [("twice", "1"), ("twice", "2"), ("twice", "1"), ("empty", "")]
     if "null headers" not in lacks:
         headers.append(("null", None))
@@ -35,5 +35,5 @@ def awkward_records(partition, lacks=()):
 
 
 def essence(record):
-    """What must come out as it went in."""
+    """The fields that must survive a round trip."""
     return record["key"], record["value"], [tuple(header) for header in record["headers"]]

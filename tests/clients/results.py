@@ -26,7 +26,7 @@ PLACE = re.compile(r"(<!-- kafka clients -->\n).*?(<!-- end of kafka clients -->
 
 
 def note(client, version, column, outcome):
-    """Adds a line to the file that the environment names, if it does."""
+    """Appends a result to the file named in the environment, if any."""
     assert column in COLUMNS, column
     path = os.environ.get("STRAND_TEST_RESULTS")
     if path:
@@ -35,7 +35,7 @@ def note(client, version, column, outcome):
 
 
 def table(lines):
-    """A row for each client, in the order in which they came, and below what the columns mean."""
+    """One row per client, in order of appearance, followed by a legend."""
     rows = {}
     for client, version, column, outcome in map(json.loads, lines):
         rows.setdefault((client, version), {})[column] = outcome

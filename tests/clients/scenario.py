@@ -12,10 +12,10 @@ from broker import Broker
 from driver import NotInClient
 from kafka_clients import CHOSEN, REFERENCE, start_client
 
-# The address of another Kafka, where the scenarios are to run against one.
+# The address of an external Kafka to run the scenarios against, if any.
 AGAINST = os.environ.get("STRAND_TEST_KAFKA")
 WAIT_S = 60
-# More than that it is shorter to say what there is.
+# If a client lacks more features than this, list those that it has.
 LACKING_MAX = 3
 
 numbers = itertools.count()
@@ -40,13 +40,13 @@ class Scenarios(unittest.TestCase):
                     setattr(cls, f"{name}_with_{client.replace('-', '_')}", with_client(test, client))
 
     def start(self, name):
-        """One more process of a client."""
+        """Starts another process of a client."""
         client = start_client(name, kafka_address())
         self.addCleanup(client.close)
         return client
 
     def name_topic(self):
-        """A new name."""
+        """A unique topic name."""
         return f"{self._testMethodName}-{os.getpid()}-{next(numbers)}"
 
     def create_topic(self, partitions=1):
@@ -55,7 +55,7 @@ class Scenarios(unittest.TestCase):
         return topic
 
     def read(self, client, count):
-        """Polls for so many records."""
+        """Polls until it has `count` records."""
         found = []
 
         def poll():
@@ -83,7 +83,7 @@ def with_client(test, name):
     @functools.wraps(test)
     def run(self):
         client = self.start(name)
-        self.has = {}  # Things that a client may have or not, as the scenario finds out.
+        self.has = {}  # Optional client features, as the scenario detects them.
         version = client.do("about")["version"]
         outcome = "**failed**"
         try:
@@ -99,7 +99,7 @@ def with_client(test, name):
 
 
 def but_for(has):
-    """What a client lacks; or what it has, where that is less."""
+    """Lists the features that a client lacks, or those that it has if it lacks many."""
     lacking = [thing for thing, is_there in has.items() if not is_there]
     if len(lacking) > LACKING_MAX:
         return ", only " + ", ".join(thing for thing in has if has[thing])
@@ -108,7 +108,7 @@ def but_for(has):
 
 @functools.cache
 def broker():
-    """One for all tests of the run."""
+    """The broker that all tests of the run share."""
     found = Broker()
     atexit.register(found.close)
     return found

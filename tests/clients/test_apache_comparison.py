@@ -1,4 +1,4 @@
-"""Strandline answers the calls of Kafka's tools and of Kafbat UI as Apache Kafka does, but for what the README lists."""
+"""Strandline answers the calls of Kafka's tools and of Kafbat UI as Apache Kafka does, except for what the README lists."""
 
 import pathlib
 import re

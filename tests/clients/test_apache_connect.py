@@ -58,7 +58,7 @@ class KafkaConnect(unittest.TestCase):
 
         with source.open("a") as file:
             file.write("four\nfive\n")
-        # The connectors and their offsets are nowhere but in the broker.
+        # The connectors and their offsets are stored only in the broker.
         with self.start_worker(broker, settings) as worker:
             worker.wait_until("the new lines are copied", lambda: "five\n" in sink.read_text())
             self.assertEqual(sink.read_text(), source.read_text())

@@ -18,7 +18,7 @@ PARTITIONS = {0, 1, 2, 3}
 
 
 class MemberProcess:
-    """The program, as a process of its own."""
+    """Runs `group_member.py` as a subprocess."""
 
     def __init__(self, *arguments):
         self.output = tempfile.NamedTemporaryFile("w+")
@@ -78,7 +78,7 @@ class Groups(unittest.TestCase):
         self.wait_until("all records are printed", lambda: values <= read())
 
     def wait_until_settled(self, group, members):
-        """Until the partitions are shared out, and all that was read is committed."""
+        """Waits until all partitions are assigned and everything read is committed."""
 
         def is_settled():
             found = self.describe(group)

@@ -21,7 +21,7 @@ class Admin(Scenarios):
         self.wait_until("the topic is gone", lambda: self.fails(reference(), "describe_topic", topic=topic))
 
     def ask(self, client, command, **arguments):
-        """Has the reference do what the client cannot do, so that the rest can go on."""
+        """Falls back to the reference client for unsupported commands, so that the test can continue."""
         what = command.replace("_", " ")
         try:
             answer = client.do(command, **arguments)

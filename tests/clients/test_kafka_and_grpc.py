@@ -1,4 +1,4 @@
-"""What a Kafka client writes a gRPC client reads, and the other way round."""
+"""A gRPC client reads what a Kafka client writes, and vice versa."""
 
 import unittest
 
@@ -11,7 +11,7 @@ from records import awkward_records, essence
 from scenario import AGAINST, Scenarios, broker, scenario
 
 CODECS = {"none": 0, "gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4}
-# Where a Kafka RecordBatch has them: its length counts from behind itself.
+# Field positions in a Kafka RecordBatch. The length counts the bytes after the length field.
 LENGTH, ATTRIBUTES = slice(8, 12), slice(21, 23)
 CODEC_BITS = 7
 
@@ -42,7 +42,7 @@ class KafkaAndGrpc(Scenarios):
         for came, went in zip(read, sent):
             self.assertIn(went["timestamp"], (None, came["timestamp"]))
         asked = {CODECS[codec] for codec in about["codecs"]}
-        # A client may leave a batch as it is that would not get smaller.
+        # A client may skip compression if the batch would not shrink.
         self.assertEqual(self.stored_codecs(topic) | {0}, asked | {0})
 
         for codec in CODECS.values():
@@ -66,7 +66,7 @@ class KafkaAndGrpc(Scenarios):
             try:
                 client.do("commit")
             except NotInClient:
-                pass  # It does so by itself when it leaves.
+                pass  # The client commits when it leaves.
             client.do("close_consumer")
             return found
 
@@ -103,7 +103,7 @@ class KafkaAndGrpc(Scenarios):
         ]
 
     def stored_codecs(self, topic):
-        """Those of the batches as they are stored."""
+        """The codecs of the stored batches."""
         stored = b"".join(
             part for result in self.fetch(topic, consumer_pb2.RECORD_FORMAT_ENCODED) for part in result.batches
         )
@@ -132,7 +132,7 @@ def to_message(record):
 
 
 def to_plain(message):
-    """A record as drivers have it."""
+    """Converts a record to the driver protocol's format."""
     text_of = lambda found, field: getattr(found, field).decode("latin-1") if found.HasField(field) else None
     return {
         "offset": message.offset,

@@ -1,4 +1,4 @@
-"""A producer's records are deleted, and with them what its partition remembers of it."""
+"""Deleting a producer's records also deletes its producer state in the partition."""
 
 from records import record
 from scenario import Scenarios, reference, scenario

@@ -1,4 +1,4 @@
-"""A partition forgets a producer that has been silent for long."""
+"""A partition expires the state of an idle producer."""
 
 import functools
 import time
@@ -37,7 +37,7 @@ class ForgottenProducer(Scenarios):
         for _ in range(2):
             records = [record(str(number)) for number in range(3)]
             offsets += client.do("send", topic=topic, records=records)["offsets"]
-            # Nothing else makes a partition forget: its segment grows old, and the producer with it.
+            # Producer state expires only when its segment ages.
             time.sleep(4 * EXPIRY_S)
         offsets += client.do("send", topic=topic, records=[record("last")])["offsets"]
         self.assertEqual(offsets, list(range(7)))

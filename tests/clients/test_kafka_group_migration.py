@@ -104,12 +104,12 @@ class Worker:
         thread.shutdown(wait=False)
 
     def check(self):
-        """Raises what ended the thread."""
+        """Re-raises the thread's error."""
         if self.running.done():
             self.stop()
 
     def stop(self):
-        """Raises what ended the thread, but only the first time."""
+        """Stops the thread. Only the first call re-raises its error."""
         if not self.stopping.is_set():
             self.stopping.set()
             self.running.result()

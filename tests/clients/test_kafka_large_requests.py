@@ -1,4 +1,4 @@
-"""franz-go and Sarama put all that waits into one request, up to Kafka's 100 MiB, and send it again if the connection closes."""
+"""franz-go and Sarama put all queued records into one request, up to Kafka's 100 MiB, and send it again if the connection closes."""
 
 import unittest
 import zlib

@@ -64,7 +64,7 @@ class LeaderKills(unittest.TestCase):
         self.judge()
 
     def judge(self):
-        """The checker of the fault tests has the last word."""
+        """Runs the fault tests' checker on the histories."""
         with tempfile.TemporaryDirectory() as home:
             paths = [os.path.join(home, f"{name}.jsonl") for name in self.loads]
             for load, path in zip(self.loads.values(), paths):

@@ -30,7 +30,7 @@ class RecreatedTopic(Scenarios):
             return True
 
         self.wait_until("the producer goes on", send)
-        # From where is not said: some clients go on at the offset that they had.
+        # The position is unspecified: some clients resume at their old offset.
         self.wait_until("the consumer goes on", lambda: send() and member.values() & set(sent))
         self.wait_until("the consumer catches up", lambda: sent[-1] in member.values())
         member.leave()
@@ -38,7 +38,7 @@ class RecreatedTopic(Scenarios):
         self.assertLessEqual(read_since, set(sent), "only new records are read")
 
     def create_again(self, topic):
-        """Or a client was quicker: some create what they ask for."""
+        """Creates the topic, unless a client has already auto-created it."""
         try:
             reference().do("create_topic", topic=topic, partitions=1, configs={})
         except ClientError as error:

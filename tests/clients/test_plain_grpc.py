@@ -1,4 +1,4 @@
-"""A program that knows nothing but proto/: it produces and consumes over plain gRPC."""
+"""Produces and consumes over plain gRPC, using only proto/."""
 
 import pathlib
 import re
@@ -20,7 +20,7 @@ README = pathlib.Path(__file__).parents[2] / "proto/README.md"
 
 
 def awkward_records():
-    """Records with everything that may get lost on the way."""
+    """Edge-case records."""
     header, record = common_pb2.Header, common_pb2.Record
     return [
         record(key=b"k", value=b"v", timestamp_ms=1_700_000_000_000),
@@ -43,7 +43,7 @@ def awkward_records():
 
 
 def essence(record):
-    """What must come out as it went in; None is null."""
+    """The fields that must survive a round trip. None is null."""
     value_of = lambda message, field: getattr(message, field) if message.HasField(field) else None
     headers = [(header.key, value_of(header, "value")) for header in record.headers]
     return value_of(record, "key"), value_of(record, "value"), headers

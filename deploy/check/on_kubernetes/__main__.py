@@ -1,4 +1,4 @@
-"""Starts a cluster, gives it both images, runs the scenarios inside its network, and removes it.
+"""Starts a cluster, loads both images, runs the scenarios inside its network, and removes it.
 
 The cluster tool is called as `TOOL DIRECTORY ACTION`, with these actions:
 
@@ -56,7 +56,7 @@ def test(directory: Path) -> None:
     released = unpack_release(directory)
     if not os.access(STRAND, os.X_OK):
         raise Failure(f"there is no program {STRAND}: build it, or name another with STRAND")
-    # The tool deletes it. On the same filesystem as `directory`, by which the scenarios judge the volumes.
+    # The tool deletes this directory. It shares a filesystem with `directory`, which the scenarios inspect in its place.
     cluster = Path(tempfile.mkdtemp(prefix="strandline-nodes-"))
     try:
         try:

@@ -1,4 +1,4 @@
-"""The base manifests in one namespace, under an overlay that makes them quick, and the commands of their operator."""
+"""Deploys the base manifests in one namespace, with an overlay that speeds them up, and runs operator commands."""
 
 import json
 import os
@@ -13,7 +13,7 @@ MANIFESTS = CHECKOUT / "deploy/kubernetes"
 # Tags of the image.
 RELEASED = "released"
 CURRENT = "current"
-# Debug builds on a busy machine miss the default heartbeats, and would hold one election after the other.
+# Debug builds on a busy machine miss the default heartbeats, which would cause constant elections.
 PATIENT_SETTINGS = 'election_timeout = "2400ms"\nheartbeat_interval = "400ms"\n'
 # The exit code of `strand` for, among others, a topic that exists.
 INPUT_REFUSED = 4
@@ -76,7 +76,7 @@ class Deployment:
         return output_of([*self.strand_command, *arguments])
 
     def brokers_seen_by(self, pod: Pod) -> dict[int, dict[str, Any]]:
-        """The brokers by id, asked once of this pod: the service may lead to a broker that is away."""
+        """The brokers by id, from a single request to this pod: the service may route to a broker that is down."""
         server = f"--server={pod.name}.strandline-brokers.{self.namespace}.svc:7700"
         ran = run([self.program, server, "cluster", "describe", "--json"])
         if ran.returncode != 0:
@@ -122,7 +122,7 @@ class Deployment:
         self.kubectl("delete", "pods", "--all", "--grace-period=1", "--wait=false")
 
     def print_state(self) -> None:
-        """Prints what explains a failure."""
+        """Prints diagnostics for a failure."""
         logs = ["logs", "--selector=app.kubernetes.io/name=strandline", "--prefix", "--tail=60", "--ignore-errors"]
         for arguments in (["get", "pods", "--output=wide"], ["events", "--types=Warning"], logs, [*logs, "--previous"]):
             ran = run([*self.kubectl_command, "--request-timeout=30s", *arguments])

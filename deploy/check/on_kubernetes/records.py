@@ -1,4 +1,4 @@
-"""Numbered records: written at once or all the time, and read back."""
+"""Writes numbered records, in bulk or continuously, and reads them back."""
 
 import collections
 import contextlib

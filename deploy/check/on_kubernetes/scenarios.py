@@ -1,4 +1,4 @@
-"""What is done to the brokers. Runs inside the cluster's network, with the arguments PROGRAM DIRECTORY.
+"""The test scenarios. Runs inside the cluster's network, with the arguments PROGRAM DIRECTORY.
 
 Nothing here asserts how long something takes: the machine may be busy.
 """
@@ -19,7 +19,7 @@ from .steps import Failure, NotYet, eventually, expect, say, step
 
 MANY_PARTITIONS = int(os.environ.get("STRAND_TEST_PARTITIONS", "200"))
 FIRST_NODE_PORT = 30090
-# A drained broker must serve this many more records: they span about 25 polls of its hook, which would end at the first.
+# A drained broker must serve this many more records. They span about 25 polls of its hook; a faulty hook exits at the first.
 RECORDS_WHILE_DRAINED = 5 * records.RECORDS_PER_SECOND
 
 
@@ -37,7 +37,7 @@ def main(program: str, directory: Path) -> int:
 
 
 def fresh_cluster(deployment: Deployment) -> None:
-    """Today's program forms a cluster, survives crashes, and bears many partitions."""
+    """The current build forms a cluster, survives crashes, and hosts many partitions."""
     with step("apply"):
         deployment.apply(Overlay(CURRENT))
     with step("crash two containers"):
@@ -47,7 +47,7 @@ def fresh_cluster(deployment: Deployment) -> None:
 
 
 def upgraded_cluster(deployment: Deployment) -> None:
-    """One producer writes from the last release on, through all that an operator does. Nothing is lost or doubled."""
+    """One producer writes through the upgrade and all later operations. No record is lost or duplicated."""
     with step("apply the last release, and write"):
         deployment.apply(Overlay(RELEASED))
         deployment.create_topic("numbers", "--partitions=4")
@@ -94,7 +94,8 @@ def can_witness_page_cache(directory: Path) -> bool:
 
 
 def fill_many_partitions(deployment: Deployment) -> None:
-    # Containers start with 1,024 open files. A debug build bears too few partitions to run into that, so ask the kernel.
+    # Containers start with a limit of 1,024 open files. A debug build hosts too few partitions to hit it, so read the
+    # limit.
     for pod in deployment.settled():
         limits = Path(f"/proc/{pod.broker_process()}/limits").read_text().splitlines()
         ((soft, hard),) = [limit.split()[3:5] for limit in limits if limit.startswith("Max open files")]
@@ -125,7 +126,7 @@ def scale(deployment: Deployment, overlay: Overlay) -> None:
         return sum(broker["replicas"] for broker in brokers if broker["id"] == 3)
 
     def rebalance() -> None:
-        # The broker that plans the moves may not have heard the new one yet.
+        # The broker that plans the moves may have had no contact with the new one yet.
         deployment.strand("cluster", "rebalance", "--wait")
         if replicas_on_broker_3() == 0:
             raise NotYet("a rebalance moves nothing to broker 3")
@@ -141,7 +142,7 @@ def update(deployment: Deployment, updated: Overlay, producer: records.Producer)
     """The update starts at broker 2, whose preStop hook holds it up until broker 0 is back."""
     away, staying, stopping = deployment.settled()
     with frozen(away):
-        # A hook that starts before the silence is noticed rightly lets its broker stop.
+        # A hook that starts before broker 0 is detected as unreachable correctly lets its broker stop.
         eventually(lambda: check_unreachable(deployment, 0, seen_by=[staying, stopping]))
         deployment.submit(updated)
         eventually(lambda: check_drained(deployment, 2, stopping))
@@ -156,7 +157,7 @@ def update(deployment: Deployment, updated: Overlay, producer: records.Producer)
 
 @contextlib.contextmanager
 def frozen(pod: Pod) -> Iterator[None]:
-    """Suspends the broker: it is silent as on a node that is cut off, whichever pods share its node."""
+    """Suspends the broker. This simulates a network partition without affecting other pods on its node."""
     process = pod.broker_process()
     os.kill(process, signal.SIGSTOP)
     try:
@@ -173,7 +174,7 @@ def check_unreachable(deployment: Deployment, broker: int, seen_by: list[Pod]) -
 
 
 def check_drained(deployment: Deployment, broker: int, pod: Pod) -> None:
-    """Passes once only the quorum is left for the hook to wait for. Fails for good if the broker has stopped."""
+    """Passes once the hook waits only for the quorum. Fails without retry if the broker has stopped."""
     if pod.process_of("broker") is None:
         raise Failure(f"{pod.name} has stopped while the quorum needs it")
     found = deployment.brokers_seen_by(pod)[broker]
@@ -182,7 +183,7 @@ def check_drained(deployment: Deployment, broker: int, pod: Pod) -> None:
 
 
 def connect_from_outside(deployment: Deployment) -> None:
-    """A Kafka client is told the addresses of the listener that it came through."""
+    """A Kafka client receives the advertised addresses of the listener that it connected to."""
     pods = deployment.settled()
     outside = {broker: (str(pod.node_address), FIRST_NODE_PORT + broker) for broker, pod in enumerate(pods)}
     domain = f"{deployment.namespace}.svc"
@@ -201,7 +202,7 @@ def wait_until_advertised(listener: Address, wanted: dict[int, Address]) -> None
 
 
 def enlarge_volumes(deployment: Deployment, overlay: Overlay) -> None:
-    """The StatefulSet takes a new size without a restart. The claims stay as they are: these volumes cannot grow."""
+    """The StatefulSet accepts a new size without a restart. The claims are unchanged: these volumes cannot grow."""
     before = [pod.uid for pod in deployment.settled()]
     deployment.kubectl("delete", "statefulset", "strandline", "--cascade=orphan", "--ignore-not-found")
     after = [pod.uid for pod in deployment.apply(replace(overlay, storage="20Gi"))]

@@ -13,7 +13,7 @@ Result = TypeVar("Result")
 
 
 class Failure(Exception):
-    """The deployment did something wrong, or nothing in time."""
+    """The deployment misbehaved or timed out."""
 
 
 class NotYet(Failure):
@@ -26,7 +26,7 @@ def say(line: str) -> None:
 
 @contextlib.contextmanager
 def step(name: str) -> Iterator[None]:
-    """Prints the name first, and with its seconds if the step succeeds."""
+    """Prints the step's name, and its duration if it succeeds."""
     say(f"{name} ...")
     start = time.monotonic()
     yield

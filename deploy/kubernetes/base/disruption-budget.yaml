@@ -1,5 +1,5 @@
-# A quorum of three survives one broker less. A broker that is not ready counts as the one: as long as it catches up,
-# no node with another broker is drained.
+# A quorum of three tolerates one unavailable broker. A broker that is not ready counts as unavailable, so no other broker
+# is evicted while it catches up.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -12,7 +12,7 @@ labels:
 images:
   - name: strandline
     newTag: 0.1.0
-# The name gets a checksum of the content: a changed setting rolls the brokers, one after the other.
+# The name includes a hash of the content, so changing a setting triggers a rolling restart.
 configMapGenerator:
   - name: strandline
     files:

@@ -1,4 +1,4 @@
-# Brokers ask nothing of Kubernetes: no role, no token.
+# Brokers do not use the Kubernetes API, so they need no role and no token.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,5 +1,5 @@
-# Each broker by its own name, such as strandline-0.strandline-brokers: for the brokers themselves, and for clients that
-# were told which broker leads. A name exists before its broker is ready: brokers form a cluster before any is.
+# Gives each broker a DNS name, such as strandline-0.strandline-brokers, for peers and for clients that connect to a
+# leader. The name exists before the broker is ready, because brokers must form a cluster to become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -27,8 +27,8 @@ spec:
       port: 9092
       targetPort: kafka
 ---
-# Any broker, for clients: whichever they reach answers for all. Also one that is not ready: a single partition that cannot
-# be served makes all its brokers so, and they still serve every other. Readiness guards updates and evictions.
+# The address for clients: any broker serves any request. It includes brokers that are not ready, because one unavailable
+# partition makes all its brokers unready while they still serve the others. Readiness gates updates and evictions.
 apiVersion: v1
 kind: Service
 metadata:

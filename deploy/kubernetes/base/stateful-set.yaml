@@ -5,16 +5,16 @@ metadata:
 spec:
   serviceName: strandline-brokers
   replicas: 3
-  # The first start needs all brokers at once. Updates still go one by one, from the highest number down, but do not look at
-  # the lower ones: that a broker stays while others need it is up to its drain.
+  # The first start needs all brokers at once. Updates still go one by one, from the highest ordinal down, but ignore the
+  # state of lower ordinals. The preStop drain keeps a broker running while others need it.
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:
-      # Brokers below this number keep their version: raise it to try a new one on the last broker first.
+      # Brokers below this ordinal keep their version. Raise it to try a new version on the last broker first.
       partition: 0
-  # Ready means caught up; this long after it the next broker may go. Older clusters ignore this with `Parallel`
-  # (kubernetes/kubernetes#119234; 1.34 honours it), and stop the next broker as soon as this one is ready, which is safe.
+  # A ready broker has caught up; the update continues this long afterwards. Older clusters ignore this with `Parallel`
+  # (kubernetes/kubernetes#119234; 1.34 honours it) and stop the next broker as soon as this one is ready, which is safe.
   minReadySeconds: 10
   revisionHistoryLimit: 10
   selector:
@@ -22,11 +22,11 @@ spec:
       app.kubernetes.io/name: strandline
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
-    # Who scales down by mistake loses nothing. A decommissioned broker's claim is to be deleted by hand: its disk does
-    # not get in again.
+    # An accidental scale-down loses no data. Delete a decommissioned broker's claim by hand: the cluster rejects a broker
+    # that starts with that volume.
     whenScaled: Retain
-  # Kubernetes refuses any change of this (kubernetes/enhancements#661). For larger volumes: raise the size in each claim,
-  # `kubectl delete statefulset strandline --cascade=orphan`, which leaves the pods running, then apply the new size.
+  # Kubernetes rejects changes to this (kubernetes/enhancements#661). To enlarge volumes, raise the size in each claim,
+  # run `kubectl delete statefulset strandline --cascade=orphan` (the pods keep running), then apply the new size.
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -43,7 +43,7 @@ spec:
       serviceAccountName: strandline
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # The drain of preStop (1 h) and the stop itself (30 s), with time to spare.
+      # Covers the preStop drain (1 h) and the shutdown (30 s), plus a margin.
       terminationGracePeriodSeconds: 3660
       securityContext:
         runAsNonRoot: true
@@ -75,9 +75,9 @@ spec:
           args:
             - broker
             - --config=/etc/strandline/strand.toml
-            # The number at the end of the pod's name.
+            # The id is the number at the end of the pod name.
             - --id=hostname
-            # A pod's address may have been one of another cluster's: brokers of another name are refused.
+            # A pod may reuse an address from another cluster. Brokers with a different cluster name are rejected.
             - --cluster-name=$(POD_NAMESPACE)
             - --advertise-grpc={hostname}.strandline-brokers.$(POD_NAMESPACE).svc:7700
             - --advertise-peer={hostname}.strandline-brokers.$(POD_NAMESPACE).svc:7701
@@ -87,14 +87,14 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-            # The node's zone. Kubernetes puts it on the pod from 1.35 on (1.33 with the feature gate
-            # PodTopologyLabelsAdmission). Where it does not, this is empty, which is the same as not set: no racks.
+            # The node's zone. Kubernetes labels the pod with it since 1.35 (1.33 with the feature gate
+            # PodTopologyLabelsAdmission). Otherwise the value is empty, which means no rack.
             - name: STRAND_RACK
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
-            # One thread for each requested core, rounded up. A process sees a CPU limit but not a request: without this it
-            # would start a thread for every core of the node.
+            # One thread per requested core, rounded up. A process sees its CPU limit but not its request, so by default
+            # it would start a thread for every core of the node.
             - name: STRAND_CORES
               valueFrom:
                 resourceFieldRef:
@@ -109,20 +109,20 @@ spec:
               containerPort: 7702
             - name: kafka
               containerPort: 9092
-          # Started: its data is recovered, which takes as long as it takes; here up to an hour.
+          # Passes once the broker has recovered its data. Allows up to an hour.
           startupProbe:
             grpc: {port: 7700, service: startup}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 720
-          # Ready: it serves, and all its replicas have caught up.
+          # Passes when the broker is serving and all its replicas have caught up.
           readinessProbe:
             grpc: {port: 7700, service: ""}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 2
-          # Alive: its threads run. Killing a broker because of others would only make things worse; so would killing one
-          # because clients hold all its connections, so this asks the listener that has places of its own.
+          # Passes while the broker's threads run. A restart does not help if other brokers are down or clients hold all
+          # connections, so this probes the listener that has its own connection limit.
           livenessProbe:
             httpGet: {port: http, path: /healthz}
             periodSeconds: 10
@@ -131,12 +131,12 @@ spec:
           lifecycle:
             preStop:
               exec:
-                # Hands its leaderships on, and waits as long as partitions would have no quorum without it: a disruption
-                # budget holds back evictions only. It leads again after its next start. So an update that comes while a
-                # broker is away waits for it, an hour at most.
+                # Transfers leadership, and waits while any partition would lose its quorum without this broker (a
+                # disruption budget blocks only evictions). The broker leads again after its next start. An update that
+                # starts while another broker is down therefore waits for that broker, for up to an hour.
                 command: [/strand, cluster, drain, --self, --wait, --timeout=1h]
-          # Memory: request = limit. The kubelet counts the page cache of a broker that is read from as used, and first evicts
-          # pods that use more than they requested, without a drain (kubernetes.io, "Node-pressure Eviction", active_file).
+          # Keep the memory request equal to the limit. The kubelet counts active page cache as used memory and first
+          # evicts pods that exceed their request, without a drain (kubernetes.io, "Node-pressure Eviction", active_file).
           resources:
             requests:
               cpu: 250m

@@ -1,1 +1,1 @@
-"""Apache Kafka's broker, tools, Connect and Streams as the tests run them. `install` brings them, `src` holds the Java side."""
+"""Runs Apache Kafka's broker, tools, Connect and Streams. `install` downloads them; `src` holds the Java side."""

@@ -1,4 +1,4 @@
-"""Asks Apache Kafka and Strandline the same, and finds where their answers differ."""
+"""Sends the same requests to Apache Kafka and Strandline, and compares the responses."""
 
 import json
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-<!-- Names the packages that `install` has Maven bring. Nothing is built with it. -->
+<!-- Lists the packages that `install` downloads. Nothing is built with it. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>strandline</groupId>

@@ -24,7 +24,7 @@ OPTIONS = [
 
 
 def require_installed() -> None:
-    """Skips the calling tests, loudly, where `install` could not bring Apache Kafka."""
+    """Skips the calling tests, with a notice, if Apache Kafka is not installed."""
     if not (TARGET / "classes" / "compiled").exists():
         reason = "Apache Kafka is not installed: see tests/clients/apache/install"
         print(f"SKIPPED: {reason}", file=sys.stderr)
@@ -63,13 +63,13 @@ class Jvm:
         self.process.stdin.flush()
 
     def finish(self) -> str:
-        """Waits for its end, which must be a good one, and returns its standard output."""
+        """Waits for a successful exit and returns the standard output."""
         if self.process.wait(2 * WAIT_S) != 0:
             raise AssertionError(f"{self.main} ended with {self.process.returncode}")
         return self.output.read_text()
 
     def terminate(self) -> None:
-        """Lets it shut down in order."""
+        """Shuts the program down gracefully."""
         self.process.terminate()
         self.process.wait(WAIT_S)
 

@@ -1,4 +1,4 @@
-"""Where Strandline answers otherwise than Apache Kafka by design, or because a feature is not there. Faults do not belong here."""
+"""Differences from Apache Kafka that are by design or due to a missing feature. Bugs do not belong here."""
 
 from fnmatch import fnmatchcase
 
@@ -91,13 +91,13 @@ KNOWN: dict[str, dict[str, str]] = {
 
 
 def unknown(found: list[Difference]) -> list[Difference]:
-    """The differences that have no name."""
+    """The differences that `KNOWN` does not list."""
     patterns = [pattern for calls in KNOWN.values() for pattern in calls.items()]
     return [difference for difference in found if not any(matches(difference, *pattern) for pattern in patterns)]
 
 
 def outdated(found: list[Difference]) -> list[str]:
-    """The entries of the table that no difference bears out."""
+    """The entries of `KNOWN` that match no difference."""
     return [
         f"{name}: {call}: `{ours}`"
         for name, calls in KNOWN.items()

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from apache.jvm import Jvm
 from broker import free_addresses
 
-# Kafka's defaults, but for what one broker cannot do and for what only makes the test wait.
+# Kafka's defaults, except those that need several brokers or only slow the test down.
 SETTINGS = """\
 process.roles=broker,controller
 node.id=1
@@ -33,7 +33,7 @@ log.cleaner.dedupe.buffer.size=2097152
 
 @contextlib.contextmanager
 def apache_kafka() -> Iterator[str]:
-    """Yields the address for clients once it is listened at. The first requests wait until the broker is ready."""
+    """Yields the client address once Kafka listens on it. The first requests wait until the broker is ready."""
     with tempfile.TemporaryDirectory(prefix="strandline-apache-kafka-") as home:
         clients, controller = free_addresses(2)
         settings = pathlib.Path(home, "server.properties")

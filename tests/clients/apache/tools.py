@@ -50,13 +50,13 @@ class Tools:
         return output
 
     def fail(self, line: str, pattern: str) -> None:
-        """Runs a tool, which must fail and say what `pattern` finds."""
+        """Runs a tool, which must fail with output that matches `pattern`."""
         status, output = self.run(line)
         if status == 0 or not re.search(pattern, output, re.MULTILINE):
             raise AssertionError(f"`{line}` should fail with `{pattern}`; it ended with {status} and printed:\n{output}")
 
     def eventually(self, line: str, pattern: str) -> str:
-        """As `succeed`, but tries again: for what follows a change in its own time."""
+        """Like `succeed`, but retries, for changes that take effect asynchronously."""
         deadline = time.monotonic() + SHOWN_WITHIN_S
         while True:
             try:

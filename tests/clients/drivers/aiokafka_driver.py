@@ -64,7 +64,7 @@ class AioKafka:
             check_crcs=True,
             session_timeout_ms=6_000,
             heartbeat_interval_ms=500,
-            # A topic that is gone at the wrong moment it looks for as seldom as that; else every five minutes.
+            # aiokafka looks for a briefly missing topic only at this interval. The default is five minutes.
             metadata_max_age_ms=2_000,
         )
         if group:
@@ -130,7 +130,7 @@ class AioKafka:
         await self.alter(topic, {})
 
     async def alter(self, topic, configs):
-        """It only knows the older call, which replaces all that is set."""
+        """aiokafka supports only AlterConfigs, which replaces all configs."""
         resource = ConfigResource(ConfigResourceType.TOPIC, topic, configs)
         [answer] = await (await self.admin()).alter_configs([resource])
         expect_ok(*answer.resources[0][:2])
@@ -149,7 +149,7 @@ class AioKafka:
         return {"offsets": {place.partition: at.offset for place, at in found.items() if place.topic == topic}}
 
     async def list_offsets(self, topic, partition, at):
-        """Its admin client has none of this; a consumer has."""
+        """Uses a consumer, because aiokafka's admin client cannot list offsets."""
         place = TopicPartition(topic, partition)
         async with AIOKafkaConsumer(**self.bootstrap) as consumer:
             if at == "earliest":
@@ -163,7 +163,7 @@ class AioKafka:
 
 
 class OnLoop:
-    """Hands commands to an event loop that never rests: heartbeats go out between commands, too."""
+    """Runs commands on a background event loop, so that heartbeats continue between commands."""
 
     def __init__(self, driver):
         self.driver = driver
@@ -176,7 +176,7 @@ class OnLoop:
 
 
 def expect_ok(code, message=None):
-    """Some calls hand errors back instead of raising them."""
+    """Some calls return errors instead of raising them."""
     if code:
         raise for_code(code)(message or "")
 

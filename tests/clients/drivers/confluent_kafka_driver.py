@@ -149,7 +149,7 @@ class ConfluentKafka:
         self.wait(self.admin.delete_records([TopicPartition(topic, partition, before)]))
 
     def wait(self, futures):
-        """Of calls about many things, with one."""
+        """Returns the result of a batch call with a single item."""
         [future] = futures.values()
         return future.result(TIMEOUT_S)
 

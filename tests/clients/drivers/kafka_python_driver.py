@@ -27,7 +27,7 @@ class KafkaPython:
         }
 
     def open_producer(self, acks, codec, idempotent):
-        self.is_told_offsets = acks != "0"  # Then it makes some up.
+        self.is_told_offsets = acks != "0"  # With acks=0, kafka-python invents offsets.
         self.producer = KafkaProducer(
             **self.bootstrap,
             acks=acks if acks == "all" else int(acks),
@@ -142,7 +142,7 @@ class KafkaPython:
         self.admin.delete_records({TopicPartition(topic, partition): before})
 
     def expect_ok(self, results):
-        """Some calls hand errors back instead of raising them."""
+        """Some calls return errors instead of raising them."""
         for result in results.values():
             if result != "OK":
                 raise RuntimeError(result)

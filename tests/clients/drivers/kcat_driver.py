@@ -1,4 +1,4 @@
-"""Drives kcat, a program for the command line: each send is a run of it, and a consumer is one that goes on until it is ended."""
+"""Drives the kcat command. Each send runs it once; a consumer is a process that runs until it is terminated."""
 
 import itertools
 import json
@@ -43,7 +43,7 @@ class Kcat:
         self.is_told_offsets = acks != "0"
 
     def send(self, topic, records):
-        """One run for all neighbours that it can send with the same flags."""
+        """Runs kcat once for each sequence of records that need the same flags."""
         offsets = []
         for (partition, headers, is_null), run in itertools.groupby(records, flags_of):
             place = ["-t", topic, "-p", str(partition), *(["-Z"] if is_null else [])]
@@ -119,7 +119,7 @@ def line_of(record):
 
 
 def all_of(things):
-    """What is in a queue at this moment."""
+    """Drains a queue without blocking."""
     return [things.get() for _ in range(things.qsize())]
 
 

@@ -1,4 +1,4 @@
-"""The loop of a driver written in Python: a command a line in, an answer a line out. `../driver.py` has the commands."""
+"""The main loop of the Python drivers: one command per input line, one response per output line. See `../driver.py`."""
 
 import json
 import sys
@@ -17,7 +17,7 @@ def answer(driver, name, arguments, code_of):
         return error_of("NOT_IN_CLIENT", f"it has no {name}")
     try:
         return method(**arguments) or {}
-    except Exception as error:  # Whatever it is: the scenario judges it.
+    except Exception as error:  # The scenario decides whether it is a failure.
         return error_of(code_of(error), str(error))
 
 
@@ -26,7 +26,7 @@ def error_of(code, message):
 
 
 def to_bytes(text):
-    """Bytes travel as text of one character a byte; null is null."""
+    """Bytes are encoded as text, one character per byte. Null stays null."""
     return None if text is None else text.encode("latin-1")
 
 
@@ -35,7 +35,7 @@ def to_text(data):
 
 
 def record_of(partition, offset, timestamp, key, value, headers):
-    """A consumed record as it is handed over."""
+    """A consumed record in the driver protocol's format."""
     return {
         "partition": partition,
         "offset": offset,

@@ -1,5 +1,5 @@
-# The dashboard for Grafana, in a config map that its sidecar picks up by the label (as kube-prometheus-stack has it).
-# Without the sidecar: import strandline.json by hand. Needs the series that `monitoring` scrapes.
+# The Grafana dashboard, in a config map that Grafana's sidecar finds by its label (as in kube-prometheus-stack). Without
+# the sidecar, import strandline.json by hand. Needs the series that `monitoring` scrapes.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 configMapGenerator:

@@ -1,5 +1,5 @@
-# What needs a person, and what to do first. `deploy/check` tests these rules with alert-rules.test.yaml; a test of the
-# broker checks that it has every metric that stands here.
+# Alerts, each with the first steps to take. `deploy/check` tests them with alert-rules.test.yaml, and a broker test
+# checks that every metric used here exists.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -9,9 +9,9 @@ spec:
     - name: strandline
       rules:
         - alert: StrandlineBrokerDown
-          # Those that the cluster has, by the word of its living brokers, less those that answer. Not by `up == 0` alone:
-          # a pod that does not run has no endpoint, and what is not scraped is not even 0. Where no broker lives, the
-          # last word of the hour before counts.
+          # The cluster size that the running brokers report, minus the brokers that are up. `up == 0` is not enough: a
+          # pod that is not running has no endpoint and so no `up` series. If no broker is running, the last size reported
+          # within the past hour is used.
           expr: >-
             (max by (namespace, job) (strandline_brokers)
             or max by (namespace, job) (last_over_time(strandline_brokers[1h])))
@@ -24,10 +24,10 @@ spec:
           annotations:
             summary: "Brokers of {{ $labels.namespace }} that are down: {{ $value }}"
             description: >-
-              They have not answered for 2 minutes. Partitions go on while a quorum of their replicas lives; another
-              broker less may stop them. `strand cluster brokers` names them (unreachable), and so does
-              strandline_peer_connected (0). Look at the pods' events and at the logs of their last runs. One that is
-              not to come back is taken off the cluster with `strand cluster decommission`.
+              They have not responded for 2 minutes. Partitions stay available while a quorum of their replicas is up;
+              losing another broker may stop them. `strand cluster brokers` lists them as unreachable, and
+              strandline_peer_connected is 0 for them. Check the pods' events and previous logs. Remove a broker that will
+              not return with `strand cluster decommission`.
         - alert: StrandlineBrokerNotReady
           expr: strandline_ready == 0
           for: 15m
@@ -36,7 +36,7 @@ spec:
           annotations:
             summary: "Broker {{ $labels.instance }} is not ready"
             description: >-
-              For 15 minutes some of its replicas were not served or have not caught up; its /readyz says which, and why.
+              For 15 minutes some of its replicas have been unavailable or catching up. Its /readyz says which, and why.
         - alert: StrandlineLeaderlessPartitions
           expr: max by (namespace, job) (strandline_leaderless_partitions) > 0
           for: 1m
@@ -45,8 +45,8 @@ spec:
           annotations:
             summary: "{{ $value }} partitions have no leader"
             description: >-
-              They take no records and serve none. Most likely too few of their replicas' brokers are up to make a
-              quorum. `strand cluster describe` names brokers and partitions.
+              They accept no writes and serve no reads. Most likely too few of their brokers are up to form a quorum.
+              `strand cluster describe` lists the brokers and partitions.
         - alert: StrandlineUnderReplicatedPartitions
           expr: sum by (namespace, job) (strandline_under_replicated_partitions) > 0
           for: 10m
@@ -55,8 +55,8 @@ spec:
           annotations:
             summary: "{{ $value }} partitions have replicas that are not in sync"
             description: >-
-              For 10 minutes replicas were down or behind. Nothing acknowledged is lost, but fewer failures may follow.
-              `strand cluster describe` names brokers and partitions.
+              Replicas have been down or lagging for 10 minutes. No acknowledged record is lost, but the partitions
+              tolerate fewer failures. `strand cluster describe` lists the brokers and partitions.
         - alert: StrandlineFollowerLags
           expr: max by (namespace, job, follower) (strandline_follower_lag_entries) > 10000
           for: 10m
@@ -65,8 +65,8 @@ spec:
           annotations:
             summary: "Broker {{ $labels.follower }} is {{ $value }} batches behind"
             description: >-
-              For 10 minutes its replica of some partition was more than 10,000 batches behind the leader. Look at its
-              disk, its CPU and its network.
+              One of its replicas has been more than 10,000 batches behind the leader for 10 minutes. Check its disk, CPU
+              and network.
         - alert: StrandlineDiskNearlyFull
           expr: strandline_data_free_bytes / strandline_data_size_bytes < 0.15
           for: 5m
@@ -75,10 +75,10 @@ spec:
           annotations:
             summary: "The data disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
             description: >-
-              A full disk refuses records (nothing is lost, and they are taken again once there is space). Keep less
+              A broker with a full disk rejects writes until there is space again; nothing is lost. Lower retention
               (retention.ms, retention.bytes), add a broker and rebalance, or enlarge the volumes: raise the size in each
-              claim, `kubectl delete statefulset strandline --cascade=orphan`, then apply the new size.
-        # A broker refuses records only with about 1 MiB left, and 8 KiB for each log (crates/segment-log/src/space.rs).
+              claim, run `kubectl delete statefulset strandline --cascade=orphan`, then apply the new size.
+        # A broker rejects writes only at about 1 MiB free, plus 8 KiB per log (crates/segment-log/src/space.rs).
         - alert: StrandlineDiskFull
           expr: strandline_data_free_bytes / strandline_data_size_bytes < 0.05
           for: 1m
@@ -87,8 +87,9 @@ spec:
           annotations:
             summary: "The data disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
             description: >-
-              It will refuse records soon. Keep less (retention.ms, retention.bytes), or enlarge the volumes: raise the size
-              in each claim, `kubectl delete statefulset strandline --cascade=orphan`, then apply the new size.
+              The broker will soon reject writes. Lower retention (retention.ms, retention.bytes), or enlarge the volumes:
+              raise the size in each claim, run `kubectl delete statefulset strandline --cascade=orphan`, then apply the
+              new size.
         - alert: StrandlineSyncFailed
           expr: increase(strandline_failed_syncs_total[15m]) > 0
           labels:
@@ -96,8 +97,8 @@ spec:
           annotations:
             summary: "The disk of {{ $labels.instance }} failed to sync"
             description: >-
-              The replicas concerned have stopped for good and acknowledge nothing more; others lead. Replace the disk:
-              drain the broker, give it an empty volume, start it again.
+              The affected replicas have stopped permanently and acknowledge no more writes; other replicas take over as
+              leaders. Replace the disk: drain the broker, give it an empty volume, and restart it.
         - alert: StrandlineDamageFound
           expr: increase(strandline_damaged_segments_total[15m]) > 0
           labels:
@@ -105,8 +106,8 @@ spec:
           annotations:
             summary: "Files of {{ $labels.instance }} are damaged"
             description: >-
-              Stored bytes no longer match their checksum. They are not served; they are copied again from another
-              replica where one has them. The log names file and byte. Damage seldom comes alone: distrust the disk.
+              Stored data no longer matches its checksum. The broker does not serve it, and repairs it from another
+              replica if one has it. The broker's log gives the file and byte position. The disk may be failing.
         - alert: StrandlineReplicasStopped
           expr: strandline_stopped_partitions > 0
           for: 5m
@@ -115,7 +116,7 @@ spec:
           annotations:
             summary: "{{ $value }} replicas on {{ $labels.instance }} have stopped"
             description: >-
-              After a failed sync, or for damage that no other replica could repair. /readyz of the broker says which.
+              The cause is a failed sync, or damage that no other replica could repair. The broker's /readyz says which.
         - alert: StrandlineReplicasInDoubt
           expr: strandline_replicas_in_doubt > 0
           for: 5m
@@ -124,9 +125,9 @@ spec:
           annotations:
             summary: "{{ $value }} replicas on {{ $labels.instance }} may have forgotten records in a power cut"
             description: >-
-              They are on topics with durability page-cache, and take no part until a leader has given them back what they
-              may have forgotten. Start every broker that can be started. Where too few remember, `strand topic accept-loss`
-              lets them go on with what is left; /readyz of the broker names the partitions.
+              They belong to topics with durability page-cache, and stay out of the quorum until a leader has restored the
+              records that they may have lost. Start every broker that you can. If too few replicas are intact, `strand
+              topic accept-loss` resumes with the remaining records. The broker's /readyz lists the partitions.
         - alert: StrandlineLossAccepted
           expr: increase(strandline_accepted_losses_total[15m]) > 0
           labels:
@@ -135,7 +136,7 @@ spec:
             summary: "Replicas on {{ $labels.instance }} have started after a power cut with what was left"
             description: >-
               An operator has accepted that acknowledged records of page-cache topics may be lost. `strand topic describe`
-              shows of which partitions, the broker's log when.
+              shows the partitions, and the broker's log shows the time.
         - alert: StrandlineFrequentElections
           expr: >-
             sum by (namespace, job) (increase(strandline_leader_changes_total[15m]))
@@ -146,8 +147,8 @@ spec:
           annotations:
             summary: "Leaders change often"
             description: >-
-              In 15 minutes each replica has seen more than 4 changes of its leader, on average; a restarted broker makes
-              2. Brokers do not hear each other in time: look for starved CPUs, stalling disks and a lossy network.
+              Replicas saw more than 4 leader changes on average in 15 minutes; a broker restart causes 2. Heartbeats are
+              arriving late: check for CPU starvation, disk stalls and packet loss.
         - alert: StrandlineProduceSlow
           expr: >-
             histogram_quantile(0.99,
@@ -168,5 +169,5 @@ spec:
           annotations:
             summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file handles"
             description: >-
-              Without file handles it refuses connections and new segments. Raise the limit of open files, or lower
+              At the limit, the broker rejects connections and cannot create segments. Raise the open-file limit, or lower
               open_segments_max.

@@ -1,5 +1,5 @@
-# Every broker, ready or not. Series of single partitions stand at /metrics/partitions, which is not scraped here: with
-# thousands of partitions it is large. To have them too, add an endpoint with that path and a longer interval.
+# Scrapes every broker, ready or not. Per-partition series are at /metrics/partitions, which is not scraped because it is
+# large with thousands of partitions. To scrape it, add an endpoint with that path and a longer interval.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:

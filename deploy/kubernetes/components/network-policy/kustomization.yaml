@@ -1,4 +1,4 @@
-# Who may talk to brokers, listener by listener. Needs a network plugin that enforces policies.
+# Restricts access to each listener. Needs a network plugin that enforces policies.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -1,5 +1,5 @@
-# Peers: brokers to each other, on every listener, and to the DNS. Nothing else goes in or out unless another policy
-# allows it. (The probes come from the node, which policies do not hold back.)
+# Brokers may reach each other on every listener, and DNS. All other traffic is denied unless another policy allows it.
+# Probes come from the node, which policies do not block.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -15,7 +15,7 @@ spec:
             matchLabels:
               app.kubernetes.io/name: strandline
       ports:
-        # A request that another broker must answer is sent on to its public listeners.
+        # Brokers forward requests to each other's public listeners.
         - port: grpc
         - port: kafka
         - port: peer
@@ -34,7 +34,7 @@ spec:
         - port: 53
           protocol: TCP
 ---
-# Clients: pods that say so, in namespaces that say so, and in the brokers' own.
+# Clients: labelled pods, in labelled namespaces or in the brokers' namespace.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -59,7 +59,7 @@ spec:
         - port: grpc
         - port: kafka
 ---
-# Monitoring: whoever runs in the namespace of that name.
+# Monitoring: any pod in the namespace `monitoring`.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,5 +1,5 @@
-# One service for each broker, ready or not: a Kafka client must reach the very broker that leads a partition. Add one for
-# each further broker before it starts.
+# One service per broker, ready or not, because a Kafka client must reach each partition's leader directly. Add a service
+# for each new broker before it starts.
 apiVersion: v1
 kind: Service
 metadata:

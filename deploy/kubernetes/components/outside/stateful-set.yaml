@@ -8,7 +8,7 @@ spec:
       containers:
         - name: strand
           env:
-            # Clients must be able to reach it. It stands first: $(..) sees only earlier variables.
+            # Clients must be able to reach this address. It comes first because $(..) expands only earlier variables.
             - name: NODE_ADDRESS
               valueFrom:
                 fieldRef:

@@ -1,4 +1,4 @@
-# Three small brokers on any cluster, a single node included. Their data goes when they go.
+# Three small brokers for any cluster, even a single node. Deleting them deletes their data.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: strandline

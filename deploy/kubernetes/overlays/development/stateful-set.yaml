@@ -19,7 +19,7 @@ spec:
     spec:
       containers:
         - name: strand
-          # Stronger than the file, which the base made.
+          # These override the base's config file.
           env:
             - name: STRAND_LOG_FORMAT
               value: text

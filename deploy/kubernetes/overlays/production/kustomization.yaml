@@ -1,6 +1,6 @@
-# Three brokers on three nodes, spread over zones, watched, and reached only by whom the network policies name. Needs the
-# Prometheus operator (or leave `monitoring` out); `dashboard` is for Grafana. Copy this directory, and set the image, the
-# storage class and the sizes to your own.
+# Three brokers on three nodes, spread over zones, with monitoring and network policies. Needs the Prometheus operator (or
+# leave `monitoring` out); `dashboard` is for Grafana. Copy this directory and set your own image, storage class and
+# sizes.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: strandline

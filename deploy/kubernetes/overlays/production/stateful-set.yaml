@@ -8,8 +8,8 @@ spec:
     - metadata:
         name: data
       spec:
-        # A class that binds volumes only when their pod has a node (volumeBindingMode: WaitForFirstConsumer): else the
-        # volume decides on the zone. Unset: the cluster's default class.
+        # Use a class with volumeBindingMode: WaitForFirstConsumer, or the volume determines the pod's zone. If unset, the
+        # cluster's default class is used.
         # storageClassName: fast
         accessModes: [ReadWriteOnce]
         resources:
@@ -20,14 +20,14 @@ spec:
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution: null
-          # Two brokers on one node would be one failure.
+          # Two brokers on one node would fail together.
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels:
                   app.kubernetes.io/name: strandline
-      # The base spreads brokers over zones where it can. This insists on it, but then no broker starts on a node without the
-      # label topology.kubernetes.io/zone: clouds set it; kubeadm, k3s and kind do not.
+      # The base prefers to spread brokers over zones. Uncomment this to require it. Brokers then start only on nodes with
+      # the label topology.kubernetes.io/zone, which cloud providers set but kubeadm, k3s and kind do not.
       # topologySpreadConstraints:
       #   - $patch: replace
       #   - topologyKey: topology.kubernetes.io/zone
@@ -43,6 +43,6 @@ spec:
               cpu: "2"
               memory: 4Gi
             limits:
-              # No limit on CPU: a throttled leader is a slow partition. Memory that the broker does not use caches segment
-              # files; keep it equal to the request, or a busy broker is the first pod that its node evicts.
+              # No CPU limit: throttling a leader slows its partitions. Spare memory caches segment files. Keep the limit
+              # equal to the request, or a busy broker is the first pod that its node evicts.
               memory: 4Gi

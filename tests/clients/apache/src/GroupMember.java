@@ -34,7 +34,7 @@ final class GroupMember implements AutoCloseable {
         thread.start();
     }
 
-    /** How many partitions it has. Throws what ended its polling. */
+    /** The number of assigned partitions. Rethrows any failure of the polling thread. */
     int partitions() throws ExecutionException, InterruptedException {
         if (polling.isDone()) {
             polling.get();

@@ -26,7 +26,7 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** The clients of one cluster, and its answers by the name of the call. An answer holds nothing that differs between runs. */
+/** The clients of one cluster, and its responses by call name. Responses omit anything that varies between runs. */
 final class Interview implements AutoCloseable {
     static final int BROKER = 1;
     static final int UNKNOWN_BROKER = 77;
@@ -45,7 +45,7 @@ final class Interview implements AutoCloseable {
         create(MARKER.name(), 1, Map.of());
     }
 
-    /** Notes what a call returns, or what its future yields. Of an error only the class is noted: its words are free. */
+    /** Records the result of a call or its future. For an error it records only the class: messages may differ. */
     void ask(String name, Callable<?> call) {
         Object answer;
         try {

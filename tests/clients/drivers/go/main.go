@@ -119,7 +119,7 @@ func (d *driver) carryOut(c command) (answer object, err error) {
 		return d.client.about(), nil
 	case "open_producer":
 		if d.producer != nil {
-			// Its failure was reported by `send`; it must not go on retrying beside its successor.
+			// `send` has reported its failure. Close it so that it does not keep retrying alongside the new producer.
 			_ = d.producer.close()
 		}
 		d.knowsOffsets = c.Acks != "0"

@@ -41,7 +41,7 @@ func (r record) checksum() uint32 {
 	return crc32.ChecksumIEEE(r.Value)
 }
 
-// Bytes that travel as text of one character a byte. Nil is null, and differs from empty.
+// Bytes encoded as text, one character per byte. Nil is null, which differs from empty.
 type latin1 []byte
 
 func (data latin1) MarshalJSON() ([]byte, error) {

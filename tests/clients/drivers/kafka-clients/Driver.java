@@ -231,7 +231,7 @@ public final class Driver {
         return JSON.createObjectNode().put("code", code).put("message", String.valueOf(error.getMessage()));
     }
 
-    /** Bytes travel as text of one character a byte; null is null. */
+    /** Bytes are encoded as text, one character per byte. Null stays null. */
     private static byte[] bytesOf(JsonNode text) {
         return text.isNull() ? null : text.asText().getBytes(ISO_8859_1);
     }

@@ -9,7 +9,7 @@ const { Kafka, CompressionTypes, CompressionCodecs, ConfigResourceTypes, logLeve
 const { Encoder: ZstdEncoder, Decoder: ZstdDecoder } = require('@toondepauw/node-zstd')
 const lz4 = require('lz4-napi')
 
-// kafkajs brings gzip and leaves the others to packages.
+// kafkajs includes only gzip. The other codecs are separate packages.
 CompressionCodecs[CompressionTypes.Snappy] = require('kafkajs-snappy')
 CompressionCodecs[CompressionTypes.LZ4] = () => ({
   compress: async encoder => lz4.compressFrame(encoder.buffer),
@@ -33,10 +33,10 @@ const kafka = new Kafka({
   brokers: process.argv[2].split(','),
   logLevel: logLevel.WARN,
   logCreator,
-  // A consumer that gave up starts again after as long as it last waited: else half a minute.
+  // A crashed consumer restarts after its last retry delay, which by default reaches 30 s.
   retry: { maxRetryTime: 1000 },
 })
-// It leaves a group on the way to a new start, and nobody catches what the wrong coordinator answers.
+// kafkajs leaves its group before a restart, and does not catch the error from a stale coordinator.
 process.on('unhandledRejection', error => console.error('unhandled', error))
 
 const toBuffer = text => (text === null ? null : Buffer.from(text, 'latin1'))
@@ -87,7 +87,7 @@ const commands = {
       headers: toHeaders(headers),
     }))
     const results = await producer.send({ topic, messages, ...settings })
-    // It tells the first offset of each partition.
+    // kafkajs returns only the first offset of each partition.
     const next = new Map(results?.map(({ partition, baseOffset }) => [partition, Number(baseOffset)]))
     const offsets = records.map(({ partition }) => {
       if (!next.has(partition)) return null
@@ -105,7 +105,7 @@ const commands = {
       sessionTimeout: 6000,
       heartbeatInterval: 500,
       allowAutoTopicCreation: false,
-      // It ends only when the last fetch is answered.
+      // The consumer stops only after its last fetch returns.
       maxWaitTimeInMs: 500,
     })
     topicRead = topic
@@ -213,7 +213,7 @@ const commands = {
     (await admin()).deleteTopicRecords({ topic, partitions: [{ partition, offset: String(before) }] }),
 }
 
-// It only knows the older call, which replaces all that is set.
+// kafkajs supports only AlterConfigs, which replaces all configs.
 async function alterConfigs(topic, configEntries) {
   const resources = [{ type: ConfigResourceTypes.TOPIC, name: topic, configEntries }]
   await (await admin()).alterConfigs({ resources, validateOnly: false })
