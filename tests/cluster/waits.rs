@@ -133,7 +133,7 @@ fn a_drain_is_not_complete_just_because_the_queried_broker_has_no_peer_contact()
         view.brokers[1].state = v1::BrokerState::Drained.into();
         view.brokers[1].leaders = 2;
     }
-    strand.says("2 leaderships are left that nobody can take");
+    strand.says("2 leaderships remain that no other broker can take");
     strand.goes_on();
     fake.view().brokers[1].leaders = 0;
     strand.ends(0);

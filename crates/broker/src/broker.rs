@@ -27,7 +27,7 @@ pub struct Broker {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) replication: Arc<Replication>,
     pub(crate) metadata: StateGroup<ClusterMachine>,
-    pub(crate) neighbours: Arc<dyn ClusterGossip>,
+    pub(crate) gossip: Arc<dyn ClusterGossip>,
     pub(crate) partitions: PartitionTable,
     pub(crate) produce_budget: ByteBudget,
     pub(crate) fetch_budget: FetchBudget,

@@ -27,10 +27,10 @@ pub trait ClusterGossip: Send + Sync + 'static {
     fn load(&self, broker: BrokerId) -> Option<BrokerLoad>;
 
     /// Publishes this broker's load.
-    fn tell_load(&self, load: BrokerLoad);
+    fn publish_load(&self, load: BrokerLoad);
 
     /// Publishes the complete list of this broker's leaderships.
-    fn tell_leaderships(&self, leads: Vec<(GroupId, LeaderView)>);
+    fn publish_leaderships(&self, leads: Vec<(GroupId, LeaderView)>);
 
     /// Drops the gossip about a deleted group.
     fn forget(&self, group: GroupId);
@@ -106,9 +106,9 @@ impl ClusterGossip for NoGossip {
         None
     }
 
-    fn tell_load(&self, _load: BrokerLoad) {}
+    fn publish_load(&self, _load: BrokerLoad) {}
 
-    fn tell_leaderships(&self, _leads: Vec<(GroupId, LeaderView)>) {}
+    fn publish_leaderships(&self, _leads: Vec<(GroupId, LeaderView)>) {}
 
     fn forget(&self, _group: GroupId) {}
 

@@ -173,7 +173,7 @@ impl Broker {
             let partitions = (0..topic.partition_count()).map(PartitionIndex::new);
             let is_led = |partition: &PartitionIndex| {
                 let leader = self.leader_of(topic.name(), *partition);
-                leader.is_some_and(|leader| self.neighbours.is_reachable(leader))
+                leader.is_some_and(|leader| self.gossip.is_reachable(leader))
             };
             partitions.filter(|partition| !is_led(partition)).count() as u64
         });

@@ -23,7 +23,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     loop {
         publish_leaderships(&broker);
         if round % LOAD_EVERY == 0 {
-            broker.neighbours.tell_load(broker.load());
+            broker.gossip.publish_load(broker.load());
         }
         if round % SWEEP_EVERY == 0 {
             sweep(&broker);
@@ -38,14 +38,14 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 /// Publishes this broker's leaderships with their in-sync sets.
 pub(crate) fn publish_leaderships(broker: &Broker) {
-    broker.neighbours.tell_leaderships(leaderships(broker));
+    broker.gossip.publish_leaderships(leaderships(broker));
 }
 
 /// Drops gossip about deleted topics, if the local metadata is current.
 fn sweep(broker: &Broker) {
     if broker.joined().is_ok() && broker.metadata.status().leader.is_some() {
         let topics = broker.state(|state| state.topics().map(|topic| topic.id()).collect());
-        broker.neighbours.forget_all_but(&topics);
+        broker.gossip.forget_all_but(&topics);
     }
 }
 

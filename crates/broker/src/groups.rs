@@ -161,7 +161,7 @@ pub(crate) async fn run(broker: Arc<Broker>, number: usize) {
     let formation = broker.settings.formation;
     let opening = open_state_group(
         &broker.replication,
-        &broker.neighbours,
+        &broker.gossip,
         formation,
         coordinator.id,
     );

@@ -57,7 +57,7 @@ impl Broker {
             partition,
         };
         let own = own.map(|own| own.group.leader());
-        let gossiped = self.neighbours.leader(group);
+        let gossiped = self.gossip.leader(group);
         let gossiped = gossiped.map(|gossiped| (Some(gossiped.leader), gossiped.term));
         // A term has one leader, so the local replica is as reliable as gossip. Gossip from an older term is stale.
         let (leader, term) = match (own, gossiped) {

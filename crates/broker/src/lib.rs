@@ -8,7 +8,7 @@
 //!   ├─ cluster state   the metadata group: commands in, results out
 //!   ├─ partitions      which topics there are and which local partitions are open; kept in step with the
 //!   │                  cluster's state by one loop (`reconcile`)
-//!   └─ in background   reconcile, retention, scrub
+//!   └─ in background   reconcile, retention, scrub, gossip, leadership, replica moves, group coordinators
 //! ```
 
 mod arrival;

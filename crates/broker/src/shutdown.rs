@@ -21,7 +21,7 @@ impl Broker {
         let now = Instant::now();
         let deadline = now + deadline.saturating_duration_since(now) / 2;
         // Keeps peers from transferring leaderships to this broker.
-        self.neighbours.tell_load(self.load());
+        self.gossip.publish_load(self.load());
         let handing_on = async {
             let mut handed = 0;
             loop {

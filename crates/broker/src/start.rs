@@ -49,10 +49,10 @@ impl Broker {
         clock: Arc<dyn Clock>,
         settings: BrokerSettings,
     ) -> Result<Arc<Self>, StartError> {
-        let neighbours = NoGossip {
+        let gossip = NoGossip {
             broker: settings.identity.broker,
         };
-        Self::start_with_peers(replication, Arc::new(neighbours), clock, settings).await
+        Self::start_with_peers(replication, Arc::new(gossip), clock, settings).await
     }
 
     /// Starts a cluster member, which reaches its peers through `replication` and gets gossip from `neighbours`. It may
@@ -63,12 +63,12 @@ impl Broker {
     /// [`StartError`]. A damaged partition does not prevent a start; its requests fail.
     pub async fn start_with_peers(
         replication: Arc<Replication>,
-        neighbours: Arc<dyn ClusterGossip>,
+        gossip: Arc<dyn ClusterGossip>,
         clock: Arc<dyn Clock>,
         settings: BrokerSettings,
     ) -> Result<Arc<Self>, StartError> {
         let formation = settings.formation;
-        let metadata = metadata::open(&replication, &neighbours, formation).await?;
+        let metadata = metadata::open(&replication, &gossip, formation).await?;
         let broker = Arc::new(Self {
             produce_budget: ByteBudget::new(settings.produce_bytes_in_flight_max),
             fetch_budget: FetchBudget::new(settings.fetch_bytes_in_flight_max),
@@ -87,7 +87,7 @@ impl Broker {
             started: Instant::now(),
             was_ready: AtomicBool::new(false),
             leaving: AtomicBool::new(false),
-            neighbours,
+            gossip,
             settings,
             clock,
             replication,

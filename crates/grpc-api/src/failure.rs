@@ -284,7 +284,7 @@ pub(crate) fn transfer(failed: &At<TransferLeadershipError>) -> v1::Error {
             said(Reason::InvalidReplicas).with("broker", broker)
         }
         TransferLeadershipError::OnlyReplica => said(Reason::InvalidReplicas),
-        TransferLeadershipError::NobodyElse | TransferLeadershipError::Refused { .. } => {
+        TransferLeadershipError::NoEligibleReplica | TransferLeadershipError::Refused { .. } => {
             said(Reason::NotTransferred)
         }
     }

@@ -104,7 +104,7 @@ pub(crate) const fn transfer(failed: &At<TransferLeadershipError>) -> ErrorCode 
         TransferLeadershipError::Partition(reason) => partition(reason),
         TransferLeadershipError::NoReplica { .. }
         | TransferLeadershipError::OnlyReplica
-        | TransferLeadershipError::NobodyElse
+        | TransferLeadershipError::NoEligibleReplica
         | TransferLeadershipError::Refused { .. } => ErrorCode::PreferredLeaderNotAvailable,
     }
 }

@@ -18,8 +18,8 @@ pub fn closest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
     (distance <= tolerated).then_some(known)
 }
 
-/// How many bytes must be inserted, removed or replaced to make one text of the other.
-fn distance(left: &str, right: &str) -> usize {
+/// The Levenshtein distance in bytes.
+pub fn distance(left: &str, right: &str) -> usize {
     let mut previous: Vec<usize> = (0..=right.len()).collect();
     for (row, left_byte) in left.bytes().enumerate() {
         let mut beside = row + 1;

@@ -90,7 +90,7 @@ impl PeerLink {
                     (reason, next)
                 }
                 LinkEnd::Refused(reason) => {
-                    *shared.last_refused.lock() = Some(reason.clone());
+                    *shared.last_refused.lock() = Some((self.broker, reason.clone()));
                     (reason, jitter.of(limits.refused_wait))
                 }
             };
@@ -179,7 +179,7 @@ impl PeerLink {
             channel,
         } = dialled;
         self.counters.connections.fetch_add(1, Ordering::Relaxed);
-        *shared.last_refused.lock() = None;
+        (shared.last_refused.lock()).take_if(|(refuser, _)| *refuser == self.broker);
         shared.leaders.begin(self.broker);
         shared.leaders.set_connected(self.broker, true);
         shared.roster.connected(self.broker, true);

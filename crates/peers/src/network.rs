@@ -77,8 +77,8 @@ pub(crate) struct PeerContext {
     pub(crate) seed_errors: Mutex<BTreeMap<String, String>>,
     /// The last logged refusal of each broker.
     refusals: Mutex<BTreeMap<BrokerId, String>>,
-    /// The reason for the last refused outbound connection; cleared by a successful one.
-    pub(crate) last_refused: Mutex<Option<String>>,
+    /// The last refused outbound connection and the reason; cleared by a successful one to that broker.
+    pub(crate) last_refused: Mutex<Option<(BrokerId, String)>>,
     policy: RwLock<Option<Arc<dyn PeerPolicy>>>,
     /// Incremented to have every peer validated again.
     pub(crate) recheck: watch::Sender<u64>,
@@ -168,7 +168,8 @@ impl PeerNetwork {
 
     /// The reason for the last refused outbound connection, unless one has succeeded since.
     pub(crate) fn last_refused(&self) -> Option<String> {
-        self.shared.last_refused.lock().clone()
+        let last = self.shared.last_refused.lock().clone();
+        last.map(|(_, reason)| reason)
     }
 
     /// Applies `policy` to new and existing connections.

@@ -1,14 +1,14 @@
 //! Repairs a closed, damaged log: finds the readable and the missing entries, and restores the missing ones.
 //!
 //! A replica stays responsible for entries that damage made unreadable. So only [`LogRepair::cut_from`] and
-//! [`LogRepair::start_behind`], which follow a leader's *committed* log, may lower the durable end.
+//! [`LogRepair::start_after`], which follow a leader's *committed* log, may lower the durable end.
 //!
 //! - A partly unreadable segment may hide entries that were acknowledged but not yet recorded.
 //!   [`LogRepair::require_up_to`] sets how far copies are required.
 //! - A segment above the recorded end that the copies do not connect to is a leftover of an interrupted truncation, and
 //!   is deleted.
 //! - An unusable snapshot is also damage if the entries below it are deleted. Its replacement is followed by
-//!   [`LogRepair::start_behind`] or [`LogRepair::start_before`].
+//!   [`LogRepair::start_after`] or [`LogRepair::start_before`].
 //!
 //! Every change atomically replaces a file. A crash leaves it either unchanged or repaired, and mappings of the old
 //! file keep showing the old bytes.
@@ -143,7 +143,7 @@ impl LogRepair {
         self.lost_terms.as_deref()
     }
 
-    /// Why the log start is unknown. [`LogRepair::start_behind`] sets it again.
+    /// Why the log start is unknown. [`LogRepair::start_after`] sets it again.
     pub fn lost_start(&self) -> Option<&str> {
         self.lost_start.as_deref()
     }

@@ -1,7 +1,7 @@
 //! Starts the peer network and forms or joins the cluster.
 
+mod gossip;
 mod joining;
-mod neighbours;
 mod policy;
 mod promises;
 
@@ -21,7 +21,7 @@ use crate::membership;
 use crate::settings::Settings;
 use crate::wiring::{advertised, broker_identity};
 
-pub(crate) use neighbours::PeerNeighbours;
+pub(crate) use gossip::PeerGossip;
 
 use joining::ReplicaIdRequest;
 pub(crate) use joining::announce_until_registered;

@@ -7,8 +7,22 @@ use tracing_subscriber::EnvFilter;
 
 use crate::settings::LogFormat;
 
-/// Log targets of earlier releases and their current paths.
-const MOVED_TARGETS: [(&str, &str); 4] = [
+/// Log targets of earlier releases and their current paths. The first match applies.
+const MOVED_TARGETS: [(&str, &str); 9] = [
+    (
+        "broker::leadership::even",
+        "broker::leadership::apply_balance_plan",
+    ),
+    (
+        "broker::movement::departures",
+        "broker::movement::decommission",
+    ),
+    ("segment_log::log::round", "segment_log::log::flush"),
+    (
+        "replication::raft::forgotten",
+        "replication::raft::evictions",
+    ),
+    ("replication::peer::strangers", "peers::admission"),
     ("replication::peer", "peers"),
     ("replication::repair", "replication::recovery::repair"),
     ("replication::doubt", "replication::recovery::doubt"),

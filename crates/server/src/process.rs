@@ -23,7 +23,7 @@ use tonic_health::server::HealthReporter;
 
 use crate::RunError;
 use crate::advertised;
-use crate::cluster::{self, LocalMembership, PeerNeighbours};
+use crate::cluster::{self, LocalMembership, PeerGossip};
 use crate::data_directory::{DataDirectory, StoredIdentity};
 use crate::grpc::GrpcServer;
 use crate::health::Health;
@@ -201,9 +201,9 @@ async fn start(
             broker
         }
         Some(network) => {
-            let neighbours = Arc::new(PeerNeighbours::new(network.clone()));
+            let gossip = Arc::new(PeerGossip::new(network.clone()));
             let clock = clock.clone();
-            let start = Broker::start_with_peers(replication, neighbours, clock, broker_settings);
+            let start = Broker::start_with_peers(replication, gossip, clock, broker_settings);
             let broker = start.await?;
             cluster::install_peer_policy(network, &broker);
             broker

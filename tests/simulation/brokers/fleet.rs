@@ -185,7 +185,7 @@ impl Fleet {
         process.set_device_delay(member.device_delay.clone());
         let boot = Arc::new(Mutex::new(Boot::Opening));
         let endpoint = self.world.network.join(replica, &process);
-        let neighbours = self.world.hearsay.join(id, replica);
+        let gossip = self.world.hearsay.join(id, replica);
         let settings = BrokerSettings {
             formation: member.formation,
             retention_interval: Duration::from_secs(3),
@@ -214,8 +214,7 @@ impl Fleet {
                 Err(reason) => Err(reason),
                 Ok((directory, groups, clock)) => {
                     flush(&directory, within);
-                    let started =
-                        Broker::start_with_peers(groups, neighbours, clock, settings).await;
+                    let started = Broker::start_with_peers(groups, gossip, clock, settings).await;
                     started.map_err(|error| error.to_string())
                 }
             };

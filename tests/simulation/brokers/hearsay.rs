@@ -98,11 +98,11 @@ impl ClusterGossip for Ear {
             .find_map(|(_, told)| told.load)
     }
 
-    fn tell_load(&self, load: BrokerLoad) {
+    fn publish_load(&self, load: BrokerLoad) {
         self.tell(|told| told.load = Some(load));
     }
 
-    fn tell_leaderships(&self, leads: Vec<(GroupId, LeaderView)>) {
+    fn publish_leaderships(&self, leads: Vec<(GroupId, LeaderView)>) {
         self.tell(|told| told.leads = leads);
     }
 

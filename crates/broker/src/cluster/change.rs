@@ -223,7 +223,7 @@ impl Broker {
     pub(crate) fn unreachable(&self) -> BTreeSet<BrokerId> {
         let here = self.settings.identity.broker;
         let known: Vec<BrokerId> = self.state(|state| state.brokers().map(|b| b.id).collect());
-        let is_gone = |id: &BrokerId| *id != here && !self.neighbours.is_reachable(*id);
+        let is_gone = |id: &BrokerId| *id != here && !self.gossip.is_reachable(*id);
         known.into_iter().filter(is_gone).collect()
     }
 }

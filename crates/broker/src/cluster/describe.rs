@@ -153,7 +153,7 @@ impl Broker {
         let load = if is_this {
             Some(own)
         } else {
-            self.neighbours.load(broker.id)
+            self.gossip.load(broker.id)
         };
         let count = |of: &HashMap<ReplicaId, u64>| of.get(&broker.replica).copied();
         BrokerOverview {
@@ -163,7 +163,7 @@ impl Broker {
             rack: broker.rack.clone(),
             state: self.shown_state(broker),
             // A broker that has not reported its load has not reported its leaderships either.
-            is_reachable: load.is_some() && (is_this || self.neighbours.is_reachable(broker.id)),
+            is_reachable: load.is_some() && (is_this || self.gossip.is_reachable(broker.id)),
             leaders: count(&counts.leaders).unwrap_or(0),
             leads_alone: count(&counts.lead_alone).unwrap_or(0),
             replicas: count(&counts.replicas).unwrap_or(0),

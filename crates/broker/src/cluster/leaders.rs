@@ -29,18 +29,17 @@ impl Broker {
     /// Whether a replica's broker is reachable. Followers without a quorum keep naming a dead leader.
     pub(crate) fn is_replica_reachable(&self, leader: ReplicaId) -> bool {
         let broker = self.broker_of(leader);
-        leader == self.replica()
-            || broker.is_some_and(|broker| self.neighbours.is_reachable(broker))
+        leader == self.replica() || broker.is_some_and(|broker| self.gossip.is_reachable(broker))
     }
 
     /// The leader's own view, local or gossiped; otherwise the leader that the local replica follows.
     pub(crate) fn leader_view(&self, topic: &TopicName, group: GroupId) -> Option<LeaderView> {
         let GroupId::Log { partition, .. } = group else {
-            return self.neighbours.leader(group);
+            return self.gossip.leader(group);
         };
         let local = self.partitions.find(topic, partition).ok();
         let own = local.map(|found| found.partition.group.status());
-        let gossiped = self.neighbours.leader(group);
+        let gossiped = self.gossip.leader(group);
         // Ignore gossip from an older term, even if the new term has no leader yet.
         let is_over =
             |gossiped: &LeaderView| own.as_ref().is_some_and(|own| gossiped.term < own.term);

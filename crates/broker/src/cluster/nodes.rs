@@ -47,7 +47,7 @@ impl Broker {
                 .filter_map(|known| node(known, state))
                 .collect()
         });
-        let is_there = |node: &KafkaNode| node.id == here || self.neighbours.is_reachable(node.id);
+        let is_there = |node: &KafkaNode| node.id == here || self.gossip.is_reachable(node.id);
         let there: Vec<_> = nodes
             .iter()
             .filter(|node| is_there(node))

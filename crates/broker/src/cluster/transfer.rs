@@ -49,7 +49,7 @@ impl Broker {
     fn no_candidate_error(&self, replicas: &[ReplicaId]) -> TransferLeadershipError {
         match replicas == [self.replica()] {
             true => TransferLeadershipError::OnlyReplica,
-            false => TransferLeadershipError::NobodyElse,
+            false => TransferLeadershipError::NoEligibleReplica,
         }
     }
 
@@ -87,8 +87,8 @@ impl Broker {
             Some((broker.id, broker.state))
         });
         known.is_some_and(|(id, state)| {
-            let leaves = || self.neighbours.load(id).is_some_and(|load| load.is_leaving);
-            let is_there = || self.neighbours.is_reachable(id) && !leaves();
+            let leaves = || self.gossip.load(id).is_some_and(|load| load.is_leaving);
+            let is_there = || self.gossip.is_reachable(id) && !leaves();
             state.may_lead() && (replica == self.replica() || is_there())
         })
     }

@@ -81,7 +81,7 @@ impl Explain for PartitionError {
                 "partition {partition} of topic `{topic}` has no quorum; try again, or list missing replicas with `strand topic describe {topic}`"
             ),
             Self::Lost { gone, of } => format!(
-                "nobody leads partition {partition} of topic `{topic}`: {gone} of its {of} replicas were on disks that were replaced, and no quorum of those that knew its records is left; delete the topic, and create it again"
+                "partition {partition} of topic `{topic}` has no leader: {gone} of its {of} replicas were on disks that were replaced, and no quorum of those that knew its records is left; delete the topic, and create it again"
             ),
             Self::Damaged { file, byte, reason } => format!(
                 "partition {partition} of topic `{topic}` is damaged: {} at byte {byte}: {reason}; restore the file, or delete the topic",

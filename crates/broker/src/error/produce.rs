@@ -43,7 +43,7 @@ impl Explain for ProduceBatchError {
             }
             .to_string(),
             Self::Refused(ProduceRefusal::LogMovedOn { expected, actual }) => format!(
-                "a batch for partition {partition} of topic `{topic}` was to be written at offset {expected}, the log goes on at {actual}; read what came in between, and decide again"
+                "a batch for partition {partition} of topic `{topic}` was to be written at offset {expected}, but the log ends at {actual}; read the records in between, then retry"
             ),
             Self::Refused(refusal) => format!(
                 "a batch for partition {partition} of topic `{topic}` is refused: {refusal}"

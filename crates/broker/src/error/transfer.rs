@@ -15,7 +15,7 @@ pub enum TransferLeadershipError {
     /// The partition has no other replica.
     OnlyReplica,
     /// No other broker could lead now.
-    NobodyElse,
+    NoEligibleReplica,
     /// The transfer to `broker` did not complete.
     Refused {
         broker: Option<BrokerId>,
@@ -33,7 +33,7 @@ impl Explain for TransferLeadershipError {
             Self::OnlyReplica => format!(
                 "partition {partition} of topic `{topic}` has no other replica that could lead it; give it one with `strand topic reassign`"
             ),
-            Self::NobodyElse => format!(
+            Self::NoEligibleReplica => format!(
                 "no other broker has a replica of partition {partition} of topic `{topic}` that is in sync and may lead; try again once one has caught up"
             ),
             Self::Refused { broker, reason } => format!(

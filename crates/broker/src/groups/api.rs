@@ -47,7 +47,7 @@ impl Broker {
     }
 
     fn leader_of_coordinator(&self, coordinator: &CoordinatorShard) -> Option<BrokerId> {
-        let gossiped = self.neighbours.leader(coordinator.group_id());
+        let gossiped = self.gossip.leader(coordinator.group_id());
         let gossiped = gossiped.map(|view| (view.term, view.leader));
         let own = coordinator.group().and_then(|group| {
             let status = group.status();

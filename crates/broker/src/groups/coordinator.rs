@@ -229,7 +229,7 @@ impl<'a> ActiveCoordinator<'a> {
     fn decide(&mut self) -> RoundOutcome {
         let (broker, group) = (self.broker, self.group);
         let time = broker.clock.now();
-        let is_first_release = |id| broker.neighbours.was_of_first_release(id);
+        let is_first_release = |id| broker.gossip.was_of_first_release(id);
         group.read(|machine| {
             broker.state(|cluster| {
                 let now = Instant::now();

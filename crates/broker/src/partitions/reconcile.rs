@@ -165,7 +165,7 @@ fn configure(topic: &OpenTopic) {
 /// Drops the gossip about a deleted topic.
 fn forget(broker: &Broker, topic: &OpenTopic) {
     for partition in (0..topic.topic.partition_count()).map(PartitionIndex::new) {
-        broker.neighbours.forget(GroupId::Log {
+        broker.gossip.forget(GroupId::Log {
             topic: topic.topic.id(),
             partition,
         });
@@ -188,5 +188,5 @@ fn publish_brokers(broker: &Broker) {
         .map(|known| (known.replica, known.broker))
         .collect();
     broker.partitions.names.replace(names);
-    broker.neighbours.brokers_changed(brokers);
+    broker.gossip.brokers_changed(brokers);
 }

@@ -160,7 +160,7 @@ impl Broker {
         let status = self.metadata.status();
         // The previous run's leader is still named until another is elected.
         let is_there = |leader: &ReplicaId| {
-            *leader == self.replica() || self.neighbours.replicas().contains(leader)
+            *leader == self.replica() || self.gossip.replicas().contains(leader)
         };
         let leader = status.leader.filter(is_there);
         match founders {

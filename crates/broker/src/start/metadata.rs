@@ -22,11 +22,11 @@ const METADATA: StateGroupId = StateGroupId {
 /// [`StartError::Metadata`], naming file and byte where it is damaged and this broker is alone.
 pub(super) async fn open(
     replication: &Arc<Replication>,
-    neighbours: &Arc<dyn ClusterGossip>,
+    gossip: &Arc<dyn ClusterGossip>,
     formation: Formation,
 ) -> Result<StateGroup<ClusterMachine>, StartError> {
     check_not_lost(replication).await?;
-    let opened = state_group::open(replication, neighbours, formation, METADATA).await;
+    let opened = state_group::open(replication, gossip, formation, METADATA).await;
     opened.map_err(|reason| StartError::Metadata { reason })
 }
 

@@ -28,7 +28,7 @@ pub(crate) struct StateGroupId {
 /// A text, naming file and byte where it is damaged and this broker is alone.
 pub(crate) async fn open<M: StateMachine>(
     replication: &Arc<Replication>,
-    neighbours: &Arc<dyn ClusterGossip>,
+    gossip: &Arc<dyn ClusterGossip>,
     formation: Formation,
     id: StateGroupId,
 ) -> Result<StateGroup<M>, String> {
@@ -40,7 +40,7 @@ pub(crate) async fn open<M: StateMachine>(
             Err(OpenGroupError::Repairing { .. }) => {}
             Err(error) if error.is_damage() && formation != Formation::Alone => {
                 tracing::error!(group = id.name, %error, "what is kept here is damaged, and repaired from the other brokers");
-                repair(replication, neighbours, id, error.suspect()).await;
+                repair(replication, gossip, id, error.suspect()).await;
             }
             Err(error) => return Err(error.to_string()),
         }
@@ -50,12 +50,12 @@ pub(crate) async fn open<M: StateMachine>(
 
 async fn repair(
     replication: &Replication,
-    neighbours: &Arc<dyn ClusterGossip>,
+    gossip: &Arc<dyn ClusterGossip>,
     id: StateGroupId,
     suspect: Option<&Path>,
 ) {
-    let neighbours = neighbours.clone();
-    let others = Arc::new(move || neighbours.replicas());
+    let gossip = gossip.clone();
+    let others = Arc::new(move || gossip.replicas());
     let suspects = suspect.map(Path::to_owned).into_iter().collect();
     let begun = replication.repair_state_group(id.number, id.name, others, suspects);
     begun.await;

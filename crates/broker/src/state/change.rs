@@ -95,7 +95,7 @@ impl Broker {
             all.filter(|id| *id != here && !has_left(*id)).collect()
         });
         for broker in others {
-            let reads = self.neighbours.metadata_format(broker);
+            let reads = self.gossip.metadata_format(broker);
             if reads.is_none_or(|reads| reads < needed) {
                 return Err(ChangeError::UpgradeFirst {
                     broker,

@@ -34,7 +34,7 @@ impl Broker {
                     self.replication.free_bytes(),
                 )
             } else {
-                let load = self.neighbours.load(broker).unwrap_or_default();
+                let load = self.gossip.load(broker).unwrap_or_default();
                 (load.replicas_max, load.free_bytes)
             };
             let wanted = held.get(&replica).unwrap_or(&0) + added;

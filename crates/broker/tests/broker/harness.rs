@@ -62,14 +62,14 @@ pub(crate) async fn start_with(
     disk: Arc<dyn Disk>,
     settings: BrokerSettings,
 ) -> Result<Node, StartError> {
-    let neighbours = Arc::new(NoGossip {
+    let gossip = Arc::new(NoGossip {
         broker: settings.identity.broker,
     });
     let groups = ReplicationSettings::new(ReplicaId::new(0));
     let around = Around {
         groups,
         peers: Arc::new(NoPeers),
-        neighbours,
+        gossip,
     };
     start_among(disk, settings, around).await
 }
@@ -78,7 +78,7 @@ pub(crate) async fn start_with(
 pub(crate) struct Around {
     pub(crate) groups: ReplicationSettings,
     pub(crate) peers: Arc<dyn Peers>,
-    pub(crate) neighbours: Arc<dyn ClusterGossip>,
+    pub(crate) gossip: Arc<dyn ClusterGossip>,
 }
 
 pub(crate) async fn start_among(
@@ -104,7 +104,7 @@ pub(crate) async fn start_among(
     let replication = replication.expect("the votes open");
     let started = tokio::time::timeout(
         PATIENCE,
-        Broker::start_with_peers(replication, around.neighbours, shared, settings),
+        Broker::start_with_peers(replication, around.gossip, shared, settings),
     );
     Ok(Node {
         broker: started.await.expect("the start ends")?,

@@ -41,9 +41,9 @@ impl ClusterGossip for Upgrade {
         None
     }
 
-    fn tell_load(&self, _load: BrokerLoad) {}
+    fn publish_load(&self, _load: BrokerLoad) {}
 
-    fn tell_leaderships(&self, _leads: Vec<(GroupId, LeaderView)>) {}
+    fn publish_leaderships(&self, _leads: Vec<(GroupId, LeaderView)>) {}
 
     fn forget(&self, _group: GroupId) {}
 
@@ -92,7 +92,7 @@ async fn protocols_mix_in_a_group_only_once_no_broker_is_of_the_first_release() 
     let around = Around {
         groups: ReplicationSettings::new(ReplicaId::new(0)),
         peers: Arc::new(NoPeers),
-        neighbours: upgrade.clone(),
+        gossip: upgrade.clone(),
     };
     let disk = SimulatedDisk::new(1);
     let node = start_among(disk.mount(), settings(), around).await.unwrap();

@@ -158,9 +158,8 @@ async fn member(id: u32, network: Arc<network::Network>, gossip: Arc<hearsay::He
             rack: None,
         })
     };
-    let neighbours = gossip.of(BrokerId::new(id));
-    let broker =
-        Broker::start_with_peers(replication.unwrap(), neighbours, clock.clone(), settings);
+    let gossip = gossip.of(BrokerId::new(id));
+    let broker = Broker::start_with_peers(replication.unwrap(), gossip, clock.clone(), settings);
     let broker = broker.await.unwrap();
     let api = grpc_api::routes(broker.clone(), clock, GrpcApiSettings::new("0.0.0-test"));
     let server = grpc_api::tuned(Server::builder(), 100)

@@ -92,7 +92,7 @@ pub(super) async fn submit(
                     produced.waiting += 1;
                     session.submit_to(to, batch, Acks::Quorum, place).await;
                 }
-                Err(refused) => refused.tell(&mut answer),
+                Err(refused) => refused.report(&mut answer),
             }
             answers.push(answer);
         }
@@ -128,7 +128,7 @@ impl BatchRejection {
         }
     }
 
-    fn tell(self, answer: &mut PartitionProduceResponse) {
+    fn report(self, answer: &mut PartitionProduceResponse) {
         answer.error_code = self.code.into();
         answer.error_message = self.reason;
     }
@@ -234,7 +234,7 @@ impl PendingProduceResponse {
                 let append_time = written.append_time.map(Timestamp::as_millis);
                 answer.log_append_time_ms = append_time.unwrap_or(-1);
             }
-            Err(error) => tell(&error, answer),
+            Err(error) => report(&error, answer),
         }
     }
 
@@ -271,7 +271,7 @@ impl PendingProduceResponse {
     }
 }
 
-fn tell(error: &At<ProduceBatchError>, answer: &mut PartitionProduceResponse) {
+fn report(error: &At<ProduceBatchError>, answer: &mut PartitionProduceResponse) {
     answer.error_code = failure::produce(error).into();
     let is_usual = matches!(
         error.error,

@@ -100,7 +100,7 @@ impl LogRepair {
     }
 
     /// Purges up to and including `upto`, for which a snapshot is stored. Blocks; can be retried after an error.
-    pub fn start_behind(&mut self, upto: LogId, offset_after: Offset) -> Result<(), RepairError> {
+    pub fn start_after(&mut self, upto: LogId, offset_after: Offset) -> Result<(), RepairError> {
         let first = self.first_index();
         if self.lost_start.is_none() && upto.index < first {
             if upto.index.next() == first {

@@ -31,7 +31,7 @@ impl LogRepair {
         read_state_file(&self.shared, &self.path, SNAPSHOT_FILE, LogIndex::ZERO)
     }
 
-    /// Replaces the snapshot durably. Call [`LogRepair::start_behind`] or [`LogRepair::start_before`] next. Blocks.
+    /// Replaces the snapshot durably. Call [`LogRepair::start_after`] or [`LogRepair::start_before`] next. Blocks.
     pub fn write_snapshot(&mut self, bytes: &[u8]) -> Result<(), CheckpointError> {
         let (shared, path) = (&self.shared, &self.path);
         write_state_file(shared, path, SNAPSHOT_FILE, LogIndex::ZERO, bytes)

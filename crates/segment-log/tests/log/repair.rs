@@ -73,7 +73,7 @@ impl Original {
     fn step(&self, repair: &mut LogRepair, chance: &mut Chance) -> Result<bool, String> {
         if repair.lost_start().is_some() {
             let (purged, offset) = self.purged.expect("only a purged log has a start file");
-            return done(repair.start_behind(purged, offset));
+            return done(repair.start_after(purged, offset));
         }
         if repair.lost_terms().is_some() {
             return done(repair.adopt_terms(&self.terms));

@@ -121,7 +121,7 @@ fn another_snapshot_at_or_after_the_start_needs_no_copies() {
         let mut repair = repair.unwrap();
         repair.write_snapshot(b"new").unwrap();
         let offset = Offset::new(upto + 1);
-        repair.start_behind(id(upto), offset).unwrap();
+        repair.start_after(id(upto), offset).unwrap();
         assert!(repair.is_whole());
         drop(repair);
         drop(directory);
@@ -143,7 +143,7 @@ fn what_follows_an_entry_of_another_term_than_the_snapshot_goes_with_it() {
         term: Term::new(2).unwrap(),
         index: LogIndex::new(30),
     };
-    repair.start_behind(other, Offset::new(31)).unwrap();
+    repair.start_after(other, Offset::new(31)).unwrap();
     assert!(repair.is_whole());
     drop(repair);
     drop(directory);
@@ -204,7 +204,7 @@ fn nothing_that_a_deposed_leader_wrote_is_taken_for_what_follows_a_snapshot_far_
                 term: Term::new(committed).unwrap(),
                 index: LogIndex::new(120),
             };
-            repair.start_behind(upto, Offset::new(120)).unwrap();
+            repair.start_after(upto, Offset::new(120)).unwrap();
             assert!(repair.is_whole());
             drop(repair);
             let log = directory.open_log(path(), LogSettings::default()).unwrap();
@@ -236,7 +236,7 @@ fn a_power_cut_while_the_log_restarts_after_a_snapshot_leaves_no_entry_of_an_ear
             let repair = directory.open_for_repair(path(), small_segments(), &suspects());
             let mut repair = repair.ok()?;
             repair.write_snapshot(b"new").ok()?;
-            repair.start_behind(other, Offset::new(31)).ok()
+            repair.start_after(other, Offset::new(31)).ok()
         });
         disk.crash();
         let log = open(&disk, &small_segments()).unwrap();

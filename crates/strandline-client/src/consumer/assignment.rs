@@ -23,7 +23,7 @@ impl Consumer {
                 self.losses = state.losses;
                 self.release_all();
             }
-            self.assigned = state.told.map(|grant| grant.assigned).unwrap_or_default();
+            self.assigned = state.grant.map(|grant| grant.assigned).unwrap_or_default();
             self.stop_revoked(&state.holds);
             self.look_up_new_partitions(Duration::ZERO);
             if let Some(trouble) = state.trouble {

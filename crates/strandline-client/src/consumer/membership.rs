@@ -28,7 +28,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug)]
 pub(super) struct ConsumerMembershipState {
     /// `None` while not a member.
-    pub(super) told: Option<MemberGrant>,
+    pub(super) grant: Option<MemberGrant>,
     /// The partitions that the consumer has claimed.
     pub(super) holds: BTreeSet<TopicPartition>,
     /// Number of membership losses. Each one ends the ownership of all partitions.
@@ -61,7 +61,7 @@ impl MembershipHandle {
         settings: ConsumerSettings,
     ) -> Self {
         let (state, seen) = watch::channel(ConsumerMembershipState {
-            told: None,
+            grant: None,
             holds: BTreeSet::new(),
             losses: 0,
             certain_until: Instant::now(),
@@ -108,7 +108,7 @@ impl MembershipHandle {
     /// The last assignment; `None` if the membership was lost more than `losses` times.
     pub(super) fn grant(&self, losses: u64) -> Option<MemberGrant> {
         let state = self.seen.borrow();
-        state.told.clone().filter(|_| state.losses == losses)
+        state.grant.clone().filter(|_| state.losses == losses)
     }
 
     /// Claims the `wanted` partitions that are still assigned. Returns the assignment and those partitions, if any.
@@ -118,7 +118,7 @@ impl MembershipHandle {
     ) -> Option<(MemberGrant, BTreeSet<TopicPartition>)> {
         let mut taken = None;
         self.state.send_if_modified(|state| {
-            if let Some(grant) = &state.told {
+            if let Some(grant) = &state.grant {
                 let held = wanted & &grant.assigned;
                 state.holds.extend(held.iter().cloned());
                 taken = Some((grant.clone(), held));
@@ -170,7 +170,7 @@ impl MembershipTask {
             self.heartbeat_loop().await;
             self.state.send_modify(|state| {
                 silent_since = state.heard;
-                state.told = None;
+                state.grant = None;
                 state.holds.clear();
                 state.losses += 1;
             });
@@ -202,7 +202,7 @@ impl MembershipTask {
 
     fn apply_grant(&self, grant: MemberGrant, sent: Instant) {
         self.state.send_modify(|state| {
-            state.told = Some(grant);
+            state.grant = Some(grant);
             state.certain_until = sent + self.settings.session_timeout;
             state.heard = sent;
             state.trouble = None;
@@ -215,7 +215,7 @@ impl MembershipTask {
         let mut changes = self.state.subscribe();
         loop {
             let state = changes.borrow_and_update().clone();
-            let Some(grant) = state.told else { return };
+            let Some(grant) = state.grant else { return };
             let holds = &grant.assigned | &state.holds;
             let is_settled = holds == grant.assigned;
             if !is_settled {
@@ -274,7 +274,7 @@ impl MembershipTask {
         held: &BTreeSet<TopicPartition>,
     ) {
         let has_let_go = |state: &ConsumerMembershipState| {
-            let assigned = state.told.as_ref().map(|grant| &grant.assigned);
+            let assigned = state.grant.as_ref().map(|grant| &grant.assigned);
             assigned.is_none_or(|assigned| (assigned | &state.holds) != *held)
         };
         // Cannot fail, because `self` owns a sender.

@@ -41,7 +41,7 @@ impl ToOpen {
     }
 
     /// Replicas per broker when the partition was created; sets the heartbeat interval.
-    fn neighbours(&self) -> u64 {
+    fn gossip(&self) -> u64 {
         let placed = self.topic.topic.partition(self.partition);
         placed.map_or(0, |placed| placed.replicas_per_broker)
     }
@@ -78,7 +78,7 @@ pub(super) async fn open(broker: &Broker, wanted: ToOpen) -> bool {
             wanted.partition,
             settings,
             wanted.start(here),
-            wanted.neighbours(),
+            wanted.gossip(),
         )
         .await
     {

@@ -55,11 +55,11 @@ impl ClusterGossip for Ear {
         self.gossip.loads.lock().get(&broker).copied()
     }
 
-    fn tell_load(&self, load: BrokerLoad) {
+    fn publish_load(&self, load: BrokerLoad) {
         self.gossip.loads.lock().insert(self.broker, load);
     }
 
-    fn tell_leaderships(&self, leads: Vec<(GroupId, LeaderView)>) {
+    fn publish_leaderships(&self, leads: Vec<(GroupId, LeaderView)>) {
         if self.gossip.gone.lock().contains(&self.broker) {
             return;
         }

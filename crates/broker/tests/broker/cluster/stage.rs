@@ -156,7 +156,7 @@ impl Stage {
         let around = Around {
             groups: ReplicationSettings::new(member.replica),
             peers: self.network.of(member.replica),
-            neighbours: self.gossip.of(BrokerId::new(broker)),
+            gossip: self.gossip.of(BrokerId::new(broker)),
         };
         start_among(member.mounted.clone().unwrap(), settings, around)
     }

@@ -83,7 +83,7 @@ pub(crate) async fn run(args: DrainArgs, session: &CliSession) -> Result<(), Cli
     write_line(&match left {
         0 => format!("broker {broker} is drained: it leads nothing"),
         left if left == alone => format!(
-            "broker {broker} is drained: it leads nothing but {left} partitions that nobody can take over"
+            "broker {broker} is drained: it leads nothing but {left} partitions that no other broker can take over"
         ),
         left => format!("broker {broker} is being drained: it still leads {left} partitions"),
     })
@@ -153,7 +153,7 @@ fn progress(
     }
     if watch.is_count_stuck("leaders", left, now) && left > 0 {
         note = format!(
-            "{left} leaderships are left that nobody can take: the brokers of their other replicas are behind, or drained"
+            "{left} leaderships remain that no other broker can take: the brokers of their other replicas are behind, or drained"
         );
     }
     let total = first.saturating_sub(alone).max(left);

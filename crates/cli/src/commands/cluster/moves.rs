@@ -63,7 +63,7 @@ pub(crate) fn show_decided(moves: &[Move], session: &CliSession) -> Result<(), C
     }
     write_moves(moves)?;
     write_line("")?;
-    write_line("the moves go on by themselves; `strand cluster moves` shows how far they are")
+    write_line("the moves continue in the background; `strand cluster moves` shows their progress")
 }
 
 pub(super) fn write_moves(moves: &[Move]) -> Result<(), CliError> {

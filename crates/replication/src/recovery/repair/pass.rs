@@ -335,8 +335,6 @@ fn start_after(
             .map_err(io::Error::other)?;
     }
     let behind = snapshot.position.high_watermark;
-    repair
-        .start_behind(last, behind)
-        .map_err(io::Error::other)?;
+    repair.start_after(last, behind).map_err(io::Error::other)?;
     Ok(true)
 }

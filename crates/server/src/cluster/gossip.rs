@@ -19,14 +19,14 @@ const REACHABLE_AGE_MAX: Duration = Duration::from_millis(100);
 const UNKNOWN_TOPIC_TTL: Duration = Duration::from_secs(60);
 
 /// Implements [`ClusterGossip`] on the peer network.
-pub(crate) struct PeerNeighbours {
+pub(crate) struct PeerGossip {
     network: Arc<PeerNetwork>,
     /// The last published term of each group that this broker leads.
     published: Mutex<BTreeMap<GroupId, Term>>,
     reachable: Mutex<Option<(Instant, HashSet<BrokerId>)>>,
 }
 
-impl PeerNeighbours {
+impl PeerGossip {
     pub(crate) fn new(network: Arc<PeerNetwork>) -> Self {
         Self {
             network,
@@ -46,7 +46,7 @@ impl PeerNeighbours {
     }
 }
 
-impl ClusterGossip for PeerNeighbours {
+impl ClusterGossip for PeerGossip {
     fn leader(&self, group: GroupId) -> Option<LeaderView> {
         let ReportedLeadership {
             leadership,
@@ -99,7 +99,7 @@ impl ClusterGossip for PeerNeighbours {
         })
     }
 
-    fn tell_load(&self, load: BrokerLoad) {
+    fn publish_load(&self, load: BrokerLoad) {
         self.network.leaders().publish_load(GossipedLoad {
             disk_bytes: load.disk_bytes,
             replicas: load.replicas,
@@ -110,7 +110,7 @@ impl ClusterGossip for PeerNeighbours {
         });
     }
 
-    fn tell_leaderships(&self, leads: Vec<(GroupId, LeaderView)>) {
+    fn publish_leaderships(&self, leads: Vec<(GroupId, LeaderView)>) {
         let table = self.network.leaders();
         let mut before = {
             let now = leads.iter().map(|(group, view)| (*group, view.term));
