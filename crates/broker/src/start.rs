@@ -55,7 +55,7 @@ impl Broker {
         Self::start_with_peers(replication, Arc::new(gossip), clock, settings).await
     }
 
-    /// Starts a cluster member, which reaches its peers through `replication` and gets gossip from `neighbours`. It may
+    /// Starts a cluster member, which reaches its peers through `replication` and gets gossip from `gossip`. It may
     /// return before the broker has joined; then the partitions with local files are open and it keeps trying: see
     /// [`Broker::readiness`] and [`Broker::cast_out`].
     ///
