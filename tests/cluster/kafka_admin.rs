@@ -1,7 +1,7 @@
 //! What Kafka's clients and tools learn of several brokers: listeners, changes and throttles.
 
 use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
@@ -71,30 +71,37 @@ fn a_client_gets_the_addresses_of_the_listener_it_used() {
     }
 }
 
+/// Only a broker that has waited 500 ms for the leader may respond from old metadata.
+fn assert_fresh<T: PartialEq + std::fmt::Debug>(what: &str, wanted: T, ask: impl Fn() -> T) {
+    eventually(what, || {
+        let began = Instant::now();
+        let got = ask();
+        let was_late = began.elapsed() >= Duration::from_millis(500);
+        assert!(got == wanted || was_late, "{what}: {got:?}");
+        (got == wanted).then_some(())
+    });
+}
+
 #[test]
 fn right_after_a_change_every_broker_gives_the_same_answer() {
-    let cluster = Cluster::start(3);
+    // During an election a broker responds from its own metadata.
+    let cluster = Cluster::start_with(3, &["--election-timeout", "3s"]);
     let unknown = i16::from(ErrorCode::UnknownTopicOrPartition);
     for through in cluster.ids() {
         for (verb, code) in [("create", 0), ("delete", unknown)] {
             cluster.strand_at(through, &["topic", verb, "t"]).ok();
             for id in cluster.ids() {
-                let answer = ask(&cluster.kafka(id), &metadata(["t"]), 9);
-                assert_eq!(
-                    answer.topics[0].error_code, code,
-                    "{verb} through {through}, at {id}"
-                );
+                assert_fresh(&format!("{verb} through {through}, at {id}"), code, || {
+                    ask(&cluster.kafka(id), &metadata(["t"]), 9).topics[0].error_code
+                });
             }
         }
         // Over the Kafka port the next request comes within microseconds.
         for rate in (1..10).map(|rate| (rate + 10 * through).to_string()) {
             assert_eq!(throttle(&cluster, through, Some(&rate)), None);
             for id in cluster.ids() {
-                assert_eq!(
-                    config(&cluster, id, THROTTLE),
-                    Some(rate.clone()),
-                    "at {id}"
-                );
+                let throttle = || config(&cluster, id, THROTTLE);
+                assert_fresh(&format!("throttle at {id}"), Some(rate.clone()), throttle);
             }
         }
     }

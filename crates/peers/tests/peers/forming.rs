@@ -58,10 +58,17 @@ async fn a_brief_connection_from_a_foreign_broker_with_the_same_id_and_cluster_n
             cluster: ClusterId::from_bytes([0xf1; 16]),
             initial_brokers: 3,
         }));
-        let dials_in = foreign.start();
         let other = foreign.settings.disk;
-        until("it has met the other one", || known() == Some(other)).await;
-        dials_in.stop().await;
+        // The real broker 1 may overwrite the roster entry between two polls.
+        loop {
+            let dials_in = foreign.start();
+            let met = until("it has met the other one", || known() == Some(other));
+            let met = tokio::time::timeout(Duration::from_secs(2), met).await;
+            dials_in.stop().await;
+            if met.is_ok() {
+                break;
+            }
+        }
     };
     let third = async {
         come_and_gone.await;
