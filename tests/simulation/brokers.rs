@@ -4,8 +4,8 @@
 
 mod clients;
 mod fleet;
+mod gossip;
 mod harm;
-mod hearsay;
 mod members;
 mod pipelined;
 
@@ -27,8 +27,8 @@ use crate::run::{Outcome, judge_history};
 use crate::trace::{Trace, note};
 use clients::Client;
 use fleet::{Fleet, World};
+use gossip::FakeGossip;
 use harm::{hand_over, harm, is_calm, operate, wanted};
-use hearsay::Hearsay;
 use members::Simulated;
 use pipelined::{Library, Link};
 
@@ -64,7 +64,7 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     let world = World {
         hibernate_after: crate::run::hibernate_after(&mut chance, seed.is_multiple_of(2)),
         trace: trace.clone(),
-        hearsay: Hearsay::new(network.clone()),
+        gossip: FakeGossip::new(network.clone()),
         clock: Arc::new(NodeClock::new(Instant::now())),
         network,
     };

@@ -46,7 +46,7 @@ pub struct Broker {
     /// Why registration is still pending.
     pub(crate) joining: Mutex<Option<String>>,
     /// Why the cluster rejected this broker permanently.
-    pub(crate) cast_out: watch::Sender<Option<Arc<StartError>>>,
+    pub(crate) rejection: watch::Sender<Option<Arc<StartError>>>,
     pub(crate) started: Instant,
     /// Whether it has been ready since this start.
     pub(crate) was_ready: AtomicBool,
@@ -90,7 +90,7 @@ impl Broker {
 
     /// Resolves only if the cluster rejects this broker permanently.
     pub async fn wait_until_rejected(&self) -> Arc<StartError> {
-        let mut refused = self.cast_out.subscribe();
+        let mut refused = self.rejection.subscribe();
         let refused = refused.wait_for(Option::is_some).await;
         match refused.ok().and_then(|reason| reason.clone()) {
             Some(reason) => reason,

@@ -57,7 +57,7 @@ impl Broker {
 
     /// Starts a cluster member, which reaches its peers through `replication` and gets gossip from `gossip`. It may
     /// return before the broker has joined; then the partitions with local files are open and it keeps trying: see
-    /// [`Broker::readiness`] and [`Broker::cast_out`].
+    /// [`Broker::readiness`] and [`Broker::wait_until_rejected`].
     ///
     /// # Errors
     /// [`StartError`]. A damaged partition does not prevent a start; its requests fail.
@@ -83,7 +83,7 @@ impl Broker {
             stop: watch::Sender::new(false),
             registered: watch::Sender::new(false),
             joining: Mutex::default(),
-            cast_out: watch::Sender::default(),
+            rejection: watch::Sender::default(),
             started: Instant::now(),
             was_ready: AtomicBool::new(false),
             leaving: AtomicBool::new(false),

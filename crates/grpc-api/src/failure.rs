@@ -1,4 +1,4 @@
-//! Maps broker errors to gRPC reasons and error metadata. No other module does.
+//! Maps broker errors to gRPC reasons and error metadata. Invalid batches and names get theirs in `rpc::error`.
 //!
 //! The broker's messages already name topic, partition, numbers and remedy; this module adds the machine-readable
 //! parts.

@@ -278,7 +278,7 @@ impl Running {
         tokio::select! {
             reason = self.grpc.failed() => RunError::Ended { reason },
             reason = self.kafka.failed() => RunError::Ended { reason },
-            refused = self.broker.wait_until_rejected() => RunError::CastOut(refused),
+            refused = self.broker.wait_until_rejected() => RunError::Rejected(refused),
         }
     }
 

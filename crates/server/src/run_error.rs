@@ -28,7 +28,7 @@ pub enum RunError {
     Form(#[from] FormError),
     /// The cluster has permanently rejected the broker.
     #[error("the cluster does not take this broker: {0}")]
-    CastOut(Arc<StartError>),
+    Rejected(Arc<StartError>),
     #[error(transparent)]
     Bind(#[from] BindError),
     #[error(transparent)]
@@ -70,7 +70,7 @@ impl RunError {
             Self::Replication(OpenReplicationError::Settings(_)) => FAILED,
             Self::Replication(_) => DIRECTORY_UNUSABLE,
             Self::Start(error) => start_exit_code(error),
-            Self::CastOut(error) => start_exit_code(error),
+            Self::Rejected(error) => start_exit_code(error),
             Self::Form(_) => DIRECTORY_UNUSABLE,
             Self::Bind(_)
             | Self::NotSynced(_)

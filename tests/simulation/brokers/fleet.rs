@@ -14,7 +14,7 @@ use segment_log::disk::SimulatedDisk;
 use strandline_tests::chance::Chance;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::hearsay::Hearsay;
+use super::gossip::FakeGossip;
 use crate::network::Network;
 use crate::node::{NodeClock, flush};
 use crate::trace::{Trace, note};
@@ -33,7 +33,7 @@ pub(super) struct World {
     pub(super) hibernate_after: Duration,
     pub(super) trace: Trace,
     pub(super) network: Network,
-    pub(super) hearsay: Hearsay,
+    pub(super) gossip: FakeGossip,
     pub(super) clock: Arc<NodeClock>,
 }
 
@@ -185,7 +185,7 @@ impl Fleet {
         process.set_device_delay(member.device_delay.clone());
         let boot = Arc::new(Mutex::new(Boot::Opening));
         let endpoint = self.world.network.join(replica, &process);
-        let gossip = self.world.hearsay.join(id, replica);
+        let gossip = self.world.gossip.join(id, replica);
         let settings = BrokerSettings {
             formation: member.formation,
             retention_interval: Duration::from_secs(3),
@@ -250,7 +250,7 @@ impl Fleet {
         if let Some(replica) = member.replica {
             self.world.network.leave(replica);
         }
-        self.world.hearsay.leave(member.id);
+        self.world.gossip.leave(member.id);
         running.process.kill();
         match power_cut {
             true => member.disk.crash(),

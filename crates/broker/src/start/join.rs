@@ -76,7 +76,7 @@ pub(super) async fn run(broker: Arc<Broker>) {
     if let Err(error) = joined {
         tracing::error!(%error, "the cluster does not take this broker");
         *broker.joining.lock() = Some(error.to_string());
-        broker.cast_out.send_replace(Some(Arc::new(error)));
+        broker.rejection.send_replace(Some(Arc::new(error)));
     }
 }
 

@@ -3,7 +3,7 @@
 mod cut_off;
 mod evenness;
 mod failover;
-mod hearsay;
+mod gossip;
 mod leaving;
 mod lost_metadata;
 mod moving;

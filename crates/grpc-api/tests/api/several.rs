@@ -2,8 +2,8 @@
 
 mod full;
 #[allow(dead_code, reason = "it serves the broker's own tests, too")]
-#[path = "../../../broker/tests/broker/cluster/hearsay.rs"]
-mod hearsay;
+#[path = "../../../broker/tests/broker/cluster/gossip.rs"]
+mod gossip;
 mod joining;
 #[allow(dead_code, reason = "it serves other tests, too")]
 #[path = "../../../replication/tests/groups/network.rs"]
@@ -63,7 +63,7 @@ impl Several {
     }
 
     async fn open_on(network: Arc<network::Network>) -> Self {
-        let gossip = Arc::<hearsay::Hearsay>::default();
+        let gossip = Arc::<gossip::FakeGossip>::default();
         let starting = (0..BROKERS).map(|id| member(id, network.clone(), gossip.clone()));
         let several = Self(join_all(starting).await);
         for member in &several.0 {
@@ -122,7 +122,11 @@ impl Several {
     }
 }
 
-async fn member(id: u32, network: Arc<network::Network>, gossip: Arc<hearsay::Hearsay>) -> Member {
+async fn member(
+    id: u32,
+    network: Arc<network::Network>,
+    gossip: Arc<gossip::FakeGossip>,
+) -> Member {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let direct = listener.local_addr().unwrap();
     let relay = Relay::before(direct).await;

@@ -15,7 +15,7 @@ use peers::{PeerCallError, PeerReply, PeerRequest, RequestKind};
 use replication::ReplicationSettings;
 use segment_log::disk::{Disk, SimulatedDisk};
 
-use super::hearsay::Hearsay;
+use super::gossip::FakeGossip;
 use crate::harness::{Around, Node, PATIENCE, eventually, name, start_among};
 use crate::network::Network;
 
@@ -36,7 +36,7 @@ struct Member {
 /// The brokers of one test.
 pub(super) struct Stage {
     pub(super) network: Arc<Network>,
-    gossip: Arc<Hearsay>,
+    gossip: Arc<FakeGossip>,
     members: BTreeMap<u32, Member>,
     disks: u8,
     racks: &'static [&'static str],

@@ -10,7 +10,7 @@ use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::topic_client::TopicClient;
 use tonic::{Code, Status};
 
-use super::{BROKERS, Member, eventually, hearsay, member, network};
+use super::{BROKERS, Member, eventually, gossip, member, network};
 use crate::stage::{from, plain};
 
 const TOPIC: &str = "t";
@@ -18,7 +18,7 @@ const TOPIC: &str = "t";
 #[tokio::test]
 async fn a_broker_that_has_not_joined_says_not_ready_instead_of_what_it_knew() {
     let network = Arc::<network::Network>::default();
-    let gossip = Arc::<hearsay::Hearsay>::default();
+    let gossip = Arc::<gossip::FakeGossip>::default();
     for other in 0..2 {
         network.cut(2, other);
     }

@@ -10,7 +10,7 @@ use crate::network::Network;
 
 /// The gossip of all brokers. Clones share state.
 #[derive(Clone)]
-pub(super) struct Hearsay {
+pub(super) struct FakeGossip {
     network: Network,
     told: Arc<Mutex<BTreeMap<BrokerId, Told>>>,
 }
@@ -23,7 +23,7 @@ struct Told {
     load: Option<BrokerLoad>,
 }
 
-impl Hearsay {
+impl FakeGossip {
     pub(super) fn new(network: Network) -> Self {
         Self {
             network,
@@ -39,9 +39,9 @@ impl Hearsay {
             load: None,
         };
         self.told.lock().unwrap().insert(broker, told);
-        Arc::new(Ear {
+        Arc::new(GossipEndpoint {
             broker,
-            hearsay: self.clone(),
+            gossip: self.clone(),
         })
     }
 
@@ -51,19 +51,19 @@ impl Hearsay {
 }
 
 /// One broker's view of the gossip.
-struct Ear {
+struct GossipEndpoint {
     broker: BrokerId,
-    hearsay: Hearsay,
+    gossip: FakeGossip,
 }
 
-impl Ear {
+impl GossipEndpoint {
     /// The gossip of all reachable brokers, including this one.
     fn heard(&self) -> Vec<(BrokerId, Told)> {
-        let told = self.hearsay.told.lock().unwrap();
+        let told = self.gossip.told.lock().unwrap();
         let Some(here) = told.get(&self.broker).map(|told| told.replica) else {
             return Vec::new();
         };
-        let network = &self.hearsay.network;
+        let network = &self.gossip.network;
         let is_open = |there| here == there || !network.is_cut_between(here, there);
         let heard = told.iter().filter(|(_, told)| is_open(told.replica));
         heard
@@ -72,7 +72,7 @@ impl Ear {
     }
 
     fn tell(&self, change: impl FnOnce(&mut Told)) {
-        let mut told = self.hearsay.told.lock().unwrap();
+        let mut told = self.gossip.told.lock().unwrap();
         // A broker that was just killed has no entry.
         if let Some(told) = told.get_mut(&self.broker) {
             change(told);
@@ -80,7 +80,7 @@ impl Ear {
     }
 }
 
-impl ClusterGossip for Ear {
+impl ClusterGossip for GossipEndpoint {
     fn leader(&self, group: GroupId) -> Option<LeaderView> {
         let views = self.heard().into_iter().flat_map(|(_, told)| told.leads);
         let views = views.filter(|(of, _)| *of == group).map(|(_, view)| view);
@@ -107,7 +107,7 @@ impl ClusterGossip for Ear {
     }
 
     fn forget(&self, group: GroupId) {
-        let mut told = self.hearsay.told.lock().unwrap();
+        let mut told = self.gossip.told.lock().unwrap();
         for told in told.values_mut() {
             told.leads.retain(|(of, _)| *of != group);
         }

@@ -9,16 +9,16 @@ use parking_lot::Mutex;
 
 /// Delivers all gossip to all brokers immediately.
 #[derive(Default)]
-pub(super) struct Hearsay {
+pub(super) struct FakeGossip {
     leaders: Mutex<HashMap<GroupId, (BrokerId, LeaderView)>>,
     loads: Mutex<HashMap<BrokerId, BrokerLoad>>,
     gone: Mutex<HashSet<BrokerId>>,
     replicas: Mutex<HashMap<BrokerId, ReplicaId>>,
 }
 
-impl Hearsay {
+impl FakeGossip {
     pub(super) fn of(self: &Arc<Self>, broker: BrokerId) -> Arc<dyn ClusterGossip> {
-        Arc::new(Ear {
+        Arc::new(GossipEndpoint {
             broker,
             gossip: self.clone(),
         })
@@ -36,12 +36,12 @@ impl Hearsay {
     }
 }
 
-struct Ear {
+struct GossipEndpoint {
     broker: BrokerId,
-    gossip: Arc<Hearsay>,
+    gossip: Arc<FakeGossip>,
 }
 
-impl ClusterGossip for Ear {
+impl ClusterGossip for GossipEndpoint {
     fn leader(&self, group: GroupId) -> Option<LeaderView> {
         let leaders = self.gossip.leaders.lock();
         leaders.get(&group).map(|(_, view)| view.clone())
