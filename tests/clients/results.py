@@ -18,7 +18,7 @@ COLUMNS = {
     "admin": "topics, partitions, configs, groups, offsets, deleted records",
     "same data over gRPC": "a gRPC client reads the client's records and commits, and vice versa",
     "topic created again": "producer and consumer continue after the topic is deleted and recreated",
-    "records deleted": "an idempotent producer continues after its records are deleted",
+    "records deleted": "an idempotent producer and a group continue after their records are deleted",
     "producer forgotten": "an idempotent producer continues after the partition has dropped its state",
     "leaders killed": "three brokers are killed in turn; every acknowledged record is read once and in order",
 }

@@ -112,7 +112,7 @@ impl Door for Simulated {
 
     async fn commit(&mut self, by: &Member, partition: u32, offset: u64) -> Result<(), Setback> {
         let new = NewOffset {
-            offset: Offset::new(offset),
+            offset: Some(Offset::new(offset)),
             leader_epoch: None,
             metadata: String::new(),
         };

@@ -1,5 +1,7 @@
 //! Commits offsets.
 
+use std::collections::BTreeSet;
+
 use model::{GroupName, MemberId, Offset};
 
 use super::classic::ClassicPhase;
@@ -38,8 +40,8 @@ pub struct Committer {
 /// An offset to be committed. A lower one than before is legal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewOffset {
-    /// The first offset that is not processed yet.
-    pub offset: Offset,
+    /// The first offset that is not processed yet. `None` deletes the committed offset.
+    pub offset: Option<Offset>,
     /// The leader epoch of the last processed record, where the consumer knows.
     pub leader_epoch: Option<u32>,
     /// Opaque to the broker; at most [`COMMIT_METADATA_BYTES_MAX`] bytes.
@@ -70,11 +72,16 @@ impl CommitOffsets {
         self.check_committer(round.group(&self.group))?;
         round.check_capacity(&self.group, 0)?;
         let (mut results, mut committed) = (Vec::new(), Vec::new());
+        let mut deleted = BTreeSet::new();
         for (place, new) in &self.offsets {
             let checked = self.check(round, place, new);
             results.push(checked.map(|partition| {
+                let Some(offset) = new.offset else {
+                    deleted.insert(partition);
+                    return;
+                };
                 let kept = OffsetAndMetadata {
-                    offset: new.offset,
+                    offset,
                     leader_epoch: new.leader_epoch,
                     metadata: new.metadata.clone(),
                     at: round.time,
@@ -82,6 +89,7 @@ impl CommitOffsets {
                 committed.push((partition, kept));
             }));
         }
+        round.forget(&self.group, deleted);
         if !committed.is_empty() {
             round.commit(&self.group, committed);
         }

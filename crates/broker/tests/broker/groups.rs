@@ -44,7 +44,7 @@ async fn commits_that_come_together_are_written_together() {
         offsets: vec![(
             (name("t"), PartitionIndex::new(partition)),
             NewOffset {
-                offset: Offset::new(u64::from(partition) + 1),
+                offset: Some(Offset::new(u64::from(partition) + 1)),
                 leader_epoch: None,
                 metadata: String::new(),
             },

@@ -101,7 +101,7 @@ pub(super) fn commit(request: &v1::CommitOffsetsRequest) -> Result<CommitOffsets
             u32::try_from(epoch).map_err(|_| InvalidField::new("leader_epoch", epoch, "0 or more"))
         };
         let new = NewOffset {
-            offset: rpc::offset("offset", wanted.offset).map_err(within)?,
+            offset: Some(rpc::offset("offset", wanted.offset).map_err(within)?),
             leader_epoch: wanted.leader_epoch.map(epoch).transpose().map_err(within)?,
             metadata: wanted.metadata.clone(),
         };

@@ -59,7 +59,8 @@ fn wanted(topic: TopicName, asked: &OffsetCommitRequestPartition) -> CheckedOffs
     let partition = numbers::partition(asked.partition_index);
     let place = (topic, partition.ok_or(ErrorCode::UnknownTopicOrPartition)?);
     let new = NewOffset {
-        offset: numbers::offset(asked.committed_offset).ok_or(ErrorCode::OffsetOutOfRange)?,
+        // kafkajs commits -1 or -2 to reset its position, and clients read a negative offset as "none".
+        offset: numbers::offset(asked.committed_offset),
         leader_epoch: u32::try_from(asked.committed_leader_epoch).ok(),
         metadata: asked.committed_metadata.clone().unwrap_or_default(),
     };

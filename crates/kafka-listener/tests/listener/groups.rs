@@ -115,6 +115,12 @@ async fn a_member_learns_its_id_joins_shares_out_commits_and_leaves() {
         0
     );
     assert_eq!(committed(&mut client).await, Some(5));
+    let mut reset = commit(&member, generation_id);
+    reset.topics[0].partitions[0].committed_offset = -2;
+    assert_eq!(code(client.ask(&reset, 9).await), 0);
+    assert_eq!(committed(&mut client).await, None);
+    let again = client.ask(&commit(&member, generation_id), 9).await;
+    assert_eq!(code(again), 0);
     let leave = LeaveGroupRequest {
         group_id: GROUP.to_owned(),
         members: vec![MemberIdentity {

@@ -11,7 +11,7 @@ use crate::{CommitError, GroupError};
 
 fn offset(offset: u64) -> NewOffset {
     NewOffset {
-        offset: Offset::new(offset),
+        offset: Some(Offset::new(offset)),
         leader_epoch: Some(3),
         metadata: "here".to_owned(),
     }

@@ -65,7 +65,7 @@ fn join_classic(group: &str, id: &str, metadata_bytes: usize) -> JoinClassicGrou
 
 fn commit(group: &str) -> CommitOffsets {
     let offset = NewOffset {
-        offset: Offset::new(1),
+        offset: Some(Offset::new(1)),
         leader_epoch: None,
         metadata: String::new(),
     };
