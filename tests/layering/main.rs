@@ -204,8 +204,10 @@ fn named_by(package: &Value) -> Vec<String> {
 fn manifests() -> Vec<(PathBuf, String)> {
     let crates = fs::read_dir(root().join("crates")).expect("the crates");
     crates
+        .map(|entry| entry.expect("an entry"))
+        .filter(|entry| entry.path().is_dir())
         .map(|entry| {
-            let name = entry.expect("an entry").file_name();
+            let name = entry.file_name();
             let path = Path::new("crates").join(name).join("Cargo.toml");
             let text = fs::read_to_string(root().join(&path)).expect("a manifest");
             (path, text)

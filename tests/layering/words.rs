@@ -17,7 +17,7 @@ fn no_two_types_share_a_name() {
             files_by_name.entry(name).or_default().push(path);
         }
     }
-    assert!(files_by_name.contains_key("Offset"));
+    assert!(files_by_name.contains_key("Broker"));
     files_by_name.retain(|_, files| files.len() > 1);
     assert!(files_by_name.is_empty(), "{files_by_name:#?}");
 }
