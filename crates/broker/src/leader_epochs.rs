@@ -82,7 +82,12 @@ impl Broker {
         let at = |error: ListOffsetsError| At::new(topic, partition, error);
         let located = self.locate(topic, partition).await;
         let local = located.map_err(|error| at(error.into()))?.partition;
-        latest(&local).await.map_err(at)?;
+        let end = latest(&local).await.map_err(at)?;
+        // No record has term 0, but it is Kafka's first epoch, and Go clients commit it for "unknown". With its true end
+        // they would detect a truncation and rewind to the log start.
+        if epoch == Term::ZERO {
+            return Ok(Some(TermEnd { term: epoch, end }));
+        }
         Ok(local.group.log().term_end(epoch))
     }
 }

@@ -31,13 +31,10 @@ impl KafkaHandler for DescribeConfigsRequest {
                 Ok(_) => (ErrorCode::None, None),
                 Err((code, reason)) => (*code, Some(reason.clone())),
             };
-            let wanted = resource.configuration_keys;
+            // An empty list asks for all configs, as in Kafka.
+            let wanted = resource.configuration_keys.unwrap_or_default();
             let mut configs = described.unwrap_or_default();
-            configs.retain(|config| {
-                wanted
-                    .as_ref()
-                    .is_none_or(|keys| keys.contains(&config.name))
-            });
+            configs.retain(|config| wanted.is_empty() || wanted.contains(&config.name));
             for config in &mut configs {
                 if !self.include_synonyms {
                     config.synonyms.clear();

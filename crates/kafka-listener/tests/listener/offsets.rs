@@ -190,4 +190,11 @@ async fn an_epoch_ends_where_its_records_do_and_of_one_that_never_was_nothing_is
     let newer = epoch_end(&mut client, epoch + 1).await;
     let reported = (newer.error_code, newer.leader_epoch, newer.end_offset);
     assert_eq!(reported, (0, -1, -1), "the client starts over");
+    let zero = epoch_end(&mut client, 0).await;
+    let reported = (zero.error_code, zero.leader_epoch, zero.end_offset);
+    assert_eq!(
+        reported,
+        (0, 0, 2),
+        "a commit with epoch 0 rewinds no group"
+    );
 }

@@ -108,6 +108,9 @@ async fn configs_are_set_shown_with_their_source_and_given_back() {
     );
     let synonyms: Vec<_> = shown.synonyms.iter().map(|one| one.name.as_str()).collect();
     assert_eq!(synonyms, ["retention.ms", "log.retention.ms"]);
+    let mut all = describe.clone();
+    all.resources[0].configuration_keys = Some(Vec::new());
+    assert!(client.ask(&all, 4).await.results[0].configs.len() > 1);
     for _ in 0..2 {
         // Also where it is not set.
         let back = client.ask(&alter(1, "retention.ms", None), 1).await;
