@@ -55,7 +55,7 @@ const SHUTDOWN_WAIT_MAX: Duration = Duration::from_secs(3);
 /// // The metadata group: GroupStart::Found(the first 3, or 5, of member.initial_brokers), else GroupStart::Join.
 /// network.set_policy(policy);                           // once the metadata is open
 /// network.addresses().register(brokers_of_the_metadata);    // and on every change of them
-/// …
+/// // Serve.
 /// replication.shutdown().await;
 /// network.shutdown().await;                             // before the cores are stopped
 /// ```
