@@ -50,7 +50,7 @@ pub(super) fn join_among_connect_workers(stage: &Stage) -> Seen {
     join(stage, |request| request.group = CLASSIC.to_owned())
 }
 
-/// Members of another group that subscribe to so many topics that only the first is accepted.
+/// Joins another group with three members whose topic names together exceed its byte limit; only the first is accepted.
 pub(super) fn join_with_many_names(stage: &Stage) -> Vec<Seen> {
     let names: Vec<String> = (0..9_000).map(|number| format!("{number:0>240}")).collect();
     let joins = (0..3).map(|member| {
