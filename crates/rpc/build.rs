@@ -5,13 +5,14 @@ use std::{env, fs};
 
 use protox::prost::Message as _;
 
-const FILES: [&str; 6] = [
+const FILES: [&str; 7] = [
     "strandline/v1/common.proto",
     "strandline/v1/producer.proto",
     "strandline/v1/consumer.proto",
     "strandline/v1/group.proto",
     "strandline/v1/topic.proto",
     "strandline/v1/cluster.proto",
+    "strandline/v1/security.proto",
 ];
 
 /// Broker-to-broker protocol: messages only, without reflection descriptors or generated services.

@@ -12,17 +12,19 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The arrows of the picture in `crates/README.md`: each crate and what it may name, besides `model`.
-const ARROWS: [(&str, &[&str]); 14] = [
+const ARROWS: [(&str, &[&str]); 16] = [
     ("model", &[]),
     ("segment-log", &[]),
     ("metadata", &[]),
     ("rpc", &[]),
     ("kafka-wire", &[]),
-    ("peers", &["rpc"]),
+    ("credentials", &[]),
+    ("tls", &[]),
+    ("peers", &["rpc", "tls"]),
     ("replication", &["segment-log", "peers"]),
-    ("broker", &["replication", "metadata"]),
-    ("grpc-api", &["broker", "rpc"]),
-    ("kafka-listener", &["broker", "kafka-wire"]),
+    ("broker", &["replication", "metadata", "credentials"]),
+    ("grpc-api", &["broker", "rpc", "tls"]),
+    ("kafka-listener", &["broker", "kafka-wire", "tls"]),
     (
         "server",
         &[
@@ -30,6 +32,8 @@ const ARROWS: [(&str, &[&str]); 14] = [
             "metadata",
             "rpc",
             "kafka-wire",
+            "credentials",
+            "tls",
             "peers",
             "replication",
             "broker",
@@ -39,7 +43,7 @@ const ARROWS: [(&str, &[&str]); 14] = [
     ),
     ("strandline-client", &["rpc"]),
     ("client", &["strandline-client"]),
-    ("cli", &["strandline-client", "server", "segment-log"]),
+    ("cli", &["strandline-client", "server", "segment-log", "tls"]),
 ];
 const ONLY_UNSAFE_FILE: &str = "crates/segment-log/src/disk/mapping.rs";
 /// The one of the tests: it takes the place of a function of the C library, so that simulations repeat themselves.
@@ -83,7 +87,7 @@ fn only_replication_names_openraft() {
 #[test]
 fn crates_without_input_and_output_name_neither_an_async_runtime_nor_sockets() {
     for (name, dependencies) in crates() {
-        if ["model", "metadata", "segment-log"].contains(&name.as_str()) {
+        if ["model", "metadata", "credentials", "segment-log"].contains(&name.as_str()) {
             for banned in ["tokio", "tonic", "axum", "prost"] {
                 let is_banned = dependencies.iter().any(|dependency| dependency == banned);
                 assert!(!is_banned, "{name} must not name {banned}");

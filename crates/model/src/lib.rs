@@ -3,6 +3,7 @@
 //! Every other crate may depend on this one. It has no I/O, async, configuration or protocol code. Records are stored
 //! as Kafka's RecordBatch v2, byte for byte; see [`batch`].
 
+pub mod access;
 pub mod batch;
 pub mod clock;
 pub mod disk_epoch;

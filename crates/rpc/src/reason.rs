@@ -100,6 +100,23 @@ macro_rules! reasons {
 }
 
 reasons! {
+    /// The cluster is closed and the call has no credentials, or wrong, expired or revoked ones.
+    NotProven = "NOT_PROVEN": Unauthenticated, Refused, Never;
+    /// No rule allows the call; `principal`, `operation`, `resource` and `remedy` say which would.
+    NotAllowed = "NOT_ALLOWED": PermissionDenied, Refused, Never;
+    /// The call carries or returns a secret, and the connection is not encrypted.
+    TlsRequired = "TLS_REQUIRED": FailedPrecondition, Refused, Never;
+    /// No user has this name.
+    UnknownUser = "UNKNOWN_USER": NotFound, NotFound, Never;
+    /// There is a user of this name already.
+    UserExists = "USER_EXISTS": AlreadyExists, Refused, Never;
+    /// No token has this id.
+    UnknownToken = "UNKNOWN_TOKEN": NotFound, NotFound, Never;
+    /// The cluster has reached its limit of users, rules, tokens or quotas, or a user its limit of roles.
+    AccessLimit = "ACCESS_LIMIT": ResourceExhausted, OverLimit, Never;
+    /// A broker lacks the cluster key or is down, so the cluster cannot close or sign.
+    ClusterKeyNeeded = "CLUSTER_KEY_NEEDED": FailedPrecondition, Refused, Never;
+
     /// A field is negative, missing, out of bounds or not understood; `field` and `value` name it.
     InvalidField = "INVALID_FIELD": InvalidArgument, Refused, Never;
     /// A message is not valid protobuf for its type.

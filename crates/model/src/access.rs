@@ -1,0 +1,27 @@
+//! The vocabulary of access control: principals, rules, stored credentials, quotas and the security report.
+//!
+//! Names and codes are Kafka's ("Authorization and ACLs"; KIP-13, KIP-290, KIP-554). The `metadata` crate stores and
+//! evaluates these types.
+
+mod credential;
+mod finding;
+mod named;
+mod principal;
+mod quota;
+mod rule;
+
+pub use credential::{ScramCredential, ScramMechanism, Secret, TokenId};
+pub use finding::{Finding, FindingKind};
+pub use named::UnknownName;
+pub use principal::{
+    ClientCertificate, Grantee, PRINCIPAL_NAME_BYTES_MAX, Principal, PrincipalError, RoleName,
+    UserName,
+};
+pub use quota::{QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate};
+pub use rule::{
+    AccessRule, CLUSTER_RESOURCE, Operation, PatternFilter, PatternType, Permission, Resource,
+    ResourceType, RuleFilter, WILDCARD,
+};
+
+#[cfg(test)]
+mod tests;
