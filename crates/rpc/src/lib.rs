@@ -4,6 +4,7 @@
 //! messages in HTTP/2 data. [`Reason`] lists every error reason; `v1::Error` carries one with its metadata, inside a
 //! response or as a status.
 
+pub mod access;
 pub mod codec;
 mod enums;
 mod error;
