@@ -128,6 +128,11 @@ pub(crate) const fn change(error: &ChangeError) -> ErrorCode {
     }
 }
 
+/// The code that answers a change, also one that succeeded.
+pub(crate) fn of_change<T>(changed: &Result<T, ChangeError>) -> ErrorCode {
+    changed.as_ref().err().map_or(ErrorCode::None, change)
+}
+
 pub(crate) const fn group(error: &GroupError) -> ErrorCode {
     match error {
         GroupError::NotCoordinator { .. } => ErrorCode::NotCoordinator,

@@ -1,7 +1,7 @@
 //! Maps refused changes of the cluster metadata to Kafka error codes. The parent module maps all other errors,
 //! including refused batches.
 
-use broker::MetadataRefusal;
+use broker::{AccessRefusal, MetadataRefusal};
 use kafka_wire::ErrorCode;
 
 pub(super) const fn of(refusal: &MetadataRefusal) -> ErrorCode {
@@ -31,6 +31,7 @@ pub(super) const fn of(refusal: &MetadataRefusal) -> ErrorCode {
         MetadataRefusal::TooManyTopics { .. } | MetadataRefusal::TooManyPartitions { .. } => {
             ErrorCode::PolicyViolation
         }
+        MetadataRefusal::Access(refusal) => access(refusal),
         // Transient: a retry may succeed.
         MetadataRefusal::NotFormed
         | MetadataRefusal::StillForming { .. }
@@ -53,5 +54,16 @@ pub(super) const fn of(refusal: &MetadataRefusal) -> ErrorCode {
         | MetadataRefusal::TooFewBrokersRemain { .. }
         | MetadataRefusal::LastBroker { .. }
         | MetadataRefusal::NothingInDoubt { .. } => ErrorCode::UnknownServerError,
+    }
+}
+
+const fn access(refusal: &AccessRefusal) -> ErrorCode {
+    match refusal {
+        AccessRefusal::UnknownUser(_) | AccessRefusal::UnknownToken(_) => {
+            ErrorCode::ResourceNotFound
+        }
+        AccessRefusal::UserExists(_) => ErrorCode::DuplicateResource,
+        AccessRefusal::TooMany { .. } => ErrorCode::PolicyViolation,
+        AccessRefusal::Invalid { .. } => ErrorCode::InvalidRequest,
     }
 }

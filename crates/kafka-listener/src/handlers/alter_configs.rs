@@ -6,13 +6,16 @@ use broker::{ConfigSource, Throttle, TopicConfigDescription};
 use kafka_wire::messages::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterConfigsResourceResponse, AlterConfigsResponse,
 };
+use model::access::Operation;
 
-use super::configs::{BROKER, ConfigRejection, check_kind, error_fields, topic, update};
+use super::configs::{BROKER, ConfigRejection, check_resource, error_fields, topic, update};
 use super::{KafkaHandler, broker_configs};
 use crate::call::KafkaRequestContext;
+use crate::rights;
 
 impl KafkaHandler for AlterConfigsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> AlterConfigsResponse {
+        rights::allow_empty(call, &self.resources);
         let mut responses = Vec::new();
         for resource in self.resources {
             let (code, reason) = error_fields(alter(&resource, self.validate_only, call).await);
@@ -35,7 +38,8 @@ async fn alter(
     validate_only: bool,
     call: &KafkaRequestContext,
 ) -> Result<(), ConfigRejection> {
-    check_kind(resource.resource_type)?;
+    let (kind, name) = (resource.resource_type, &resource.resource_name);
+    check_resource(kind, name, Operation::AlterConfigs, call)?;
     if resource.resource_type == BROKER {
         let removed = Throttle::ALL
             .into_iter()

@@ -8,15 +8,24 @@ use kafka_wire::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartition,
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
+use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
+use super::metadata::numbers_of;
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers};
+use crate::{failure, numbers, rights};
 
 type ReassignmentRejection = (ErrorCode, Option<String>);
 
 impl KafkaHandler for AlterPartitionReassignmentsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> AlterPartitionReassignmentsResponse {
+        if let Err(refusal) = rights::check(call, Operation::Alter, Resource::CLUSTER) {
+            return AlterPartitionReassignmentsResponse {
+                error_code: refusal.code.into(),
+                error_message: refusal.reason,
+                ..AlterPartitionReassignmentsResponse::default()
+            };
+        }
         let mut wishes = Vec::new();
         let mut answers: HashMap<(usize, usize), Result<(), ReassignmentRejection>> =
             HashMap::new();
@@ -33,8 +42,9 @@ impl KafkaHandler for AlterPartitionReassignmentsRequest {
             }
         }
         // One call, because a topic's replication factor changes only if all its partitions change.
-        let decided = call.broker.reassign(wishes, false).await.into_iter();
-        let decided = decided.map(|decided| {
+        let decided = call.broker.reassign(wishes.clone(), false).await;
+        let decided = decided.into_iter().zip(&wishes).map(|(decided, wish)| {
+            audit(wish, failure::of_change(&decided), call);
             let refused = |error| (failure::change(&error), Some(error.to_string()));
             decided.map(drop).map_err(refused)
         });
@@ -60,6 +70,15 @@ impl KafkaHandler for AlterPartitionReassignmentsRequest {
             ..AlterPartitionReassignmentsResponse::default()
         }
     }
+}
+
+fn audit(wish: &ReassignmentRequest, code: ErrorCode, call: &KafkaRequestContext) {
+    let (topic, partition, brokers) = (&wish.topic, wish.partition, numbers_of(&wish.brokers));
+    rights::audit(
+        call,
+        code,
+        format_args!("reassigned partition {partition} of topic `{topic}` to brokers {brokers:?}"),
+    );
 }
 
 fn parse_reassignment(

@@ -5,17 +5,21 @@ use kafka_wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
     AlterReplicaLogDirsResponse,
 };
+use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
+use crate::rights;
 
 impl KafkaHandler for AlterReplicaLogDirsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> AlterReplicaLogDirsResponse {
+        let allowed = rights::check(call, Operation::Alter, Resource::CLUSTER);
         let mut response = AlterReplicaLogDirsResponse::default();
         for directory in self.dirs {
-            let code = match directory.path == call.settings.data_directory {
-                true => ErrorCode::None,
-                false => ErrorCode::LogDirNotFound,
+            let code = match &allowed {
+                Err(refusal) => refusal.code,
+                Ok(()) if directory.path == call.settings.data_directory => ErrorCode::None,
+                Ok(()) => ErrorCode::LogDirNotFound,
             };
             let result = |partition_index| AlterReplicaLogDirPartitionResult {
                 partition_index,

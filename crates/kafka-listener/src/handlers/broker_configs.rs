@@ -14,7 +14,7 @@ use super::configs::{
     type_of,
 };
 use crate::call::KafkaRequestContext;
-use crate::failure;
+use crate::{failure, rights};
 
 /// Where a throttle comes from: it is set for this broker, or for all.
 const SOURCE_DYNAMIC: i8 = 2;
@@ -69,7 +69,20 @@ pub(super) async fn update(
     if validate_only {
         return Ok(());
     }
+    let whose = broker.map_or("all brokers".to_owned(), |broker| {
+        format!("broker {broker}")
+    });
+    let shown = rates.iter().map(|(throttle, rate)| match rate {
+        Some(rate) => format!("{}={rate}", throttle.name()),
+        None => format!("no {}", throttle.name()),
+    });
+    let shown = shown.collect::<Vec<_>>().join(", ");
     let set = call.broker.set_throttles(broker, rates).await;
+    rights::audit(
+        call,
+        failure::of_change(&set),
+        format_args!("changed configs of {whose}: {shown}"),
+    );
     set.map_err(|error| (failure::change(&error), error.to_string()))
 }
 

@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use broker::{ConfigKind, TopicConfigDescription, TopicDetails};
 use kafka_wire::ErrorCode;
+use model::access::{Operation, Resource};
 
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers};
+use crate::{failure, numbers, rights};
 
 /// Kinds of resources.
-pub(super) const TOPIC: i8 = 2;
+const TOPIC: i8 = 2;
 pub(super) const BROKER: i8 = 4;
 
 /// Where a value comes from.
@@ -54,24 +55,36 @@ pub(super) async fn update(
     call: &KafkaRequestContext,
 ) -> Result<(), ConfigRejection> {
     let name = numbers::topic(name).map_err(|code| (code, format!("{name:?} names no topic")))?;
+    let change = format!("changed configs of topic `{name}`: set {set:?}, removed {remove:?}");
     let updated = call
         .broker
         .update_topic(&name, set, remove, validate_only)
         .await;
+    if !validate_only {
+        rights::audit(call, failure::of_change(&updated), change);
+    }
     updated
         .map(drop)
         .map_err(|error| (failure::change(&error), error.to_string()))
 }
 
-/// Refuses a resource that is neither a topic nor a broker.
-pub(super) fn check_kind(kind: i8) -> Result<(), ConfigRejection> {
-    match kind {
-        TOPIC | BROKER => Ok(()),
-        _ => Err((
-            ErrorCode::InvalidRequest,
-            "only topics and brokers have configs here".to_owned(),
-        )),
-    }
+/// Checks a right on a topic, or on the cluster for a broker's configs. Refuses other kinds of resources.
+pub(super) fn check_resource(
+    kind: i8,
+    name: &str,
+    operation: Operation,
+    call: &KafkaRequestContext,
+) -> Result<(), ConfigRejection> {
+    let resource = match kind {
+        TOPIC => Resource::topic(name),
+        BROKER => Resource::CLUSTER,
+        _ => {
+            call.caller.nothing_to_check();
+            let reason = "only topics and brokers have configs here";
+            return Err((ErrorCode::InvalidRequest, reason.to_owned()));
+        }
+    };
+    Ok(rights::check(call, operation, resource)?)
 }
 
 /// The type of a config's value.

@@ -3,17 +3,19 @@
 use std::collections::BTreeSet;
 
 use broker::{GroupDetails, GroupProtocol, MemberDescription, NamedPartition};
+use kafka_wire::ErrorCode;
 use kafka_wire::messages::consumer_group_describe::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedAssignment,
     DescribedConsumerGroup, DescribedTopicPartitions, Member,
 };
-use model::MemberId;
+use model::access::{Operation, Resource};
+use model::{MemberId, TopicName};
 
 use super::KafkaHandler;
 use super::describe_groups::{find, state};
-use super::operations::{ON_GROUP, if_asked};
+use super::operations::if_asked;
 use crate::call::KafkaRequestContext;
-use crate::numbers;
+use crate::{numbers, rights};
 
 /// Values of `member_type`.
 const CLASSIC: i8 = 0;
@@ -21,11 +23,18 @@ const CONSUMER: i8 = 1;
 
 impl KafkaHandler for ConsumerGroupDescribeRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ConsumerGroupDescribeResponse {
+        rights::allow_empty(call, &self.group_ids);
         let mut groups = Vec::new();
         for group_id in BTreeSet::from_iter(self.group_ids) {
-            groups.push(match find(&group_id, GroupProtocol::Consumer, call).await {
+            let found = find(&group_id, GroupProtocol::Consumer, call).await;
+            let found = found.and_then(|group| check_topics(&group, call).map(|()| group));
+            groups.push(match found {
                 Ok(group) => DescribedConsumerGroup {
-                    authorized_operations: if_asked(self.include_authorized_operations, ON_GROUP),
+                    authorized_operations: if_asked(
+                        self.include_authorized_operations,
+                        Resource::group(&group_id),
+                        call,
+                    ),
                     ..show(group_id, group, call)
                 },
                 Err((code, reason)) => DescribedConsumerGroup {
@@ -41,6 +50,33 @@ impl KafkaHandler for ConsumerGroupDescribeRequest {
             ..ConsumerGroupDescribeResponse::default()
         }
     }
+}
+
+/// Refuses a group with a topic that the caller may not describe, as Kafka does. The message must not name the topic.
+fn check_topics(
+    group: &GroupDetails,
+    call: &KafkaRequestContext,
+) -> Result<(), (ErrorCode, String)> {
+    let mut topics: BTreeSet<&TopicName> = BTreeSet::new();
+    for member in group.members.values() {
+        topics.extend(&member.settings.subscription.topics);
+        topics.extend(
+            member
+                .assigned
+                .iter()
+                .chain(&member.target)
+                .map(|(topic, _)| topic),
+        );
+    }
+    for topic in topics {
+        if let Err(refusal) =
+            rights::check(call, Operation::Describe, Resource::topic(topic.as_str()))
+        {
+            let reason = "the group consumes a topic that this client may not describe; the audit log names it";
+            return Err((refusal.code, reason.to_owned()));
+        }
+    }
+    Ok(())
 }
 
 fn show(

@@ -10,11 +10,13 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::consumer_group_heartbeat::{
     Assignment, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, TopicPartitions,
 };
+use model::access::{Operation, Resource, ResourceType};
 use model::{GroupName, MemberId, TopicId};
 use tokio::time::Instant;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
+use crate::rights::{self, KafkaRefusal};
 use crate::{failure, numbers};
 
 /// Special member epochs.
@@ -56,8 +58,7 @@ async fn answer(
     request: ConsumerGroupHeartbeatRequest,
     call: &KafkaRequestContext,
 ) -> Result<(MemberId, i32, Option<BTreeSet<NamedPartition>>), HeartbeatRejection> {
-    let group = GroupName::new(&request.group_id)
-        .map_err(|error| (ErrorCode::InvalidGroupId, error.to_string()))?;
+    let group = rights::group(call, Operation::Read, &request.group_id)?;
     let new = uuid::Uuid::new_v4().to_string();
     let member = match request.member_id.as_str() {
         // In version 0 the coordinator generates the id.
@@ -82,6 +83,7 @@ async fn answer(
     if epoch == LEAVES_FOR_A_WHILE {
         return Ok((member, epoch, None));
     }
+    check_subscription(&request, call)?;
     let current = match u32::try_from(epoch) {
         Ok(0) => join(&group, &member, &request, MemberSettings::default(), call).await?,
         Ok(epoch) => stay(&group, &member, epoch, &request, call).await?,
@@ -95,6 +97,23 @@ async fn answer(
         current.epoch.cast_signed(),
         Some(current.partitions),
     ))
+}
+
+/// The coordinator knows no rights and assigns every topic that a subscription names or matches.
+fn check_subscription(
+    request: &ConsumerGroupHeartbeatRequest,
+    call: &KafkaRequestContext,
+) -> Result<(), KafkaRefusal> {
+    for topic in request.subscribed_topic_names.iter().flatten() {
+        rights::check(call, Operation::Describe, Resource::topic(topic))?;
+    }
+    match request.subscribed_topic_regex.as_deref() {
+        None | Some("") => Ok(()),
+        Some(pattern) => {
+            let checked = call.caller.check_pattern(pattern);
+            checked.map_err(|denied| KafkaRefusal::denied(ResourceType::Topic, &denied))
+        }
+    }
 }
 
 /// Joins, or updates the member's settings. Omitted fields keep their values from `before`.

@@ -6,13 +6,19 @@ use kafka_wire::messages::create_partitions::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic,
     CreatePartitionsTopicResult,
 };
+use model::access::Operation;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
+use crate::rights::{self, TopicChangeQuota};
 use crate::{failure, numbers};
+
+/// First version with `ThrottlingQuotaExceeded`.
+const STRICT_QUOTA_SINCE: i16 = 3;
 
 impl KafkaHandler for CreatePartitionsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> CreatePartitionsResponse {
+        rights::allow_empty(call, &self.topics);
         let mut results = Vec::new();
         for wanted in self.topics {
             let grown = grow(&wanted, self.validate_only, call).await;
@@ -35,7 +41,7 @@ async fn grow(
     validate_only: bool,
     call: &KafkaRequestContext,
 ) -> Result<(), (ErrorCode, Option<String>)> {
-    let name = numbers::topic(&wanted.name).map_err(|code| (code, None))?;
+    let name = rights::topic(call, Operation::Alter, &wanted.name)?;
     let by_hand = wanted.assignments.as_ref().map(|all| {
         let placed = all.iter().map(|one| numbers::replicas(&one.broker_ids));
         placed.collect::<Option<Vec<_>>>()
@@ -65,6 +71,16 @@ async fn grow(
             .check_partitions(&name, total, placement)
             .map_err(refused);
     }
+    let quota = TopicChangeQuota::new(call, STRICT_QUOTA_SINCE);
+    quota.admit()?;
     let grown = call.broker.create_partitions(&name, total, placement).await;
-    grown.map(drop).map_err(refused)
+    let code = failure::of_change(&grown);
+    rights::audit(
+        call,
+        code,
+        format_args!("extended topic `{name}` to {total} partitions"),
+    );
+    grown.map_err(refused)?;
+    quota.charge(added.unwrap_or(0).into());
+    Ok(())
 }

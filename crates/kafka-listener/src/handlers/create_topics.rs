@@ -9,19 +9,25 @@ use kafka_wire::messages::create_topics::{
     CreateTopicsRequest, CreateTopicsResponse,
 };
 use model::BrokerId;
+use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
 use super::configs::{SOURCE_DEFAULT, SOURCE_TOPIC};
 use crate::call::KafkaRequestContext;
+use crate::rights::{self, TopicChangeQuota};
 use crate::{failure, numbers};
 
 /// Selects the broker's default.
 const DEFAULT: i32 = -1;
 
+/// First version with `ThrottlingQuotaExceeded`.
+const STRICT_QUOTA_SINCE: i16 = 6;
+
 type CreateTopicRejection = (ErrorCode, Option<String>);
 
 impl KafkaHandler for CreateTopicsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> CreateTopicsResponse {
+        rights::allow_empty(call, &self.topics);
         let mut topics = Vec::new();
         let mut named: HashMap<&str, usize> = HashMap::new();
         for wanted in &self.topics {
@@ -31,12 +37,13 @@ impl KafkaHandler for CreateTopicsRequest {
             let created = match named.get(wanted.name.as_str()) {
                 Some(1) => create(wanted, self.validate_only, call).await,
                 _ => {
+                    call.caller.nothing_to_check();
                     let reason = "the request names the topic twice".to_owned();
                     Err((ErrorCode::InvalidRequest, Some(reason)))
                 }
             };
             topics.push(match created {
-                Ok(created) => show(created),
+                Ok(created) => show(created, call),
                 Err((code, reason)) => CreatableTopicResult {
                     name: wanted.name.clone(),
                     error_code: code.into(),
@@ -57,8 +64,11 @@ async fn create(
     validate_only: bool,
     call: &KafkaRequestContext,
 ) -> Result<TopicCreation, CreateTopicRejection> {
-    let name = model::TopicName::new(&wanted.name)
-        .map_err(|error| (ErrorCode::InvalidTopicException, Some(error.to_string())))?;
+    let name = model::TopicName::new(&wanted.name).map_err(|error| {
+        call.caller.nothing_to_check();
+        (ErrorCode::InvalidTopicException, Some(error.to_string()))
+    })?;
+    rights::check_create(call, name.as_str())?;
     let set = wanted
         .configs
         .iter()
@@ -77,16 +87,30 @@ async fn create(
         DEFAULT => None,
         wanted => Some(u16::try_from(wanted).unwrap_or(0)),
     };
+    let quota = TopicChangeQuota::new(call, STRICT_QUOTA_SINCE);
+    if !validate_only {
+        quota.admit()?;
+    }
     let created = call.broker.create_topic(CreateTopic {
-        name,
+        name: name.clone(),
         partitions: partitions.filter(|_| is_counted),
         replication_factor: replicas.filter(|_| is_counted),
         placement,
         configs: set.collect(),
         validate_only,
     });
-    let refused = |error: broker::ChangeError| (failure::change(&error), Some(error.to_string()));
-    created.await.map_err(refused)
+    let created = created.await;
+    if !validate_only {
+        rights::audit(
+            call,
+            failure::of_change(&created),
+            format_args!("created topic `{name}`"),
+        );
+        if let Ok(created) = &created {
+            quota.charge(created.topic.partitions.len() as u64);
+        }
+    }
+    created.map_err(|error| (failure::change(&error), Some(error.to_string())))
 }
 
 /// The brokers of each partition, in the partitions' order.
@@ -113,8 +137,22 @@ fn placement(
     placed.ok_or_else(|| refused("a broker id is negative, or appears twice in a partition"))
 }
 
-fn show(created: TopicCreation) -> CreatableTopicResult {
+fn show(created: TopicCreation, call: &KafkaRequestContext) -> CreatableTopicResult {
     let topic = created.topic;
+    // No warning here: clients show the message only on errors.
+    let result = CreatableTopicResult {
+        name: topic.name.to_string(),
+        topic_id: topic.id.map(|id| *id.as_bytes()).unwrap_or_default(),
+        ..CreatableTopicResult::default()
+    };
+    let resource = Resource::topic(topic.name.as_str());
+    if !call.caller.may(Operation::DescribeConfigs, resource) {
+        return CreatableTopicResult {
+            topic_config_error_code: ErrorCode::TopicAuthorizationFailed.into(),
+            configs: Some(Vec::new()),
+            ..result
+        };
+    }
     let configs = topic
         .configs
         .into_iter()
@@ -128,12 +166,9 @@ fn show(created: TopicCreation) -> CreatableTopicResult {
             ..CreatableTopicConfigs::default()
         });
     CreatableTopicResult {
-        name: topic.name.to_string(),
-        topic_id: topic.id.map(|id| *id.as_bytes()).unwrap_or_default(),
         num_partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
         replication_factor: topic.replication_factor.cast_signed(),
         configs: Some(configs.collect()),
-        // No warning here: clients show the message only on errors.
-        ..CreatableTopicResult::default()
+        ..result
     }
 }

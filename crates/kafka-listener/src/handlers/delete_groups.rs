@@ -4,14 +4,15 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::delete_groups::{
     DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse,
 };
-use model::GroupName;
+use model::access::Operation;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
-use crate::failure;
+use crate::{failure, rights};
 
 impl KafkaHandler for DeleteGroupsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> DeleteGroupsResponse {
+        rights::allow_empty(call, &self.groups_names);
         let mut results = Vec::new();
         for group_id in self.groups_names {
             let deleted = delete(&group_id, call).await;
@@ -27,8 +28,15 @@ impl KafkaHandler for DeleteGroupsRequest {
     }
 }
 
-async fn delete(group: &str, call: &KafkaRequestContext) -> Result<(), ErrorCode> {
-    let group = GroupName::new(group).map_err(|_| ErrorCode::InvalidGroupId)?;
+async fn delete(name: &str, call: &KafkaRequestContext) -> Result<(), ErrorCode> {
+    let group = rights::group(call, Operation::Delete, name)?;
     let deleted = call.broker.delete_group(group).await;
-    deleted.map_err(|error| failure::group(&error))
+    let deleted = deleted.map_err(|error| failure::group(&error));
+    let code = deleted.err().unwrap_or(ErrorCode::None);
+    rights::audit(
+        call,
+        code,
+        format_args!("deleted group `{}`", name.escape_debug()),
+    );
+    deleted
 }

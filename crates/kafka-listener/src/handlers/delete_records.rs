@@ -6,19 +6,22 @@ use kafka_wire::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest,
     DeleteRecordsResponse, DeleteRecordsTopicResult,
 };
+use model::access::Operation;
 use model::{Offset, TopicName};
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers};
+use crate::{failure, numbers, rights};
 
 /// Selects all committed records.
 const ALL: i64 = -1;
 
 impl KafkaHandler for DeleteRecordsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> DeleteRecordsResponse {
+        rights::allow_empty(call, &self.topics);
         let topics = self.topics.into_iter().map(|topic| async move {
-            let name = numbers::topic(&topic.name);
+            let name = rights::topic(call, Operation::Delete, &topic.name);
+            let name = name.map_err(|refusal| refusal.code);
             let partitions = topic.partitions.iter().map(|asked| one(&name, asked, call));
             let partitions = join_all(partitions).await;
             DeleteRecordsTopicResult {
@@ -59,5 +62,14 @@ async fn delete(
         offset => Some(numbers::offset(offset).ok_or(ErrorCode::OffsetOutOfRange)?),
     };
     let deleted = call.broker.delete_records(topic, partition, before).await;
-    deleted.map_err(|error| failure::delete_records(&error))
+    let deleted = deleted.map_err(|error| failure::delete_records(&error));
+    let end = before.map_or("the end".to_owned(), |offset| format!("offset {offset}"));
+    rights::audit(
+        call,
+        deleted.err().unwrap_or(ErrorCode::None),
+        format_args!(
+            "deleted the records before {end} of partition {partition} of topic `{topic}`"
+        ),
+    );
+    deleted
 }

@@ -1,17 +1,21 @@
 //! Deletes topics.
 
-use kafka_wire::ErrorCode;
 use kafka_wire::messages::delete_topics::{
     DeletableTopicResult, DeleteTopicState, DeleteTopicsRequest, DeleteTopicsResponse,
 };
-use model::{TopicId, TopicName};
+use model::TopicName;
+use model::access::Operation;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers};
+use crate::failure;
+use crate::rights::{self, KafkaRefusal, TopicChangeQuota};
 
 /// First version with topic ids.
 const IDS_SINCE: i16 = 6;
+
+/// First version with `ThrottlingQuotaExceeded`.
+const STRICT_QUOTA_SINCE: i16 = 5;
 
 impl KafkaHandler for DeleteTopicsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> DeleteTopicsResponse {
@@ -23,6 +27,7 @@ impl KafkaHandler for DeleteTopicsRequest {
         for wanted in self.topics.into_iter().chain(named) {
             responses.push(delete(wanted, call).await);
         }
+        rights::allow_empty(call, &responses);
         DeleteTopicsResponse {
             responses,
             ..DeleteTopicsResponse::default()
@@ -36,41 +41,42 @@ async fn delete(wanted: DeleteTopicState, call: &KafkaRequestContext) -> Deletab
         topic_id: wanted.topic_id,
         ..DeletableTopicResult::default()
     };
-    let (name, id) = match find(&wanted, call) {
-        Ok(found) => found,
-        Err(code) => {
-            answer.error_code = code.into();
-            return answer;
-        }
+    let found = match &wanted.name {
+        Some(name) => rights::topic(call, Operation::Delete, name),
+        None => rights::topic_of_id(call, Operation::Delete, wanted.topic_id),
     };
-    answer.name = Some(name.to_string());
-    if call.version >= IDS_SINCE {
-        answer.topic_id = id.map(|id| *id.as_bytes()).unwrap_or(wanted.topic_id);
-    }
-    if let Err(error) = call.broker.delete_topic(&name).await {
-        answer.error_code = failure::change(&error).into();
-        answer.error_message = Some(error.to_string());
+    let deleted = match found {
+        Ok(name) => {
+            answer.name = Some(name.to_string());
+            if call.version >= IDS_SINCE && wanted.name.is_some() {
+                let id = call.broker.id_of_topic(&name);
+                answer.topic_id = id.map_or(wanted.topic_id, |id| *id.as_bytes());
+            }
+            delete_within_quota(&name, call).await
+        }
+        Err(refusal) => Err(refusal),
+    };
+    if let Err(refusal) = deleted {
+        answer.error_code = refusal.code.into();
+        answer.error_message = refusal.reason;
     }
     answer
 }
 
-fn find(
-    wanted: &DeleteTopicState,
+async fn delete_within_quota(
+    name: &TopicName,
     call: &KafkaRequestContext,
-) -> Result<(TopicName, Option<TopicId>), ErrorCode> {
-    match &wanted.name {
-        Some(name) => {
-            let name = numbers::topic(name)?;
-            let id = call.broker.id_of_topic(&name);
-            Ok((name, id))
-        }
-        None => {
-            let id = TopicId::from_bytes(wanted.topic_id);
-            let name = call
-                .broker
-                .topic_of_id(id)
-                .ok_or(ErrorCode::UnknownTopicId)?;
-            Ok((name, Some(id)))
-        }
-    }
+) -> Result<(), KafkaRefusal> {
+    let quota = TopicChangeQuota::new(call, STRICT_QUOTA_SINCE);
+    quota.admit()?;
+    let partitions = call.broker.partition_count(name).unwrap_or(0);
+    let deleted = call.broker.delete_topic(name).await;
+    let code = failure::of_change(&deleted);
+    rights::audit(call, code, format_args!("deleted topic `{name}`"));
+    deleted.map_err(|error| KafkaRefusal {
+        code,
+        reason: Some(error.to_string()),
+    })?;
+    quota.charge(partitions.into());
+    Ok(())
 }

@@ -4,9 +4,10 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::describe_cluster::{
     DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
 };
+use model::access::Resource;
 
 use super::KafkaHandler;
-use super::operations::{ON_CLUSTER, if_asked};
+use super::operations::if_asked;
 use crate::call::KafkaRequestContext;
 use crate::{nodes, numbers};
 
@@ -37,8 +38,11 @@ impl KafkaHandler for DescribeClusterRequest {
             rack: node.rack,
             is_fenced: false,
         });
-        response.cluster_authorized_operations =
-            if_asked(self.include_cluster_authorized_operations, ON_CLUSTER);
+        response.cluster_authorized_operations = if_asked(
+            self.include_cluster_authorized_operations,
+            Resource::CLUSTER,
+            call,
+        );
         response.brokers = brokers.collect();
         response
     }

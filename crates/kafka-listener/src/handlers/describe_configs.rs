@@ -8,18 +8,21 @@ use kafka_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
     DescribeConfigsResponse, DescribeConfigsResult, DescribeConfigsSynonym,
 };
+use model::access::Operation;
 
 use super::configs::{
-    BROKER, ConfigRejection, SOURCE_DEFAULT, SOURCE_TOPIC, TOPIC, check_kind, setting_of, topic,
+    BROKER, ConfigRejection, SOURCE_DEFAULT, SOURCE_TOPIC, check_resource, setting_of, topic,
     type_of,
 };
 use super::{KafkaHandler, broker_configs};
 use crate::call::KafkaRequestContext;
+use crate::rights;
 
 type DescribedConfig = DescribeConfigsResourceResult;
 
 impl KafkaHandler for DescribeConfigsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> DescribeConfigsResponse {
+        rights::allow_empty(call, &self.resources);
         // Deduplicate the resources.
         let mut seen = HashSet::new();
         let resources = self.resources.into_iter();
@@ -62,14 +65,13 @@ fn describe(
     resource: &DescribeConfigsResource,
     call: &KafkaRequestContext,
 ) -> Result<Vec<DescribedConfig>, ConfigRejection> {
-    match resource.resource_type {
-        TOPIC => {
-            let topic = topic(&resource.resource_name, call)?;
-            Ok(topic.configs.into_iter().map(of_topic).collect())
-        }
-        BROKER => broker_configs::describe(&resource.resource_name, call),
-        kind => check_kind(kind).map(|()| Vec::new()),
+    let (kind, name) = (resource.resource_type, &resource.resource_name);
+    check_resource(kind, name, Operation::DescribeConfigs, call)?;
+    if kind == BROKER {
+        return broker_configs::describe(name, call);
     }
+    let configs = topic(name, call)?.configs;
+    Ok(configs.into_iter().map(of_topic).collect())
 }
 
 fn of_topic(config: TopicConfigDescription) -> DescribedConfig {

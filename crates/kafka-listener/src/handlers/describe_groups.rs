@@ -7,22 +7,28 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
 };
-use model::{GroupName, MemberId};
+use model::MemberId;
+use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
-use super::operations::{ON_GROUP, if_asked};
+use super::operations::if_asked;
 use crate::call::KafkaRequestContext;
-use crate::failure;
+use crate::{failure, rights};
 
 /// First version in which a missing group is an error instead of `Dead`.
 const MISSING_IS_ERROR_SINCE: i16 = 6;
 
 impl KafkaHandler for DescribeGroupsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> DescribeGroupsResponse {
+        rights::allow_empty(call, &self.groups);
         let mut groups = Vec::new();
         for group_id in BTreeSet::from_iter(self.groups) {
             groups.push(DescribedGroup {
-                authorized_operations: if_asked(self.include_authorized_operations, ON_GROUP),
+                authorized_operations: if_asked(
+                    self.include_authorized_operations,
+                    Resource::group(&group_id),
+                    call,
+                ),
                 ..describe(group_id, call).await
             });
         }
@@ -54,14 +60,13 @@ async fn describe(group_id: String, call: &KafkaRequestContext) -> DescribedGrou
     }
 }
 
-/// Finds a group. One that uses another protocol counts as not found.
+/// Finds a group that the caller may describe. One that uses another protocol counts as not found.
 pub(super) async fn find(
     group_id: &str,
     protocol: GroupProtocol,
     call: &KafkaRequestContext,
 ) -> Result<GroupDetails, (ErrorCode, String)> {
-    let group = GroupName::new(group_id);
-    let group = group.map_err(|error| (ErrorCode::InvalidGroupId, error.to_string()))?;
+    let group = rights::group(call, Operation::Describe, group_id)?;
     let found = call.broker.describe_group(group).await;
     let found = found.map_err(|error| (failure::group(&error), error.to_string()))?;
     let spoken = found.listing.kind;

@@ -7,13 +7,21 @@ use kafka_wire::messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse,
     DescribeLogDirsResult, DescribeLogDirsTopic,
 };
+use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
-use crate::numbers;
+use crate::{numbers, rights};
 
 impl KafkaHandler for DescribeLogDirsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> DescribeLogDirsResponse {
+        if let Err(refusal) = rights::check(call, Operation::Describe, Resource::CLUSTER) {
+            // Versions without this code get an empty list, as from Kafka.
+            return DescribeLogDirsResponse {
+                error_code: refusal.code.into(),
+                ..DescribeLogDirsResponse::default()
+            };
+        }
         let wanted: Option<HashMap<String, Vec<i32>>> = self.topics.map(|topics| {
             let topics = topics.into_iter();
             topics
@@ -43,7 +51,7 @@ impl KafkaHandler for DescribeLogDirsRequest {
             let partitions = (!held.is_empty()).then_some(held)?;
             Some(DescribeLogDirsTopic { name, partitions })
         };
-        let topics = call.broker.describe_topics(None).topics.into_iter();
+        let topics = rights::visible_topics(call).into_iter();
         let disk = rustix::fs::statvfs(&call.settings.data_directory).ok();
         let bytes = |blocks: u64, block: u64| {
             i64::try_from(blocks.saturating_mul(block)).unwrap_or(i64::MAX)

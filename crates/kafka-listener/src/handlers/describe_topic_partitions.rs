@@ -7,12 +7,12 @@ use kafka_wire::messages::describe_topic_partitions::{
     Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
     DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
+use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
 use super::metadata::{Reachable, numbers_of};
-use super::operations::ON_TOPIC;
 use crate::call::KafkaRequestContext;
-use crate::numbers;
+use crate::{numbers, rights};
 
 /// Caps the requested page size.
 const PARTITIONS_MAX: usize = 2_000;
@@ -23,17 +23,15 @@ impl KafkaHandler for DescribeTopicPartitionsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> DescribeTopicPartitionsResponse {
         let names: BTreeSet<_> = self.topics.into_iter().map(|topic| topic.name).collect();
         let found: Vec<_> = match names.is_empty() {
-            true => {
-                let all = call.broker.describe_topics(None).topics.into_iter();
-                all.map(Ok).collect()
-            }
+            // Filter before paging, so that no cursor names a hidden topic.
+            true => rights::visible_topics(call).into_iter().map(Ok).collect(),
             false => names.iter().map(|name| find(name, call)).collect(),
         };
         // Read the brokers after the topics, as Metadata does.
         let there = Reachable::of(call);
         let found = found.into_iter();
         let mut topics: Vec<_> = found
-            .map(|one| one.map_or_else(|gone| gone, |topic| show(topic, &there)))
+            .map(|one| one.map_or_else(|gone| gone, |topic| show(topic, &there, call)))
             .collect();
         topics.sort_by(|left, right| left.name.cmp(&right.name));
         let begin = self.cursor.unwrap_or_default();
@@ -85,7 +83,8 @@ fn page(
 
 /// A topic, or its error entry.
 fn find(name: &str, call: &KafkaRequestContext) -> Result<broker::TopicDetails, PagedTopic> {
-    let found = numbers::topic(name).and_then(|name| {
+    let allowed = rights::topic(call, Operation::Describe, name);
+    let found = allowed.map_err(|refusal| refusal.code).and_then(|name| {
         let mut found = call.broker.describe_topics(Some(&[name]));
         found.topics.pop().ok_or(ErrorCode::UnknownTopicOrPartition)
     });
@@ -96,7 +95,8 @@ fn find(name: &str, call: &KafkaRequestContext) -> Result<broker::TopicDetails, 
     })
 }
 
-fn show(topic: broker::TopicDetails, there: &Reachable) -> PagedTopic {
+fn show(topic: broker::TopicDetails, there: &Reachable, call: &KafkaRequestContext) -> PagedTopic {
+    let resource = Resource::topic(topic.name.as_str());
     let partitions = topic.partitions.iter().map(|partition| {
         let (code, leader_id, leader_epoch) = there.leader(partition);
         DescribeTopicPartitionsResponsePartition {
@@ -115,7 +115,7 @@ fn show(topic: broker::TopicDetails, there: &Reachable) -> PagedTopic {
     PagedTopic {
         partitions: partitions.collect(),
         name: Some(topic.name.to_string()),
-        topic_authorized_operations: ON_TOPIC,
+        topic_authorized_operations: call.caller.authorized_operations(resource),
         topic_id: topic.id.map(|id| *id.as_bytes()).unwrap_or_default(),
         ..PagedTopic::default()
     }

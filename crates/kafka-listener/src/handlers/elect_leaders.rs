@@ -10,11 +10,13 @@ use kafka_wire::messages::elect_leaders::{
     ElectLeadersRequest, ElectLeadersResponse, ElectLeadersTopicPartitions, PartitionResult,
     ReplicaElectionResult,
 };
+use model::access::{Operation, Resource};
 use model::{BrokerId, PartitionIndex, TopicName};
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
 use crate::forward::{FORWARDED_CLIENT_ID, forward};
+use crate::rights::{self, KafkaRefusal};
 use crate::{failure, numbers};
 
 /// Election types. Unclean election, which may lose records, is not supported.
@@ -27,6 +29,9 @@ type ElectionPartition = (TopicName, PartitionIndex);
 
 impl KafkaHandler for ElectLeadersRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ElectLeadersResponse {
+        if let Err(refusal) = rights::check(call, Operation::Alter, Resource::CLUSTER) {
+            return denied(self.topic_partitions.unwrap_or_default(), &refusal);
+        }
         if ![PREFERRED, UNCLEAN].contains(&self.election_type) {
             return ElectLeadersResponse {
                 error_code: ErrorCode::InvalidRequest.into(),
@@ -46,6 +51,7 @@ impl KafkaHandler for ElectLeadersRequest {
                     };
                     let place = (name, PartitionIndex::new(numbers::non_negative(index)));
                     let is_here = leader == call.broker.settings().identity.broker;
+                    // Any client can send this id. It only prevents loops and grants nothing.
                     if is_here || call.client_id == FORWARDED_CLIENT_ID {
                         here.push((place, preferred));
                     } else {
@@ -66,10 +72,46 @@ impl KafkaHandler for ElectLeadersRequest {
         let (handed_over, passed_on) = tokio::join!(join_all(handed_over), join_all(passed_on));
         results.extend(handed_over);
         results.extend(passed_on.into_iter().flatten());
+        for ((topic, index), (code, _)) in &results {
+            let change = "elected the preferred leader";
+            rights::audit(
+                call,
+                *code,
+                format_args!("{change} of partition {index} of topic `{topic}`"),
+            );
+        }
+        if asks_for_all {
+            results.retain(|(topic, _), _| rights::is_visible(call, topic));
+        }
         ElectLeadersResponse {
             replica_election_results: by_topic(results),
             ..ElectLeadersResponse::default()
         }
+    }
+}
+
+/// Repeats the code for each partition, since version 0 has none for the whole request. Each topic's first partition
+/// has the message.
+fn denied(
+    wanted: Vec<ElectLeadersTopicPartitions>,
+    refusal: &KafkaRefusal,
+) -> ElectLeadersResponse {
+    let topics = wanted.into_iter().map(|topic| {
+        let mut reason = refusal.reason.clone();
+        let result = |partition_id| PartitionResult {
+            partition_id,
+            error_code: refusal.code.into(),
+            error_message: reason.take(),
+        };
+        ReplicaElectionResult {
+            topic: topic.topic,
+            partition_result: topic.partitions.into_iter().map(result).collect(),
+        }
+    });
+    ElectLeadersResponse {
+        error_code: refusal.code.into(),
+        replica_election_results: topics.collect(),
+        ..ElectLeadersResponse::default()
     }
 }
 
@@ -168,7 +210,7 @@ async fn forward_to_leader(
         ),
         ..ElectLeadersRequest::default()
     };
-    match forward(&call.broker, leader, &request, call.version).await {
+    match forward(call, leader, &request).await {
         Ok(answer) => {
             let topics = answer.replica_election_results.into_iter();
             let results = topics.flat_map(|topic| {

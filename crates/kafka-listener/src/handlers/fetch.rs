@@ -1,4 +1,6 @@
 //! Reads batches of records, or waits for them.
+//!
+//! Brokers replicate over the peer port, so a request's replica id is ignored: every client is a consumer.
 
 use std::time::Duration;
 
@@ -8,13 +10,14 @@ use kafka_wire::messages::fetch::{
     PartitionData,
 };
 use kafka_wire::{Api, ChunkedBytes, ErrorCode, Wire, WireWriter};
-use model::{BrokerId, Term, TopicId, TopicName};
+use model::access::{Operation, QuotaKey};
+use model::{BrokerId, Term, TopicId};
 
 use crate::call::KafkaRequestContext;
 use crate::closed::KafkaCloseReason;
 use crate::reply::{FetchReply, KafkaReply};
-use crate::send::{CAN_SEND, ResponseMemory, SendfileSources};
-use crate::{failure, nodes, numbers};
+use crate::send::{ResponseMemory, SendfileSources};
+use crate::{failure, nodes, numbers, rights};
 
 /// First version with topic ids.
 const IDS_SINCE: i16 = 13;
@@ -37,9 +40,11 @@ pub(super) async fn answer(
 ) -> Result<KafkaReply, KafkaCloseReason> {
     let wait_max = Duration::from_millis(numbers::non_negative(request.max_wait_ms).into());
     let would_wait = request.min_bytes > 0 && !call.may_wait;
-    let (response, files, permit) = respond(request, call, reader).await;
-    let mut body = WireWriter::default();
-    response.write(&mut body, Api::Fetch.form(call.version))?;
+    let (mut response, files, permit) = match without_reading(&request, call) {
+        Some(response) => (response, SendfileSources::default(), FetchPermit::default()),
+        None => respond(request, call, reader).await,
+    };
+    let body = charge_and_encode(&mut response, call)?;
     let partitions = response
         .responses
         .iter()
@@ -62,24 +67,55 @@ pub(super) async fn answer(
     }))
 }
 
+/// The response to a request that reads no partition.
+fn without_reading(request: &FetchRequest, call: &KafkaRequestContext) -> Option<FetchResponse> {
+    let code = if request.session_id != 0 {
+        // Fetch sessions are declined, so clients send full requests (KIP-227).
+        ErrorCode::FetchSessionIdNotFound
+    } else if call.throttle(QuotaKey::FetchBytes, 0).is_zero() {
+        return None;
+    } else {
+        // Clients accept a response without their partitions if it has a throttle time (KIP-219).
+        ErrorCode::None
+    };
+    call.caller.nothing_to_check();
+    Some(FetchResponse {
+        error_code: code.into(),
+        ..FetchResponse::default()
+    })
+}
+
+/// A response is sent whole even if it exceeds the quota, so a batch of any size gets through. Later requests get no
+/// records until the debt is paid.
+fn charge_and_encode(
+    response: &mut FetchResponse,
+    call: &KafkaRequestContext,
+) -> Result<WireWriter, KafkaCloseReason> {
+    let form = Api::Fetch.form(call.version);
+    let mut body = WireWriter::default();
+    response.throttle_time_ms = call.throttle_time_ms();
+    response.write(&mut body, form)?;
+    // Responses without partitions are free: otherwise polling would keep a consumer in debt.
+    let (is_charged, bytes) = (!response.responses.is_empty(), body.bytes() as u64);
+    if is_charged && !call.throttle(QuotaKey::FetchBytes, bytes).is_zero() {
+        response.throttle_time_ms = call.throttle_time_ms();
+        body = WireWriter::default();
+        response.write(&mut body, form)?;
+    }
+    Ok(body)
+}
+
 async fn respond(
     request: FetchRequest,
     call: &KafkaRequestContext,
     reader: &mut PartitionReader,
 ) -> (FetchResponse, SendfileSources, FetchPermit) {
-    // Fetch sessions are declined, so clients send full requests (KIP-227).
-    if request.session_id != 0 {
-        let unknown = FetchResponse {
-            error_code: ErrorCode::FetchSessionIdNotFound.into(),
-            ..FetchResponse::default()
-        };
-        return (unknown, SendfileSources::default(), FetchPermit::default());
-    }
+    rights::allow_empty(call, &request.topics);
     let topics = request.topics.iter();
     let wanted: Vec<Vec<CheckedFetchPartition>> =
         topics.map(|one| wanted(one, call, reader)).collect();
     let fetch = broker_request(&request, &wanted, call);
-    let fetched = match CAN_SEND {
+    let fetched = match call.can_send_files {
         true => reader.fetch_to_send(&fetch).await,
         false => reader.fetch(&fetch).await,
     };
@@ -129,7 +165,7 @@ fn broker_request(
     call: &KafkaRequestContext,
 ) -> broker::FetchParams {
     let are_refused = wanted.iter().flatten().any(Result::is_err);
-    // Respond at once if `min_bytes` is 0, a partition is invalid, or there is no memory to wait.
+    // Respond at once if `min_bytes` is 0, a partition is invalid or denied, or there is no memory to wait.
     let waits = request.min_bytes > 0 && !are_refused && call.may_wait;
     let wait_max = if waits {
         numbers::non_negative(request.max_wait_ms)
@@ -144,23 +180,15 @@ fn broker_request(
     }
 }
 
-fn name(topic: &FetchTopic, call: &KafkaRequestContext) -> Result<TopicName, ErrorCode> {
-    match call.version >= IDS_SINCE {
-        true => {
-            let id = TopicId::from_bytes(topic.topic_id);
-            call.broker.topic_of_id(id).ok_or(ErrorCode::UnknownTopicId)
-        }
-        false => numbers::topic(&topic.topic),
-    }
-}
-
 fn wanted(
     topic: &FetchTopic,
     call: &KafkaRequestContext,
     reader: &PartitionReader,
 ) -> Vec<CheckedFetchPartition> {
     let id = Some(TopicId::from_bytes(topic.topic_id)).filter(|_| call.version >= IDS_SINCE);
-    let name = name(topic, call);
+    let named = (topic.topic.as_str(), topic.topic_id);
+    let name = rights::topic_by_version(call, Operation::Read, named, IDS_SINCE);
+    let name = name.map_err(|refusal| refusal.code);
     let one = |asked: &Asked| {
         let topic = name.clone()?;
         let partition = numbers::partition(asked.partition);
@@ -229,7 +257,8 @@ fn refused(
         code,
         ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch
     );
-    let place = numbers::partition(partition_index).zip(name(topic, call).ok());
+    let name = call.topic(&topic.topic, topic.topic_id, IDS_SINCE);
+    let place = numbers::partition(partition_index).zip(name.ok());
     let place = place.filter(|_| is_elsewhere && call.version >= HINTS_SINCE);
     let leader = place.and_then(|(partition, topic)| call.broker.leadership(&topic, partition));
     leaders.extend(leader.map(|(leader, _)| leader));

@@ -4,11 +4,12 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::find_coordinator::{
     Coordinator, FindCoordinatorRequest, FindCoordinatorResponse,
 };
-use model::GroupName;
+use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
 use crate::nodes::{self, Node};
+use crate::rights;
 
 const OF_GROUPS: i8 = 0;
 const OF_TRANSACTIONS: i8 = 1;
@@ -20,6 +21,7 @@ impl KafkaHandler for FindCoordinatorRequest {
     async fn handle(self, call: &KafkaRequestContext) -> FindCoordinatorResponse {
         let find = |key: &String| find(key, self.key_type, call);
         if call.version >= SEVERAL_SINCE {
+            rights::allow_empty(call, &self.coordinator_keys);
             return FindCoordinatorResponse {
                 coordinators: self.coordinator_keys.iter().map(find).collect(),
                 ..FindCoordinatorResponse::default()
@@ -40,11 +42,17 @@ impl KafkaHandler for FindCoordinatorRequest {
 fn find(key: &str, key_type: i8, call: &KafkaRequestContext) -> Coordinator {
     let found = match key_type {
         OF_GROUPS => of_group(key, call),
-        OF_TRANSACTIONS => Err(no_transactions(call.version)),
-        _ => Err((
-            ErrorCode::InvalidRequest,
-            "only consumer groups have coordinators here".to_owned(),
-        )),
+        OF_TRANSACTIONS => {
+            match rights::check(call, Operation::Describe, Resource::transactional_id(key)) {
+                Ok(()) => Err(no_transactions(call.version)),
+                Err(refusal) => Err(refusal.into()),
+            }
+        }
+        _ => {
+            call.caller.nothing_to_check();
+            let reason = "only consumer groups have coordinators here";
+            Err((ErrorCode::InvalidRequest, reason.to_owned()))
+        }
     };
     match found {
         Ok(node) => Coordinator {
@@ -66,8 +74,7 @@ fn find(key: &str, key_type: i8, call: &KafkaRequestContext) -> Coordinator {
 }
 
 fn of_group(name: &str, call: &KafkaRequestContext) -> Result<Node, (ErrorCode, String)> {
-    let group = GroupName::new(name);
-    let group = group.map_err(|error| (ErrorCode::InvalidGroupId, error.to_string()))?;
+    let group = rights::group(call, Operation::Describe, name)?;
     let coordinator = call.broker.coordinator_of(&group);
     let mut nodes = nodes::all(call).into_iter();
     let found = nodes.find(|node| Some(node.id) == coordinator.map(|id| id.get().cast_signed()));

@@ -3,15 +3,16 @@
 use broker::ClassicHeartbeat;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
+use model::access::Operation;
 use model::{GroupName, MemberId};
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
-use crate::failure;
+use crate::{failure, rights};
 
 impl KafkaHandler for HeartbeatRequest {
     async fn handle(self, call: &KafkaRequestContext) -> HeartbeatResponse {
-        let heard = match member_of(&self.group_id, &self.member_id, self.generation_id) {
+        let heard = match member_of(&self.group_id, &self.member_id, self.generation_id, call) {
             Ok(ClassicMemberRef {
                 group,
                 member,
@@ -41,14 +42,15 @@ pub(super) struct ClassicMemberRef {
     pub(super) generation: u32,
 }
 
-/// Validates a request's group, member id and generation.
+/// Checks the right to read a request's group, and validates its member id and generation.
 pub(super) fn member_of(
     group: &str,
     member: &str,
     generation: i32,
+    call: &KafkaRequestContext,
 ) -> Result<ClassicMemberRef, ErrorCode> {
     Ok(ClassicMemberRef {
-        group: GroupName::new(group).map_err(|_| ErrorCode::InvalidGroupId)?,
+        group: rights::group(call, Operation::Read, group)?,
         member: MemberId::new(member).map_err(|_| ErrorCode::UnknownMemberId)?,
         generation: u32::try_from(generation).map_err(|_| ErrorCode::IllegalGeneration)?,
     })

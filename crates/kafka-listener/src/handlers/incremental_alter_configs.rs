@@ -9,10 +9,12 @@ use kafka_wire::messages::incremental_alter_configs::{
     IncrementalAlterConfigsResourceResponse, IncrementalAlterConfigsResponse,
     IncrementalAlterableConfig,
 };
+use model::access::Operation;
 
-use super::configs::{BROKER, ConfigRejection, check_kind, error_fields, topic, update};
+use super::configs::{BROKER, ConfigRejection, check_resource, error_fields, topic, update};
 use super::{KafkaHandler, broker_configs};
 use crate::call::KafkaRequestContext;
+use crate::rights;
 
 /// Values of `config_operation`.
 const SET: i8 = 0;
@@ -22,6 +24,7 @@ const SUBTRACT: i8 = 3;
 
 impl KafkaHandler for IncrementalAlterConfigsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> IncrementalAlterConfigsResponse {
+        rights::allow_empty(call, &self.resources);
         let mut responses = Vec::new();
         for resource in self.resources {
             let (code, reason) = error_fields(alter(&resource, self.validate_only, call).await);
@@ -44,7 +47,8 @@ async fn alter(
     validate_only: bool,
     call: &KafkaRequestContext,
 ) -> Result<(), ConfigRejection> {
-    check_kind(resource.resource_type)?;
+    let (kind, name) = (resource.resource_type, &resource.resource_name);
+    check_resource(kind, name, Operation::AlterConfigs, call)?;
     let (mut set, mut remove) = (BTreeMap::new(), BTreeSet::new());
     for config in &resource.configs {
         let name = &config.name;

@@ -2,6 +2,7 @@
 
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
@@ -12,9 +13,16 @@ impl KafkaHandler for InitProducerIdRequest {
             error_code: code.into(),
             ..InitProducerIdResponse::default()
         };
-        if self.transactional_id.is_some() {
-            // FindCoordinator normally rejects transactional producers first.
+        if let Some(id) = &self.transactional_id {
+            // The check only audits: without transactions, the code is the same either way. FindCoordinator normally
+            // rejects transactional producers first.
+            let _ = call
+                .caller
+                .check(Operation::Write, Resource::transactional_id(id));
             return refused(ErrorCode::TransactionalIdAuthorizationFailed);
+        }
+        if call.caller.check_idempotent_write().is_err() {
+            return refused(ErrorCode::ClusterAuthorizationFailed);
         }
         // A request for a new epoch gets a new id instead, which is equivalent and needs no state.
         match call.broker.init_producer().await {

@@ -5,11 +5,12 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::join_group::{
     JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember,
 };
-use model::{GroupName, MemberId};
+use model::MemberId;
+use model::access::Operation;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers};
+use crate::{failure, numbers, rights};
 
 /// First version in which a new member gets its id and then joins with it (KIP-394).
 const MEMBERS_KNOW_THEIR_IDS_SINCE: i16 = 4;
@@ -54,10 +55,10 @@ fn request(
     asked: JoinGroupRequest,
     call: &KafkaRequestContext,
 ) -> Result<JoinClassicGroup, ErrorCode> {
+    let group = rights::group(call, Operation::Read, &asked.group_id)?;
     if !call.may_wait {
         return Err(ErrorCode::CoordinatorNotAvailable);
     }
-    let group = GroupName::new(&asked.group_id).map_err(|_| ErrorCode::InvalidGroupId)?;
     let member = match asked.member_id.as_str() {
         "" => None,
         id => Some(MemberId::new(id).map_err(|_| ErrorCode::UnknownMemberId)?),

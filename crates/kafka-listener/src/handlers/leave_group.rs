@@ -5,22 +5,26 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::leave_group::{
     LeaveGroupRequest, LeaveGroupResponse, MemberIdentity, MemberResponse,
 };
+use model::access::Operation;
 use model::{GroupName, MemberId};
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
-use crate::failure;
+use crate::{failure, rights};
 
 /// First version with several members per request.
 const SEVERAL_SINCE: i16 = 3;
 
 impl KafkaHandler for LeaveGroupRequest {
     async fn handle(self, call: &KafkaRequestContext) -> LeaveGroupResponse {
-        let Ok(group) = GroupName::new(&self.group_id) else {
-            return LeaveGroupResponse {
-                error_code: ErrorCode::InvalidGroupId.into(),
-                ..LeaveGroupResponse::default()
-            };
+        let group = match rights::group(call, Operation::Read, &self.group_id) {
+            Ok(group) => group,
+            Err(refusal) => {
+                return LeaveGroupResponse {
+                    error_code: refusal.code.into(),
+                    ..LeaveGroupResponse::default()
+                };
+            }
         };
         if call.version < SEVERAL_SINCE {
             let one = MemberIdentity {

@@ -2,6 +2,7 @@
 
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
+use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
 use super::describe_groups::state;
@@ -9,6 +10,7 @@ use crate::call::KafkaRequestContext;
 
 impl KafkaHandler for ListGroupsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ListGroupsResponse {
+        let sees_all = call.caller.may(Operation::Describe, Resource::CLUSTER);
         let Ok(groups) = call.broker.list_groups().await else {
             return ListGroupsResponse {
                 error_code: ErrorCode::CoordinatorNotAvailable.into(),
@@ -21,8 +23,11 @@ impl KafkaHandler for ListGroupsRequest {
             group_state: state(group.state).to_owned(),
             group_type: group.kind.as_str().to_owned(),
         });
+        let is_visible =
+            |group: &str| sees_all || call.caller.may(Operation::Describe, Resource::group(group));
         let wanted = listed.filter(|group| {
-            is_wanted(&self.states_filter, &group.group_state)
+            is_visible(&group.group_id)
+                && is_wanted(&self.states_filter, &group.group_state)
                 && is_wanted(&self.types_filter, &group.group_type)
         });
         ListGroupsResponse {

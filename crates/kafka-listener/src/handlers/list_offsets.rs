@@ -7,12 +7,13 @@ use kafka_wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListOffsetsTopicResponse,
 };
+use model::access::Operation;
 use model::{Timestamp, TopicName};
 
 use super::KafkaHandler;
 use super::fetch::check_epoch;
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers};
+use crate::{failure, numbers, rights};
 
 /// Special timestamps.
 const LATEST: i64 = -1;
@@ -23,8 +24,10 @@ const LATEST_TIERED: i64 = -5;
 
 impl KafkaHandler for ListOffsetsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ListOffsetsResponse {
+        rights::allow_empty(call, &self.topics);
         let topics = self.topics.into_iter().map(|topic| async move {
-            let name = numbers::topic(&topic.name);
+            let name = rights::topic(call, Operation::Describe, &topic.name);
+            let name = name.map_err(|refusal| refusal.code);
             let partitions = topic.partitions.iter().map(|asked| one(&name, asked, call));
             let partitions = join_all(partitions).await;
             ListOffsetsTopicResponse {

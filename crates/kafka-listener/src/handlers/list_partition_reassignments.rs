@@ -5,14 +5,22 @@ use kafka_wire::messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
+use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
 use super::metadata::numbers_of;
 use crate::call::KafkaRequestContext;
-use crate::numbers;
+use crate::{numbers, rights};
 
 impl KafkaHandler for ListPartitionReassignmentsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ListPartitionReassignmentsResponse {
+        if let Err(refusal) = rights::check(call, Operation::Describe, Resource::CLUSTER) {
+            return ListPartitionReassignmentsResponse {
+                error_code: refusal.code.into(),
+                error_message: refusal.reason,
+                ..ListPartitionReassignmentsResponse::default()
+            };
+        }
         let is_wanted = |name: &str, partition: i32| {
             self.topics.as_ref().is_none_or(|topics| {
                 let mut of_name = topics.iter().filter(|topic| topic.name == name);
@@ -37,7 +45,7 @@ impl KafkaHandler for ListPartitionReassignmentsRequest {
             let partitions = (!partitions.is_empty()).then_some(partitions)?;
             Some(OngoingTopicReassignment { name, partitions })
         };
-        let topics = call.broker.describe_topics(None).topics.into_iter();
+        let topics = rights::visible_topics(call).into_iter();
         ListPartitionReassignmentsResponse {
             topics: topics.filter_map(show).collect(),
             ..ListPartitionReassignmentsResponse::default()

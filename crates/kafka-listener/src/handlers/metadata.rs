@@ -2,18 +2,19 @@
 
 use std::collections::HashSet;
 
-use broker::{PartitionDetails, TopicDetails};
+use broker::{MissingTopicError, PartitionDetails, TopicDetails};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
     MetadataResponsePartition, MetadataResponseTopic,
 };
-use model::{BrokerId, Term, TopicId, TopicName};
+use model::access::{Operation, QuotaKey, Resource};
+use model::{BrokerId, Term, TopicName};
 
 use super::KafkaHandler;
-use super::operations::{ON_CLUSTER, ON_TOPIC, if_asked};
+use super::operations::if_asked;
 use crate::call::KafkaRequestContext;
-use crate::{nodes, numbers};
+use crate::{failure, nodes, numbers, rights};
 
 /// Maximum topics created per request. The rest are reported as unknown, and the client retries.
 const CREATIONS_MAX: usize = 16;
@@ -24,11 +25,9 @@ impl KafkaHandler for MetadataRequest {
         let asks_for_all = |topics: &Vec<_>| call.version == 0 && topics.is_empty();
         let wanted = self.topics.filter(|topics| !asks_for_all(topics));
         let found: Vec<_> = match wanted {
-            None => {
-                let all = call.broker.describe_topics(None).topics.into_iter();
-                all.map(Ok).collect()
-            }
+            None => rights::visible_topics(call).into_iter().map(Ok).collect(),
             Some(wanted) => {
+                rights::allow_empty(call, &wanted);
                 let mut found = Vec::new();
                 // Deduplicate the topics.
                 let mut seen = HashSet::new();
@@ -45,10 +44,11 @@ impl KafkaHandler for MetadataRequest {
         };
         // Read the brokers after the topics, so that they include every leader that is still up.
         let there = Reachable::of(call);
-        let shown = |topic| MetadataResponseTopic {
+        let shown = |topic: TopicDetails| MetadataResponseTopic {
             topic_authorized_operations: if_asked(
                 self.include_topic_authorized_operations,
-                ON_TOPIC,
+                Resource::topic(topic.name.as_str()),
+                call,
             ),
             ..there.topic(topic)
         };
@@ -70,7 +70,8 @@ impl KafkaHandler for MetadataRequest {
             topics: topics.collect(),
             cluster_authorized_operations: if_asked(
                 self.include_cluster_authorized_operations,
-                ON_CLUSTER,
+                Resource::CLUSTER,
+                call,
             ),
             ..MetadataResponse::default()
         }
@@ -86,14 +87,12 @@ async fn named(
     // Java's clients send an empty name with an id.
     let is_by_id = wanted.name.is_none() || wanted.topic_id != [0; 16];
     let found = match &wanted.name {
-        Some(name) if !is_by_id => match numbers::topic(name) {
+        Some(name) if !is_by_id => match rights::topic(call, Operation::Describe, name) {
             Ok(name) => find(&name, creations, call).await,
-            Err(code) => Err(code),
+            Err(refusal) => Err(refusal.code),
         },
         _ => {
-            let name = call
-                .broker
-                .topic_of_id(TopicId::from_bytes(wanted.topic_id));
+            let name = rights::topic_of_id(call, Operation::Describe, wanted.topic_id).ok();
             let found = name.and_then(|name| describe(&name, call));
             found.ok_or(ErrorCode::UnknownTopicId)
         }
@@ -113,11 +112,34 @@ async fn find(
     call: &KafkaRequestContext,
 ) -> Result<TopicDetails, ErrorCode> {
     if *creations > 0 && call.broker.partition_count(name).is_none() {
+        rights::check_create(call, name.as_str())?;
         *creations -= 1;
-        // On failure the topic is reported as unknown, and the client retries.
-        let _ = call.broker.partitions_to_produce_to(name).await;
+        create(name, call).await;
     }
     describe(name, call).ok_or(ErrorCode::UnknownTopicOrPartition)
+}
+
+/// On failure or over quota the topic is reported as unknown, and the client retries. The connection is not throttled,
+/// because it may also carry records for other topics.
+async fn create(name: &TopicName, call: &KafkaRequestContext) {
+    let charge =
+        |partitions: u64| (call.caller).charge(&call.client_id, QuotaKey::TopicChanges, partitions);
+    if !charge(0).is_zero() {
+        return;
+    }
+    let code = match call.broker.partitions_to_produce_to(name).await {
+        Ok(partitions) => {
+            charge(partitions.into());
+            ErrorCode::None
+        }
+        Err(MissingTopicError::NotCreated { reason, .. }) => failure::change(&reason),
+        Err(_) => return,
+    };
+    rights::audit(
+        call,
+        code,
+        format_args!("created topic `{name}` automatically"),
+    );
 }
 
 fn describe(name: &TopicName, call: &KafkaRequestContext) -> Option<TopicDetails> {

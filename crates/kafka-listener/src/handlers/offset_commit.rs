@@ -6,11 +6,12 @@ use kafka_wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitResponse,
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
+use model::access::Operation;
 use model::{GroupName, MemberId, TopicName};
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers};
+use crate::{failure, numbers, rights};
 
 /// First version with topic ids.
 const IDS_SINCE: i16 = 10;
@@ -19,9 +20,16 @@ type CheckedOffsetCommit = Result<(NamedPartition, NewOffset), ErrorCode>;
 
 impl KafkaHandler for OffsetCommitRequest {
     async fn handle(self, call: &KafkaRequestContext) -> OffsetCommitResponse {
+        let group = rights::group(call, Operation::Read, &self.group_id);
+        let group = group.map_err(|refusal| refusal.code);
         let wanted: Vec<CheckedOffsetCommit> = (self.topics.iter())
             .flat_map(|topic| {
-                let name = call.topic(&topic.name, topic.topic_id, IDS_SINCE);
+                let named = (topic.name.as_str(), topic.topic_id);
+                let name = match &group {
+                    Ok(_) => rights::topic_by_version(call, Operation::Read, named, IDS_SINCE)
+                        .map_err(|refusal| refusal.code),
+                    Err(code) => Err(*code),
+                };
                 topic
                     .partitions
                     .iter()
@@ -29,9 +37,9 @@ impl KafkaHandler for OffsetCommitRequest {
             })
             .collect();
         let offsets: Vec<_> = wanted.iter().flatten().cloned().collect();
-        let mut committed = match offsets.is_empty() {
-            true => Ok(Vec::new()),
-            false => commit(&self, offsets, call).await,
+        let mut committed = match group {
+            Ok(group) if !offsets.is_empty() => commit(group, &self, offsets, call).await,
+            _ => Ok(Vec::new()),
         }
         .map(Vec::into_iter);
         let mut codes = wanted.iter().map(|wanted| match (wanted, &mut committed) {
@@ -69,11 +77,11 @@ fn wanted(topic: TopicName, asked: &OffsetCommitRequestPartition) -> CheckedOffs
 
 /// A code for each offset, or one for all.
 async fn commit(
+    group: GroupName,
     asked: &OffsetCommitRequest,
     offsets: Vec<(NamedPartition, NewOffset)>,
     call: &KafkaRequestContext,
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
-    let group = GroupName::new(&asked.group_id).map_err(|_| ErrorCode::InvalidGroupId)?;
     let epoch = u32::try_from(asked.generation_id_or_member_epoch);
     let by = match (MemberId::new(&asked.member_id), epoch) {
         (Ok(member), Ok(epoch)) => Some(Committer {

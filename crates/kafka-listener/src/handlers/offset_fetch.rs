@@ -10,10 +10,11 @@ use kafka_wire::messages::offset_fetch::{
     OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 use model::GroupName;
+use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers};
+use crate::{failure, numbers, rights};
 
 /// First version with several groups per request.
 const SEVERAL_SINCE: i16 = 8;
@@ -33,6 +34,7 @@ impl KafkaHandler for OffsetFetchRequest {
         if call.version < SEVERAL_SINCE {
             return one(self, call).await;
         }
+        rights::allow_empty(call, &self.groups);
         let mut groups = Vec::new();
         let mut seen = HashSet::new();
         for group in self.groups {
@@ -52,26 +54,36 @@ async fn of_group(
     group: OffsetFetchRequestGroup,
     call: &KafkaRequestContext,
 ) -> OffsetFetchResponseGroup {
+    let group_name = match rights::group(call, Operation::Describe, &group.group_id) {
+        Ok(name) => name,
+        Err(refusal) => {
+            return OffsetFetchResponseGroup {
+                group_id: group.group_id,
+                topics: Vec::new(),
+                error_code: refusal.code.into(),
+            };
+        }
+    };
     let by_id = call.version >= IDS_SINCE;
     let mut topics = Vec::new();
     let mut named = |topic: OffsetFetchRequestTopics| {
         if !by_id {
             return Some((topic.name, topic.partition_indexes));
         }
-        match call.topic(&topic.name, topic.topic_id, IDS_SINCE) {
+        match rights::topic_of_id(call, Operation::Describe, topic.topic_id) {
             Ok(name) => return Some((name.to_string(), topic.partition_indexes)),
-            Err(code) => topics.push(OffsetFetchResponseTopics {
+            Err(refusal) => topics.push(OffsetFetchResponseTopics {
                 name: topic.name,
                 topic_id: topic.topic_id,
                 partitions: (topic.partition_indexes.iter())
-                    .map(|index| blank(*index, code))
+                    .map(|index| blank(*index, refusal.code))
                     .collect(),
             }),
         }
         None
     };
     let asked = (group.topics).map(|asked| asked.into_iter().filter_map(&mut named).collect());
-    let found = find(&group.group_id, asked, call).await;
+    let found = find(group_name, asked, call).await;
     let code = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
     for (name, partitions) in found.unwrap_or_default() {
         let id = numbers::topic(&name)
@@ -98,7 +110,10 @@ async fn one(request: OffsetFetchRequest, call: &KafkaRequestContext) -> OffsetF
         let pair = |topic: OffsetFetchRequestTopic| (topic.name, topic.partition_indexes);
         topics.into_iter().map(pair).collect::<OffsetFetchTopics>()
     });
-    let found = find(&request.group_id, asked.clone(), call).await;
+    let found = match rights::group(call, Operation::Describe, &request.group_id) {
+        Ok(group) => find(group, asked.clone(), call).await,
+        Err(refusal) => Err(refusal.code),
+    };
     let code = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
     let found = found.unwrap_or_else(|_| match call.version < CODE_OF_GROUP_SINCE {
         true => nothing(asked.unwrap_or_default(), code),
@@ -124,15 +139,21 @@ async fn one(request: OffsetFetchRequest, call: &KafkaRequestContext) -> OffsetF
     }
 }
 
-/// The group's committed offsets for the requested partitions, or for all.
+/// The group's committed offsets for the requested partitions, or for all that the caller may describe.
 async fn find(
-    group: &str,
-    asked: Option<OffsetFetchTopics>,
+    group: GroupName,
+    mut asked: Option<OffsetFetchTopics>,
     call: &KafkaRequestContext,
 ) -> Result<OffsetsByTopic, ErrorCode> {
-    let group = GroupName::new(group).map_err(|_| ErrorCode::InvalidGroupId)?;
+    let asks_for_all = asked.is_none();
+    let denied = match &mut asked {
+        // Ids were checked when they were resolved.
+        Some(topics) if call.version < IDS_SINCE => take_denied(topics, call),
+        _ => Vec::new(),
+    };
     // Invalid topics and partitions are reported as having no offset.
     let mut found = nothing(asked.clone().unwrap_or_default(), ErrorCode::None);
+    found.extend(nothing(denied, ErrorCode::TopicAuthorizationFailed));
     let places = asked.map(|topics| {
         let place = |(name, partitions): &(String, Vec<i32>)| {
             let topic = numbers::topic(name).ok();
@@ -153,7 +174,18 @@ async fn find(
         let of_topic = found.entry(topic.to_string()).or_default();
         of_topic.insert(shown.partition_index, shown);
     }
+    if asks_for_all {
+        found.retain(|topic, _| rights::is_visible(call, topic));
+    }
     Ok(found)
+}
+
+/// Removes and returns the topics that the caller may not describe.
+fn take_denied(topics: &mut OffsetFetchTopics, call: &KafkaRequestContext) -> OffsetFetchTopics {
+    let is_denied = |(name, _): &mut (String, Vec<i32>)| {
+        rights::check(call, Operation::Describe, Resource::topic(name)).is_err()
+    };
+    topics.extract_if(.., is_denied).collect()
 }
 
 fn blank(partition_index: i32, code: ErrorCode) -> OffsetFetchResponsePartitions {

@@ -7,17 +7,20 @@ use kafka_wire::messages::offset_for_leader_epoch::{
     EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse,
     OffsetForLeaderPartition, OffsetForLeaderTopicResult,
 };
+use model::access::Operation;
 use model::{Term, TopicName};
 
 use super::KafkaHandler;
 use super::fetch::check_epoch;
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers};
+use crate::{failure, numbers, rights};
 
 impl KafkaHandler for OffsetForLeaderEpochRequest {
     async fn handle(self, call: &KafkaRequestContext) -> OffsetForLeaderEpochResponse {
+        rights::allow_empty(call, &self.topics);
         let topics = self.topics.into_iter().map(|topic| async move {
-            let name = numbers::topic(&topic.topic);
+            let name = rights::topic(call, Operation::Describe, &topic.topic);
+            let name = name.map_err(|refusal| refusal.code);
             let partitions = topic.partitions.iter().map(|asked| one(&name, asked, call));
             let partitions = join_all(partitions).await;
             OffsetForLeaderTopicResult {

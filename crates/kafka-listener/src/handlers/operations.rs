@@ -1,22 +1,13 @@
-//! Bit sets of Kafka's authorized operations. Every client may do everything.
+//! The caller's authorized operations on a resource (KIP-430).
 
-const READ: i32 = 1 << 3;
-const WRITE: i32 = 1 << 4;
-const CREATE: i32 = 1 << 5;
-const DELETE: i32 = 1 << 6;
-const ALTER: i32 = 1 << 7;
-const DESCRIBE: i32 = 1 << 8;
-const CLUSTER_ACTION: i32 = 1 << 9;
-const DESCRIBE_AND_ALTER_CONFIGS: i32 = 1 << 10 | 1 << 11;
-const IDEMPOTENT_WRITE: i32 = 1 << 12;
+use model::access::Resource;
 
-pub(super) const ON_TOPIC: i32 =
-    READ | WRITE | CREATE | DELETE | ALTER | DESCRIBE | DESCRIBE_AND_ALTER_CONFIGS;
-pub(super) const ON_GROUP: i32 = READ | DELETE | DESCRIBE | DESCRIBE_AND_ALTER_CONFIGS;
-pub(super) const ON_CLUSTER: i32 =
-    CREATE | ALTER | DESCRIBE | CLUSTER_ACTION | DESCRIBE_AND_ALTER_CONFIGS | IDEMPOTENT_WRITE;
+use crate::call::KafkaRequestContext;
 
-/// Returns `operations`, or Kafka's value for "not requested".
-pub(super) const fn if_asked(is_asked: bool, operations: i32) -> i32 {
-    if is_asked { operations } else { i32::MIN }
+/// Returns their bit set, or Kafka's value for "not requested".
+pub(super) fn if_asked(is_asked: bool, resource: Resource<'_>, call: &KafkaRequestContext) -> i32 {
+    match is_asked {
+        true => call.caller.authorized_operations(resource),
+        false => i32::MIN,
+    }
 }

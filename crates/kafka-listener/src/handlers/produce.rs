@@ -13,6 +13,7 @@ use kafka_wire::messages::produce::{
     TopicProduceResponse,
 };
 use kafka_wire::{Api, ErrorCode, Wire, WireReader, WireWriter};
+use model::access::{Operation, QuotaKey, Resource};
 use model::batch::{Batch, Codec, InvalidBatch};
 use model::{Acks, Timestamp, TopicId, TopicName};
 use tokio::time::{Instant, timeout_at};
@@ -20,6 +21,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::call::KafkaRequestContext;
 use crate::closed::KafkaCloseReason;
 use crate::reply::KafkaReply;
+use crate::rights::{self, KafkaRefusal};
 use crate::{failure, nodes, numbers};
 
 /// Maximum batches per request.
@@ -40,7 +42,7 @@ pub(crate) type ProduceResponseIndex = (usize, usize);
 /// A response that waits for results.
 pub(crate) struct PendingProduceResponse {
     response: ProduceResponse,
-    /// The name of each topic in the response; `None` if invalid or unresolved.
+    /// The name of each topic in the response; `None` if invalid, unresolved or denied.
     names: Vec<Option<TopicName>>,
     /// The number of results to take next from the connection's queue.
     waiting: usize,
@@ -58,6 +60,13 @@ pub(super) async fn submit(
 ) -> Result<KafkaReply, KafkaCloseReason> {
     let bytes = body.left();
     let request: ProduceRequest = super::read(body, call.version)?;
+    let received = call.oversized.unwrap_or(bytes);
+    call.throttle(QuotaKey::ProduceBytes, received as u64);
+    session.set_caller(call.caller.clone(), &call.client_id);
+    rights::allow_empty(call, &request.topic_data);
+    let transaction = request.transactional_id.as_deref().map_or(Ok(()), |id| {
+        rights::check(call, Operation::Write, Resource::transactional_id(id))
+    });
     let is_valid = (-1..=1).contains(&request.acks);
     let timeout = Duration::from_millis(numbers::non_negative(request.timeout_ms).into());
     let mut produced = PendingProduceResponse {
@@ -70,17 +79,19 @@ pub(super) async fn submit(
     };
     for topic in request.topic_data {
         let id = Some(TopicId::from_bytes(topic.topic_id)).filter(|_| call.version >= IDS_SINCE);
-        let name = call.topic(&topic.name, topic.topic_id, IDS_SINCE);
+        let named = (topic.name.as_str(), topic.topic_id);
+        let name = (transaction.clone())
+            .and_then(|()| rights::topic_by_version(call, Operation::Write, named, IDS_SINCE));
         let mut answers = Vec::with_capacity(topic.partition_data.len());
         for data in topic.partition_data {
             let mut answer = blank(data.index);
             let checked = match &name {
-                Err(code) => Err(BatchRejection::plain(*code)),
-                Ok(_) if !is_valid => Err(BatchRejection::plain(ErrorCode::InvalidRequiredAcks)),
-                Ok(_) if call.oversized.is_some() => Err(BatchRejection::oversized(call)),
+                Err(refusal) => Err(refusal.clone()),
+                Ok(_) if !is_valid => Err(ErrorCode::InvalidRequiredAcks.into()),
+                Ok(_) if call.oversized.is_some() => Err(oversized(call)),
                 // Too many pending results. This code makes the client resend the rest.
                 Ok(_) if produced.waiting >= BATCHES_MAX => {
-                    Err(BatchRejection::plain(ErrorCode::NotEnoughReplicas))
+                    Err(ErrorCode::NotEnoughReplicas.into())
                 }
                 Ok(name) => destination(name, id, data, bytes, call.version),
             };
@@ -92,7 +103,10 @@ pub(super) async fn submit(
                     produced.waiting += 1;
                     session.submit_to(to, batch, Acks::Quorum, place).await;
                 }
-                Err(refused) => refused.report(&mut answer),
+                Err(refusal) => {
+                    answer.error_code = refusal.code.into();
+                    answer.error_message = refusal.reason;
+                }
             }
             answers.push(answer);
         }
@@ -103,43 +117,25 @@ pub(super) async fn submit(
             partition_responses: answers,
         });
     }
+    produced.response.throttle_time_ms = call.throttle_time_ms();
     Ok(KafkaReply::Produced(Box::new(produced)))
 }
 
-/// Why a batch was not submitted.
-struct BatchRejection {
-    code: ErrorCode,
-    reason: Option<String>,
-}
-
-impl BatchRejection {
-    const fn plain(code: ErrorCode) -> Self {
-        Self { code, reason: None }
-    }
-
-    fn oversized(call: &KafkaRequestContext) -> Self {
-        let limit = call.settings.request_bytes_max;
-        let reason = call
-            .oversized
-            .map(|bytes| KafkaCloseReason::TooLarge { bytes, limit });
-        Self {
-            code: ErrorCode::MessageTooLarge,
-            reason: reason.map(|reason| reason.to_string()),
-        }
-    }
-
-    fn report(self, answer: &mut PartitionProduceResponse) {
-        answer.error_code = self.code.into();
-        answer.error_message = self.reason;
+fn oversized(call: &KafkaRequestContext) -> KafkaRefusal {
+    let limit = call.settings.request_bytes_max;
+    let reason = call
+        .oversized
+        .map(|bytes| KafkaCloseReason::TooLarge { bytes, limit });
+    KafkaRefusal {
+        code: ErrorCode::MessageTooLarge,
+        reason: reason.map(|reason| reason.to_string()),
     }
 }
 
-impl From<InvalidBatch> for BatchRejection {
-    fn from(reason: InvalidBatch) -> Self {
-        Self {
-            code: failure::batch(&reason),
-            reason: Some(reason.to_string()),
-        }
+fn invalid(reason: &InvalidBatch) -> KafkaRefusal {
+    KafkaRefusal {
+        code: failure::batch(reason),
+        reason: Some(reason.to_string()),
     }
 }
 
@@ -150,17 +146,17 @@ fn destination(
     data: PartitionProduceData,
     request_bytes: usize,
     version: i16,
-) -> Result<(Destination<'_>, Batch), BatchRejection> {
+) -> Result<(Destination<'_>, Batch), KafkaRefusal> {
     let partition = numbers::partition(data.index);
-    let partition = partition.ok_or(BatchRejection::plain(ErrorCode::UnknownTopicOrPartition))?;
+    let partition = partition.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let mut records = data.records.unwrap_or_default();
     if records.len() < request_bytes / 2 {
         // A slice would keep the whole request in memory.
         records = Bytes::copy_from_slice(&records);
     }
-    let batch = Batch::parse(records).map_err(InvalidBatch::from)?;
+    let batch = Batch::parse(records).map_err(|error| invalid(&InvalidBatch::from(error)))?;
     if version < ZSTD_SINCE && batch.header().codec() == Ok(Codec::Zstd) {
-        return Err(BatchRejection::plain(ErrorCode::UnsupportedCompressionType));
+        return Err(ErrorCode::UnsupportedCompressionType.into());
     }
     let to = Destination {
         topic,

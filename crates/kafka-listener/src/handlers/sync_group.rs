@@ -41,14 +41,14 @@ fn request(
     asked: SyncGroupRequest,
     call: &KafkaRequestContext,
 ) -> Result<SyncClassicGroup, ErrorCode> {
-    if !call.may_wait {
-        return Err(ErrorCode::CoordinatorNotAvailable);
-    }
     let ClassicMemberRef {
         group,
         member,
         generation,
-    } = member_of(&asked.group_id, &asked.member_id, asked.generation_id)?;
+    } = member_of(&asked.group_id, &asked.member_id, asked.generation_id, call)?;
+    if !call.may_wait {
+        return Err(ErrorCode::CoordinatorNotAvailable);
+    }
     let given = asked.assignments.into_iter();
     // Skip invalid member ids.
     let given = given.filter_map(|one| Some((MemberId::new(&one.member_id).ok()?, one.assignment)));

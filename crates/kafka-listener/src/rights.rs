@@ -1,0 +1,221 @@
+//! Which requests need a right, and the checks that handlers share.
+//!
+//! A handler checks the right before it looks a name up, so hidden and missing names get the same response. Only a
+//! name's syntax is validated earlier. The rights and error codes are Kafka's.
+
+mod changes;
+
+use broker::{AccessDenied, TopicDetails};
+use kafka_wire::{Api, ErrorCode};
+use model::access::{Operation, Resource, ResourceType};
+use model::{GroupName, TopicId, TopicName};
+
+use crate::call::KafkaRequestContext;
+use crate::numbers;
+
+pub(crate) use changes::{TopicChangeQuota, audit};
+
+/// Whether an API's handler must consult the caller's rights.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KafkaRule {
+    /// Every client gets a response.
+    Nothing,
+    /// Every path through the handler checks a right, or declares that the request names nothing to check.
+    Checked,
+}
+
+impl KafkaRule {
+    pub(crate) const fn needs_check(self) -> bool {
+        matches!(self, Self::Checked)
+    }
+}
+
+/// Has no wildcard, so a new API does not compile without a rule. `tests/listener/rights/` lists each API's rights.
+pub(crate) const fn rule(api: Api) -> KafkaRule {
+    match api {
+        Api::ApiVersions | Api::SaslHandshake | Api::SaslAuthenticate => KafkaRule::Nothing,
+        // Metadata reports the same addresses to every client.
+        Api::DescribeCluster => KafkaRule::Nothing,
+        Api::Produce
+        | Api::Fetch
+        | Api::ListOffsets
+        | Api::Metadata
+        | Api::OffsetCommit
+        | Api::OffsetFetch
+        | Api::FindCoordinator
+        | Api::JoinGroup
+        | Api::Heartbeat
+        | Api::LeaveGroup
+        | Api::SyncGroup
+        | Api::DescribeGroups
+        | Api::ListGroups
+        | Api::CreateTopics
+        | Api::DeleteTopics
+        | Api::DeleteRecords
+        | Api::InitProducerId
+        | Api::OffsetForLeaderEpoch
+        | Api::DescribeAcls
+        | Api::CreateAcls
+        | Api::DeleteAcls
+        | Api::DescribeConfigs
+        | Api::AlterConfigs
+        | Api::AlterReplicaLogDirs
+        | Api::DescribeLogDirs
+        | Api::CreatePartitions
+        | Api::DeleteGroups
+        | Api::ElectLeaders
+        | Api::IncrementalAlterConfigs
+        | Api::AlterPartitionReassignments
+        | Api::ListPartitionReassignments
+        | Api::OffsetDelete
+        | Api::DescribeClientQuotas
+        | Api::AlterClientQuotas
+        | Api::DescribeUserScramCredentials
+        | Api::AlterUserScramCredentials
+        | Api::ConsumerGroupHeartbeat
+        | Api::ConsumerGroupDescribe
+        | Api::DescribeTopicPartitions => KafkaRule::Checked,
+    }
+}
+
+/// An error code with its message. Converts to just the code for responses without a message.
+#[derive(Clone, Debug)]
+pub(crate) struct KafkaRefusal {
+    pub(crate) code: ErrorCode,
+    pub(crate) reason: Option<String>,
+}
+
+impl KafkaRefusal {
+    /// A missing right on a resource of this type.
+    pub(crate) fn denied(kind: ResourceType, denied: &AccessDenied) -> Self {
+        let code = match kind {
+            ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
+            ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
+            ResourceType::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
+            ResourceType::Cluster | ResourceType::DelegationToken | ResourceType::User => {
+                ErrorCode::ClusterAuthorizationFailed
+            }
+        };
+        let reason = Some(denied.to_string());
+        Self { code, reason }
+    }
+}
+
+impl From<ErrorCode> for KafkaRefusal {
+    fn from(code: ErrorCode) -> Self {
+        Self { code, reason: None }
+    }
+}
+
+impl From<KafkaRefusal> for ErrorCode {
+    fn from(refusal: KafkaRefusal) -> Self {
+        refusal.code
+    }
+}
+
+impl From<KafkaRefusal> for (ErrorCode, Option<String>) {
+    fn from(refusal: KafkaRefusal) -> Self {
+        (refusal.code, refusal.reason)
+    }
+}
+
+impl From<KafkaRefusal> for (ErrorCode, String) {
+    fn from(refusal: KafkaRefusal) -> Self {
+        (refusal.code, refusal.reason.unwrap_or_default())
+    }
+}
+
+/// Checks one right. A refusal is audited.
+pub(crate) fn check(
+    call: &KafkaRequestContext,
+    operation: Operation,
+    resource: Resource<'_>,
+) -> Result<(), KafkaRefusal> {
+    let checked = call.caller.check(operation, resource);
+    checked.map_err(|denied| KafkaRefusal::denied(resource.kind, &denied))
+}
+
+/// Checks that the caller may create a topic.
+pub(crate) fn check_create(call: &KafkaRequestContext, topic: &str) -> Result<(), KafkaRefusal> {
+    let checked = call.caller.check_create_topic(topic);
+    checked.map_err(|denied| KafkaRefusal::denied(ResourceType::Topic, &denied))
+}
+
+/// Parses a topic's name and checks a right on it.
+pub(crate) fn topic(
+    call: &KafkaRequestContext,
+    operation: Operation,
+    name: &str,
+) -> Result<TopicName, KafkaRefusal> {
+    let topic = numbers::topic(name).inspect_err(|_| call.caller.nothing_to_check())?;
+    check(call, operation, Resource::topic(name))?;
+    Ok(topic)
+}
+
+/// Resolves a topic's id and checks a right on it. The id of a topic that the caller may not describe counts as
+/// unknown. Refusing unknown ids instead would make clients fail when their topic is recreated.
+pub(crate) fn topic_of_id(
+    call: &KafkaRequestContext,
+    operation: Operation,
+    id: [u8; 16],
+) -> Result<TopicName, KafkaRefusal> {
+    let Some(topic) = call.broker.topic_of_id(TopicId::from_bytes(id)) else {
+        call.caller.nothing_to_check();
+        return Err(ErrorCode::UnknownTopicId.into());
+    };
+    match check(call, operation, Resource::topic(topic.as_str())) {
+        Ok(()) => Ok(topic),
+        Err(refusal) if is_visible(call, topic.as_str()) => Err(refusal),
+        Err(_) => Err(ErrorCode::UnknownTopicId.into()),
+    }
+}
+
+/// [`topic_of_id`] from version `ids_since` on, [`topic`] before.
+pub(crate) fn topic_by_version(
+    call: &KafkaRequestContext,
+    operation: Operation,
+    (name, id): (&str, [u8; 16]),
+    ids_since: i16,
+) -> Result<TopicName, KafkaRefusal> {
+    match call.version >= ids_since {
+        true => topic_of_id(call, operation, id),
+        false => topic(call, operation, name),
+    }
+}
+
+/// Parses a group's name and checks a right on it.
+pub(crate) fn group(
+    call: &KafkaRequestContext,
+    operation: Operation,
+    name: &str,
+) -> Result<GroupName, KafkaRefusal> {
+    let group = GroupName::new(name).map_err(|error| {
+        call.caller.nothing_to_check();
+        KafkaRefusal {
+            code: ErrorCode::InvalidGroupId,
+            reason: Some(error.to_string()),
+        }
+    })?;
+    check(call, operation, Resource::group(name))?;
+    Ok(group)
+}
+
+/// Whether a list may show this topic. Not audited.
+pub(crate) fn is_visible(call: &KafkaRequestContext, topic: &str) -> bool {
+    call.caller.may(Operation::Describe, Resource::topic(topic))
+}
+
+/// All topics that the caller may describe.
+pub(crate) fn visible_topics(call: &KafkaRequestContext) -> Vec<TopicDetails> {
+    let mut topics = call.broker.describe_topics(None).topics;
+    allow_empty(call, &topics);
+    topics.retain(|topic| is_visible(call, topic.name.as_str()));
+    topics
+}
+
+/// For handlers that check each entry of a list: an empty one needs no right.
+pub(crate) fn allow_empty<T>(call: &KafkaRequestContext, entries: &[T]) {
+    if entries.is_empty() {
+        call.caller.nothing_to_check();
+    }
+}
