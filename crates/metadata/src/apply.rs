@@ -3,6 +3,7 @@
 mod add_partitions;
 mod allocate_producer_ids;
 mod broker_state;
+mod change_access;
 mod check_placement;
 mod complete_moves;
 mod confirm_removed;
@@ -43,8 +44,10 @@ impl ClusterState {
             Command::NoteDoubts(command) => self.record_doubts(command),
             Command::AcceptLoss(command) => self.accept_loss(command),
             Command::UpdateBrokerConfigs(command) => self.update_broker_configs(command),
+            Command::FormClosedCluster(command) => self.form_closed_cluster(command),
+            Command::ChangeAccess(change) => self.change_access(change),
         };
-        debug_assert_eq!(self.broken_invariant(), None, "after {command:?}");
+        debug_assert_eq!(self.broken_after_command(), None, "after {command:?}");
         result
     }
 

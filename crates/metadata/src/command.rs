@@ -7,6 +7,7 @@ use model::{
     BrokerId, ClusterId, DiskEpoch, DiskId, PartitionIndex, ReplicaId, TopicId, TopicName,
 };
 
+use crate::access::AccessChange;
 use crate::limits::ClusterLimits;
 use crate::replication_factor::ReplicationFactor;
 use crate::topic::ReplicaPlacement;
@@ -43,6 +44,10 @@ pub enum Command {
     /// Lets replicas in doubt start although records may be lost.
     AcceptLoss(AcceptLoss),
     UpdateBrokerConfigs(UpdateBrokerConfigs),
+    /// As [`Command::FormCluster`], but the cluster is closed from this entry on. It does not close a formed cluster.
+    FormClosedCluster(FormCluster),
+    /// Changes users, tokens, rules or quotas, or closes or opens the cluster.
+    ChangeAccess(AccessChange),
 }
 
 /// See [`Command::UpdateBrokerConfigs`]. Idempotent. The proposer validates names and values, so a new config needs no

@@ -5,11 +5,11 @@
 //!
 //! ```text
 //! message   "SM"  kind  version  item          kind: 'C' command, 'A' answer, 'S' snapshot
-//!            2     1       1                   version: 6 or 7
+//!            2     1       1                   version: 6 to 8
 //!
 //! item      'n'  number (8)                    every number, id of a broker, replica, partition …;
 //!                                              signed ones in two's complement
-//!           'b'  length (4)  bytes             ids of 16 bytes
+//!           'b'  length (4)  bytes             ids of 16 bytes, IP addresses, salts, keys, digests
 //!           't'  length (4)  UTF-8 text        names, addresses, config values
 //!           'l'  count (4)   items             lists, and all below
 //!           '-'                                an absent option
@@ -22,11 +22,12 @@
 //! Each value has exactly one encoding. A reader rejects anything unknown: a field or variant of a newer
 //! version skipped by one replica and applied by another would make them diverge. So each message is
 //! written in the oldest version that can express it, and a command of a newer one is proposed only once
-//! every broker reads it. Version 7 adds the configs of brokers.
+//! every broker reads it. Version 7 adds the configs of brokers, version 8 access control.
 //!
 //! Counts are not trusted: a list is read item by item, each of at least one byte, so what is allocated is
 //! bounded by the input size. The format has no checksum; the storage layer adds one.
 
+mod access;
 mod decode_error;
 mod reader;
 mod stored;
@@ -48,13 +49,16 @@ use stored::Encodable;
 use writer::ItemWriter;
 
 /// The newest version read.
-pub const FORMAT_VERSION: u8 = 7;
+pub const FORMAT_VERSION: u8 = 8;
 
 /// The version of the first release: every broker reads it, and no older one is written.
 pub const FORMAT_VERSION_RELEASED: u8 = 6;
 
 /// The version that added broker configs.
 const BROKER_CONFIGS_SINCE: u8 = 7;
+
+/// The version that added access control.
+const ACCESS_SINCE: u8 = 8;
 
 /// The oldest version read. It has no broker states or partition moves.
 pub const FORMAT_VERSION_OLDEST: u8 = 1;
@@ -73,6 +77,7 @@ impl Command {
     pub const fn least_version(&self) -> u8 {
         match self {
             Self::UpdateBrokerConfigs(_) => BROKER_CONFIGS_SINCE,
+            Self::FormClosedCluster(_) | Self::ChangeAccess(_) => ACCESS_SINCE,
             _ => FORMAT_VERSION_RELEASED,
         }
     }
@@ -110,9 +115,10 @@ impl Command {
 impl ClusterState {
     /// The format version that every broker must support. Never decreases: the log holds the commands that raised it.
     pub const fn least_version(&self) -> u8 {
-        match self.broker_configs {
-            Some(_) => BROKER_CONFIGS_SINCE,
-            None => FORMAT_VERSION_RELEASED,
+        match (self.access.is_some(), self.broker_configs.is_some()) {
+            (true, _) => ACCESS_SINCE,
+            (false, true) => BROKER_CONFIGS_SINCE,
+            (false, false) => FORMAT_VERSION_RELEASED,
         }
     }
 
@@ -135,6 +141,7 @@ impl ClusterState {
 pub fn encode_answer(answer: &Result<CommandReply, MetadataRefusal>) -> Bytes {
     let version = match answer {
         Ok(CommandReply::BrokerConfigsUpdated) => BROKER_CONFIGS_SINCE,
+        Ok(CommandReply::AccessChanged { .. }) | Err(MetadataRefusal::Access(_)) => ACCESS_SINCE,
         _ => FORMAT_VERSION_RELEASED,
     };
     encode(ANSWER, version, answer)

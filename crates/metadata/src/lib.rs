@@ -1,4 +1,4 @@
-//! The cluster's state as a pure state machine: brokers, replica ids, topics, configs, producer ids.
+//! The cluster's state as a pure state machine: brokers, replica ids, topics, configs, producer ids, access control.
 //!
 //! [`ClusterState::apply`] takes a [`Command`] and returns a [`CommandOutcome`] or a [`MetadataRefusal`]. Every replica
 //! applies the same commands in the same order, so it reads only the state and the command. The proposer makes every
@@ -6,6 +6,7 @@
 //!
 //! This crate has no I/O, async, clock or Raft.
 
+pub mod access;
 mod apply;
 pub mod broker;
 pub mod command;
@@ -25,6 +26,10 @@ pub mod state;
 mod test_seed;
 pub mod topic;
 
+pub use access::{
+    AccessChange, AccessDecision, AccessRefusal, AccessState, TokenRecord, UserChange,
+    UserExpectation, UserRecord, check_credential, check_quota, check_rule,
+};
 pub use broker::{BrokerAdminState, BrokerRecord};
 pub use command::{Command, TopicIdPartition};
 pub use config::{ConfigError, ConfigKind, ConfigSource, TopicConfig, TopicConfigDescription};

@@ -66,3 +66,27 @@ pub const PRODUCER_IDS_PER_BLOCK_MAX: u64 = 1_000_000;
 
 /// The exclusive upper bound of producer ids, which must fit Kafka's signed 64-bit field.
 pub const PRODUCER_ID_END: u64 = i64::MAX as u64;
+
+/// Maximum number of users.
+pub const USERS_MAX: usize = 10_000;
+
+/// Maximum number of roles of one user. A check costs one look-up for each.
+pub const ROLES_PER_USER_MAX: usize = 32;
+
+/// Maximum number of tokens.
+pub const TOKENS_MAX: usize = 100_000;
+
+/// Maximum number of access rules.
+pub const RULES_MAX: usize = 100_000;
+
+/// Maximum number of users, client ids and pairs of them that have quotas.
+pub const QUOTA_ENTITIES_MAX: usize = 10_000;
+
+/// The longest resource name in a rule, in bytes.
+pub const RULE_NAME_BYTES_MAX: usize = 512;
+
+/// The longest client id in a quota, in bytes.
+pub const QUOTA_CLIENT_ID_BYTES_MAX: usize = 512;
+
+/// The longest salt of a SCRAM credential, in bytes.
+pub const SALT_BYTES_MAX: usize = 256;

@@ -68,12 +68,18 @@ pub enum CommandReply {
         accepted: u64,
     },
     BrokerConfigsUpdated,
+    /// See [`crate::AccessChange`] for what is counted.
+    AccessChanged {
+        added: u64,
+        removed: u64,
+    },
 }
 
 /// A change that brokers react to by opening, dropping or reconfiguring replicas.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
+    AccessChanged,
     BrokerConfigsChanged,
     ClusterFormed,
     /// A broker registered, restarted, or changed its addresses or state.

@@ -3,6 +3,7 @@
 use model::{BrokerId, ClusterId, DiskId, ReplicaId, TopicId, TopicName};
 use thiserror::Error;
 
+use crate::access::AccessRefusal;
 use crate::broker::BrokerAdminState;
 use crate::config::ConfigError;
 
@@ -201,6 +202,8 @@ pub enum MetadataRefusal {
         topic: TopicName,
         partition: Option<u32>,
     },
+    #[error(transparent)]
+    Access(#[from] AccessRefusal),
 }
 
 fn place(topic: &TopicName, partition: Option<u32>) -> String {

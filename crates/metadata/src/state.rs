@@ -5,9 +5,13 @@ use std::sync::Arc;
 
 use model::{BrokerId, ClusterId, DiskId, ReplicaId, TopicId, TopicName};
 
+use crate::access::AccessState;
 use crate::broker::{BrokerAdminState, BrokerRecord};
 use crate::limits::ClusterLimits;
 use crate::topic::Topic;
+
+/// Debug builds check a larger access state only in snapshots: filling it would take quadratic time.
+const ACCESS_ENTRIES_CHECKED_MAX: usize = 200;
 
 /// The identity and limits of a formed cluster.
 #[allow(missing_docs)]
@@ -19,7 +23,8 @@ pub struct FormedCluster {
     pub limits: ClusterLimits,
 }
 
-/// The replicated cluster metadata. Only [`ClusterState::apply`] changes it. Clones share their topics.
+/// The replicated cluster metadata. Only [`ClusterState::apply`] changes it. Clones share their topics and their
+/// access state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterState {
     pub(crate) formed: Option<FormedCluster>,
@@ -38,6 +43,8 @@ pub struct ClusterState {
     pub(crate) next_producer: u64,
     /// Configs by broker, with the cluster-wide defaults under `None`. Absent until the first update.
     pub(crate) broker_configs: Option<BTreeMap<Option<BrokerId>, BTreeMap<String, String>>>,
+    /// Absent until security is first used.
+    pub(crate) access: Option<AccessState>,
 }
 
 impl ClusterState {
@@ -59,9 +66,21 @@ impl ClusterState {
         Some(topic)
     }
 
-    /// Describes the first violated invariant, if any. Runs after every command in debug builds and on every decoded
-    /// snapshot.
+    /// Describes the first violated invariant, if any. Runs on every decoded snapshot.
     pub fn broken_invariant(&self) -> Option<&'static str> {
+        self.broken_outside_access()
+            .or_else(|| self.access()?.broken_invariant())
+    }
+
+    /// The check that runs after every command in debug builds.
+    pub(crate) fn broken_after_command(&self) -> Option<&'static str> {
+        match self.access().map_or(0, AccessState::entries) <= ACCESS_ENTRIES_CHECKED_MAX {
+            true => self.broken_invariant(),
+            false => self.broken_outside_access(),
+        }
+    }
+
+    fn broken_outside_access(&self) -> Option<&'static str> {
         let Some(formed) = self.formed else {
             let untouched = *self == Self::default();
             return (!untouched).then_some("the state is empty before the cluster is formed");

@@ -108,7 +108,7 @@ pub(crate) fn create(
 }
 
 /// Applies a command that must be refused, and checks that nothing has changed.
-fn refused(state: &mut ClusterState, command: &Command) -> MetadataRefusal {
+pub(crate) fn refused(state: &mut ClusterState, command: &Command) -> MetadataRefusal {
     let before = state.clone();
     let refusal = state.apply(command).unwrap_err();
     assert_eq!(*state, before, "a refused command changed the state");
@@ -116,7 +116,7 @@ fn refused(state: &mut ClusterState, command: &Command) -> MetadataRefusal {
 }
 
 /// Repeats a command and checks that the state is unchanged.
-fn repeated(state: &mut ClusterState, command: &Command) -> CommandReply {
+pub(crate) fn repeated(state: &mut ClusterState, command: &Command) -> CommandReply {
     let before = state.clone();
     let outcome = state.apply(command).unwrap();
     assert_eq!(*state, before, "a repeated command changed the state");

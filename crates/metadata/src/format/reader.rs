@@ -2,7 +2,7 @@
 
 use super::decode_error::DecodeError;
 
-/// The longest text, in bytes.
+/// The longest text or byte string, in bytes.
 pub(super) const TEXT_BYTES_MAX: u64 = 64 << 10;
 
 /// The longest list.
@@ -40,18 +40,22 @@ impl<'a> ItemReader<'a> {
         Ok(u64::from_le_bytes(self.take()?))
     }
 
-    /// Reads a 16-byte id.
-    pub(super) fn id(&mut self) -> Result<[u8; 16], DecodeError> {
+    /// Reads an id or digest.
+    pub(super) fn exact_bytes<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         let at = self.at();
         let found = self.length(b'b')?;
-        if found != 16 {
-            return Err(DecodeError::WrongLength {
-                at,
-                wanted: 16,
-                found,
-            });
+        let wanted = N as u64;
+        if found != wanted {
+            return Err(DecodeError::WrongLength { at, wanted, found });
         }
         self.take()
+    }
+
+    pub(super) fn bytes(&mut self) -> Result<&'a [u8], DecodeError> {
+        let at = self.at();
+        let found = self.length(b'b')?;
+        check_limit(at, found, TEXT_BYTES_MAX)?;
+        self.take_slice(found)
     }
 
     pub(super) fn text(&mut self) -> Result<&'a str, DecodeError> {

@@ -119,7 +119,7 @@ macro_rules! random_ids {
             }
 
             fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
-                reader.id().map(Self::from_bytes)
+                reader.exact_bytes::<16>().map(Self::from_bytes)
             }
         }
     )*};

@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use model::access::{AccessRule, QuotaChange, QuotaEntity, ScramCredential};
 use model::{BrokerId, DiskEpoch, ReplicaId};
 
-use super::BROKER_CONFIGS_SINCE;
 use super::decode_error::DecodeError;
 use super::reader::ItemReader;
 use super::stored::Encodable;
 use super::writer::ItemWriter;
+use super::{ACCESS_SINCE, BROKER_CONFIGS_SINCE};
+use crate::access::quotas::EntityQuotas;
+use crate::access::{TokenRecord, UserChange, UserRecord};
 use crate::broker::{BrokerAdminState, BrokerRecord};
 use crate::command::{
     AcceptLoss, AcceptedDoubt, AddPartitions, AllocateProducerIds, CompleteMoves, CompletedMove,
@@ -74,6 +77,14 @@ records! {
     AcceptedDoubt { partition, replica, since }
     Doubt { replica, since, state }
     DiskEpoch { number, nonce }
+    AccessRule { grantee, resource_type, pattern, name, host, operation, permission }
+    ScramCredential { mechanism, iterations, salt, stored_key, server_key }
+    UserChange { name, expect, set, remove, add_roles, remove_roles }
+    UserRecord { serial, password_serial, scram, roles }
+    TokenRecord { digest, user, created, expires }
+    QuotaEntity { user, client_id }
+    QuotaChange { entity, key, rate }
+    EntityQuotas { entity, rates }
 }
 
 const REGISTER_BROKER_FIELDS: usize = 9;
@@ -250,10 +261,12 @@ impl Encodable for Topic {
 const STATE_FIELDS: usize = 7;
 
 /// (identity or absent, brokers, replaced disks, next replica id, topics by id, deleted topics, next
-/// producer id, from version 7 on the configs of brokers); names and counts are derived.
+/// producer id, from version 7 on the configs of brokers, from version 8 on the access state); names and counts
+/// are derived. The configs may be absent only from version 8 on.
 impl Encodable for ClusterState {
     fn write(&self, writer: &mut ItemWriter) {
-        writer.list(STATE_FIELDS + usize::from(self.broker_configs.is_some()));
+        let has_configs = self.least_version() >= BROKER_CONFIGS_SINCE;
+        writer.list(STATE_FIELDS + usize::from(has_configs) + usize::from(self.access.is_some()));
         self.formed.write(writer);
         writer.list(self.brokers.len());
         for broker in self.brokers.values() {
@@ -267,14 +280,18 @@ impl Encodable for ClusterState {
         }
         self.deleted_topics.write(writer);
         self.next_producer.write(writer);
-        if let Some(configs) = &self.broker_configs {
-            configs.write(writer);
+        if has_configs {
+            self.broker_configs.write(writer);
+        }
+        if let Some(access) = &self.access {
+            access.write(writer);
         }
     }
 
     fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         let has_configs = reader.version() >= BROKER_CONFIGS_SINCE;
-        reader.record(STATE_FIELDS + usize::from(has_configs))?;
+        let has_access = reader.version() >= ACCESS_SINCE;
+        reader.record(STATE_FIELDS + usize::from(has_configs) + usize::from(has_access))?;
         let mut state = Self {
             formed: Encodable::read(reader)?,
             brokers: read_ascending(reader, |broker: &BrokerRecord| broker.id)?,
@@ -285,7 +302,12 @@ impl Encodable for ClusterState {
         let topics = read_ascending(reader, Topic::id)?;
         state.deleted_topics = Encodable::read(reader)?;
         state.next_producer = Encodable::read(reader)?;
-        state.broker_configs = has_configs.then(|| Encodable::read(reader)).transpose()?;
+        if has_access {
+            state.broker_configs = Encodable::read(reader)?;
+            state.access = Some(Encodable::read(reader)?);
+        } else if has_configs {
+            state.broker_configs = Some(Encodable::read(reader)?);
+        }
         for topic in topics.values() {
             state.partitions_total += topic.partitions().len() as u64;
             let name = topic.name().clone();

@@ -5,7 +5,9 @@ use crate::apply::tests::{cluster_id, cluster_of, create, name, register, topic_
 use crate::limits::ClusterLimits;
 use crate::test_seed::{seeded, seeded_properties};
 
+mod access;
 mod arbitrary;
+mod arbitrary_access;
 mod golden;
 
 use arbitrary::{any_answer, any_command, run};
@@ -60,9 +62,11 @@ proptest! {
         // The version byte is tested elsewhere: older versions have other encodings.
         prop_assume!(at != 3);
         bytes[at] ^= flipped;
-        // Encodings are unique: whatever decodes from changed bytes encodes to the same bytes.
+        // Encodings are unique: whatever decodes from changed bytes encodes to the same bytes, if perhaps in an
+        // older version.
         if let Ok(other) = Command::decode(&bytes) {
-            prop_assert_eq!(other.encode().unwrap(), bytes);
+            let again = other.encode().unwrap();
+            prop_assert_eq!(&again[4..], &bytes[4..]);
         }
     }
 }

@@ -1,9 +1,12 @@
 //! How enums are stored: as their variant's code, then its fields. A code is never given a new meaning.
 
+use model::access::QuotaName;
+
 use super::decode_error::DecodeError;
 use super::reader::ItemReader;
 use super::stored::Encodable;
 use super::writer::ItemWriter;
+use crate::access::{AccessChange, AccessRefusal, UserExpectation};
 use crate::broker::BrokerAdminState;
 use crate::command::Command;
 use crate::config::ConfigError;
@@ -58,7 +61,7 @@ variants! { Command
         1 FormCluster, 2 SetLimits, 3 RegisterBroker, 4 CreateTopic, 5 DeleteTopic,
         6 UpdateTopicConfigs, 7 AddPartitions, 8 AllocateProducerIds, 9 ReassignPartitions,
         10 CompleteMoves, 11 ConfirmRemoved, 12 DrainBroker, 13 UndrainBroker, 14 DecommissionBroker,
-        15 NoteDoubts, 16 AcceptLoss, 17 UpdateBrokerConfigs
+        15 NoteDoubts, 16 AcceptLoss, 17 UpdateBrokerConfigs, 18 FormClosedCluster, 19 ChangeAccess
     }
     with {}
 }
@@ -81,11 +84,12 @@ variants! { CommandReply
         13 DoubtsNoted { changed }
         14 LossAccepted { accepted }
         15 BrokerConfigsUpdated {}
+        16 AccessChanged { added, removed }
     }
 }
 
 variants! { MetadataRefusal
-    holding { 1 Config }
+    holding { 1 Config, 41 Access }
     with {
         2 NotFormed {}
         3 OtherCluster { ours, theirs }
@@ -158,6 +162,33 @@ variants! { ConfigError
         5 Conflict { smaller, smaller_value, larger, larger_value }
         6 AboveQuorum { wanted, quorum, replicas }
     }
+}
+
+variants! { AccessChange
+    holding { 1 SetClosed, 2 PutUser, 3 DeleteUser, 4 CreateToken, 5 DeleteToken, 6 UpdateQuotas }
+    with { 7 UpdateRules { add, remove } }
+}
+
+variants! { AccessRefusal
+    holding { 1 UnknownUser, 2 UserExists, 3 UnknownToken }
+    with {
+        4 TooMany { what, limit }
+        5 Invalid { reason }
+    }
+}
+
+variants! { UserExpectation
+    holding {}
+    with {
+        1 Missing {}
+        2 Existing {}
+        3 Either {}
+    }
+}
+
+variants! { QuotaName
+    holding { 1 Named }
+    with { 2 Default {} }
 }
 
 /// Code 0 is success, 1 is a refusal.

@@ -12,6 +12,8 @@ use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 
+use super::arbitrary_access::{any_access_command, any_access_refusal};
+use crate::access::tests::next_change;
 use crate::apply::tests::{form, new_topic, register, topic_id};
 use crate::broker::BrokerAdminState;
 use crate::command::{
@@ -49,7 +51,7 @@ pub(super) fn run(rng: &mut StdRng, commands: u8) -> ClusterState {
 pub(super) fn next_command(rng: &mut StdRng, state: &ClusterState, number: u8) -> Command {
     let topic = rng.random_range(0..=number);
     let name = TopicName::new(&format!("topic-{}", topic % 7)).unwrap();
-    let planned = match rng.random_range(0..14) {
+    let planned = match rng.random_range(0..17) {
         0 => Ok(register(
             rng.random_range(0..5),
             rng.random_range(0..9),
@@ -75,6 +77,7 @@ pub(super) fn next_command(rng: &mut StdRng, state: &ClusterState, number: u8) -
         })),
         7 | 8 => Ok(next_reassignment(rng, state)),
         9 => Ok(next_completion(rng, state)),
+        14..=16 => Ok(Command::ChangeAccess(next_change(rng))),
         12 | 13 => Ok(next_doubt(rng, state, number)),
         10 => Ok(match rng.random_range(0..4) {
             0 => Command::DecommissionBroker(BrokerId::new(rng.random_range(0..5))),
@@ -382,7 +385,7 @@ pub(super) fn any_command() -> impl Strategy<Value = Command> {
         (broker(), any::<u64>()).prop_map(|(broker, count)| {
             Command::AllocateProducerIds(AllocateProducerIds { broker, count })
         }),
-        any_move(),
+        prop_oneof![any_move(), any_access_command()],
     ]
 }
 
@@ -409,6 +412,8 @@ fn any_done() -> impl Strategy<Value = CommandReply> {
         broker_state().prop_map(|state| CommandReply::BrokerStateSet { state }),
         any::<u64>().prop_map(|changed| CommandReply::DoubtsNoted { changed }),
         any::<u64>().prop_map(|accepted| CommandReply::LossAccepted { accepted }),
+        any::<[u64; 2]>()
+            .prop_map(|[added, removed]| CommandReply::AccessChanged { added, removed }),
     ]
 }
 
@@ -441,6 +446,7 @@ fn any_config_error() -> impl Strategy<Value = ConfigError> {
 fn any_refusal() -> impl Strategy<Value = MetadataRefusal> {
     prop_oneof![
         any_config_error().prop_map(MetadataRefusal::Config),
+        any_access_refusal().prop_map(MetadataRefusal::Access),
         Just(MetadataRefusal::NotFormed),
         (cluster(), cluster())
             .prop_map(|(ours, theirs)| MetadataRefusal::OtherCluster { ours, theirs }),

@@ -69,20 +69,20 @@ fn a_refusal_has_these_bytes() {
     assert_eq!(decode_answer(&wanted), Ok(refusal));
 }
 
-fn number(n: u64) -> Vec<u8> {
+pub(super) fn number(n: u64) -> Vec<u8> {
     [&b"n"[..], &n.to_le_bytes()].concat()
 }
 
-fn id(byte: u8) -> Vec<u8> {
+pub(super) fn id(byte: u8) -> Vec<u8> {
     [&b"b\x10\0\0\0"[..], &[byte; 16]].concat()
 }
 
-fn text(text: &str) -> Vec<u8> {
+pub(super) fn text(text: &str) -> Vec<u8> {
     let length = u32::try_from(text.len()).unwrap().to_le_bytes();
     [&b"t"[..], &length, text.as_bytes()].concat()
 }
 
-fn list(items: &[Vec<u8>]) -> Vec<u8> {
+pub(super) fn list(items: &[Vec<u8>]) -> Vec<u8> {
     let count = u32::try_from(items.len()).unwrap().to_le_bytes();
     [&b"l"[..], &count, &items.concat()].concat()
 }
