@@ -5,10 +5,12 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use metadata::ClusterState;
+use metadata::command::FormCluster;
+use metadata::{AccessChange, ClusterLimits, ClusterState, Command, UserChange, UserExpectation};
+use model::access::{AccessRule, Operation, PatternType, Permission, ResourceType};
 use model::batch::control::{self, ControlKind};
 use model::batch::{Batch, BatchBuilder, BuildError, Codec, ProducerStamp, RecordHeader};
-use model::{ProducerId, Timestamp};
+use model::{ClusterId, ProducerId, Timestamp};
 use prost::Message;
 use rpc::v1;
 use rpc::v1::produce_batch::Payload;
@@ -80,7 +82,75 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     write("replication_entries", "records", &all)?;
     replication(&state)?;
     requests()?;
+    logins()?;
+    access_control()?;
     kept()?;
+    Ok(())
+}
+
+/// One input for each parser of `credentials`.
+fn logins() -> io::Result<()> {
+    let scram = format!(
+        "n,a=a=2C,n=a=2C,r=abc\nc=bixhPWE9MkMs,r=$,p={}=",
+        "A".repeat(43)
+    );
+    let jwt = format!("eyJhbGciOiJFZERTQSJ9.e30.{}", "A".repeat(86));
+    let token = format!("strand_{}", "A".repeat(43));
+    for (name, input) in [
+        ("scram", scram.as_str()),
+        ("jwt", jwt.as_str()),
+        ("token", token.as_str()),
+        ("plain", "app\0app\0password"),
+        (
+            "oauth",
+            "n,a=app,\x01auth=Bearer a.b.c\x01key=value\x01\x01",
+        ),
+        ("basic", "Basic YXBwOmE6Yg=="),
+        (
+            "jwks",
+            include_str!("../../../crates/credentials/src/jwt/tests/keys.json"),
+        ),
+        (
+            "pem",
+            include_str!("../../../crates/credentials/src/jwt/tests/keys.pem"),
+        ),
+    ] {
+        write("login_messages", name, input.as_bytes())?;
+    }
+    Ok(())
+}
+
+/// Commands and a snapshot of a closed cluster.
+fn access_control() -> Result<(), Box<dyn std::error::Error>> {
+    let form = FormCluster {
+        cluster: ClusterId::from_bytes([7; 16]),
+        initial_brokers: 1,
+        limits: ClusterLimits::default(),
+    };
+    let user = UserChange::new("app".parse()?, UserExpectation::Missing);
+    let rule = AccessRule {
+        grantee: "User:app".parse()?,
+        resource_type: ResourceType::Topic,
+        pattern: PatternType::Prefixed,
+        name: "orders".to_owned(),
+        host: Some("10.0.0.1".parse()?),
+        operation: Operation::Read,
+        permission: Permission::Allow,
+    };
+    let (add, remove) = (vec![rule], Vec::new());
+    let mut state = ClusterState::new();
+    for (name, command) in [
+        ("form-closed", Command::FormClosedCluster(form)),
+        ("user", Command::ChangeAccess(AccessChange::PutUser(user))),
+        (
+            "rules",
+            Command::ChangeAccess(AccessChange::UpdateRules { add, remove }),
+        ),
+    ] {
+        write("metadata_decode", name, &command.encode()?)?;
+        state.apply(&command)?;
+    }
+    write("metadata_decode", "closed-state", &state.encode_snapshot())?;
     Ok(())
 }
 

@@ -7,6 +7,7 @@ pub mod control_decode;
 pub mod journal_replay;
 pub mod kafka_messages;
 pub mod log_directory;
+pub mod login_messages;
 pub mod metadata_decode;
 pub mod replication_decode;
 pub mod replication_entries;
@@ -21,7 +22,7 @@ pub mod small_files;
 pub type Target = fn(&[u8]);
 
 /// Every target by name.
-pub const TARGETS: [(&str, Target); 16] = [
+pub const TARGETS: [(&str, Target); 17] = [
     ("batch_records", batch_records::run),
     ("batch_split", batch_split::run),
     ("codec_decompress", codec_decompress::run),
@@ -29,6 +30,7 @@ pub const TARGETS: [(&str, Target); 16] = [
     ("journal_replay", journal_replay::run),
     ("kafka_messages", kafka_messages::run),
     ("log_directory", log_directory::run),
+    ("login_messages", login_messages::run),
     ("metadata_decode", metadata_decode::run),
     ("replication_decode", replication_decode::run),
     ("replication_entries", replication_entries::run),
