@@ -90,8 +90,9 @@ fn flag(setting: &'static dyn AnySetting) -> Arg {
     if setting.is_switch() {
         return arg.num_args(0..=1).default_missing_value("true");
     }
-    match setting.name() {
-        "data" => arg.value_hint(ValueHint::DirPath),
+    match setting.placeholder() {
+        "DIR" => arg.value_hint(ValueHint::DirPath),
+        "FILE" | "PATH" => arg.value_hint(ValueHint::FilePath),
         _ => arg,
     }
 }

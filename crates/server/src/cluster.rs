@@ -12,6 +12,7 @@ use broker::{Broker, BrokerIdentity, Formation};
 use model::{BrokerId, ClusterId, ReplicaId};
 use peers::{ClusterMembership, PeerLimits, PeerNetwork, PeerSettings, Seeds, form};
 use replication::Cores;
+use tls::BrokerTls;
 
 use crate::RunError;
 use crate::data_directory::DataDirectory;
@@ -42,6 +43,7 @@ pub(crate) fn start(
     grpc: SocketAddr,
     peer: BoundListener,
     cores: &Arc<Cores>,
+    tls: &BrokerTls,
 ) -> Result<Arc<PeerNetwork>, RunError> {
     membership::check_can_join(directory)?;
     let seeds: Vec<_> = settings
@@ -73,6 +75,7 @@ pub(crate) fn start(
         seeds,
         limits: limits(settings),
         jitter_seed: random(),
+        tls: tls.clone(),
     };
     Ok(PeerNetwork::start(
         peer_settings,

@@ -3,6 +3,7 @@
 //! A full port evicts an idle connection instead of refusing the new one, so idle clients cannot lock others out.
 
 use std::collections::HashMap;
+use std::future::poll_fn;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -12,11 +13,12 @@ use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
+use tls::Socket;
 use tokio::net::TcpListener;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 /// Backoff after `accept` fails for lack of file descriptors or memory.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+pub(crate) const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Interval of [`Connections::sweep`].
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
@@ -26,7 +28,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct ConnectionLimits {
     /// Maximum number of open connections.
     pub(crate) open_max: usize,
-    /// Timeout for the first request or the protocol preface.
+    /// Timeout for the first request or the protocol preface, including a TLS handshake before it.
     pub(crate) handshake_timeout: Duration,
     /// Idle time after which a full port may evict a connection that has completed its handshake.
     pub(crate) idle_after: Duration,
@@ -223,6 +225,24 @@ impl ConnectionActivity {
         tracing::debug!(%client, "closing an idle connection");
         self.is_closed.store(true, Relaxed);
         self.task.wake();
+    }
+}
+
+impl ConnectionSlot {
+    /// Waits for `accepted`, which may run a TLS handshake; `None` if it fails or the connection is evicted. TLS alone
+    /// counts neither as activity nor as the port's handshake, so it gives a client no more hold on its slot.
+    pub(crate) async fn negotiate(
+        &self,
+        accepted: impl Future<Output = io::Result<Socket>>,
+    ) -> Option<Socket> {
+        let accepted = tokio::select! {
+            accepted = accepted => accepted,
+            () = poll_fn(|context| self.activity.poll_closed(context)) => return None,
+        };
+        if let Err(error) = &accepted {
+            tracing::debug!(client = %self.client, %error, "connection closed before its first request");
+        }
+        accepted.ok()
     }
 }
 

@@ -3,10 +3,13 @@
 //! ```text
 //! <data>/strandline        the identity: format, disk id, broker, start counter, cluster, replica, epoch
 //! <data>/strandline.lock   locked by the running broker, holds its process id
+//! <data>/closed            exists while the cluster is closed
+//! <data>/admin.sock        the admin socket of the running broker
 //! <data>/…                 votes, logs, journals: replication's and segment-log's
 //! ```
 //! This module does not open logs and never modifies a foreign directory.
 
+mod closed;
 mod error;
 mod identity;
 mod lock;
@@ -18,8 +21,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use model::{Clock, DiskEpoch, DiskId};
-use segment_log::disk::{Disk, RealDisk, read_small_file};
+use segment_log::disk::{Disk, RealDisk, read_small_file, remove_file_durably};
 
+pub(crate) use closed::{CLOSED_FILE, ClosedFile};
 pub use error::DirectoryError;
 pub(crate) use identity::ClusterBinding;
 use identity::{Epoch, Identity, IdentityDecodeError};
@@ -34,6 +38,7 @@ pub(crate) struct DataDirectory {
     path: PathBuf,
     disk: Arc<RealDisk>,
     stored: Arc<StoredIdentity>,
+    closed: Arc<ClosedFile>,
     stopped_cleanly_before: bool,
     // Declared last: the fields above must drop before another process can take the lock.
     _lock: DirectoryLock,
@@ -84,6 +89,7 @@ impl DataDirectory {
             bond: ClusterBinding::None,
             epoch: Epoch::NONE,
         });
+        let closed = ClosedFile::open(disk.clone()).map_err(io("look for its file `closed`"))?;
         let stored = StoredIdentity::new(disk.clone(), Path::new(IDENTITY_FILE), identity);
         let (nonce, _) = uuid::Uuid::new_v4().as_u64_pair();
         stored.count_start(nonce).map_err(io("count this start"))?;
@@ -91,6 +97,7 @@ impl DataDirectory {
             path: path.to_owned(),
             disk,
             stored: Arc::new(stored),
+            closed: Arc::new(closed),
             stopped_cleanly_before,
             _lock: lock,
         })
@@ -112,6 +119,21 @@ impl DataDirectory {
 
     pub(crate) fn stored(&self) -> &Arc<StoredIdentity> {
         &self.stored
+    }
+
+    /// Whether the directory has never belonged to a cluster, and so has served no client, even if starts have failed.
+    pub(crate) fn is_new(&self) -> bool {
+        self.bond() == ClusterBinding::None
+    }
+
+    pub(crate) fn closed_file(&self) -> &Arc<ClosedFile> {
+        &self.closed
+    }
+
+    /// Durably creates or removes the `closed` file.
+    pub(crate) fn record_closed(&self, is_closed: bool) -> Result<(), DirectoryError> {
+        let io = DirectoryError::io(&self.path, "record whether the cluster is closed");
+        self.closed.record(is_closed).map_err(io)
     }
 
     /// Durably records the cluster membership. Fails if the directory belongs to another cluster.
@@ -148,9 +170,21 @@ impl DataDirectory {
     /// Durably records a clean shutdown and releases the lock. On failure the next start treats the shutdown as
     /// unclean, which loses no data.
     pub(crate) fn close(self) -> Result<(), DirectoryError> {
+        self.closed.release();
         self.stored
             .record_clean_shutdown()
             .map_err(DirectoryError::io(&self.path, "record the clean shutdown"))
+    }
+
+    /// Releases the directory after a refused start that has opened no log. Removes an identity that this start has
+    /// created, and otherwise restores how the previous process stopped. Failures are harmless.
+    pub(crate) fn abandon(self) {
+        // Without its identity, a directory with the `closed` file would count as foreign.
+        if self.start_counter() == 1 && !self.closed.exists() {
+            let _ = remove_file_durably(&*self.disk, Path::new(IDENTITY_FILE));
+        } else if self.stopped_cleanly_before {
+            let _ = self.close();
+        }
     }
 }
 

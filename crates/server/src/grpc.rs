@@ -4,7 +4,7 @@
 //! There is no work stealing.
 //!
 //! ```text
-//! accept ── a slot and a window for the connection ──▶ one tonic server per core and window size
+//! accept ── a slot, TLS and a window for the connection ──▶ one tonic server per core and window size
 //!   └─ admission: a slot for each call ── request_body: memory for each message ──▶ grpc-api
 //! ```
 
@@ -20,7 +20,8 @@ use std::sync::Arc;
 
 use broker::Broker;
 use replication::Cores;
-use tokio::net::TcpStream;
+use tls::BrokerTls;
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_stream::StreamExt;
@@ -32,22 +33,19 @@ use tower::layer::util::{Identity, Stack};
 use self::accept::accept;
 use self::admission::AdmissionLayer;
 use self::windows::{WINDOW_SIZES, WindowBudget, WindowGrant};
-use crate::connections::{ConnectionLimits, ConnectionSlot, Connections};
+use crate::connections::{ConnectionLimits, Connections};
 use crate::settings::Settings;
 use crate::tracked_stream::TrackedStream;
 
 /// Capacity of each queue of accepted connections.
 const CORE_QUEUE_CAPACITY: usize = 256;
 
-/// An accepted connection, queued for its core.
-struct AcceptedGrpcConnection {
-    stream: std::net::TcpStream,
-    slot: ConnectionSlot,
-    window: WindowGrant,
+/// One core's runtime and its queues of accepted connections.
+struct CoreQueues {
+    runtime: Handle,
+    /// Indexed by window size.
+    by_width: Vec<mpsc::Sender<TrackedStream<WindowGrant>>>,
 }
-
-/// One core's connection queues, indexed by window size.
-type CoreQueues = Vec<mpsc::Sender<AcceptedGrpcConnection>>;
 
 /// A running gRPC port. Dropping it closes every connection.
 pub(crate) struct GrpcServer {
@@ -63,6 +61,7 @@ impl GrpcServer {
         cores: &Cores,
         routes: &Routes,
         broker: Arc<Broker>,
+        tls: &BrokerTls,
         settings: &Settings,
     ) -> io::Result<Self> {
         let (stop, stopped) = watch::channel(false);
@@ -72,7 +71,7 @@ impl GrpcServer {
         let admission = AdmissionLayer::new(settings, half, connections.clone());
         let (mut tasks, mut queues) = (JoinSet::new(), Vec::new());
         for core in 0..cores.len() {
-            let mut core_queues = CoreQueues::new();
+            let mut by_width = Vec::new();
             for width in WINDOW_SIZES {
                 let (queue, accepted) = mpsc::channel(CORE_QUEUE_CAPACITY);
                 let server =
@@ -80,15 +79,16 @@ impl GrpcServer {
                 let server = width.of(server).layer(admission.clone());
                 let serve = serve(server, routes.clone(), accepted, stopped.clone());
                 tasks.spawn_on(serve, cores.handle(core));
-                core_queues.push(queue);
+                by_width.push(queue);
             }
-            queues.push(core_queues);
+            let runtime = cores.handle(core).clone();
+            queues.push(Arc::new(CoreQueues { runtime, by_width }));
         }
         let accepting = accept(
             listener,
             queues,
             connections,
-            WindowBudget::new(half),
+            (tls.clone(), WindowBudget::new(half)),
             broker,
             stopped,
         )?;
@@ -126,13 +126,10 @@ impl GrpcServer {
 async fn serve(
     mut server: Server<Stack<AdmissionLayer, Identity>>,
     routes: Routes,
-    accepted: mpsc::Receiver<AcceptedGrpcConnection>,
+    accepted: mpsc::Receiver<TrackedStream<WindowGrant>>,
     mut stopped: watch::Receiver<bool>,
 ) -> Result<(), tonic::transport::Error> {
-    let connections = ReceiverStream::new(accepted).map(|accepted| {
-        let stream = TcpStream::from_std(accepted.stream)?;
-        Ok::<_, io::Error>(TrackedStream::new(stream, accepted.slot, accepted.window))
-    });
+    let connections = ReceiverStream::new(accepted).map(Ok::<_, io::Error>);
     let stop = async move {
         // A dropped sender also means stop.
         let _ = stopped.wait_for(|stop| *stop).await;

@@ -177,6 +177,21 @@ fn pause_after(took: Duration, at_least: Duration) -> Duration {
 }
 
 impl ReadinessReport {
+    pub(crate) fn names_topics(&self) -> bool {
+        self.not_ready.iter().any(|item| item.topic.is_some())
+    }
+
+    /// Replaces the unavailable partitions with their number.
+    pub(crate) fn hide_topics(&mut self) {
+        let before = self.not_ready.len();
+        self.not_ready.retain(|item| item.topic.is_none());
+        let hidden = before - self.not_ready.len();
+        let reason = format!(
+            "partitions that are not ready: {hidden}; listing them needs Describe on the cluster"
+        );
+        self.not_ready.push(NotReadyItem::whole(&reason));
+    }
+
     fn unready(reason: &str) -> Self {
         Self {
             ready: false,
@@ -223,6 +238,24 @@ mod tests {
         assert_eq!(
             json,
             "{\"ready\":false,\"partitions\":0,\"not_ready\":[{\"reason\":\"the broker is starting: recovering its data\"}]}"
+        );
+    }
+
+    #[test]
+    fn a_report_without_topics_keeps_the_other_reasons_and_counts_the_partitions() {
+        let mut report = ReadinessReport::unready("no metadata leader");
+        report.not_ready.push(NotReadyItem {
+            topic: Some("orders".to_owned()),
+            partition: Some(0),
+            reason: "orders has no leader".to_owned(),
+        });
+        assert!(report.names_topics());
+        report.hide_topics();
+        let json = serde_json::to_string(&report).unwrap();
+        assert!(!json.contains("orders"), "{json}");
+        assert!(
+            json.contains("no metadata leader") && json.contains("not ready: 1;"),
+            "{json}"
         );
     }
 

@@ -1,24 +1,30 @@
-//! The read-only HTTP port: `/metrics`, `/metrics/partitions`, `/healthz`, `/readyz`.
+//! The read-only HTTP port: `/metrics`, `/metrics/partitions`, `/healthz`, `/startedz`, `/readyz`.
+//!
+//! It serves plaintext and TLS. Health needs no login; whatever names a topic or group needs Describe on the cluster.
+
+mod accept;
+mod access;
 
 use std::io;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{ConnectInfo, State};
 use axum::http::header::CONTENT_TYPE;
-use axum::http::{StatusCode, Uri};
+use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use axum::serve::Listener;
+use tls::BrokerTls;
 use tokio::net::TcpListener;
 
+use self::accept::LimitedListener;
+use self::access::{HttpRefusal, check_describe, may_describe};
 use crate::connections::{ConnectionLimits, Connections};
 use crate::health::Health;
 use crate::metrics::{self, Metrics};
-use crate::tracked_stream::TrackedStream;
+use crate::tracked_stream::ConnectedClient;
 
 /// Always admits a new connection: a failed liveness probe gets the broker killed.
 const LIMITS: ConnectionLimits = ConnectionLimits {
@@ -34,17 +40,21 @@ pub(crate) struct HttpState {
     pub(crate) metrics: Metrics,
     /// The data directory.
     pub(crate) data: Arc<Path>,
+    /// Whether the cluster counts as closed until the broker has started.
+    pub(crate) assume_closed: bool,
 }
 
 /// Serves until dropped.
-pub(crate) async fn serve(listener: std::net::TcpListener, shown: HttpState) -> io::Result<()> {
+pub(crate) async fn serve(
+    listener: std::net::TcpListener,
+    tls: BrokerTls,
+    shown: HttpState,
+) -> io::Result<()> {
     let connections = Connections::new(LIMITS);
-    let listener = LimitedListener {
-        listener: TcpListener::from_std(listener)?,
-        connections: connections.clone(),
-    };
+    let listener = LimitedListener::new(TcpListener::from_std(listener)?, connections.clone(), tls);
+    let service = router(shown).into_make_service_with_connect_info::<ConnectedClient>();
     tokio::select! {
-        served = axum::serve(listener, router(shown)) => served,
+        served = axum::serve(listener, service) => served,
         () = connections.sweep(|_| false) => Ok(()),
     }
 }
@@ -54,14 +64,20 @@ fn router(shown: HttpState) -> Router {
         .route("/metrics", get(broker_metrics))
         .route("/metrics/partitions", get(partitions))
         .route("/healthz", get(|| async { "ok\n" }))
+        .route("/startedz", get(started))
         .route("/readyz", get(ready))
         .fallback(not_found)
         .with_state(shown)
 }
 
-async fn broker_metrics(State(shown): State<HttpState>) -> Response {
+async fn broker_metrics(
+    State(shown): State<HttpState>,
+    ConnectInfo(client): ConnectInfo<ConnectedClient>,
+    headers: HeaderMap,
+) -> Result<Response, HttpRefusal> {
+    check_describe(&shown, &client, &headers, "/metrics").await?;
     let lags = shown.health.group_lags().await;
-    text(move || {
+    let page = text(move || {
         let (broker, network) = (shown.health.broker(), shown.health.network());
         shown.metrics.render(&metrics::MetricsSources {
             broker: broker.as_deref(),
@@ -70,19 +86,24 @@ async fn broker_metrics(State(shown): State<HttpState>) -> Response {
             is_ready: shown.health.report().ready,
             data: &shown.data,
         })
-    })
-    .await
+    });
+    Ok(page.await)
 }
 
-async fn partitions(State(shown): State<HttpState>) -> Response {
+async fn partitions(
+    State(shown): State<HttpState>,
+    ConnectInfo(client): ConnectInfo<ConnectedClient>,
+    headers: HeaderMap,
+) -> Result<Response, HttpRefusal> {
+    check_describe(&shown, &client, &headers, "/metrics/partitions").await?;
     let lags = shown.health.group_lags().await;
-    text(move || {
+    let page = text(move || {
         let broker = shown.health.broker();
         broker.map_or_else(String::new, |broker| {
             metrics::render_partitions(&broker, &lags)
         })
-    })
-    .await
+    });
+    Ok(page.await)
 }
 
 /// Renders on a blocking thread: with thousands of partitions this takes milliseconds.
@@ -95,8 +116,23 @@ async fn text(render: impl FnOnce() -> String + Send + 'static) -> Response {
     }
 }
 
-async fn ready(State(shown): State<HttpState>) -> Response {
-    let report = shown.health.report();
+/// Succeeds from the end of recovery on, whatever the state of the cluster.
+async fn started(State(shown): State<HttpState>) -> Response {
+    match shown.health.broker() {
+        Some(_) => "ok\n".into_response(),
+        None => (StatusCode::SERVICE_UNAVAILABLE, "starting\n").into_response(),
+    }
+}
+
+async fn ready(
+    State(shown): State<HttpState>,
+    ConnectInfo(client): ConnectInfo<ConnectedClient>,
+    headers: HeaderMap,
+) -> Response {
+    let mut report = shown.health.report();
+    if report.names_topics() && !may_describe(&shown, &client, &headers, "/readyz").await {
+        report.hide_topics();
+    }
     let status = match report.ready {
         true => StatusCode::OK,
         false => StatusCode::SERVICE_UNAVAILABLE,
@@ -108,31 +144,8 @@ async fn ready(State(shown): State<HttpState>) -> Response {
 
 async fn not_found(uri: Uri) -> Response {
     let text = format!(
-        "{} not found; try /metrics, /metrics/partitions, /healthz or /readyz\n",
+        "{} not found; try /metrics, /metrics/partitions, /healthz, /startedz or /readyz\n",
         uri.path()
     );
     (StatusCode::NOT_FOUND, text).into_response()
-}
-
-/// Accepts connections within the limits.
-struct LimitedListener {
-    listener: TcpListener,
-    connections: Connections,
-}
-
-impl Listener for LimitedListener {
-    type Io = TrackedStream<()>;
-    type Addr = SocketAddr;
-
-    async fn accept(&mut self) -> (Self::Io, SocketAddr) {
-        // Let the previous connection read its request first; in a burst it would be evicted next.
-        tokio::task::yield_now().await;
-        let (stream, slot) = self.connections.accept(&self.listener).await;
-        let client = slot.client;
-        (TrackedStream::new(stream, slot, ()), client)
-    }
-
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.listener.local_addr()
-    }
 }

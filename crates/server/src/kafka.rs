@@ -2,13 +2,16 @@
 
 use std::future::poll_fn;
 use std::io;
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use broker::Broker;
 use futures_util::future::select_all;
 use kafka_listener::KafkaProtocolListener;
+use parking_lot::Mutex;
 use replication::Cores;
+use tls::BrokerTls;
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -16,6 +19,9 @@ use tokio::task::JoinSet;
 
 use crate::connections::{ConnectionLimits, ConnectionSlot, Connections};
 use crate::settings::Settings;
+
+/// The least time between two log lines about refused plaintext clients, which reconnect at once.
+const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A running Kafka port.
 pub(crate) struct KafkaServer {
@@ -31,19 +37,25 @@ impl KafkaServer {
         ports: Vec<(Option<Arc<str>>, TcpListener)>,
         cores: &Cores,
         broker: Arc<Broker>,
+        tls: &BrokerTls,
         settings: &Settings,
     ) -> io::Result<Self> {
         let (stop, stopped) = watch::channel(false);
         let watched = |(name, port)| Ok((name, tokio::net::TcpListener::from_std(port)?));
         let ports = ports.into_iter().map(watched).collect::<io::Result<_>>()?;
-        let kafka = KafkaProtocolListener::new(broker, listener_settings(settings));
+        let kafka = KafkaProtocolListener::new(broker, listener_settings(settings, tls));
         let acceptor = Acceptor {
             ports,
             connections: Connections::new(ConnectionLimits::for_clients(settings.connections_max)),
             cores: (0..cores.len())
                 .map(|core| cores.handle(core).clone())
                 .collect(),
-            kafka: kafka.clone(),
+            service: Arc::new(KafkaPortService {
+                kafka: kafka.clone(),
+                tls: tls.clone(),
+                require_tls: settings.security.require_tls,
+                refusal_logged: Mutex::new(None),
+            }),
         };
         let mut serving = JoinSet::new();
         serving.spawn(acceptor.serve(stopped));
@@ -83,7 +95,7 @@ struct Acceptor {
     ports: Vec<(Option<Arc<str>>, tokio::net::TcpListener)>,
     connections: Connections,
     cores: Vec<Handle>,
-    kafka: Arc<KafkaProtocolListener>,
+    service: Arc<KafkaPortService>,
 }
 
 impl Acceptor {
@@ -108,7 +120,7 @@ impl Acceptor {
             self.ports.rotate_left(at + 1);
             if let (Some(core), Ok(stream)) = (cores.next(), stream.into_std()) {
                 tasks.spawn_on(
-                    serve(self.kafka.clone(), stream, name, slot, stop.clone()),
+                    self.service.clone().serve(stream, name, slot, stop.clone()),
                     core,
                 );
             }
@@ -118,34 +130,74 @@ impl Acceptor {
     }
 }
 
-async fn serve(
+/// What the connections of all Kafka ports share.
+struct KafkaPortService {
     kafka: Arc<KafkaProtocolListener>,
-    stream: std::net::TcpStream,
-    listener: Option<Arc<str>>,
-    slot: ConnectionSlot,
-    stopped: watch::Receiver<bool>,
-) {
-    let stream = match TcpStream::from_std(stream) {
-        Ok(stream) => stream,
-        Err(error) => return tracing::error!(%error, "a connection cannot be served"),
-    };
-    let activity = slot.activity.clone();
-    let on_request = move || {
-        activity.complete_handshake();
-        activity.touch();
-    };
-    tokio::select! {
-        () = kafka.serve(stream, listener, on_request, stopped) => {}
-        () = poll_fn(|context| slot.activity.poll_closed(context)) => {}
+    tls: BrokerTls,
+    require_tls: bool,
+    refusal_logged: Mutex<Option<Instant>>,
+}
+
+impl KafkaPortService {
+    async fn serve(
+        self: Arc<Self>,
+        stream: std::net::TcpStream,
+        listener: Option<Arc<str>>,
+        slot: ConnectionSlot,
+        mut stopped: watch::Receiver<bool>,
+    ) {
+        let stream = match TcpStream::from_std(stream) {
+            Ok(stream) => stream,
+            Err(error) => return tracing::error!(%error, "a connection cannot be served"),
+        };
+        let socket = tokio::select! {
+            socket = slot.negotiate(self.tls.accept(stream)) => socket,
+            _ = stopped.wait_for(|stop| *stop) => None,
+        };
+        let Some(socket) = socket else { return };
+        if self.require_tls && !socket.is_encrypted() {
+            // A TCP health check sends nothing. Telling plaintext from TLS has waited for the first byte or the end.
+            if socket.has_more().await.unwrap_or(false) {
+                self.log_refusal(slot.client);
+            }
+            return;
+        }
+        let activity = slot.activity.clone();
+        let on_request = move || {
+            activity.complete_handshake();
+            activity.touch();
+        };
+        tokio::select! {
+            () = self.kafka.clone().serve(socket, listener, on_request, stopped) => {}
+            () = poll_fn(|context| slot.activity.poll_closed(context)) => {}
+        }
+    }
+
+    /// Kafka's protocol has no error for this, so the log is the only explanation.
+    fn log_refusal(&self, peer: SocketAddr) {
+        let mut logged = self.refusal_logged.lock();
+        if logged.is_some_and(|at| at.elapsed() < REFUSAL_LOG_INTERVAL) {
+            return;
+        }
+        *logged = Some(Instant::now());
+        drop(logged);
+        tracing::warn!(
+            %peer,
+            "refusing plaintext Kafka clients because of require_tls; set their security.protocol to SSL or SASL_SSL"
+        );
     }
 }
 
-fn listener_settings(settings: &Settings) -> kafka_listener::KafkaListenerSettings {
+fn listener_settings(
+    settings: &Settings,
+    tls: &BrokerTls,
+) -> kafka_listener::KafkaListenerSettings {
     let bytes = usize::try_from(settings.kafka_request_bytes_max).unwrap_or(usize::MAX);
     let memory = usize::try_from(settings.request_bytes_max).unwrap_or(usize::MAX);
     let directory = std::path::absolute(&settings.data).unwrap_or_else(|_| settings.data.clone());
     kafka_listener::KafkaListenerSettings {
         data_directory: directory.display().to_string(),
+        tls: tls.clone(),
         ..kafka_listener::KafkaListenerSettings::new(bytes, memory)
     }
 }

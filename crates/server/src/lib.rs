@@ -3,6 +3,7 @@
 //! This crate wires the others together and alone reads flags, the environment and the config file. Request semantics
 //! belong to `broker`, protocols to `grpc-api` and `kafka-listener`.
 
+mod admin_socket;
 mod advertised;
 mod args;
 mod cluster;
@@ -21,12 +22,14 @@ mod open_files;
 mod process;
 mod run;
 mod run_error;
+mod security;
 mod settings;
 mod signals;
 mod storage;
 mod tracked_stream;
 mod wiring;
 
+pub use admin_socket::AdminSocketError;
 pub use args::BrokerArgs;
 pub use data_directory::DirectoryError;
 pub use listen::BindError;
@@ -35,4 +38,8 @@ pub use open_files::raise_open_files_limit;
 pub use process::{ReadyBroker, serve};
 pub use run::run;
 pub use run_error::RunError;
-pub use settings::{ListenAddress, LogFormat, SettingSource, Settings, SettingsError};
+pub use security::{ExposureError, JwtKeyFileError};
+pub use settings::{
+    JwtProvider, ListenAddress, LogFormat, ServerSecurity, SettingSource, Settings, SettingsError,
+    default_admin_socket,
+};

@@ -13,11 +13,13 @@ use crate::settings::ListenAddress;
 const BACKLOG: i32 = 4096;
 
 /// Clients that connect within this time of startup wait in the accept queue.
-const QUICK_START: Duration = Duration::from_secs(3);
+pub(crate) const QUICK_START: Duration = Duration::from_secs(3);
 
 /// A bound listener.
 #[derive(Debug)]
 pub(crate) struct BoundListener {
+    /// The setting that holds its address.
+    pub(crate) setting: &'static str,
     /// Non-blocking.
     pub(crate) listener: TcpListener,
     /// The local address, with the port that the system chose.
@@ -39,7 +41,7 @@ pub struct BindError {
     pub source: io::Error,
 }
 
-/// Binds the address of a setting. Warns if it is not loopback.
+/// Binds the address of a setting.
 pub(crate) fn bind(
     setting: &'static str,
     address: &ListenAddress,
@@ -50,22 +52,17 @@ pub(crate) fn bind(
         rustix::net::listen(&listener, BACKLOG)?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
-        Ok(BoundListener { listener, address })
+        Ok(BoundListener {
+            setting,
+            listener,
+            address,
+        })
     };
-    let bound = bind().map_err(|source| BindError {
+    bind().map_err(|source| BindError {
         setting,
         address: address.clone(),
         source,
-    })?;
-    if !bound.address.ip().is_loopback() {
-        tracing::warn!(
-            setting,
-            address = %bound.address,
-            "the {setting} listener is reachable from other machines, and there is no authentication yet: \
-             any client that connects can read and delete everything"
-        );
-    }
-    Ok(bound)
+    })
 }
 
 /// Once startup has taken [`QUICK_START`], closes new connections to these ports until the result is dropped. Clients

@@ -4,6 +4,7 @@ use std::io::IsTerminal;
 use std::sync::Once;
 
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::LevelFilter;
 
 use crate::settings::LogFormat;
 
@@ -48,10 +49,17 @@ pub(crate) fn start(directives: &str, format: LogFormat) {
 }
 
 /// Builds the filter. openraft logs an error when a heartbeat response arrives after its instance shut down, which
-/// happens whenever a partition hibernates, so that module is off unless a directive names it.
+/// happens whenever a partition hibernates, so that module is off unless a directive names it. The audit log
+/// does not follow the level, except for `off`.
 fn filter(directives: &str) -> EnvFilter {
     // Of two directives for one target the later wins, so `peers` overrides what it inherits.
     let mut all = vec!["openraft::core::heartbeat::worker=off".to_owned()];
+    let mut levels = directives
+        .split(',')
+        .filter_map(|directive| directive.parse::<LevelFilter>().ok());
+    if levels.next_back() != Some(LevelFilter::OFF) {
+        all.push("audit=info".to_owned());
+    }
     all.extend(directives.split(',').filter_map(inherited_by_peers));
     all.extend(directives.split(',').map(with_current_target));
     // `settings` has validated the directives.
@@ -123,6 +131,24 @@ mod tests {
         assert_eq!(logs_errors("info,openraft=warn"), (false, true));
         let asked = "info,openraft::core::heartbeat::worker=error";
         assert_eq!(logs_errors(asked), (true, true));
+    }
+
+    #[test]
+    fn the_audit_log_is_hidden_only_by_name_or_by_off() {
+        for (directives, expected) in [
+            ("info,openraft=error", true),
+            ("warn", true),
+            ("error", true),
+            ("info,audit=off", false),
+            ("audit=warn,info", false),
+            ("off", false),
+            ("off,audit", true),
+        ] {
+            let subscriber = tracing_subscriber::registry().with(filter(directives));
+            let is_enabled = || tracing::enabled!(target: "audit", Level::INFO);
+            let enabled = tracing::subscriber::with_default(subscriber, is_enabled);
+            assert_eq!(enabled, expected, "{directives}");
+        }
     }
 
     #[test]

@@ -52,6 +52,10 @@ impl Metrics {
         if let Some(broker) = shown.broker {
             // First, because it updates counters that are rendered below.
             broker::render(&mut text, &broker.figures());
+            let help = "1 while the cluster refuses what no rule allows.";
+            let closed = u64::from(broker.is_closed());
+            MetricWriter::begin(&mut text, "strandline_cluster_closed", "gauge", help)
+                .add("", closed);
         }
         let help = "1 once everything is served and all replicas have caught up.";
         let ready = u64::from(shown.is_ready);
@@ -89,5 +93,6 @@ fn install() -> Result<Metrics, String> {
     metrics::counter!("strandline_connections_refused_total").increment(0);
     metrics::counter!("strandline_connections_evicted_total").increment(0);
     metrics::counter!("strandline_calls_refused_total").increment(0);
+    metrics::gauge!("strandline_jwt_keys_invalid").set(0.0);
     Ok(metrics)
 }

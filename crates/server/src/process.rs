@@ -1,43 +1,37 @@
 //! Broker startup and shutdown, ordered so that no data is lost.
 //!
 //! ```text
-//! start   lock and count the start ─ bind ─ serve HTTP ─ form or join the cluster ─ open logs, votes, groups
-//!         ─ serve gRPC and Kafka ─ ready
+//! start   load keys ─ lock and count the start ─ bind ─ decide open or closed ─ serve HTTP ─ form or join the cluster
+//!         ─ open logs, votes, groups ─ serve gRPC, Kafka and the admin socket ─ ready
 //! stop    not ready ─ transfer leaderships ─ stop accepting ─ drain requests ─ groups ─ peers ─ logs
-//!         ─ record the clean shutdown ─ unlock
+//!         ─ remove the admin socket ─ record the clean shutdown ─ unlock
 //! ```
 
-use std::collections::BTreeMap;
-use std::io;
-use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::Duration;
+mod running;
+mod sockets;
 
-use broker::Broker;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+
 use model::{Clock, SystemClock};
 use replication::Cores;
+use tls::BrokerTls;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout_at};
-use tonic_health::server::HealthReporter;
 
+use self::running::Running;
+use self::sockets::Sockets;
 use crate::RunError;
-use crate::advertised;
-use crate::cluster::{self, LocalMembership, PeerGossip};
-use crate::data_directory::{DataDirectory, StoredIdentity};
-use crate::grpc::GrpcServer;
+use crate::admin_socket::AdminSocket;
+use crate::cluster::{self, LocalMembership};
+use crate::data_directory::DataDirectory;
 use crate::health::Health;
 use crate::http::{self, HttpState};
-use crate::kafka::KafkaServer;
-use crate::listen::{BoundListener, bind, reject_clients_during_startup};
-use crate::membership;
+use crate::listen::{BoundListener, reject_clients_during_startup};
 use crate::metrics::Metrics;
-use crate::settings::{Settings, table};
+use crate::security::{self, ExposedListener, JwtKeyFile};
+use crate::settings::Settings;
 use crate::storage::{Storage, count};
-use crate::wiring::{api_settings, broker_settings};
-
-/// How long the ready line waits for partitions. A damaged one never becomes ready, but the others still serve.
-const READY_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// The id, bound addresses and data directory of a running broker.
 #[allow(missing_docs)]
@@ -51,17 +45,12 @@ pub struct ReadyBroker {
 }
 
 impl ReadyBroker {
-    fn new(
-        settings: &Settings,
-        grpc: &BoundListener,
-        kafka: &BoundListener,
-        http: &BoundListener,
-    ) -> Self {
+    fn new(settings: &Settings, sockets: &Sockets) -> Self {
         Self {
             id: settings.id,
-            grpc: grpc.address,
-            kafka: kafka.address,
-            http: http.address,
+            grpc: sockets.clients.grpc.address,
+            kafka: sockets.clients.kafka.address,
+            http: sockets.http.address,
             data: settings.data.clone(),
         }
     }
@@ -74,299 +63,132 @@ pub async fn serve(
     stop: impl Future<Output = ()>,
     ready: impl FnOnce(&ReadyBroker),
 ) -> Result<(), RunError> {
-    let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let metrics = Metrics::start().map_err(RunError::Metrics)?;
-    let directory = DataDirectory::open(&settings.data, settings.id, &*clock)?;
-    let Sockets {
-        grpc,
-        http,
-        kafka,
-        further,
-        peer,
-    } = Sockets::bind(&settings)?;
-    log_start(&settings, &directory);
-    let turning_away =
-        reject_clients_during_startup([&grpc, &kafka].into_iter().chain(further.values()))?;
-    let addresses = ReadyBroker::new(&settings, &grpc, &kafka, &http);
-    let health = Arc::new(Health::default());
-    let _aside = spawn_http(http, health.clone(), metrics, &settings.data);
+    let (process, sockets) = BrokerProcess::open(settings).await?;
+    let (settings, directory, health) = (&process.settings, &process.directory, &process.health);
+    log_start(settings, directory);
+    let mut turning_away = reject_clients_during_startup(sockets.clients.iter())?;
+    if let Some(admin_socket) = &process.admin_socket {
+        turning_away.spawn(admin_socket.reject_during_startup());
+    }
+    let addresses = ReadyBroker::new(settings, &sockets);
+    let _aside = process.spawn_early_tasks(sockets.http, metrics);
     let mut stop = std::pin::pin!(stop);
     let cores = Arc::new(Cores::start(count(settings.cores))?);
-    let network = peer
-        .map(|peer| cluster::start(&settings, &directory, grpc.address, peer, &cores))
+    let tls = &process.tls;
+    let network = (sockets.peer)
+        .map(|peer| cluster::start(settings, directory, addresses.grpc, peer, &cores, tls))
         .transpose()?;
     if let Some(network) = &network {
         health.set_network(network.clone());
     }
-    let bound = (grpc.address, kafka.address);
-    let place =
-        LocalMembership::form_or_join(&settings, &directory, bound, network.as_ref(), &health);
+    let bound = (addresses.grpc, addresses.kafka);
+    let place = LocalMembership::form_or_join(settings, directory, bound, network.as_ref(), health);
     let place = tokio::select! {
-        place = place => place?,
-        () = &mut stop => {
-            if let Some(network) = &network {
-                network.shutdown().await;
-            }
-            cores.shutdown();
-            return Ok(directory.close()?);
-        }
+        place = place => Some(place?),
+        () = &mut stop => None,
     };
-    let (disk, replica) = (directory.disk(), place.replica);
-    let storage = Storage::open(&settings, replica, cores, network, disk, clock.clone())?;
+    let Some(place) = place else {
+        if let Some(network) = &network {
+            network.shutdown().await;
+        }
+        cores.shutdown();
+        return process.close();
+    };
+    let (disk, clock) = (directory.disk(), process.clock.clone());
+    let storage = Storage::open(settings, place.replica, cores, network, disk, clock)?;
 
-    let listeners = (grpc, kafka, further);
-    let start = start(
-        &settings, &directory, &storage, place, &clock, &health, listeners,
-    );
-    let mut running = tokio::select! {
-        started = start => started?,
-        () = &mut stop => {
-            storage.close().await?;
-            return Ok(directory.close()?);
-        }
+    let start = Running::start(&process, &storage, place, sockets.clients);
+    let running = tokio::select! {
+        started = start => Some(started?),
+        () = &mut stop => None,
     };
-    drop(turning_away);
-    let served = running.serve_until(stop, &addresses, ready).await;
-    running.stop(&settings).await;
+    let mut served = Ok(());
+    if let Some(mut running) = running {
+        drop(turning_away);
+        served = running.serve_until(&process, stop, &addresses, ready).await;
+        running.stop(&process).await;
+    }
     storage.close().await?;
-    directory.close()?;
+    process.close()?;
     served
 }
 
-/// The broker's listening sockets.
-struct Sockets {
-    grpc: BoundListener,
-    http: BoundListener,
-    kafka: BoundListener,
-    /// Additional Kafka listeners, by name.
-    further: BTreeMap<String, BoundListener>,
-    /// `None` for a standalone broker.
-    peer: Option<BoundListener>,
-}
-
-impl Sockets {
-    fn bind(settings: &Settings) -> Result<Self, RunError> {
-        let grpc = bind(table::GRPC.name, &settings.grpc)?;
-        let http = bind(table::HTTP.name, &settings.http)?;
-        let kafka = bind(table::KAFKA.name, &settings.kafka)?;
-        let mut further = BTreeMap::new();
-        for (name, address) in &settings.kafka_listeners {
-            further.insert(name.clone(), bind(table::KAFKA_LISTENERS.name, address)?);
-        }
-        let peer = match settings.is_standalone() {
-            true => None,
-            false => Some(bind(table::PEER.name, &settings.peer)?),
-        };
-        Ok(Self {
-            grpc,
-            http,
-            kafka,
-            further,
-            peer,
-        })
-    }
-}
-
-/// The components that serve clients.
-struct Running {
-    broker: Arc<Broker>,
-    grpc: GrpcServer,
-    kafka: KafkaServer,
+/// What the process holds from its start to its end.
+struct BrokerProcess {
+    settings: Settings,
+    clock: Arc<dyn Clock>,
     health: Arc<Health>,
-    reporter: HealthReporter,
-    streams: grpc_api::StreamStopper,
-    _background: JoinSet<()>,
+    tls: BrokerTls,
+    jwt_keys: Option<JwtKeyFile>,
+    /// Whether the data directory had the `closed` file at the start.
+    assume_closed: bool,
+    exposed: Vec<ExposedListener>,
+    // Declared before the directory: the socket's file is removed under its lock.
+    admin_socket: Option<AdminSocket>,
+    directory: DataDirectory,
 }
 
-async fn start(
-    settings: &Settings,
-    directory: &DataDirectory,
-    storage: &Storage,
-    place: LocalMembership,
-    clock: &Arc<dyn Clock>,
-    health: &Arc<Health>,
-    (grpc, kafka, further): (
-        BoundListener,
-        BoundListener,
-        BTreeMap<String, BoundListener>,
-    ),
-) -> Result<Running, RunError> {
-    let broker_settings = broker_settings(settings, place.identity, place.formation, &further);
-    let replication = storage.replication().clone();
-    let broker = match storage.network() {
-        None => {
-            let broker = Broker::start(replication, clock.clone(), broker_settings).await?;
-            let formed = broker.describe_cluster().cluster;
-            membership::record_standalone_cluster(directory, formed, place.replica)?;
-            broker
-        }
-        Some(network) => {
-            let gossip = Arc::new(PeerGossip::new(network.clone()));
-            let clock = clock.clone();
-            let start = Broker::start_with_peers(replication, gossip, clock, broker_settings);
-            let broker = start.await?;
-            cluster::install_peer_policy(network, &broker);
-            broker
-        }
-    };
-    health.started(broker.clone());
-    let api = grpc_api::routes(broker.clone(), clock.clone(), api_settings(settings));
-    let api = api.await.map_err(RunError::Descriptors)?;
-    // Recovery is complete here; readiness also waits for replicas to catch up.
-    health.set_group_lags(api.lags.clone());
-    grpc_api::set_started(&api.health).await;
-    let cores = storage.cores();
-    let listened_at = (grpc.address, kafka.address);
-    let grpc = GrpcServer::start(grpc.listener, cores, &api.routes, broker.clone(), settings)?;
-    let further = further
-        .into_iter()
-        .map(|(name, bound)| (Some(name.into()), bound.listener));
-    let ports = [(None, kafka.listener)]
-        .into_iter()
-        .chain(further)
-        .collect();
-    let kafka = KafkaServer::start(ports, cores, broker.clone(), settings)?;
-    let mut telling = JoinSet::new();
-    telling.spawn(advertised::check(
-        broker.clone(),
-        kafka.listener().clone(),
-        listened_at,
-    ));
-    telling.spawn(publish_health(health.clone(), api.health.clone()));
-    telling.spawn(record_registration(
-        broker.clone(),
-        directory.stored().clone(),
-    ));
-    if let Some(network) = storage.network() {
-        let announced =
-            cluster::announce_until_registered(network.clone(), broker.clone(), place.replica);
-        telling.spawn(announced);
-    }
-    Ok(Running {
-        broker,
-        grpc,
-        kafka,
-        health: health.clone(),
-        reporter: api.health,
-        streams: api.stop,
-        _background: telling,
-    })
-}
-
-impl Running {
-    /// Announces readiness, then waits until `stop` completes or a component fails.
-    async fn serve_until(
-        &mut self,
-        stop: impl Future<Output = ()>,
-        addresses: &ReadyBroker,
-        ready: impl FnOnce(&ReadyBroker),
-    ) -> Result<(), RunError> {
-        let (health, reporter) = (self.health.clone(), self.reporter.clone());
-        let announced = async {
-            announce(&health, &reporter, addresses, ready).await;
-            std::future::pending().await
+impl BrokerProcess {
+    /// Loads the keys, locks the data directory and binds every socket.
+    async fn open(settings: Settings) -> Result<(Self, Sockets), RunError> {
+        let clock: Arc<dyn Clock> = Arc::new(SystemClock);
+        let tls = security::load_tls(&settings, clock.now())?;
+        let jwt = settings.security.jwt.as_ref();
+        let jwt_keys = jwt.map(JwtKeyFile::load).transpose()?;
+        let directory = DataDirectory::open(&settings.data, settings.id, &*clock)?;
+        let sockets = Sockets::bind(&settings)?;
+        let exposed = sockets.exposed();
+        let assume_closed = match security::check_start(&settings, &directory, &exposed) {
+            Ok(assume_closed) => assume_closed,
+            Err(refusal) => {
+                directory.abandon();
+                return Err(refusal);
+            }
         };
-        tokio::select! {
-            () = announced => Ok(()),
-            error = self.failed() => Err(error),
-            () = stop => Ok(()),
-        }
+        tls.set_closed(assume_closed);
+        let admin_socket = AdminSocket::open(&settings, assume_closed).await?;
+        let process = Self {
+            settings,
+            clock,
+            health: Arc::default(),
+            tls,
+            jwt_keys,
+            assume_closed,
+            exposed,
+            admin_socket,
+            directory,
+        };
+        Ok((process, sockets))
     }
 
-    /// Waits until a server exits unexpectedly or the cluster rejects this broker.
-    async fn failed(&mut self) -> RunError {
-        tokio::select! {
-            reason = self.grpc.failed() => RunError::Ended { reason },
-            reason = self.kafka.failed() => RunError::Ended { reason },
-            refused = self.broker.wait_until_rejected() => RunError::Rejected(refused),
-        }
+    /// Serves HTTP and reloads the TLS files until the result is dropped. Both are needed while the broker waits for
+    /// its cluster.
+    fn spawn_early_tasks(&self, http: BoundListener, metrics: Metrics) -> JoinSet<()> {
+        let mut tasks = JoinSet::new();
+        let shown = HttpState {
+            health: self.health.clone(),
+            metrics,
+            data: self.settings.data.as_path().into(),
+            assume_closed: self.assume_closed,
+        };
+        let tls = self.tls.clone();
+        tasks.spawn(async move {
+            if let Err(error) = http::serve(http.listener, tls, shown).await {
+                tracing::error!(%error, "HTTP server failed, metrics and health are unavailable");
+            }
+        });
+        let (tls, clock) = (self.tls.clone(), self.clock.clone());
+        let interval = self.settings.security.key_reload_interval;
+        tasks.spawn(security::reload_tls(tls, clock, interval));
+        tasks
     }
 
-    /// Drains requests for up to `shutdown_timeout`, then aborts the rest.
-    async fn stop(mut self, settings: &Settings) {
-        // One deadline covers all steps: supervisors rely on it.
-        let waited = settings.shutdown_timeout;
-        let deadline = Instant::now() + waited;
-        self.health.stopping();
-        grpc_api::set_serving(&self.reporter, false).await;
-        // Requests that arrive meanwhile are served or forwarded to the new leaders.
-        self.broker.leave(deadline).await;
-        self.grpc.stop();
-        self.kafka.stop();
-        self.streams.stop();
-        for service in grpc_api::SERVICES {
-            // Watchers have been notified; this ends their streams.
-            self.reporter.clear_service_status(service).await;
-        }
-        let all_closed = async { tokio::join!(self.grpc.closed(), self.kafka.closed()) };
-        let closed = timeout_at(deadline, all_closed);
-        let (closed, ()) = tokio::join!(closed, self.broker.shutdown(deadline));
-        if closed.is_err() {
-            tracing::warn!(
-                ?waited,
-                "shutdown_timeout expired, aborting the calls in flight"
-            );
-        }
+    /// Removes the admin socket, records the clean shutdown and unlocks the data directory.
+    fn close(self) -> Result<(), RunError> {
+        drop(self.admin_socket);
+        Ok(self.directory.close()?)
     }
-}
-
-/// Serves HTTP in a background task until the result is dropped.
-fn spawn_http(
-    http: BoundListener,
-    health: Arc<Health>,
-    metrics: Metrics,
-    data: &Path,
-) -> JoinSet<()> {
-    let mut aside = JoinSet::new();
-    let shown = HttpState {
-        health,
-        metrics,
-        data: data.into(),
-    };
-    aside.spawn(async move {
-        if let Err(error) = http::serve(http.listener, shown).await {
-            tracing::error!(%error, "HTTP server failed, metrics and health are unavailable");
-        }
-    });
-    aside
-}
-
-async fn publish_health(health: Arc<Health>, reporter: HealthReporter) {
-    health.publish_changes(reporter).await;
-}
-
-/// Records that the cluster has registered this start, so that the next one begins a new epoch.
-async fn record_registration(broker: Arc<Broker>, stored: Arc<StoredIdentity>) {
-    broker.registered().await;
-    let noted = tokio::task::spawn_blocking(move || stored.record_registered()).await;
-    if let Err(error) = noted.map_err(io::Error::other).flatten() {
-        tracing::warn!(
-            %error,
-            "cannot record the registration of this start in the data directory: the next start reuses its epoch, and a \
-             copy of the disk taken before then is not detected as a copy"
-        );
-    }
-}
-
-/// Waits for readiness, logs what is still unavailable, and calls `ready`.
-async fn announce(
-    health: &Health,
-    reporter: &HealthReporter,
-    addresses: &ReadyBroker,
-    ready: impl FnOnce(&ReadyBroker),
-) {
-    let report = health.wait_until_ready(READY_WAIT_MAX).await;
-    // First, so that a health check that follows the ready line agrees with it.
-    grpc_api::set_serving(reporter, report.ready).await;
-    for missing in &report.not_ready {
-        tracing::error!(
-            topic = missing.topic,
-            partition = missing.partition,
-            reason = missing.reason,
-            "not served"
-        );
-    }
-    ready(addresses);
 }
 
 fn log_start(settings: &Settings, directory: &DataDirectory) {

@@ -7,10 +7,13 @@ use peers::FormError;
 use replication::OpenReplicationError;
 use segment_log::{OpenError, SyncFailed};
 use thiserror::Error;
+use tls::TlsError;
 
+use crate::admin_socket::AdminSocketError;
 use crate::data_directory::DirectoryError;
 use crate::listen::BindError;
 use crate::membership::MembershipError;
+use crate::security::{ExposureError, JwtKeyFileError};
 use crate::settings::SettingsError;
 
 /// Why a broker did not start, or did not stop cleanly.
@@ -19,6 +22,12 @@ use crate::settings::SettingsError;
 pub enum RunError {
     #[error(transparent)]
     Settings(#[from] SettingsError),
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    #[error(transparent)]
+    JwtKeys(#[from] JwtKeyFileError),
+    #[error(transparent)]
+    Exposure(#[from] ExposureError),
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     #[error(transparent)]
@@ -31,6 +40,8 @@ pub enum RunError {
     Rejected(Arc<StartError>),
     #[error(transparent)]
     Bind(#[from] BindError),
+    #[error(transparent)]
+    AdminSocket(#[from] AdminSocketError),
     #[error(transparent)]
     Logs(#[from] OpenError),
     /// The Raft groups cannot be opened.
@@ -64,7 +75,11 @@ impl RunError {
     /// The exit code of the process: 1 failed, 2 usage, 6 no space or over a limit, 7 data directory unusable.
     pub fn exit_code(&self) -> u8 {
         match self {
-            Self::Settings(_) | Self::Membership(_) => USAGE,
+            Self::Settings(_)
+            | Self::Tls(_)
+            | Self::JwtKeys(_)
+            | Self::Exposure(_)
+            | Self::Membership(_) => USAGE,
             Self::Directory(error) if error.is_no_space() => NO_SPACE,
             Self::Directory(_) | Self::Logs(_) => DIRECTORY_UNUSABLE,
             Self::Replication(OpenReplicationError::Settings(_)) => FAILED,
@@ -73,6 +88,7 @@ impl RunError {
             Self::Rejected(error) => start_exit_code(error),
             Self::Form(_) => DIRECTORY_UNUSABLE,
             Self::Bind(_)
+            | Self::AdminSocket(_)
             | Self::NotSynced(_)
             | Self::Metrics(_)
             | Self::Descriptors(_)

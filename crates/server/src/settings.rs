@@ -9,6 +9,7 @@ mod file;
 mod host_name;
 pub(crate) mod kind;
 pub(crate) mod print;
+mod security;
 pub(crate) mod setting;
 pub(crate) mod sources;
 pub(crate) mod table;
@@ -21,6 +22,7 @@ use std::time::Duration;
 
 pub use error::SettingsError;
 pub use kind::ListenAddress;
+pub use security::{JwtProvider, ServerSecurity, default_admin_socket};
 pub use sources::SettingSource;
 
 pub(crate) use host_name::host_name;
@@ -69,6 +71,7 @@ pub struct Settings {
     pub initial_brokers: u32,
     pub cluster_name: String,
     pub rack: Option<String>,
+    pub security: ServerSecurity,
     pub election_timeout: Duration,
     pub heartbeat_interval: Duration,
     pub catch_up_bytes_per_second: u64,
@@ -136,6 +139,7 @@ impl Settings {
             advertise_kafka_listeners: own.listener_addresses(sources, &kafka_listeners)?,
             kafka_listeners,
             initial_brokers: cluster::initial_brokers(&cluster_peers, initial_brokers)?,
+            security: ServerSecurity::resolve(sources, cluster_peers.is_empty())?,
             cluster_peers,
             cluster_name: sources.value(&table::CLUSTER_NAME)?,
             rack: sources.optional(&table::RACK)?,

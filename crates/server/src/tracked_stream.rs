@@ -1,22 +1,33 @@
 //! An HTTP server connection that holds a slot, records its activity and fails once evicted.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, ready};
 
+use broker::{ClientOrigin, HeaderLogins};
+use tls::Socket;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
-use tonic::transport::server::{Connected, TcpConnectInfo};
+use tonic::transport::server::Connected;
 
 use crate::connections::ConnectionSlot;
 
 /// The empty line that ends the head of an HTTP/1 request, and the preface of HTTP/2.
 const END_OF_HEAD: &[u8] = b"\r\n\r\n";
 
+/// The client of a connection, attached to each of its requests.
+#[derive(Clone)]
+pub(crate) struct ConnectedClient {
+    pub(crate) address: SocketAddr,
+    pub(crate) logins: Arc<HeaderLogins>,
+}
+
 /// A connection, its slot, and a guard `P` that is released with it.
 pub(crate) struct TrackedStream<P> {
-    stream: TcpStream,
+    stream: Socket,
+    client: ConnectedClient,
     slot: ConnectionSlot,
     /// Number of consecutive [`END_OF_HEAD`] bytes matched.
     head_end_matched: usize,
@@ -24,13 +35,45 @@ pub(crate) struct TrackedStream<P> {
 }
 
 impl<P> TrackedStream<P> {
-    pub(crate) fn new(stream: TcpStream, slot: ConnectionSlot, with: P) -> Self {
+    pub(crate) fn new(
+        stream: Socket,
+        listener: &'static str,
+        slot: ConnectionSlot,
+        with: P,
+    ) -> Self {
+        let origin = ClientOrigin {
+            listener,
+            host: slot.client.ip().to_canonical(),
+            is_encrypted: stream.is_encrypted(),
+            certificate: stream.certificate().cloned(),
+        };
+        let client = ConnectedClient {
+            address: slot.client,
+            logins: Arc::new(HeaderLogins::new(origin)),
+        };
         Self {
             stream,
+            client,
             slot,
             head_end_matched: 0,
             _with: with,
         }
+    }
+
+    pub(crate) fn client(&self) -> &ConnectedClient {
+        &self.client
+    }
+
+    /// Fails a wait once the connection is evicted. With TLS, a flush or shutdown waits for the client to read.
+    fn unless_evicted(
+        &self,
+        polled: Poll<io::Result<()>>,
+        context: &Context<'_>,
+    ) -> Poll<io::Result<()>> {
+        if polled.is_pending() {
+            self.check_open(context)?;
+        }
+        polled
     }
 
     fn check_open(&self, context: &Context<'_>) -> io::Result<()> {
@@ -90,11 +133,13 @@ impl<P: Unpin> AsyncWrite for TrackedStream<P> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
+        let flushed = Pin::new(&mut self.stream).poll_flush(context);
+        self.unless_evicted(flushed, context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
+        let shut_down = Pin::new(&mut self.stream).poll_shutdown(context);
+        self.unless_evicted(shut_down, context)
     }
 
     fn poll_write_vectored(
@@ -113,9 +158,9 @@ impl<P: Unpin> AsyncWrite for TrackedStream<P> {
 }
 
 impl<P> Connected for TrackedStream<P> {
-    type ConnectInfo = TcpConnectInfo;
+    type ConnectInfo = ConnectedClient;
 
-    fn connect_info(&self) -> TcpConnectInfo {
-        self.stream.connect_info()
+    fn connect_info(&self) -> ConnectedClient {
+        self.client.clone()
     }
 }

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use broker::{BrokerIdentity, BrokerSettings, Formation};
+use broker::{BrokerIdentity, BrokerSettings, Formation, SecuritySettings};
 use model::BrokerId;
+use tls::BrokerTls;
 
 use crate::data_directory::DataDirectory;
 use crate::listen::BoundListener;
@@ -37,6 +38,7 @@ pub(crate) fn broker_settings(
     identity: BrokerIdentity,
     formation: Formation,
     kafka_listeners: &BTreeMap<String, BoundListener>,
+    security: SecuritySettings,
 ) -> BrokerSettings {
     let kafka_listeners = kafka_listeners.iter().filter_map(|(name, bound)| {
         let (set, listener) = (
@@ -50,6 +52,7 @@ pub(crate) fn broker_settings(
     });
     BrokerSettings {
         formation,
+        security,
         kafka_listeners: kafka_listeners.collect(),
         replicas_max: settings.replicas_max,
         auto_create_topics: settings.auto_create_topics,
@@ -67,9 +70,10 @@ pub(crate) fn broker_settings(
     }
 }
 
-pub(crate) fn api_settings(settings: &Settings) -> grpc_api::GrpcApiSettings {
+pub(crate) fn api_settings(settings: &Settings, tls: &BrokerTls) -> grpc_api::GrpcApiSettings {
     grpc_api::GrpcApiSettings {
         message_bytes_max: usize::try_from(settings.message_bytes_max).unwrap_or(usize::MAX),
+        tls: tls.clone(),
         ..grpc_api::GrpcApiSettings::new(env!("CARGO_PKG_VERSION"))
     }
 }

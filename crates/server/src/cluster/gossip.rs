@@ -87,6 +87,10 @@ impl ClusterGossip for PeerGossip {
         (peers.iter()).any(|peer| peer.hello.broker == broker && is_old(&peer.hello))
     }
 
+    fn is_authenticated(&self, broker: BrokerId) -> bool {
+        broker == self.network.settings().broker || self.network.is_authenticated(broker)
+    }
+
     fn load(&self, broker: BrokerId) -> Option<BrokerLoad> {
         let (numbers, _) = self.network.leaders().load_of(broker)?;
         Some(BrokerLoad {

@@ -7,6 +7,9 @@ use broker::Broker;
 use metadata::format::FORMAT_VERSION_RELEASED;
 use peers::{Hello, PeerPolicy};
 
+/// The first metadata format that holds users and rules.
+const FORMAT_VERSION_OF_SECURITY: u8 = 8;
+
 /// A peer policy backed by the broker's metadata. Accepts every peer once the broker is dropped.
 pub(super) struct MetadataPeerPolicy {
     broker: Weak<Broker>,
@@ -27,9 +30,13 @@ impl PeerPolicy for MetadataPeerPolicy {
         };
         let (reads, needed) = (metadata_format(peer), broker.metadata_version());
         if reads < needed {
+            let cause = match needed {
+                ..FORMAT_VERSION_OF_SECURITY => "a throttle or a further Kafka listener was set",
+                _ => "it was closed or got its first user, rule or quota",
+            };
             return Err(format!(
-                "broker {} reads version {reads} of the metadata's format, and the cluster uses version {needed} since a \
-                 throttle or a further Kafka listener was set; upgrade it",
+                "broker {} reads version {reads} of the metadata's format, and the cluster uses version {needed} since \
+                 {cause}; upgrade it",
                 peer.broker
             ));
         }

@@ -176,3 +176,30 @@ fn a_promise_and_a_membership_outlive_the_process_and_a_second_cluster_is_refuse
         "{refusal}"
     );
 }
+
+#[test]
+fn the_closed_file_outlives_the_process_and_is_not_changed_after_a_shutdown() {
+    let temporary = TempDir::new().unwrap();
+    let first = open(temporary.path()).unwrap();
+    assert!(!first.closed_file().exists());
+    first.record_closed(true).unwrap();
+    let file = first.closed_file().clone();
+    first.close().unwrap();
+    file.record(false).unwrap();
+    let second = open(temporary.path()).unwrap();
+    assert!(second.closed_file().exists());
+    second.record_closed(false).unwrap();
+    assert!(!temporary.path().join(CLOSED_FILE).exists());
+}
+
+#[test]
+fn an_abandoned_start_leaves_no_identity_and_no_unclean_shutdown_of_its_own() {
+    let temporary = TempDir::new().unwrap();
+    open(temporary.path()).unwrap().abandon();
+    assert!(!temporary.path().join(IDENTITY_FILE).exists());
+    open(temporary.path()).unwrap().close().unwrap();
+    open(temporary.path()).unwrap().abandon();
+    assert!(open(temporary.path()).unwrap().stopped_cleanly_before());
+    open(temporary.path()).unwrap().abandon();
+    assert!(!open(temporary.path()).unwrap().stopped_cleanly_before());
+}

@@ -1,4 +1,5 @@
-//! Admission control: limits concurrent calls and the memory of incoming messages.
+//! Admission control: refuses plaintext where TLS is required, limits concurrent calls and the memory of incoming
+//! messages, and tells `grpc-api` each call's origin.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -6,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
 use broker::RequestMemoryPool;
+use grpc_api::GrpcOrigin;
 use http_body::Body as HttpBody;
 use rpc::{Reason, v1};
 use tonic::Status;
@@ -18,12 +20,16 @@ use super::calls::{CallSlot, Calls};
 use super::request_body::{BudgetedRequestBody, UnaryReservation};
 use crate::connections::Connections;
 use crate::settings::Settings;
+use crate::tracked_stream::ConnectedClient;
 
 /// Client-streaming methods. All other methods hold their message's memory until they respond.
 const STREAMS: [&str; 2] = ["/ProduceStream", "/Subscribe"];
 
 /// Health checks are cheap and exempt from `calls_max`.
 const HEALTH_CHECK_PATH: &str = "/grpc.health.v1.Health/Check";
+
+/// Health checks need no TLS: many probes cannot use it.
+const HEALTH_SERVICE_PREFIX: &str = "/grpc.health.v1.Health/";
 
 /// Limits shared by all connections.
 #[derive(Clone)]
@@ -32,6 +38,7 @@ pub(super) struct AdmissionLayer {
     connections: Connections,
     memory: RequestMemoryPool,
     message_bytes_max: usize,
+    require_tls: bool,
 }
 
 impl AdmissionLayer {
@@ -44,15 +51,36 @@ impl AdmissionLayer {
             connections,
             memory: RequestMemoryPool::new(message_bytes_max, size(memory_bytes)),
             message_bytes_max,
+            require_tls: settings.security.require_tls,
         }
     }
 
-    fn open_call(&self, request: &Request<Body>) -> Option<CallSlot> {
-        let client = request
-            .extensions()
-            .get::<TcpConnectInfo>()?
-            .remote_addr()?;
-        self.calls.open(client.ip(), self.connections.of(client)?)
+    /// Takes a slot for the call and attaches its origin. A health check may go without a slot.
+    fn admit(&self, request: &mut Request<Body>) -> Result<Option<CallSlot>, Status> {
+        let Some(client) = request.extensions_mut().remove::<ConnectedClient>() else {
+            return Err(Status::internal(
+                "the call has no connection; this is a bug",
+            ));
+        };
+        let path = request.uri().path();
+        let lacks_tls = self.require_tls && !client.logins.origin().is_encrypted;
+        if lacks_tls && !path.starts_with(HEALTH_SERVICE_PREFIX) {
+            return Err(tls_required());
+        }
+        let connection = self.connections.of(client.address);
+        let call = connection.and_then(|activity| self.calls.open(client.address.ip(), activity));
+        if call.is_none() && path != HEALTH_CHECK_PATH {
+            metrics::counter!("strandline_calls_refused_total").increment(1);
+            return Err(too_many_calls(self.calls.calls_max));
+        }
+        let extensions = request.extensions_mut();
+        extensions.insert(GrpcOrigin::Network(client.logins));
+        // For `tonic::Request::remote_addr`.
+        extensions.insert(TcpConnectInfo {
+            local_addr: None,
+            remote_addr: Some(client.address),
+        });
+        Ok(call)
     }
 }
 
@@ -88,13 +116,11 @@ where
         self.service.poll_ready(context)
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let call = self.admission.open_call(&request);
-        if call.is_none() && request.uri().path() != HEALTH_CHECK_PATH {
-            metrics::counter!("strandline_calls_refused_total").increment(1);
-            let refused = refusal(self.admission.calls.calls_max).into_http();
-            return Box::pin(std::future::ready(Ok(refused)));
-        }
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
+        let call = match self.admission.admit(&mut request) {
+            Ok(call) => call,
+            Err(refusal) => return Box::pin(std::future::ready(Ok(refusal.into_http()))),
+        };
         let path = request.uri().path();
         let is_stream = STREAMS.iter().any(|stream| path.ends_with(stream));
         let kept = UnaryReservation::default();
@@ -121,11 +147,17 @@ where
     }
 }
 
-fn refusal(calls_max: usize) -> Status {
+fn too_many_calls(calls_max: usize) -> Status {
     let message = format!(
         "too many calls are open: the broker's calls_max allows {calls_max}, and keeps the last quarter for clients with few; try again in a moment"
     );
     v1::Error::new(Reason::Overloaded, message).into()
+}
+
+fn tls_required() -> Status {
+    let message = "the broker has require_tls set and this connection is plaintext; connect with TLS, for example with \
+                   a profile from `strand security user add NAME --profile-to FILE`";
+    v1::Error::new(Reason::TlsRequired, message).into()
 }
 
 /// From a response chunk of at least this size, the last `TAIL_BYTES` are held back.

@@ -32,7 +32,8 @@ pub(super) const WINDOW_SIZES: [WindowSizes; 3] = [
     },
 ];
 
-/// The budget for the windows of all connections.
+/// The budget for the windows of all connections. Clones share it.
+#[derive(Clone)]
 pub(super) struct WindowBudget {
     /// A permit is 1 KiB.
     left: Arc<Semaphore>,

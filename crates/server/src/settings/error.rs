@@ -110,6 +110,20 @@ pub enum SettingsError {
         "advertise_kafka_listeners names `{name}`, and kafka_listeners does not; add {name}=HOST:PORT there"
     )]
     UnknownListener { name: String },
+    /// A setting has no effect, or an unsafe one, without another.
+    #[error("{setting} needs {needs}")]
+    Needs {
+        setting: &'static str,
+        needs: &'static str,
+    },
+    /// A key or certificate is given in place of its path. The value is secret.
+    #[error(
+        "{setting} ({source_name}) holds a file's content; write that to a file and give its path"
+    )]
+    NotAPath {
+        setting: &'static str,
+        source_name: SettingSource,
+    },
     /// One byte limit is too small for another.
     #[error(
         "{setting} = {value} bytes is too small for {other} = {other_value} bytes; it must be at least {least}"

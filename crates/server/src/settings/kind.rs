@@ -10,12 +10,12 @@ mod template;
 mod words;
 
 pub use address::ListenAddress;
-pub(crate) use address::{Address, AddressListKind};
+pub(crate) use address::{Address, AddressListKind, HostNames};
 pub(crate) use amount::{Bytes, Count, Interval};
 pub(crate) use broker_number::{BrokerNumber, ChosenNumber, ordinal};
 pub(crate) use named::Named;
 pub(crate) use template::{AddressTemplate, Template};
-pub(crate) use words::{Directives, Directory, LOG_LEVEL_DEFAULT, Name, Switch, Words};
+pub(crate) use words::{Directives, Directory, FilePath, LOG_LEVEL_DEFAULT, Name, Switch, Words};
 
 /// A value type.
 pub(crate) trait Kind: Sync {

@@ -2,12 +2,14 @@
 //! `--print-config` all derive from this table.
 
 mod limits;
+mod security;
 
 use std::time::Duration;
 
 use broker::BrokerSettings;
 
 pub(crate) use limits::*;
+pub(crate) use security::*;
 
 use super::LogFormat;
 use super::kind::{
@@ -36,6 +38,20 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
     &INITIAL_BROKERS,
     &CLUSTER_NAME,
     &RACK,
+    &CLUSTER_KEY,
+    &INSECURE,
+    &TLS_CERTIFICATE,
+    &TLS_KEY,
+    &TLS_CLIENT_CA,
+    &TLS_NAMES,
+    &REQUIRE_TLS,
+    &KEY_RELOAD_INTERVAL,
+    &JWT_KEYS,
+    &JWT_ISSUER,
+    &JWT_AUDIENCE,
+    &JWT_USER_CLAIM,
+    &SESSION_LIFETIME_MAX,
+    &ADMIN_SOCKET,
     &ELECTION_TIMEOUT,
     &HEARTBEAT_INTERVAL,
     &HIBERNATE_AFTER,
@@ -111,7 +127,7 @@ pub(crate) static HTTP: Setting<Address> = Setting {
     kind: Address { least_port: 0 },
     default: Default::Is("127.0.0.1:7702"),
     variable_too: None,
-    help: "Where /metrics, /healthz and /readyz are served. Port 0 lets the system choose.",
+    help: "Where /metrics, /healthz, /startedz and /readyz are served. Port 0 lets the system choose.",
 };
 
 pub(crate) static KAFKA: Setting<Address> = Setting {
@@ -351,7 +367,8 @@ pub(crate) static LOG_LEVEL: Setting<Directives> = Setting {
     kind: Directives,
     default: Default::Is(LOG_LEVEL_DEFAULT),
     variable_too: Some("RUST_LOG"),
-    help: "What is logged to stderr: a level, or levels by module.",
+    help: "What is logged to stderr: a level, or levels by module. Unless the level is off, the target `audit` is \
+           logged at info; audit=off hides it.",
 };
 
 pub(crate) static LOG_FORMAT: Setting<Words<LogFormat>> = Setting {

@@ -1,5 +1,7 @@
 //! Tests of precedence, bounds, errors and the `--print-config` round trip.
 
+mod security;
+
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -171,8 +173,9 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
     let number = ["", "x", "-1", "1.5", "1x", "18446744073709551616"];
     let bytes = ["", "0", "x", "-1", "1,5GB", "99999999999999GiB"];
     let duration = ["", "x", "-1s", "5", "1y", "99999999999d"];
+    let path = ["", "~/data", "\"/data\"", "/data\r"];
     let table: &[(&str, &[&[&str]])] = &[
-        ("data", &[&["", "~/data", "\"/data\"", "/data\r"]]),
+        ("data", &[&path]),
         ("id", &[&number, &["2147483648"]]),
         ("grpc", &[&address]),
         ("peer", &[&address]),
@@ -190,6 +193,20 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("initial_brokers", &[&number, &["0", "1001"]]),
         ("cluster_name", &[&["", "a b", &"x".repeat(256)]]),
         ("rack", &[&["", "a b", &"x".repeat(256)]]),
+        ("cluster_key", &[&path]),
+        ("insecure", &[&["", "ture"]]),
+        ("tls_certificate", &[&path]),
+        ("tls_key", &[&path]),
+        ("tls_client_ca", &[&path]),
+        ("tls_names", &[&["", "a,", "a b", "a:1", "[::1]", "a.*"]]),
+        ("require_tls", &[&["", "ture"]]),
+        ("key_reload_interval", &[&duration, &["9ms", "25h"]]),
+        ("jwt_keys", &[&path]),
+        ("jwt_issuer", &[&["", "a b"]]),
+        ("jwt_audience", &[&["", "a b"]]),
+        ("jwt_user_claim", &[&["", "a b"]]),
+        ("session_lifetime_max", &[&duration, &["999ms", "367d"]]),
+        ("admin_socket", &[&path]),
         ("election_timeout", &[&duration, &["49ms", "61s"]]),
         ("heartbeat_interval", &[&duration, &["9ms", "21s"]]),
         ("hibernate_after", &[&duration, &["9ms", "367d"]]),

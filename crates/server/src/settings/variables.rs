@@ -17,8 +17,8 @@ fn warning(name: &str) -> Option<String> {
     let prefixes = ["strand_", "strandline_", "strand-", "strand."];
     let rest = prefixes.iter().find_map(|one| lower.strip_prefix(one))?;
     let known = ALL.iter().map(|setting| setting.name());
-    // `server` is a setting of the CLI.
-    let meant = closest(rest, known.chain([CONFIG_FLAG, "server"]));
+    // `server` and `profile` are settings of the CLI.
+    let meant = closest(rest, known.chain([CONFIG_FLAG, "server", "profile"]));
     match meant.map(|meant| format!("STRAND_{}", meant.to_ascii_uppercase())) {
         Some(meant) if meant == name => None,
         _ if is_of_a_service(rest) => None,
@@ -60,7 +60,7 @@ mod tests {
     #[test]
     fn settings_and_variables_of_others_are_not() {
         let names = "PATH STRAND STRAND_DATA STRAND_CONFIG STRAND_SERVER STRAND_PORT STRANDLINE_SERVICE_HOST \
-                     STRANDLINE_PORT_7700_TCP_ADDR";
+                     STRAND_PROFILE STRANDLINE_PORT_7700_TCP_ADDR";
         let said = warnings(names.split_whitespace().map(str::to_owned));
         assert_eq!(said, Vec::<String>::new());
     }

@@ -97,10 +97,6 @@ impl Kind for Address {
                 .ok_or_else(refused)?,
             None => host,
         };
-        let is_name = |host: &str| {
-            let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
-            !host.is_empty() && host.len() <= HOST_BYTES_MAX && host.bytes().all(allowed)
-        };
         let is_digits = !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit());
         let port: u16 = port.parse().map_err(|_| refused())?;
         if !is_digits || port < self.least_port || (bare == host && !is_name(host)) {
@@ -122,4 +118,39 @@ impl Kind for Address {
             self.least_port
         )
     }
+}
+
+/// The kind `HOST,HOST`: the names of a certificate.
+pub(crate) struct HostNames;
+
+const HOST_NAMES_MAX: usize = 64;
+
+impl Kind for HostNames {
+    type Value = Vec<String>;
+
+    fn parse(&self, text: &str) -> Result<Vec<String>, String> {
+        let hosts: Vec<_> = text.split(',').map(|host| host.trim().to_owned()).collect();
+        let is_host = |host: &String| {
+            host.parse::<IpAddr>().is_ok() || is_name(host.strip_prefix("*.").unwrap_or(host))
+        };
+        match hosts.len() <= HOST_NAMES_MAX && hosts.iter().all(is_host) {
+            true => Ok(hosts),
+            false => Err(format!("it must be {}", self.bounds())),
+        }
+    }
+
+    fn toml(&self, value: &Vec<String>) -> String {
+        quoted(&value.join(","))
+    }
+
+    fn bounds(&self) -> String {
+        format!(
+            "1 to {HOST_NAMES_MAX} names or IP addresses with commas between them, without ports or brackets"
+        )
+    }
+}
+
+fn is_name(host: &str) -> bool {
+    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+    !host.is_empty() && host.len() <= HOST_BYTES_MAX && host.bytes().all(allowed)
 }

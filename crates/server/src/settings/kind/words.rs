@@ -1,4 +1,4 @@
-//! Textual kinds: directory, boolean, choice, name, log directives.
+//! Textual kinds: path, boolean, choice, name, log directives.
 
 use std::path::{Path, PathBuf};
 
@@ -11,6 +11,9 @@ use super::{Kind, quoted};
 
 /// A path. Access is checked when it is opened.
 pub(crate) struct Directory;
+
+/// A file's path. Access is checked when it is opened.
+pub(crate) struct FilePath;
 
 /// `true` or `false`.
 pub(crate) struct Switch;
@@ -29,8 +32,9 @@ pub(crate) struct Directives;
 /// openraft warns of every missed heartbeat of every partition, hundreds of times a second while a broker is down.
 pub(crate) const LOG_LEVEL_DEFAULT: &str = "info,openraft=error";
 
-/// The crates that log and whose names are a single word.
-const CRATES: [&str; 8] = [
+/// The log targets whose names are a single word.
+const TARGETS: [&str; 10] = [
+    "audit",
     "broker",
     "h2",
     "hyper",
@@ -38,6 +42,7 @@ const CRATES: [&str; 8] = [
     "peers",
     "replication",
     "server",
+    "tls",
     "tonic",
 ];
 
@@ -45,16 +50,7 @@ impl Kind for Directory {
     type Value = PathBuf;
 
     fn parse(&self, text: &str) -> Result<PathBuf, String> {
-        if text.is_empty() || text.contains('\0') {
-            return Err(format!("it must be {}", self.bounds()));
-        }
-        // A shell expands these; a config file or an env file does not.
-        let is_odd = text.starts_with(['~', '"', '\'', '$']) || text != text.trim();
-        if is_odd && !Path::new(text).exists() {
-            let reason = "`~`, `$`, quotes and blanks around it would become part of the name";
-            return Err(format!("{reason}; it must be {}", self.bounds()));
-        }
-        Ok(PathBuf::from(text))
+        parse_path(text, &self.bounds())
     }
 
     fn toml(&self, value: &PathBuf) -> String {
@@ -64,6 +60,35 @@ impl Kind for Directory {
     fn bounds(&self) -> String {
         "the path of a directory, in UTF-8".to_owned()
     }
+}
+
+impl Kind for FilePath {
+    type Value = PathBuf;
+
+    fn parse(&self, text: &str) -> Result<PathBuf, String> {
+        parse_path(text, &self.bounds())
+    }
+
+    fn toml(&self, value: &PathBuf) -> String {
+        quoted(&value.to_string_lossy())
+    }
+
+    fn bounds(&self) -> String {
+        "the path of a file, in UTF-8".to_owned()
+    }
+}
+
+fn parse_path(text: &str, bounds: &str) -> Result<PathBuf, String> {
+    if text.is_empty() || text.contains('\0') {
+        return Err(format!("it must be {bounds}"));
+    }
+    // A shell expands these; a config file or an env file does not.
+    let is_odd = text.starts_with(['~', '"', '\'', '$']) || text != text.trim();
+    if is_odd && !Path::new(text).exists() {
+        let reason = "`~`, `$`, quotes and blanks around it would become part of the name";
+        return Err(format!("{reason}; it must be {bounds}"));
+    }
+    Ok(PathBuf::from(text))
 }
 
 impl Kind for Switch {
@@ -151,7 +176,7 @@ impl Kind for Directives {
             if !is_level(directive)
                 && (!has_level || closest(directive, LEVELS).is_some())
                 && !directive.contains(['=', ':', '_', '['])
-                && !CRATES.contains(&directive)
+                && !TARGETS.contains(&directive)
             {
                 let bounds = self.bounds();
                 return Err(format!("`{directive}` is not a level; it must be {bounds}"));

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod security;
+
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -159,19 +161,22 @@ fn a_broker_starts_is_ready_shows_its_metrics_and_stops_cleanly_again_and_again(
 }
 
 #[test]
-fn the_health_services_that_the_manifests_probe_are_served() {
+fn the_health_checks_that_current_and_earlier_manifests_probe_are_served() {
     let manifest = "/../../deploy/kubernetes/base/stateful-set.yaml";
     let manifest = std::fs::read_to_string(env!("CARGO_MANIFEST_DIR").to_owned() + manifest);
     let manifest = manifest.unwrap();
     let probes = manifest.lines().filter_map(|line| {
-        let probe = line.trim().strip_prefix("grpc: {port: 7700, service: ")?;
-        Some(probe.trim_matches(['}', '"']))
+        let probe = line.trim().strip_prefix("httpGet: {port: http, path: ")?;
+        Some(probe.trim_end_matches('}'))
     });
     let probes: Vec<_> = probes.collect();
-    assert_eq!(probes, ["startup", ""]);
+    assert_eq!(probes, ["/startedz", "/readyz", "/healthz"]);
     let directory = TempDir::new().unwrap();
     let broker = Running::start(settings(directory.path(), &[]));
-    for service in probes.into_iter().chain(["liveness"]) {
+    for path in probes {
+        assert!(get(broker.ready.http, path).starts_with("HTTP/1.1 200 "));
+    }
+    for service in ["startup", "", "liveness"] {
         serves(broker.ready.grpc, service);
     }
     broker.stop().unwrap();

@@ -1,0 +1,237 @@
+//! Starts the broker and the servers for its clients, announces readiness, and stops them in order.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker::{Broker, SecuritySettings};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
+use tonic_health::server::HealthReporter;
+
+use super::sockets::ClientListeners;
+use super::{BrokerProcess, ReadyBroker};
+use crate::admin_socket::AdminSocket;
+use crate::cluster::{self, LocalMembership, PeerGossip};
+use crate::data_directory::StoredIdentity;
+use crate::grpc::GrpcServer;
+use crate::health::Health;
+use crate::kafka::KafkaServer;
+use crate::storage::Storage;
+use crate::wiring::{api_settings, broker_settings};
+use crate::{RunError, advertised, membership, security};
+
+/// How long the ready line waits for partitions. A damaged one never becomes ready, but the others still serve.
+const READY_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// The components that serve clients.
+pub(super) struct Running {
+    broker: Arc<Broker>,
+    grpc: GrpcServer,
+    kafka: KafkaServer,
+    reporter: HealthReporter,
+    streams: grpc_api::StreamStopper,
+    /// Includes the admin socket's server, which thus serves until [`Running::stop`] returns.
+    _background: JoinSet<()>,
+}
+
+impl Running {
+    pub(super) async fn start(
+        process: &BrokerProcess,
+        storage: &Storage,
+        place: LocalMembership,
+        listeners: ClientListeners,
+    ) -> Result<Self, RunError> {
+        let (settings, health, tls) = (&process.settings, &process.health, &process.tls);
+        let replica = place.replica;
+        let broker = start_broker(process, storage, place, &listeners).await?;
+        let mut background = follow_security(process, &broker);
+        health.started(broker.clone());
+        let clock = process.clock.clone();
+        let api = grpc_api::routes(broker.clone(), clock, api_settings(settings, tls));
+        let api = api.await.map_err(RunError::Descriptors)?;
+        // Recovery is complete here; readiness also waits for replicas to catch up.
+        health.set_group_lags(api.lags.clone());
+        grpc_api::set_started(&api.health).await;
+        let cores = storage.cores();
+        let listened_at = (listeners.grpc.address, listeners.kafka.address);
+        let port = listeners.grpc.listener;
+        let grpc = GrpcServer::start(port, cores, &api.routes, broker.clone(), tls, settings)?;
+        let further = (listeners.further.into_iter())
+            .map(|(name, bound)| (Some(name.into()), bound.listener));
+        let ports = [(None, listeners.kafka.listener)]
+            .into_iter()
+            .chain(further)
+            .collect();
+        let kafka = KafkaServer::start(ports, cores, broker.clone(), tls, settings)?;
+        if let Some(admin_socket) = &process.admin_socket {
+            let serve = admin_socket.serve(api.routes.clone(), settings.streams_per_connection_max);
+            background.spawn_on(serve, cores.handle(0));
+        }
+        let probe = advertised::AddressProbe {
+            broker: broker.clone(),
+            kafka: kafka.listener().clone(),
+            tls: tls.clone(),
+            require_tls: settings.security.require_tls,
+        };
+        background.spawn(probe.check(listened_at));
+        background.spawn(publish_health(health.clone(), api.health.clone()));
+        let stored = process.directory.stored().clone();
+        background.spawn(record_registration(broker.clone(), stored));
+        if let Some(network) = storage.network() {
+            let announced =
+                cluster::announce_until_registered(network.clone(), broker.clone(), replica);
+            background.spawn(announced);
+        }
+        Ok(Self {
+            broker,
+            grpc,
+            kafka,
+            reporter: api.health,
+            streams: api.stop,
+            _background: background,
+        })
+    }
+
+    /// Announces readiness, then waits until `stop` completes or a component fails.
+    pub(super) async fn serve_until(
+        &mut self,
+        process: &BrokerProcess,
+        stop: impl Future<Output = ()>,
+        addresses: &ReadyBroker,
+        ready: impl FnOnce(&ReadyBroker),
+    ) -> Result<(), RunError> {
+        let (broker, reporter) = (self.broker.clone(), self.reporter.clone());
+        let announced = async {
+            wait_until_ready(&process.health, &reporter).await;
+            let admin_socket = process.admin_socket.as_ref().map(AdminSocket::path);
+            let settings = &process.settings.security;
+            security::log_state(&broker, settings, admin_socket, &process.exposed);
+            ready(addresses);
+            std::future::pending().await
+        };
+        tokio::select! {
+            () = announced => Ok(()),
+            error = self.failed() => Err(error),
+            () = stop => Ok(()),
+        }
+    }
+
+    /// Waits until a server exits unexpectedly or the cluster rejects this broker.
+    async fn failed(&mut self) -> RunError {
+        tokio::select! {
+            reason = self.grpc.failed() => RunError::Ended { reason },
+            reason = self.kafka.failed() => RunError::Ended { reason },
+            refused = self.broker.wait_until_rejected() => RunError::Rejected(refused),
+        }
+    }
+
+    /// Drains requests for up to `shutdown_timeout`, then aborts the rest.
+    pub(super) async fn stop(mut self, process: &BrokerProcess) {
+        // One deadline covers all steps: supervisors rely on it.
+        let waited = process.settings.shutdown_timeout;
+        let deadline = Instant::now() + waited;
+        process.health.stopping();
+        grpc_api::set_serving(&self.reporter, false).await;
+        // Requests that arrive meanwhile are served or forwarded to the new leaders.
+        self.broker.leave(deadline).await;
+        self.grpc.stop();
+        self.kafka.stop();
+        self.streams.stop();
+        for service in grpc_api::SERVICES {
+            // Watchers have been notified; this ends their streams.
+            self.reporter.clear_service_status(service).await;
+        }
+        let all_closed = async { tokio::join!(self.grpc.closed(), self.kafka.closed()) };
+        let closed = timeout_at(deadline, all_closed);
+        let (closed, ()) = tokio::join!(closed, self.broker.shutdown(deadline));
+        if closed.is_err() {
+            tracing::warn!(
+                ?waited,
+                "shutdown_timeout expired, aborting the calls in flight"
+            );
+        }
+        if self.broker.is_registered() {
+            // The background task may not have seen the last change. It has logged a failing disk.
+            let file = process.directory.closed_file().clone();
+            let _ = security::record_closed(file, self.broker.is_closed()).await;
+        }
+    }
+}
+
+async fn start_broker(
+    process: &BrokerProcess,
+    storage: &Storage,
+    place: LocalMembership,
+    listeners: &ClientListeners,
+) -> Result<Arc<Broker>, RunError> {
+    let security = SecuritySettings {
+        has_cluster_key: process.tls.has_cluster_key(),
+        assume_closed: process.assume_closed,
+        session_lifetime_max: process.settings.security.session_lifetime_max,
+    };
+    let settings = broker_settings(
+        &process.settings,
+        place.identity,
+        place.formation,
+        &listeners.further,
+        security,
+    );
+    let (replication, clock) = (storage.replication().clone(), process.clock.clone());
+    let Some(network) = storage.network() else {
+        let broker = Broker::start(replication, clock, settings).await?;
+        let formed = broker.describe_cluster().cluster;
+        membership::record_standalone_cluster(&process.directory, formed, place.replica)?;
+        return Ok(broker);
+    };
+    let gossip = Arc::new(PeerGossip::new(network.clone()));
+    let broker = Broker::start_with_peers(replication, gossip, clock, settings).await?;
+    cluster::install_peer_policy(network, &broker);
+    Ok(broker)
+}
+
+/// Gives the broker its JWT keys, and follows them and the cluster's closing until the result is dropped.
+fn follow_security(process: &BrokerProcess, broker: &Arc<Broker>) -> JoinSet<()> {
+    let mut tasks = JoinSet::new();
+    let (tls, file) = (process.tls.clone(), process.directory.closed_file().clone());
+    tasks.spawn(security::enforce_closed(broker.clone(), tls));
+    tasks.spawn(security::record_closed_changes(broker.clone(), file));
+    if let Some(keys) = process.jwt_keys.clone() {
+        broker.set_jwt_verifier(keys.verifier());
+        let interval = process.settings.security.key_reload_interval;
+        tasks.spawn(keys.follow(broker.clone(), interval));
+    }
+    tasks
+}
+
+async fn publish_health(health: Arc<Health>, reporter: HealthReporter) {
+    health.publish_changes(reporter).await;
+}
+
+/// Records that the cluster has registered this start, so that the next one begins a new epoch.
+async fn record_registration(broker: Arc<Broker>, stored: Arc<StoredIdentity>) {
+    broker.registered().await;
+    let noted = tokio::task::spawn_blocking(move || stored.record_registered()).await;
+    if let Err(error) = noted.map_err(io::Error::other).flatten() {
+        tracing::warn!(
+            %error,
+            "cannot record the registration of this start in the data directory: the next start reuses its epoch, and a \
+             copy of the disk taken before then is not detected as a copy"
+        );
+    }
+}
+
+/// Waits for readiness and logs what is still unavailable.
+async fn wait_until_ready(health: &Health, reporter: &HealthReporter) {
+    let report = health.wait_until_ready(READY_WAIT_MAX).await;
+    // Before the ready line, so that a health check that follows it agrees with it.
+    grpc_api::set_serving(reporter, report.ready).await;
+    for missing in &report.not_ready {
+        tracing::error!(
+            topic = missing.topic,
+            partition = missing.partition,
+            reason = missing.reason,
+            "not served"
+        );
+    }
+}

@@ -1,0 +1,15 @@
+//! The process's part in security: key files, whether it may start, and whether the cluster is closed.
+//!
+//! Logins and rules belong to `broker`, handshakes and certificates to `tls`.
+
+mod closed;
+mod exposure;
+mod jwt_keys;
+mod tls_files;
+
+pub(crate) use closed::{enforce_closed, record_closed, record_closed_changes};
+pub use exposure::ExposureError;
+pub(crate) use exposure::{ExposedListener, check_start, log_state};
+pub(crate) use jwt_keys::JwtKeyFile;
+pub use jwt_keys::JwtKeyFileError;
+pub(crate) use tls_files::{load_tls, reload_tls};

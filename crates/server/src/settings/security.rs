@@ -1,0 +1,157 @@
+//! Security settings and the constraints between them.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use super::error::SettingsError;
+use super::kind::FilePath;
+use super::setting::Setting;
+use super::sources::Sources;
+use super::table;
+
+/// The admin socket's default name in the data directory.
+const ADMIN_SOCKET_FILE: &str = "admin.sock";
+
+/// The validated security settings. `strand broker --help` describes each one.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServerSecurity {
+    pub cluster_key: Option<PathBuf>,
+    pub insecure: bool,
+    pub tls_certificate: Option<PathBuf>,
+    pub tls_key: Option<PathBuf>,
+    pub tls_client_ca: Option<PathBuf>,
+    pub tls_names: Vec<String>,
+    pub require_tls: bool,
+    pub key_reload_interval: Duration,
+    pub jwt: Option<JwtProvider>,
+    pub session_lifetime_max: Option<Duration>,
+    /// `None` for the default in the data directory.
+    pub admin_socket: Option<PathBuf>,
+}
+
+/// The identity provider whose JWTs are accepted.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct JwtProvider {
+    pub keys: PathBuf,
+    pub issuer: String,
+    pub audience: String,
+    pub user_claim: String,
+}
+
+impl ServerSecurity {
+    pub(super) fn resolve(
+        sources: &Sources<'_>,
+        is_standalone: bool,
+    ) -> Result<Self, SettingsError> {
+        let security = Self {
+            cluster_key: key_file(sources, &table::CLUSTER_KEY)?,
+            insecure: sources.value(&table::INSECURE)?,
+            tls_certificate: key_file(sources, &table::TLS_CERTIFICATE)?,
+            tls_key: key_file(sources, &table::TLS_KEY)?,
+            tls_client_ca: key_file(sources, &table::TLS_CLIENT_CA)?,
+            tls_names: sources.optional(&table::TLS_NAMES)?.unwrap_or_default(),
+            require_tls: sources.value(&table::REQUIRE_TLS)?,
+            key_reload_interval: sources.value(&table::KEY_RELOAD_INTERVAL)?,
+            jwt: jwt_provider(sources)?,
+            session_lifetime_max: sources.optional(&table::SESSION_LIFETIME_MAX)?,
+            admin_socket: sources.optional(&table::ADMIN_SOCKET)?,
+        };
+        security.check_together(is_standalone)?;
+        Ok(security)
+    }
+
+    /// The admin socket's path for a broker with this data directory.
+    pub(crate) fn admin_socket_path(&self, data: &Path) -> PathBuf {
+        let given = self.admin_socket.clone();
+        given.unwrap_or_else(|| data.join(ADMIN_SOCKET_FILE))
+    }
+
+    fn check_together(&self, is_standalone: bool) -> Result<(), SettingsError> {
+        const TLS: &str = "TLS; set cluster_key, or tls_certificate and tls_key";
+        let has_key = self.cluster_key.is_some();
+        let (has_certificate, has_tls_key) =
+            (self.tls_certificate.is_some(), self.tls_key.is_some());
+        let lacks_tls = !has_key && !has_certificate;
+        let (setting, needs) = if has_certificate && !has_tls_key {
+            (table::TLS_CERTIFICATE.name, "tls_key, its private key")
+        } else if has_tls_key && !has_certificate {
+            (table::TLS_KEY.name, "tls_certificate, its certificate")
+        } else if self.tls_client_ca.is_some() && lacks_tls {
+            (table::TLS_CLIENT_CA.name, TLS)
+        } else if self.jwt.is_some() && lacks_tls {
+            (table::JWT_KEYS.name, TLS)
+        } else if self.require_tls && lacks_tls {
+            (table::REQUIRE_TLS.name, TLS)
+        } else if self.require_tls && !has_key && !is_standalone {
+            let needs =
+                "cluster_key: without it brokers forward requests to each other in plaintext";
+            (table::REQUIRE_TLS.name, needs)
+        } else if !self.tls_names.is_empty() && !has_key {
+            let needs = "cluster_key, which signs the certificate with these names";
+            (table::TLS_NAMES.name, needs)
+        } else {
+            return Ok(());
+        };
+        Err(SettingsError::Needs { setting, needs })
+    }
+}
+
+/// The admin socket of a broker started here without flags: by the environment, the config file and the defaults. It
+/// need not exist. `None` if those settings are invalid.
+pub fn default_admin_socket() -> Option<PathBuf> {
+    admin_socket_by(&|name| std::env::var_os(name))
+}
+
+pub(super) fn admin_socket_by(environment: &dyn Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
+    let flags = BTreeMap::new();
+    let sources = Sources::gather(&flags, environment).ok()?;
+    match sources.optional(&table::ADMIN_SOCKET).ok()? {
+        Some(path) => Some(path),
+        None => Some(sources.value(&table::DATA).ok()?.join(ADMIN_SOCKET_FILE)),
+    }
+}
+
+/// Parses the path of a key file. Refuses a file's content in its place without repeating it, as other errors would.
+fn key_file(
+    sources: &Sources<'_>,
+    setting: &Setting<FilePath>,
+) -> Result<Option<PathBuf>, SettingsError> {
+    // `LS0tLS1CRUdJT` is `-----BEGIN` in base64, as a Kubernetes Secret holds it.
+    let is_content = |text: &str| text.contains("-----BEGIN") || text.starts_with("LS0tLS1CRUdJT");
+    match sources.given(setting)? {
+        Some(given) if is_content(&given.text) => Err(SettingsError::NotAPath {
+            setting: setting.name,
+            source_name: given.source,
+        }),
+        _ => sources.optional(setting),
+    }
+}
+
+fn jwt_provider(sources: &Sources<'_>) -> Result<Option<JwtProvider>, SettingsError> {
+    let keys = key_file(sources, &table::JWT_KEYS)?;
+    let issuer = sources.optional(&table::JWT_ISSUER)?;
+    let audience = sources.optional(&table::JWT_AUDIENCE)?;
+    let user_claim = sources.value(&table::JWT_USER_CLAIM)?;
+    let (setting, needs) = match (keys, issuer, audience) {
+        (None, None, None) => return Ok(None),
+        (Some(keys), Some(issuer), Some(audience)) => {
+            return Ok(Some(JwtProvider {
+                keys,
+                issuer,
+                audience,
+                user_claim,
+            }));
+        }
+        (Some(_), ..) => (
+            table::JWT_KEYS.name,
+            "jwt_issuer and jwt_audience, or tokens meant for other services would be accepted",
+        ),
+        (None, Some(_), _) => (table::JWT_ISSUER.name, table::JWT_KEYS.name),
+        (None, None, Some(_)) => (table::JWT_AUDIENCE.name, table::JWT_KEYS.name),
+    };
+    Err(SettingsError::Needs { setting, needs })
+}

@@ -1,0 +1,151 @@
+//! The settings of keys, TLS, logins and the admin socket. They name files and hold no secret themselves.
+
+use std::time::Duration;
+
+use crate::settings::kind::{FilePath, HostNames, Interval, Name, Switch};
+use crate::settings::setting::{Default, SWITCH, Setting};
+
+const CLAIM: Name = Name { bytes_max: 2048 };
+
+pub(crate) static CLUSTER_KEY: Setting<FilePath> = Setting {
+    name: "cluster_key",
+    placeholder: "FILE",
+    kind: FilePath,
+    default: Default::Unset("none"),
+    variable_too: None,
+    help: "The file made by `strand security key`, the same on all brokers. Brokers authenticate each other with it \
+           and issue their own TLS certificates. A new cluster with a key forms closed; an existing one stays open \
+           until `strand security close`.",
+};
+
+pub(crate) static INSECURE: Setting<Switch> = Setting {
+    name: "insecure",
+    placeholder: SWITCH,
+    kind: Switch,
+    default: Default::Is("false"),
+    variable_too: None,
+    help: "Lets a new data directory start open, even beyond loopback or with a cluster key: every client may do \
+           everything. It never opens a closed cluster.",
+};
+
+pub(crate) static TLS_CERTIFICATE: Setting<FilePath> = Setting {
+    name: "tls_certificate",
+    placeholder: "FILE",
+    kind: FilePath,
+    default: Default::Unset("a certificate of the cluster key"),
+    variable_too: None,
+    help: "Your own certificate chain in PEM, shown to clients. Brokers still use the cluster key with each other.",
+};
+
+pub(crate) static TLS_KEY: Setting<FilePath> = Setting {
+    name: "tls_key",
+    placeholder: "FILE",
+    kind: FilePath,
+    default: Default::Unset("none"),
+    variable_too: None,
+    help: "The unencrypted private key of tls_certificate, in PEM.",
+};
+
+pub(crate) static TLS_CLIENT_CA: Setting<FilePath> = Setting {
+    name: "tls_client_ca",
+    placeholder: "FILE",
+    kind: FilePath,
+    default: Default::Unset("none"),
+    variable_too: None,
+    help: "Your own CA certificates in PEM. A client certificate that they sign logs in as the existing user that \
+           its common name names.",
+};
+
+pub(crate) static TLS_NAMES: Setting<HostNames> = Setting {
+    name: "tls_names",
+    placeholder: "HOST,..",
+    kind: HostNames,
+    default: Default::Unset("none"),
+    variable_too: None,
+    help: "More names for the broker's own certificate, such as a load balancer's. It already has the advertised \
+           hosts, those listened on, the host's name and localhost.",
+};
+
+pub(crate) static REQUIRE_TLS: Setting<Switch> = Setting {
+    name: "require_tls",
+    placeholder: SWITCH,
+    kind: Switch,
+    default: Default::Is("false"),
+    variable_too: None,
+    help: "Whether the gRPC and Kafka ports refuse plaintext, except for health checks. Otherwise each serves both \
+           TLS and plaintext. Set it only once all clients use TLS and all brokers have the cluster key.",
+};
+
+pub(crate) static KEY_RELOAD_INTERVAL: Setting<Interval> = Setting {
+    name: "key_reload_interval",
+    placeholder: "DURATION",
+    kind: Interval {
+        least: Duration::from_millis(10),
+        // The broker's certificate is renewed at a reload, in its last ten days.
+        most: Duration::from_secs(24 * 3600),
+    },
+    default: Default::Is("10s"),
+    variable_too: None,
+    help: "How often the files of keys and certificates are read again. An invalid file is logged, and the previous \
+           content stays in force.",
+};
+
+pub(crate) static JWT_KEYS: Setting<FilePath> = Setting {
+    name: "jwt_keys",
+    placeholder: "FILE",
+    kind: FilePath,
+    default: Default::Unset("none: no JWT is accepted"),
+    variable_too: None,
+    help: "An identity provider's public keys, as JWKS or PEM. Existing users may log in over TLS with a JWT that \
+           these keys sign. Needs jwt_issuer and jwt_audience.",
+};
+
+pub(crate) static JWT_ISSUER: Setting<Name> = Setting {
+    name: "jwt_issuer",
+    placeholder: "ISSUER",
+    kind: CLAIM,
+    default: Default::Unset("none"),
+    variable_too: None,
+    help: "The value that a JWT's `iss` claim must have.",
+};
+
+pub(crate) static JWT_AUDIENCE: Setting<Name> = Setting {
+    name: "jwt_audience",
+    placeholder: "AUDIENCE",
+    kind: CLAIM,
+    default: Default::Unset("none"),
+    variable_too: None,
+    help: "The value that a JWT's `aud` claim must include.",
+};
+
+pub(crate) static JWT_USER_CLAIM: Setting<Name> = Setting {
+    name: "jwt_user_claim",
+    placeholder: "CLAIM",
+    kind: CLAIM,
+    default: Default::Is("sub"),
+    variable_too: None,
+    help: "The claim of a JWT that names the user.",
+};
+
+pub(crate) static SESSION_LIFETIME_MAX: Setting<Interval> = Setting {
+    name: "session_lifetime_max",
+    placeholder: "DURATION",
+    kind: Interval {
+        least: Duration::from_secs(1),
+        most: Duration::from_secs(366 * 24 * 3600),
+    },
+    default: Default::Unset("unlimited"),
+    variable_too: None,
+    help: "How long a SASL login lasts before the client must log in again; Kafka's connections.max.reauth.ms. \
+           Deleting a user or changing its password ends its sessions without this.",
+};
+
+pub(crate) static ADMIN_SOCKET: Setting<FilePath> = Setting {
+    name: "admin_socket",
+    placeholder: "PATH",
+    kind: FilePath,
+    default: Default::Unset("admin.sock in the data directory"),
+    variable_too: None,
+    help: "A Unix socket on which the broker's own user and root may do everything, without a login. Its path may \
+           have about 100 bytes.",
+};
