@@ -237,3 +237,57 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: strandline-brokers, instance: broker-0}
             exp_annotations: {summary: broker-0 uses 90% of its file handles}
+
+  - name: keys are valid and the cluster is closed after a short opening
+    interval: 1m
+    input_series:
+      # Ten days, when a broker renews its certificate.
+      - series: strandline_certificate_expiry_timestamp_seconds{instance="broker-0", certificate="broker"}
+        values: 864000x90
+      # The two files of a certificate were replaced one after the other.
+      - series: strandline_tls_files_invalid{instance="broker-0"}
+        values: 0x68 1 0x20
+      - series: strandline_jwt_keys_invalid{instance="broker-0"}
+        values: 0x90
+      - series: strandline_cluster_closed{namespace="n", job="j", instance="broker-0"}
+        values: 1x40 0x40 1x10
+    alert_rule_test:
+      - {eval_time: 70m, alertname: StrandlineCertificateExpires}
+      - {eval_time: 69m, alertname: StrandlineKeyFilesInvalid}
+      - {eval_time: 80m, alertname: StrandlineClusterOpen}
+
+  - name: keys are neglected and the cluster is open
+    interval: 1m
+    input_series:
+      - series: strandline_certificate_expiry_timestamp_seconds{instance="broker-0", certificate="clients"}
+        values: 86400x90
+      - series: strandline_tls_files_invalid{instance="broker-0"}
+        values: 1x90
+      - series: strandline_jwt_keys_invalid{instance="broker-0"}
+        values: 0x90
+      - series: strandline_tls_files_invalid{instance="broker-1"}
+        values: 0x90
+      - series: strandline_jwt_keys_invalid{instance="broker-1"}
+        values: 1x90
+      - series: strandline_cluster_closed{namespace="n", job="j", instance="broker-0"}
+        values: 0x90
+      - series: strandline_cluster_closed{namespace="n", job="j", instance="broker-1"}
+        values: 0x90
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: StrandlineCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: broker-0, certificate: clients}
+            exp_annotations: {summary: The clients certificate of broker-0 expires within a week}
+      - eval_time: 10m
+        alertname: StrandlineKeyFilesInvalid
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: broker-0}
+            exp_annotations: {summary: broker-0 cannot reload a key or certificate}
+          - exp_labels: {severity: critical, instance: broker-1}
+            exp_annotations: {summary: broker-1 cannot reload a key or certificate}
+      - eval_time: 70m
+        alertname: StrandlineClusterOpen
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, job: j}
+            exp_annotations: {summary: The cluster in n is open}

@@ -62,6 +62,18 @@ def container(overlay):
     return only
 
 
+def variables(overlay):
+    """The container's variables, expanded as Kubernetes does: $(..) refers only to earlier ones."""
+    fields = {"POD_NAMESPACE": "somewhere", "NODE_ADDRESS": "192.0.2.1", "STRAND_CORES": "1"}
+    found = {}
+    for variable in container(overlay)["env"]:
+        value = variable.get("value", fields.get(variable["name"], ""))
+        for name, earlier in found.items():
+            value = value.replace(f"$({name})", earlier)
+        found[variable["name"]] = value
+    return found
+
+
 def settings_file(overlay):
     """The text of the broker's config file, from the config map that the pods mount."""
     pod = stateful_set(overlay)["spec"]["template"]["spec"]

@@ -29,6 +29,29 @@ ServiceMonitor:
               path: {type: string, pattern: "^/"}
               interval: {type: string, pattern: "^[0-9]+(ms|s|m|h)$"}
               scrapeTimeout: {type: string, pattern: "^[0-9]+(ms|s|m|h)$"}
+              scheme: {enum: [http, https]}
+              tlsConfig:
+                type: object
+                additionalProperties: false
+                properties:
+                  serverName: {type: string}
+                  ca:
+                    type: object
+                    additionalProperties: false
+                    properties:
+                      secret: &key-of-a-secret
+                        type: object
+                        additionalProperties: false
+                        required: [name, key]
+                        properties:
+                          name: {type: string}
+                          key: {type: string}
+              authorization:
+                type: object
+                additionalProperties: false
+                properties:
+                  type: {const: Bearer}
+                  credentials: *key-of-a-secret
 PrometheusRule:
   type: object
   additionalProperties: false

@@ -1,6 +1,7 @@
 """The manifests match Kubernetes' schemas and contain what a broker needs."""
 
 import pathlib
+import tomllib
 import unittest
 
 import jsonschema
@@ -14,6 +15,10 @@ VERSIONS = ["1.32", "1.35", "1.37"]
 # The label in which the StatefulSet's controller gives each pod its number.
 POD_INDEX = "apps.kubernetes.io/pod-index"
 OUR_SCHEMAS = yaml.safe_load((pathlib.Path(__file__).parent / "monitoring.schema.yaml").read_text())
+
+
+def tls_names(overlay):
+    return {name.strip() for name in manifests.variables(overlay)["STRAND_TLS_NAMES"].split(",")}
 
 
 @manifests.needs(manifests.builder(), "neither kustomize nor kubectl is here")
@@ -77,6 +82,45 @@ class Manifests(unittest.TestCase):
         self.assertEqual([one["metadata"]["name"] for one in scraped], ["strandline-brokers"])
         (endpoint,) = monitor["spec"]["endpoints"]
         self.assertIn(endpoint["port"], [port["name"] for port in scraped[0]["spec"]["ports"]])
+
+    def test_metrics_are_scraped_with_a_token_and_a_name_that_the_certificates_have(self):
+        (monitor,) = manifests.of_kind("overlays/production", "ServiceMonitor").values()
+        (endpoint,) = monitor["spec"]["endpoints"]
+        self.assertEqual(endpoint["scheme"], "https")
+        self.assertIn("credentials", endpoint["authorization"])
+        self.assertIn(endpoint["tlsConfig"]["serverName"], tls_names("overlays/production"))
+
+    def test_the_cluster_key_comes_from_a_secret_that_only_the_brokers_group_reads(self):
+        for overlay in manifests.OVERLAYS:
+            key = pathlib.PurePath(tomllib.loads(manifests.settings_file(overlay))["cluster_key"])
+            mounts = manifests.container(overlay)["volumeMounts"]
+            (mount,) = [mount for mount in mounts if mount["mountPath"] == str(key.parent)]
+            self.assertTrue(mount["readOnly"])
+            pod = manifests.stateful_set(overlay)["spec"]["template"]["spec"]
+            (secret,) = [volume["secret"] for volume in pod["volumes"] if volume["name"] == mount["name"]]
+            self.assertEqual(secret["defaultMode"], 0o440)
+            self.assertEqual(pod["securityContext"]["fsGroup"], pod["securityContext"]["runAsGroup"])
+            self.assertEqual(manifests.of_kind(overlay, "Secret"), {}, "no key is in the repository")
+
+    def test_certificates_name_the_services_and_no_service_claims_plaintext(self):
+        for overlay in manifests.OVERLAYS:
+            self.assertLessEqual({"strandline.somewhere.svc", "strandline-brokers.somewhere.svc"}, tls_names(overlay))
+            for service in manifests.of_kind(overlay, "Service").values():
+                self.assertFalse([port for port in service["spec"]["ports"] if "appProtocol" in port])
+
+    def test_the_overlays_require_tls_and_the_base_that_earlier_overlays_use_does_not(self):
+        for overlay in manifests.OVERLAYS:
+            wanted = None if overlay == "base" else "true"
+            self.assertEqual(manifests.variables(overlay).get("STRAND_REQUIRE_TLS"), wanted, overlay)
+            self.assertNotIn("require_tls", tomllib.loads(manifests.settings_file(overlay)))
+
+    def test_probes_and_hooks_need_no_login(self):
+        for overlay in manifests.OVERLAYS:
+            container = manifests.container(overlay)
+            for kind, path in [("startup", "/startedz"), ("readiness", "/readyz"), ("liveness", "/healthz")]:
+                self.assertEqual(container[f"{kind}Probe"]["httpGet"], {"port": "http", "path": path})
+            data = tomllib.loads(manifests.settings_file(overlay))["data"]
+            self.assertEqual(manifests.variables(overlay)["STRAND_SERVER"], f"{data}/admin.sock")
 
     def test_a_drain_and_a_stop_end_before_the_pod_is_killed(self):
         for overlay in manifests.OVERLAYS:

@@ -1,6 +1,7 @@
 """The binary accepts every flag, variable and setting in the manifests."""
 
 import configparser
+import json
 import os
 import pathlib
 import re
@@ -14,6 +15,8 @@ import yaml
 import manifests
 
 STRAND = os.environ.get("STRAND", str(manifests.DEPLOY.parent / "target/debug/strand"))
+COMPOSE = yaml.safe_load((manifests.DEPLOY / "compose/compose.yaml").read_text())
+COMPOSED_BROKERS = {name: service for name, service in COMPOSE["services"].items() if name != "key"}
 # Runs a command under its own host name. Needs root.
 ON_HOST = ["unshare", "--uts", "sh", "-c", 'echo "$0" >/proc/sys/kernel/hostname && exec "$@"']
 
@@ -46,9 +49,7 @@ class Settings(unittest.TestCase):
     def test_kubernetes(self):
         for overlay in manifests.OVERLAYS:
             container = manifests.container(overlay)
-            variables = {**variables_of_the_image(), "POD_NAMESPACE": "somewhere", "STRAND_CORES": "1"}
-            values = {one["name"]: one["value"] for one in container["env"] if "value" in one}
-            variables |= {name: value.replace("$(NODE_ADDRESS)", "192.0.2.1") for name, value in values.items()}
+            variables = variables_of_the_image() | manifests.variables(overlay)
             with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
                 file.write(manifests.settings_file(overlay))
                 file.flush()
@@ -72,14 +73,12 @@ class Settings(unittest.TestCase):
                 self.assertEqual(settings["advertise_kafka_listeners"], "outside=192.0.2.1:3009{id}")
             for listener, port in ports.items():
                 self.assertEqual(settings[listener], f"0.0.0.0:{port}")
-            probes = [container[kind]["grpc"]["port"] for kind in ("startupProbe", "readinessProbe")]
-            self.assertEqual(probes, [ports["grpc"]] * 2)
-            self.assertEqual(container["livenessProbe"]["httpGet"], {"port": "http", "path": "/healthz"})
+            self.assertIn("strandline.somewhere.svc", settings["tls_names"].split(","))
+            self.assertEqual(settings["require_tls"], overlay != "base")
 
     def test_compose(self):
-        compose = yaml.safe_load((manifests.DEPLOY / "compose/compose.yaml").read_text())
-        self.assertEqual(len(compose["services"]), 3)
-        for name, service in compose["services"].items():
+        self.assertEqual(len(COMPOSED_BROKERS), 3)
+        for name, service in COMPOSED_BROKERS.items():
             variables = variables_of_the_image() | service["environment"]
             settings = self.in_force(service["hostname"], service["command"], variables)
             listened_port = settings["kafka"].rpartition(":")[2]
@@ -91,17 +90,21 @@ class Settings(unittest.TestCase):
             self.assertEqual(settings["advertise_peer"], "{hostname}:7701")
             self.assertIn(f"{name}:7701", str(settings["cluster_peers"]))
             self.assertTrue(service["read_only"])
-            (volume,) = service["volumes"]
+            volume, key = service["volumes"]
             source, target = volume.split(":")
-            self.assertIn(source, compose["volumes"])
+            self.assertIn(source, COMPOSE["volumes"])
             self.assertEqual(str(pathlib.PurePath(settings["data"]).parent), target)
+            self.assertEqual(key, f"key:{pathlib.PurePath(settings['cluster_key']).parent}:ro")
+            self.assertEqual(variables["STRAND_SERVER"], f"{settings['data']}/admin.sock")
 
     def test_systemd(self):
         lines = (manifests.DEPLOY / "systemd/strand.env").read_text().splitlines()
         variables = dict(line.split("=", 1) for line in lines if line and not line.startswith("#"))
         unit = (manifests.DEPLOY / "systemd/strand.service").read_text()
         (command,) = re.findall(r"^ExecStart=\S+ (.*)$", unit, re.MULTILINE)
-        settings = self.in_force("strand-0", command.split(), variables)
+        (credential,) = re.findall(r"^LoadCredential=(.*):", unit, re.MULTILINE)
+        settings = self.in_force("strand-0", command.replace("${CREDENTIALS_DIRECTORY}", "/keys").split(), variables)
+        self.assertEqual(settings["cluster_key"], f"/keys/{credential}")
         self.assertEqual(settings["advertise_grpc"], "{hostname}.example.com:7700")
 
 
@@ -114,8 +117,7 @@ class Supervisors(unittest.TestCase):
         self.assertEqual(unit["Service"]["RestartSec"], "5s")
 
     def test_compose_lets_brokers_open_many_files(self):
-        compose = yaml.safe_load((manifests.DEPLOY / "compose/compose.yaml").read_text())
-        for service in compose["services"].values():
+        for service in COMPOSED_BROKERS.values():
             self.assertEqual(service["ulimits"]["nofile"], {"soft": 65536, "hard": 65536})
 
 
@@ -123,14 +125,24 @@ class Commands(unittest.TestCase):
     @manifests.needs(manifests.builder(), "neither kustomize nor kubectl is here")
     def test_what_runs_before_a_pod_stops_is_a_command_of_the_binary(self):
         for overlay in manifests.OVERLAYS:
-            binary, *arguments = manifests.container(overlay)["lifecycle"]["preStop"]["exec"]["command"]
-            self.assertEqual(binary, "/strand")
-            ran = subprocess.run([STRAND, *arguments, "--help"], capture_output=True, text=True, check=False)
-            self.assertEqual(ran.returncode, 0, ran.stderr)
-            # --help ignores the other arguments, so check that the help lists each flag.
-            flags = [argument.split("=")[0] for argument in arguments if argument.startswith("--")]
-            for flag in flags:
-                self.assertIn(flag, ran.stdout)
+            self.check_command(*manifests.container(overlay)["lifecycle"]["preStop"]["exec"]["command"])
+
+    def test_the_health_check_of_the_image_is_a_command_of_the_binary(self):
+        text = (manifests.DEPLOY / "image/Dockerfile").read_text()
+        (command,) = re.findall(r"^HEALTHCHECK .* CMD (.*)$", text, re.MULTILINE)
+        self.check_command(*json.loads(command))
+
+    def test_what_creates_the_key_for_compose_is_a_command_of_the_binary(self):
+        self.check_command("/strand", *COMPOSE["services"]["key"]["command"])
+
+    def check_command(self, binary, *arguments):
+        self.assertEqual(binary, "/strand")
+        ran = subprocess.run([STRAND, *arguments, "--help"], capture_output=True, text=True, check=False)
+        self.assertEqual(ran.returncode, 0, ran.stderr)
+        # --help ignores the other arguments, so check that the help lists each flag.
+        flags = [argument.split("=")[0] for argument in arguments if argument.startswith("--")]
+        for flag in flags:
+            self.assertIn(flag, ran.stdout)
 
 
 if __name__ == "__main__":

@@ -2,6 +2,10 @@
 # The image holds one static binary: no shell, libraries or package manager. It runs as a numeric user and writes only to
 # the data volume. Build it from the repository root:
 #   docker build --file deploy/image/Dockerfile --tag strandline .
+# It listens beyond loopback, so a new volume needs a cluster key, or `broker --insecure` to let every client in:
+#   docker run --rm --volume strand:/var/lib/strandline strandline security key --to /var/lib/strandline/cluster.pem
+#   docker run --volume strand:/var/lib/strandline strandline broker --cluster-key /var/lib/strandline/cluster.pem
+# `docker exec CONTAINER /strand security user add admin --admin` then creates the first user.
 FROM rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
@@ -23,5 +27,7 @@ ENV STRAND_DATA=/var/lib/strandline/data \
     STRAND_KAFKA=0.0.0.0:9092
 EXPOSE 7700 7701 7702 9092
 STOPSIGNAL SIGTERM
+# Asks through the admin socket, which needs no login. Recovering a large volume may take long. Kubernetes ignores this.
+HEALTHCHECK --interval=10s --timeout=10s --start-period=1h CMD ["/strand", "security", "status"]
 ENTRYPOINT ["/strand"]
 CMD ["broker"]

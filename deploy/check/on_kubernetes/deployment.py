@@ -2,6 +2,8 @@
 
 import json
 import os
+import re
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -15,6 +17,8 @@ RELEASED = "released"
 CURRENT = "current"
 # Debug builds on a busy machine miss the default heartbeats, which would cause constant elections.
 PATIENT_SETTINGS = 'election_timeout = "2400ms"\nheartbeat_interval = "400ms"\n'
+# Makes the StatefulSet fit the last release.
+RELEASED_PATCH = Path(__file__).with_name("released.yaml")
 # The exit code of `strand` for, among others, a topic that exists.
 INPUT_REFUSED = 4
 
@@ -65,9 +69,18 @@ class Deployment:
         self.namespace = namespace
         self.program = program
         self.kubectl_command = ["kubectl", f"--namespace={namespace}"]
-        self.strand_command = [program, f"--server=strandline.{namespace}.svc:7700"]
+        self.server = f"strandline.{namespace}.svc:7700"
+        # Arguments with credentials; without them commands are anonymous and plaintext.
+        self.login: list[str] = []
         self.directory = directory / namespace
         self.directory.mkdir(exist_ok=True)
+
+    @property
+    def strand_command(self) -> list[str]:
+        return [self.program, f"--server={self.server}", *self.login]
+
+    def host_of(self, pod: Pod) -> str:
+        return f"{pod.name}.strandline-brokers.{self.namespace}.svc"
 
     def kubectl(self, *arguments: str) -> str:
         return output_of([*self.kubectl_command, *arguments])
@@ -75,10 +88,24 @@ class Deployment:
     def strand(self, *arguments: str) -> str:
         return output_of([*self.strand_command, *arguments])
 
+    def in_pod(self, *arguments: str, good_statuses: Sequence[int] = (0,)) -> str:
+        """Runs `strand` in the first broker's container, where it uses the admin socket."""
+        return output_of([*self.kubectl_command, "exec", "strandline-0", "--", "/strand", *arguments], good_statuses)
+
+    def create_cluster_key(self) -> None:
+        """Creates the Secret that the pods mount. The namespace must exist."""
+        key = self.directory / "cluster.pem"
+        output_of([self.program, "security", "key", f"--to={key}"])
+        secret = self.directory / "secret.json"
+        create = ["create", "secret", "generic", "strandline-cluster-key", f"--from-file={key}"]
+        # Unlike `create`, `apply` is safe to repeat.
+        secret.touch(mode=0o600)
+        secret.write_text(self.kubectl(*create, "--dry-run=client", "--output=json"))
+        self.kubectl("apply", f"--filename={secret}")
+
     def brokers_seen_by(self, pod: Pod) -> dict[int, dict[str, Any]]:
         """The brokers by id, from a single request to this pod: the service may route to a broker that is down."""
-        server = f"--server={pod.name}.strandline-brokers.{self.namespace}.svc:7700"
-        ran = run([self.program, server, "cluster", "describe", "--json"])
+        ran = run([self.program, f"--server={self.host_of(pod)}:7700", *self.login, "cluster", "describe", "--json"])
         if ran.returncode != 0:
             raise NotYet(f"{pod.name} does not describe the cluster: {ran.stderr.strip()[-500:]}")
         return {broker["id"]: broker for broker in json.loads(ran.stdout)["brokers"]}
@@ -131,6 +158,10 @@ class Deployment:
     def write(self, overlay: Overlay) -> None:
         """Writes the overlay's kustomization into `directory`."""
         settings = (MANIFESTS / "base/strand.toml").read_text() + PATIENT_SETTINGS + overlay.settings
+        patches: list[dict[str, Any]] = []
+        if overlay.tag == RELEASED:
+            settings = re.sub(r"^cluster_key = .*\n", "", settings, flags=re.MULTILINE)
+            patches.append({"patch": RELEASED_PATCH.read_text()})
         (self.directory / "strand.toml").write_text(settings)
         namespace = {"name": self.namespace, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}
         (self.directory / "namespace.yaml").write_text(
@@ -155,7 +186,7 @@ class Deployment:
             "components": [f"{manifests}/components/{name}" for name in overlay.components],
             "images": [{"name": "strandline", "newTag": overlay.tag}],
             "configMapGenerator": [{"name": "strandline", "behavior": "replace", "files": ["strand.toml"]}],
-            "patches": [{"target": {"kind": "StatefulSet"}, "patch": json.dumps(patch)}],
+            "patches": [*patches, {"target": {"kind": "StatefulSet"}, "patch": json.dumps(patch)}],
         }
         (self.directory / "kustomization.yaml").write_text(json.dumps(kustomization))
 

@@ -12,13 +12,14 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-from . import records
+from . import records, security
 from .deployment import CURRENT, RELEASED, Deployment, Overlay, Pod
 from .kafka_metadata import Address, advertised_brokers
 from .steps import Failure, NotYet, eventually, expect, say, step
 
 MANY_PARTITIONS = int(os.environ.get("STRAND_TEST_PARTITIONS", "200"))
 FIRST_NODE_PORT = 30090
+LARGER_VOLUME = "20Gi"
 # A drained broker must serve this many more records. They span about 25 polls of its hook; a faulty hook exits at the first.
 RECORDS_WHILE_DRAINED = 5 * records.RECORDS_PER_SECOND
 
@@ -37,9 +38,15 @@ def main(program: str, directory: Path) -> int:
 
 
 def fresh_cluster(deployment: Deployment) -> None:
-    """The current build forms a cluster, survives crashes, and hosts many partitions."""
+    """The current build forms a closed cluster, survives crashes, and hosts many partitions."""
     with step("apply"):
-        deployment.apply(Overlay(CURRENT))
+        deployment.submit(Overlay(CURRENT, components=("require-tls",)))
+        deployment.create_cluster_key()
+        deployment.settled()
+    with step("refuse anonymous clients, and create users"):
+        security.check_anonymous_clients_are_refused(deployment, "TLS_REQUIRED")
+        security.log_in_as_new_admin(deployment)
+        security.check_scrape(deployment)
     with step("crash two containers"):
         crash_two_containers(deployment)
     with step(f"a topic of {MANY_PARTITIONS} partitions"):
@@ -47,12 +54,13 @@ def fresh_cluster(deployment: Deployment) -> None:
 
 
 def upgraded_cluster(deployment: Deployment) -> None:
-    """One producer writes through the upgrade and all later operations. No record is lost or duplicated."""
+    """An anonymous producer writes through the upgrade and all later operations. No record is lost or duplicated."""
     with step("apply the last release, and write"):
         deployment.apply(Overlay(RELEASED))
         deployment.create_topic("numbers", "--partitions=4")
         producer = records.Producer(deployment, "numbers")
         producer.catch_up()
+    deployment.create_cluster_key()
     overlay = Overlay(CURRENT)
     updated = replace(overlay, settings="default_partitions = 2\n", components=("outside",))
     for name, action in (
@@ -68,8 +76,19 @@ def upgraded_cluster(deployment: Deployment) -> None:
             action()
             producer.catch_up()
     count = producer.finish()
+    with step("close the cluster, and require TLS"):
+        close(deployment, replace(updated, storage=LARGER_VOLUME))
     with step(f"read {count} records back"):
         records.read_back(deployment, "numbers", count)
+
+
+def close(deployment: Deployment, overlay: Overlay) -> None:
+    """The last steps of the README's upgrade. The rolling restart runs the preStop hooks in a closed cluster."""
+    security.log_in_as_new_admin(deployment)
+    deployment.in_pod("security", "close", "--yes")
+    security.check_anonymous_clients_are_refused(deployment, "NOT_PROVEN", "NOT_ALLOWED")
+    deployment.apply(replace(overlay, components=(*overlay.components, "require-tls")))
+    security.check_anonymous_clients_are_refused(deployment, "TLS_REQUIRED")
 
 
 def crash_two_containers(deployment: Deployment) -> None:
@@ -205,7 +224,7 @@ def enlarge_volumes(deployment: Deployment, overlay: Overlay) -> None:
     """The StatefulSet accepts a new size without a restart. The claims are unchanged: these volumes cannot grow."""
     before = [pod.uid for pod in deployment.settled()]
     deployment.kubectl("delete", "statefulset", "strandline", "--cascade=orphan", "--ignore-not-found")
-    after = [pod.uid for pod in deployment.apply(replace(overlay, storage="20Gi"))]
+    after = [pod.uid for pod in deployment.apply(replace(overlay, storage=LARGER_VOLUME))]
     expect("pods after the StatefulSet was replaced", after, before)
 
 

@@ -15,11 +15,9 @@ spec:
     - name: grpc
       port: 7700
       targetPort: grpc
-      appProtocol: kubernetes.io/h2c
     - name: peer
       port: 7701
       targetPort: peer
-      appProtocol: kubernetes.io/h2c
     - name: http
       port: 7702
       targetPort: http
@@ -41,7 +39,6 @@ spec:
     - name: grpc
       port: 7700
       targetPort: grpc
-      appProtocol: kubernetes.io/h2c
     - name: kafka
       port: 9092
       targetPort: kafka

@@ -87,6 +87,14 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            # The services' names, for the broker's certificate, which also holds its advertised names.
+            - name: STRAND_TLS_NAMES
+              value: >-
+                strandline, strandline.$(POD_NAMESPACE), strandline.$(POD_NAMESPACE).svc,
+                strandline.$(POD_NAMESPACE).svc.cluster.local, strandline-brokers, strandline-brokers.$(POD_NAMESPACE).svc
+            # The preStop hook and `kubectl exec` use the admin socket, which needs no login.
+            - name: STRAND_SERVER
+              value: /var/lib/strandline/data/admin.sock
             # The node's zone. Kubernetes labels the pod with it since 1.35 (1.33 with the feature gate
             # PodTopologyLabelsAdmission). Otherwise the value is empty, which means no rack.
             - name: STRAND_RACK
@@ -109,20 +117,20 @@ spec:
               containerPort: 7702
             - name: kafka
               containerPort: 9092
+          # All probes use the HTTP port: it needs neither TLS nor a login for them, and has its own connection limit.
           # Passes once the broker has recovered its data. Allows up to an hour.
           startupProbe:
-            grpc: {port: 7700, service: startup}
+            httpGet: {port: http, path: /startedz}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 720
           # Passes when the broker is serving and all its replicas have caught up.
           readinessProbe:
-            grpc: {port: 7700, service: ""}
+            httpGet: {port: http, path: /readyz}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 2
-          # Passes while the broker's threads run. A restart does not help if other brokers are down or clients hold all
-          # connections, so this probes the listener that has its own connection limit.
+          # Passes while the broker's threads run. A restart does not help if other brokers are down.
           livenessProbe:
             httpGet: {port: http, path: /healthz}
             periodSeconds: 10
@@ -154,7 +162,17 @@ spec:
             - name: config
               mountPath: /etc/strandline
               readOnly: true
+            # Not a subPath, which Kubernetes would not update when the key is rotated.
+            - name: cluster-key
+              mountPath: /etc/strandline-key
+              readOnly: true
       volumes:
         - name: config
           configMap:
             name: strandline
+        # Pods wait until you have created this Secret; see the README.
+        - name: cluster-key
+          secret:
+            secretName: strandline-cluster-key
+            # 0440: the file belongs to root and to fsGroup.
+            defaultMode: 288

@@ -171,3 +171,34 @@ spec:
             description: >-
               At the limit, the broker rejects connections and cannot create segments. Raise the open-file limit, or lower
               open_segments_max.
+        # A broker renews its own certificate when ten days are left.
+        - alert: StrandlineCertificateExpires
+          expr: (strandline_certificate_expiry_timestamp_seconds > 0) - time() < 7 * 24 * 3600
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within a week"
+            description: >-
+              After that, new TLS connections fail. For `clients`, replace the files of tls_certificate and tls_key; no
+              restart is needed. For `broker`, the renewal has failed: read the broker's log and check its clock.
+        - alert: StrandlineKeyFilesInvalid
+          expr: strandline_tls_files_invalid > 0 or strandline_jwt_keys_invalid > 0
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: "{{ $labels.instance }} cannot reload a key or certificate"
+            description: >-
+              The previous content stays in force, but the broker would not start again with this file. Its log names the
+              file and the error. Correct the Secret before any pod restarts.
+        - alert: StrandlineClusterOpen
+          expr: min by (namespace, job) (strandline_cluster_closed) == 0
+          for: 1h
+          labels:
+            severity: warning
+          annotations:
+            summary: "The cluster in {{ $labels.namespace }} is open"
+            description: >-
+              Any client that connects can read and delete everything. `strand security report` lists what closing would
+              refuse, and `strand security close` closes the cluster.

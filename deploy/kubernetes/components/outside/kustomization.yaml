@@ -1,6 +1,6 @@
 # Lets Kafka clients connect from outside Kubernetes. They bootstrap from port 30090, 30091 or 30092 of any node, and each
-# broker advertises its node and port. There is no authentication: anyone who reaches these ports can read and delete
-# everything, so protect them with the nodes' firewall. In an overlay, list this component after `network-policy`.
+# broker advertises its node and port. Use it only with a closed cluster: in an open one, anyone who reaches these ports
+# can read and delete everything. In an overlay, list this component after `network-policy`.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

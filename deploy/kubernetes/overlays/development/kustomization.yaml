@@ -5,6 +5,8 @@ namespace: strandline
 resources:
   - namespace.yaml
   - ../../base
+components:
+  - ../../components/require-tls
 images:
   - name: strandline
     newTag: dev

@@ -8,6 +8,8 @@ resources:
   - namespace.yaml
   - ../../base
 components:
+  # Leave this out until an upgraded cluster is closed and all its clients use TLS.
+  - ../../components/require-tls
   - ../../components/network-policy
   - ../../components/monitoring
   - ../../components/dashboard
