@@ -10,7 +10,7 @@ use kafka_wire::messages::elect_leaders::{
     ElectLeadersRequest, ElectLeadersResponse, ElectLeadersTopicPartitions, PartitionResult,
     ReplicaElectionResult,
 };
-use model::access::{Operation, Resource};
+use model::access::{Operation, Resource, ResourceType};
 use model::{BrokerId, PartitionIndex, TopicName};
 
 use super::KafkaHandler;
@@ -29,7 +29,7 @@ type ElectionPartition = (TopicName, PartitionIndex);
 
 impl KafkaHandler for ElectLeadersRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ElectLeadersResponse {
-        if let Err(refusal) = rights::check(call, Operation::Alter, Resource::CLUSTER) {
+        if let Err(refusal) = check_right(call) {
             return denied(self.topic_partitions.unwrap_or_default(), &refusal);
         }
         if ![PREFERRED, UNCLEAN].contains(&self.election_type) {
@@ -88,6 +88,18 @@ impl KafkaHandler for ElectLeadersRequest {
             ..ElectLeadersResponse::default()
         }
     }
+}
+
+/// A forwarded request needs the right like any other; a broker with the cluster key has it. One without the key is
+/// anonymous, and is kept out of an open cluster's report, which already lists the original client.
+fn check_right(call: &KafkaRequestContext) -> Result<(), KafkaRefusal> {
+    if call.client_id != FORWARDED_CLIENT_ID {
+        return rights::check(call, Operation::Alter, Resource::CLUSTER);
+    }
+    let forwarder = call.caller.unreported();
+    let checked = forwarder.check(Operation::Alter, Resource::CLUSTER);
+    call.caller.nothing_to_check();
+    checked.map_err(|denied| KafkaRefusal::denied(ResourceType::Cluster, &denied))
 }
 
 /// Repeats the code for each partition, since version 0 has none for the whole request. Each topic's first partition

@@ -1,12 +1,14 @@
 //! Rights whose effect is more than one error code.
 
-use kafka_wire::ErrorCode;
 use kafka_wire::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
+use kafka_wire::messages::elect_leaders::ElectLeadersRequest;
 use kafka_wire::messages::fetch::FetchRequest;
 use kafka_wire::messages::metadata::MetadataRequest;
 use kafka_wire::messages::produce::ProduceRequest;
+use kafka_wire::{ErrorCode, request_frame};
 use model::TopicName;
 use model::access::{AccessRule, Operation, PatternType, Resource};
+use tokio::io::AsyncWriteExt;
 
 use super::{GROUP, MISSING, TOPIC, allow, closed, existing, rule, update_rules};
 use crate::stage::Stage;
@@ -154,4 +156,17 @@ async fn authorized_operations_are_the_clients_own() {
     let expected = (1 << Operation::Read.code()) | (1 << Operation::Describe.code());
     assert_eq!(response.topics[0].topic_authorized_operations, expected);
     assert_eq!(response.cluster_authorized_operations, 0);
+}
+
+#[tokio::test]
+async fn the_client_id_of_forwarded_requests_grants_nothing() {
+    let stage = closed().await;
+    let mut client = stage.client().await;
+    let frame = request_frame(&ElectLeadersRequest::default(), 2, 1, "strandline-broker").unwrap();
+    client.stream.write_all(&frame.concat()).await.unwrap();
+    let response = client.answer::<ElectLeadersRequest>(2, 1).await;
+    assert_eq!(
+        response.error_code,
+        i16::from(ErrorCode::ClusterAuthorizationFailed)
+    );
 }
