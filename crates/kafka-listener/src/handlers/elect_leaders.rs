@@ -98,7 +98,6 @@ fn check_right(call: &KafkaRequestContext) -> Result<(), KafkaRefusal> {
     }
     let forwarder = call.caller.unreported();
     let checked = forwarder.check(Operation::Alter, Resource::CLUSTER);
-    call.caller.nothing_to_check();
     checked.map_err(|denied| KafkaRefusal::denied(ResourceType::Cluster, &denied))
 }
 
