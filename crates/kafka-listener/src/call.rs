@@ -1,9 +1,12 @@
 //! The context of one request, passed to its handler.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
-use broker::Broker;
+use broker::{Broker, Caller};
 use kafka_wire::ErrorCode;
+use model::access::QuotaKey;
 use model::{TopicId, TopicName};
 
 use crate::numbers;
@@ -13,6 +16,8 @@ use crate::settings::KafkaListenerSettings;
 pub(crate) struct KafkaRequestContext {
     pub(crate) broker: Arc<Broker>,
     pub(crate) settings: Arc<KafkaListenerSettings>,
+    /// This request's view of the client. Handlers check their rights with it.
+    pub(crate) caller: Caller,
     /// The request's API version.
     pub(crate) version: i16,
     /// Whether the request got memory to wait for records or for other group members.
@@ -23,9 +28,34 @@ pub(crate) struct KafkaRequestContext {
     pub(crate) client_host: String,
     /// The name of the listener that accepted the connection; `None` for the default listener.
     pub(crate) listener: Option<Arc<str>>,
+    /// Whether the connection can use `sendfile`. Otherwise batches must be paged in before they are sent.
+    pub(crate) can_send_files: bool,
+    /// The request's longest throttle time.
+    pub(crate) throttled_ms: Arc<AtomicU32>,
 }
 
 impl KafkaRequestContext {
+    /// Charges a quota and returns its throttle time. After the request, the connection reads nothing for the longest
+    /// of these times (KIP-219).
+    pub(crate) fn throttle(&self, key: QuotaKey, amount: u64) -> Duration {
+        let time = self.caller.charge(&self.client_id, key, amount);
+        if !time.is_zero() {
+            let millis = u32::try_from(time.as_micros().div_ceil(1_000)).unwrap_or(u32::MAX);
+            self.throttled_ms.fetch_max(millis, Ordering::Relaxed);
+        }
+        time
+    }
+
+    /// The longest throttle time so far.
+    pub(crate) fn throttle_time(&self) -> Duration {
+        Duration::from_millis(self.throttled_ms.load(Ordering::Relaxed).into())
+    }
+
+    /// The same, for the response.
+    pub(crate) fn throttle_time_ms(&self) -> i32 {
+        i32::try_from(self.throttled_ms.load(Ordering::Relaxed)).unwrap_or(i32::MAX)
+    }
+
     /// Resolves a request's topic: by id from version `ids_since` on, by name before.
     pub(crate) fn topic(
         &self,

@@ -3,6 +3,7 @@
 use std::io;
 use std::time::Duration;
 
+use broker::LoginError;
 use kafka_wire::{ReadError, WriteError};
 use thiserror::Error;
 
@@ -24,15 +25,29 @@ pub(crate) enum KafkaCloseReason {
         "no memory to buffer a response of {0} bytes: other clients are not reading theirs; raise request_bytes_max if they are only slow"
     )]
     NoMemory(usize),
-    #[error(
-        "this is not Kafka's protocol but looks like {0}; this port speaks Kafka's, without TLS"
-    )]
+    #[error("this is not Kafka's protocol but looks like {0}")]
     OtherProtocol(&'static str),
     #[error(
         "a request of {bytes} bytes is larger than the limit of {limit} bytes; send less at a time, or raise \
          kafka_request_bytes_max, which holds for requests with records"
     )]
     TooLarge { bytes: usize, limit: usize },
+    #[error(
+        "a client that has not logged in sent {bytes} bytes at once; the limit is {limit} bytes until it logs in"
+    )]
+    TooLargeBeforeLogin { bytes: usize, limit: usize },
+    #[error("the login failed: {0}")]
+    LoginFailed(LoginError),
+    /// The session has ended, or the broker cannot decide about the client yet.
+    #[error("{0}")]
+    NoSession(LoginError),
+    #[error("the SASL mechanism {asked:?} is not offered on this connection; use one of {offered}")]
+    SaslMechanism { asked: String, offered: String },
+    #[error("unexpected {api} request: {reason}")]
+    SaslState {
+        api: &'static str,
+        reason: &'static str,
+    },
     #[error("invalid request length of {0} bytes; the minimum is 8")]
     TooShort(i32),
     #[error("a request {api} of version {version} cannot be read: {reason}")]
@@ -57,8 +72,27 @@ pub(crate) enum KafkaCloseReason {
 }
 
 impl KafkaCloseReason {
-    /// Whether this is an ordinary disconnect rather than a client error.
+    /// Whether this needs no warning: an ordinary disconnect, or a failed login, which the broker has audited.
     pub(crate) const fn is_usual(&self) -> bool {
-        matches!(self, Self::Broken(_) | Self::Gone | Self::Idle(_))
+        matches!(
+            self,
+            Self::Broken(_)
+                | Self::Gone
+                | Self::Idle(_)
+                | Self::LoginFailed(_)
+                | Self::NoSession(LoginError::Busy | LoginError::NotJoined)
+        )
+    }
+
+    /// Whether the broker refuses the client. Earlier requests still get their responses.
+    pub(crate) const fn is_refusal(&self) -> bool {
+        matches!(
+            self,
+            Self::TooLargeBeforeLogin { .. }
+                | Self::LoginFailed(_)
+                | Self::NoSession(_)
+                | Self::SaslMechanism { .. }
+                | Self::SaslState { .. }
+        )
     }
 }

@@ -1,58 +1,66 @@
 //! One connection: requests in, responses out in the same order.
 
-use std::mem;
+mod responses;
+
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
-use broker::{ByteShare, PartitionReader, ProduceResults, ProduceSession};
-use bytes::Bytes;
+use broker::{ByteShare, Caller, ProduceResults};
 use futures_util::FutureExt;
-use kafka_wire::{Api, RequestHeader, WireReader, response_frame};
-use tokio::net::TcpStream;
+use kafka_wire::{Api, RequestHeader, WireReader};
+use tls::{DetachedSocket, Socket};
+use tokio::io::{AsyncWriteExt, copy, sink};
 use tokio::runtime::Handle;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
-use tokio::time::{Instant, sleep};
+use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::call::KafkaRequestContext;
 use crate::closed::KafkaCloseReason;
-use crate::frames::{KafkaFrame, KafkaFrameReader};
+use crate::frames::{KafkaFrame, KafkaFrameKind, KafkaFrameReader};
 use crate::handlers::produce::ProduceResponseIndex;
-use crate::handlers::{answer, api_versions};
+use crate::handlers::{KafkaHandlerState, answer, api_versions};
 use crate::listener::{KafkaClientInfo, KafkaProtocolListener};
+use crate::login::KafkaLogin;
 use crate::reply::KafkaReply;
-use crate::send::{ResponseMemory, SendfileSources, send};
+use crate::send::CAN_SEND;
+use responses::PendingKafkaResponse;
 
 /// Maximum pending responses per connection. Only produce requests are pipelined.
 const UNANSWERED_MAX: u32 = 256;
-
-/// Coalesced produce responses are flushed at this size.
-const READY_BYTES_MAX: usize = 16 << 10;
 
 /// Decode memory allowed per byte of a request without records, and the base allowance.
 const MEMORY_PER_BYTE: usize = 8;
 const MEMORY_MIN: usize = 64 << 10;
 
+/// How long a refused client has to close its end.
+const LINGER_MAX: Duration = Duration::from_secs(1);
+
 /// Connection state that can move between cores.
 pub(crate) struct KafkaConnection {
     listener: Arc<KafkaProtocolListener>,
     client: KafkaClientInfo,
-    frames: KafkaFrameReader,
-    session: ProduceSession<ProduceResponseIndex>,
-    reader: PartitionReader,
+    reading: KafkaReadState,
     results: ProduceResults<ProduceResponseIndex>,
+}
+
+struct KafkaReadState {
+    frames: KafkaFrameReader,
+    handlers: KafkaHandlerState,
+    has_had_request: bool,
 }
 
 /// A connection moving to the core that receives most of its batches.
 pub(crate) struct MigratingConnection {
     pub(crate) connection: KafkaConnection,
-    pub(crate) stream: std::net::TcpStream,
+    pub(crate) stream: DetachedSocket,
     pub(crate) to: Handle,
 }
 
 struct ConnectionIo<'a> {
     listener: &'a Arc<KafkaProtocolListener>,
     client: &'a KafkaClientInfo,
-    stream: &'a TcpStream,
+    stream: &'a Socket,
 }
 
 struct ReceivedKafkaRequest {
@@ -65,33 +73,26 @@ struct ReceivedKafkaRequest {
     oversized: Option<usize>,
 }
 
-struct PendingKafkaResponse {
-    api: Api,
-    version: i16,
-    correlation_id: i32,
-    reply: KafkaReply,
-    since: Instant,
-    _permit: Option<OwnedSemaphorePermit>,
-}
-
-/// Responses that are sent together.
-#[derive(Default)]
-struct CoalescedResponses {
-    pieces: Vec<Bytes>,
-    bytes: usize,
-    /// The API and arrival time of each request, for the latency metric.
-    requests: Vec<(Api, Instant)>,
-}
-
 impl KafkaConnection {
-    pub(crate) fn new(listener: Arc<KafkaProtocolListener>, client: KafkaClientInfo) -> Self {
+    pub(crate) fn new(
+        listener: Arc<KafkaProtocolListener>,
+        client: KafkaClientInfo,
+        login: KafkaLogin,
+    ) -> Self {
         let (session, results) = listener.broker.produce_session();
+        let reader = listener.broker.partition_reader();
         Self {
-            reader: listener.broker.partition_reader(),
             listener,
             client,
-            frames: KafkaFrameReader::default(),
-            session,
+            reading: KafkaReadState {
+                frames: KafkaFrameReader::default(),
+                handlers: KafkaHandlerState {
+                    session,
+                    reader,
+                    login,
+                },
+                has_had_request: false,
+            },
             results,
         }
     }
@@ -99,7 +100,7 @@ impl KafkaConnection {
     /// Serves the connection until it closes, fails, `stopped` becomes true, or it moves to another core.
     pub(crate) async fn serve(
         mut self,
-        stream: TcpStream,
+        stream: Socket,
         stopped: watch::Receiver<bool>,
     ) -> Result<Option<MigratingConnection>, KafkaCloseReason> {
         let served = ConnectionIo {
@@ -109,23 +110,38 @@ impl KafkaConnection {
         };
         // Bounded by the `UNANSWERED_MAX` permits.
         let (queue, unanswered) = mpsc::unbounded_channel();
-        let (home, ()) = tokio::try_join!(
-            served.read(
-                &mut self.frames,
-                &mut self.session,
-                &mut self.reader,
-                queue,
-                stopped
-            ),
-            served.write(&mut self.results, unanswered)
-        )?;
-        let Some(to) = home else { return Ok(None) };
-        Ok(Some(MigratingConnection {
-            stream: stream.into_std()?,
-            connection: self,
-            to,
-        }))
+        let reading = served.read(&mut self.reading, queue, stopped);
+        // A refusal lets the writing half finish. Any other error cancels it.
+        let reading = reading.map(|read| match read {
+            Err(reason) if !reason.is_refusal() => Err(reason),
+            read => Ok(read),
+        });
+        let ended = tokio::try_join!(reading, served.write(&mut self.results, unanswered));
+        match ended.map(|(read, ())| read) {
+            Ok(Ok(Some(to))) => Ok(Some(MigratingConnection {
+                stream: stream.detach()?,
+                connection: self,
+                to,
+            })),
+            Ok(Err(refusal)) => {
+                linger(stream).await;
+                Err(refusal)
+            }
+            ended => {
+                stream.notify_close();
+                ended.map(|_| None)
+            }
+        }
     }
+}
+
+/// Closes after the client has. Closing with unread requests would reset the connection and could lose the responses.
+async fn linger(mut stream: Socket) {
+    let closed = async {
+        stream.shutdown().await?;
+        copy(&mut stream, &mut sink()).await
+    };
+    let _ = timeout(LINGER_MAX, closed).await;
 }
 
 impl ConnectionIo<'_> {
@@ -133,9 +149,7 @@ impl ConnectionIo<'_> {
     /// connections.
     async fn read(
         &self,
-        frames: &mut KafkaFrameReader,
-        session: &mut ProduceSession<ProduceResponseIndex>,
-        reader: &mut PartitionReader,
+        state: &mut KafkaReadState,
         queue: mpsc::UnboundedSender<PendingKafkaResponse>,
         mut stopped: watch::Receiver<bool>,
     ) -> Result<Option<Handle>, KafkaCloseReason> {
@@ -143,16 +157,22 @@ impl ConnectionIo<'_> {
         let places = Arc::new(Semaphore::new(UNANSWERED_MAX as usize));
         // An error means the sender was dropped: stop as well.
         let mut stopped = pin!(stopped.wait_for(|stop| *stop).map(drop));
+        let settings = &self.listener.settings;
         loop {
-            let moves = session
-                .home()
-                .is_some_and(|home| here.is_emptier(home.id()));
-            let settings = &self.listener.settings;
+            let KafkaHandlerState { session, login, .. } = &mut state.handlers;
+            let frames = &mut state.frames;
+            let home = session.home().filter(|home| here.is_emptier(home.id()));
+            let home = home.cloned();
+            let kind = match login.expects_bare_token() {
+                true => KafkaFrameKind::SaslToken,
+                false => KafkaFrameKind::Request,
+            };
+            let caller = login.caller();
             let frame = tokio::select! {
-                frame = frames.next(self.stream, settings) => frame,
+                frame = frames.next(self.stream, settings, kind, || caller.is_admitted()) => frame,
                 () = &mut stopped => return Ok(None),
                 // All responses are sent. A partly read request moves with the connection.
-                _ = places.acquire_many(UNANSWERED_MAX), if moves => return Ok(session.home().cloned()),
+                _ = places.acquire_many(UNANSWERED_MAX), if home.is_some() => return Ok(home),
             };
             let frame = match frame {
                 Ok(Some(frame)) => frame,
@@ -169,31 +189,71 @@ impl ConnectionIo<'_> {
                 }
                 Err(closed) => return Err(closed),
             };
-            let since = Instant::now();
+            self.note_activity(state);
+            let (response, throttle_time) = self.dispatch(frame, state, &places).await?;
+            if queue.send(response).is_err() {
+                return Ok(None);
+            }
+            state.handlers.login.check_not_failed()?;
+            if !throttle_time.is_zero() {
+                // KIP-219: the response is sent meanwhile. The idle timeout starts afterwards.
+                tokio::select! {
+                    () = sleep(throttle_time) => self.note_activity(state),
+                    () = &mut stopped => return Ok(None),
+                }
+            }
+        }
+    }
+
+    /// A client that is not admitted is active only once, so a full port evicts it before clients that have logged in.
+    fn note_activity(&self, state: &mut KafkaReadState) {
+        if !state.has_had_request || state.handlers.login.caller().is_admitted() {
+            state.has_had_request = true;
             (self.client.on_request)();
-            let asked = self.admit(frame).await?;
-            let (api, version) = (asked.api, asked.header.version);
-            let correlation_id = asked.header.correlation_id;
-            // Other requests wait for all earlier responses, so an offset lookup sees the batches sent before it.
-            let wanted = match api {
-                Api::Produce => 1,
-                _ => UNANSWERED_MAX,
-            };
-            let place = places.clone().acquire_many_owned(wanted).await.ok();
-            let answered = PendingKafkaResponse {
-                api,
-                version,
-                correlation_id,
-                reply: self
-                    .answer(asked, session, reader, frames.has_begun())
-                    .await?,
+        }
+    }
+
+    /// Handles one request. Returns its response and how long to read nothing.
+    async fn dispatch(
+        &self,
+        frame: KafkaFrame,
+        state: &mut KafkaReadState,
+        places: &Arc<Semaphore>,
+    ) -> Result<(PendingKafkaResponse, Duration), KafkaCloseReason> {
+        let since = Instant::now();
+        if state.handlers.login.expects_bare_token() {
+            let answer = Box::pin(state.handlers.login.answer_bare_token(frame.bytes)).await?;
+            let place = places.clone().acquire_owned().await.ok();
+            let response = PendingKafkaResponse {
+                api: Api::SaslAuthenticate,
+                version: 0,
+                correlation_id: 0,
+                reply: KafkaReply::SaslToken(answer),
                 since,
                 _permit: place,
             };
-            if queue.send(answered).is_err() {
-                return Ok(None);
-            }
+            return Ok((response, Duration::ZERO));
         }
+        let mut asked = self.admit(frame).await?;
+        let (api, version) = (asked.api, asked.header.version);
+        let correlation_id = asked.header.correlation_id;
+        // Other requests wait for all earlier responses, so an offset lookup sees the batches sent before it.
+        let wanted = match api {
+            Api::Produce => 1,
+            _ => UNANSWERED_MAX,
+        };
+        let place = places.clone().acquire_many_owned(wanted).await.ok();
+        let caller = state.handlers.login.begin_request(api)?;
+        let call = self.context(&mut asked, caller);
+        let response = PendingKafkaResponse {
+            api,
+            version,
+            correlation_id,
+            reply: self.answer(asked, &call, state).await?,
+            since,
+            _permit: place,
+        };
+        Ok((response, call.throttle_time()))
     }
 
     /// Parses the header and reserves memory for decoding the body.
@@ -230,34 +290,38 @@ impl ConnectionIo<'_> {
         })
     }
 
+    fn context(&self, asked: &mut ReceivedKafkaRequest, caller: Caller) -> KafkaRequestContext {
+        KafkaRequestContext {
+            broker: self.listener.broker.clone(),
+            settings: self.listener.settings.clone(),
+            caller,
+            version: asked.header.version,
+            may_wait: asked.may_wait,
+            oversized: asked.oversized,
+            client_id: asked.header.client_id.take().unwrap_or_default(),
+            client_host: self.client.host.clone(),
+            listener: self.client.listener.clone(),
+            can_send_files: CAN_SEND && !self.stream.is_encrypted(),
+            throttled_ms: Arc::default(),
+        }
+    }
+
     async fn answer(
         &self,
         asked: ReceivedKafkaRequest,
-        session: &mut ProduceSession<ProduceResponseIndex>,
-        reader: &mut PartitionReader,
-        has_more: bool,
+        call: &KafkaRequestContext,
+        state: &mut KafkaReadState,
     ) -> Result<KafkaReply, KafkaCloseReason> {
-        let (api, version) = (asked.api, asked.header.version);
-        if !api.versions().contains(&version) {
-            return api_versions::refuse(api, version);
+        let api = asked.api;
+        if !api.versions().contains(&call.version) {
+            return api_versions::refuse(api, call.version);
         }
-        let client_id = asked.header.client_id.unwrap_or_default();
         if api == Api::ApiVersions {
-            self.listener.own_call.observe(&client_id);
+            self.listener.own_call.observe(&call.client_id);
         }
-        let call = KafkaRequestContext {
-            broker: self.listener.broker.clone(),
-            settings: self.listener.settings.clone(),
-            version,
-            may_wait: asked.may_wait,
-            oversized: asked.oversized,
-            client_id,
-            client_host: self.client.host.clone(),
-            listener: self.client.listener.clone(),
-        };
-        let answered = answer(api, asked.body, &call, session, reader);
+        let answered = answer(api, asked.body, call, &mut state.handlers);
         // Cancel a waiting request if the client disconnects. All others run to completion.
-        if !waits(api) || has_more {
+        if !waits(api) || state.frames.has_begun() {
             return answered.await;
         }
         tokio::select! {
@@ -268,93 +332,11 @@ impl ConnectionIo<'_> {
 
     /// Resolves when the client disconnects. Never resolves if it sends more data first.
     async fn wait_for_close(&self) -> KafkaCloseReason {
-        match self.stream.peek(&mut [0]).await {
-            Ok(0) => KafkaCloseReason::Gone,
-            Ok(_) => std::future::pending().await,
+        match self.stream.has_more().await {
+            Ok(false) => KafkaCloseReason::Gone,
+            Ok(true) => std::future::pending().await,
             Err(error) => error.into(),
         }
-    }
-
-    /// Sends responses in request order, coalescing those that are ready.
-    async fn write(
-        &self,
-        results: &mut ProduceResults<ProduceResponseIndex>,
-        mut unanswered: mpsc::UnboundedReceiver<PendingKafkaResponse>,
-    ) -> Result<(), KafkaCloseReason> {
-        let mut ready = CoalescedResponses::default();
-        loop {
-            let next = if let Ok(next) = unanswered.try_recv() {
-                next
-            } else {
-                self.send(&mut ready, &SendfileSources::default(), None)
-                    .await?;
-                match unanswered.recv().await {
-                    Some(next) => next,
-                    None => return Ok(()),
-                }
-            };
-            let (body, files, kept) = match next.reply {
-                KafkaReply::Ready(body) => (body, SendfileSources::default(), None),
-                KafkaReply::Fetched(fetched) => {
-                    if !fetched.delay.is_zero()
-                        && let Some(_share) =
-                            self.listener.settings.memory.try_keep(fetched.kept.bytes)
-                    {
-                        sleep(fetched.delay).await;
-                    }
-                    (fetched.body, fetched.files, Some(fetched.kept))
-                }
-                KafkaReply::Produced(produced) => {
-                    let mut finish =
-                        pin!(produced.finish(results, &self.listener.broker, next.version));
-                    let finished = finish.as_mut().now_or_never();
-                    if !matches!(finished, Some(Ok(_))) {
-                        self.send(&mut ready, &SendfileSources::default(), None)
-                            .await?;
-                    }
-                    let body = match finished {
-                        Some(finished) => finished?,
-                        None => finish.await?,
-                    };
-                    match body {
-                        Some(body) => (body, SendfileSources::default(), None),
-                        None => continue,
-                    }
-                }
-            };
-            ready.bytes += body.bytes();
-            let frame = response_frame(next.api, next.version, next.correlation_id, body)?;
-            ready.pieces.extend(frame);
-            ready.requests.push((next.api, next.since));
-            if ready.bytes >= READY_BYTES_MAX || next.api != Api::Produce {
-                self.send(&mut ready, &files, kept).await?;
-            }
-        }
-    }
-
-    /// `kept` is the memory held by a fetch response. Other responses hold their own size.
-    async fn send(
-        &self,
-        ready: &mut CoalescedResponses,
-        files: &SendfileSources,
-        kept: Option<ResponseMemory>,
-    ) -> Result<(), KafkaCloseReason> {
-        let CoalescedResponses {
-            pieces,
-            bytes,
-            requests,
-        } = mem::take(ready);
-        if !pieces.is_empty() {
-            let kept = kept.unwrap_or(ResponseMemory {
-                bytes,
-                ..ResponseMemory::default()
-            });
-            send(self.stream, pieces, files, kept, self.listener).await?;
-        }
-        for (api, since) in requests {
-            self.listener.meters.answered(api, since.elapsed());
-        }
-        Ok(())
     }
 }
 

@@ -2,45 +2,45 @@
 
 use std::time::Duration;
 
-use broker::Broker;
 use kafka_wire::{ApiRequest, Wire, WireReader, request_frame};
 use model::BrokerId;
+use tls::{BrokerTls, Socket};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// The client id that marks a forwarded request, which is not forwarded again.
+use crate::call::KafkaRequestContext;
+
+/// The client id that marks a forwarded request, which is not forwarded again. Any client can send it.
 pub(crate) const FORWARDED_CLIENT_ID: &str = "strandline-broker";
 
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
 const RESPONSE_BYTES_MAX: u32 = 8 << 20;
 
-/// Sends a request to another broker, without retries. The error is a human-readable message.
+/// Sends a request to another broker in the version of `call`, without retries. With a cluster key it arrives as this
+/// broker's, so the client's rights must have been checked. The error is a human-readable message.
 pub(crate) async fn forward<R: ApiRequest>(
-    broker: &Broker,
+    call: &KafkaRequestContext,
     to: BrokerId,
     request: &R,
-    version: i16,
 ) -> Result<R::Response, String> {
-    let asked = timeout(
-        ANSWER_MAX,
-        ask(broker.kafka_addresses_of(to), request, version),
-    )
-    .await;
+    let addresses = call.broker.kafka_addresses_of(to);
+    let asking = ask(&call.settings.tls, addresses, request, call.version);
+    let asked = timeout(ANSWER_MAX, asking).await;
     let answer = asked.unwrap_or_else(|_| Err(format!("no answer for {ANSWER_MAX:?}")));
     answer.map_err(|reason| format!("broker {to}: {reason}"))
 }
 
 /// Uses the first address that accepts a connection: some listeners are reachable only from outside.
 async fn ask<R: ApiRequest>(
+    tls: &BrokerTls,
     addresses: Vec<String>,
     request: &R,
     version: i16,
 ) -> Result<R::Response, String> {
     let mut reason = "it has no address".to_owned();
     for address in addresses {
-        match TcpStream::connect(&address).await {
+        match tls.dial_broker(&address).await {
             Ok(stream) => return round_trip(stream, request, version, FORWARDED_CLIENT_ID).await,
             Err(error) => reason = format!("{address}: {error}"),
         }
@@ -50,7 +50,7 @@ async fn ask<R: ApiRequest>(
 
 /// Sends one request as `client_id` and reads the response.
 pub(crate) async fn round_trip<R: ApiRequest>(
-    mut stream: TcpStream,
+    mut stream: Socket,
     request: &R,
     version: i16,
     client_id: &str,
@@ -58,6 +58,7 @@ pub(crate) async fn round_trip<R: ApiRequest>(
     let frame = request_frame(request, version, 0, client_id).map_err(|error| error.to_string())?;
     let broken = |error: std::io::Error| error.to_string();
     stream.write_all(&frame.concat()).await.map_err(broken)?;
+    stream.flush().await.map_err(broken)?;
     let length = stream.read_u32().await.map_err(broken)?;
     if length > RESPONSE_BYTES_MAX {
         return Err(format!(

@@ -7,6 +7,7 @@ use std::time::Duration;
 use broker::RequestMemory;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_wire::Api;
+use tls::Socket;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -28,6 +29,9 @@ const REQUEST_BYTES_MIN: usize = 8;
 /// Limit for requests without records. The metadata of all members of a group fits.
 const PLAIN_BYTES_MAX: usize = 8 << 20;
 
+/// Limit for a client that is not admitted, and for a SASL token.
+const BEFORE_LOGIN_BYTES_MAX: usize = 64 << 10;
+
 /// Size of the first read on an idle connection.
 const READ_AHEAD_BYTES: usize = 4 << 10;
 
@@ -35,6 +39,14 @@ const READ_AHEAD_BYTES: usize = 4 << 10;
 /// times the bytes received.
 const FIRST_STEP_BYTES: usize = 256 << 10;
 const GROWTH: usize = 4;
+
+/// What follows a length.
+#[derive(Clone, Copy)]
+pub(crate) enum KafkaFrameKind {
+    Request,
+    /// A SASL token without a header, as after version 0 of SaslHandshake.
+    SaslToken,
+}
 
 /// A request's bytes and their memory reservation.
 pub(crate) struct KafkaFrame {
@@ -54,16 +66,28 @@ pub(crate) struct KafkaFrameReader {
 
 impl KafkaFrameReader {
     /// Waits for the next request; `None` once the client has closed the connection. Cancel safe.
+    /// `is_admitted` is called once the length of a large request is known.
     pub(crate) async fn next(
         &mut self,
-        stream: &TcpStream,
+        stream: &Socket,
         settings: &KafkaListenerSettings,
+        kind: KafkaFrameKind,
+        is_admitted: impl FnOnce() -> bool,
     ) -> Result<Option<KafkaFrame>, KafkaCloseReason> {
         if !self.has_begun() && !self.begin(stream, settings.idle_max).await? {
             return Ok(None);
         }
-        self.fill(stream, HEAD_BYTES, settings).await?;
-        let whole = LENGTH_BYTES + self.length(settings)?;
+        let length = match kind {
+            KafkaFrameKind::Request => {
+                self.fill(stream, HEAD_BYTES, settings).await?;
+                self.length(settings, is_admitted)?
+            }
+            KafkaFrameKind::SaslToken => {
+                self.fill(stream, LENGTH_BYTES, settings).await?;
+                self.token_length()?
+            }
+        };
+        let whole = LENGTH_BYTES + length;
         let mut step = 0;
         while step < whole {
             step = whole.min(FIRST_STEP_BYTES.max(GROWTH * self.buffer.len()));
@@ -98,7 +122,7 @@ impl KafkaFrameReader {
     /// Waits for the first bytes of a request. Returns false at the end of the stream.
     async fn begin(
         &mut self,
-        stream: &TcpStream,
+        stream: &Socket,
         idle_max: Duration,
     ) -> Result<bool, KafkaCloseReason> {
         // An idle connection holds no buffer.
@@ -106,7 +130,11 @@ impl KafkaFrameReader {
         let first = async {
             loop {
                 stream.readable().await?;
-                if let Some(read) = self.read_first(stream)? {
+                let read = match stream.is_encrypted() {
+                    true => self.decrypt_first(stream)?,
+                    false => self.read_first(stream.tcp())?,
+                };
+                if let Some(read) = read {
                     return Ok(read > 0);
                 }
             }
@@ -134,7 +162,7 @@ impl KafkaFrameReader {
     /// Reads until `bytes` bytes are buffered. The caller has reserved the memory.
     async fn fill(
         &mut self,
-        stream: &TcpStream,
+        stream: &Socket,
         bytes: usize,
         settings: &KafkaListenerSettings,
     ) -> Result<(), KafkaCloseReason> {
@@ -148,7 +176,7 @@ impl KafkaFrameReader {
     /// Waits for the socket to be readable and reads until `bytes` bytes are buffered.
     async fn receive(
         &mut self,
-        stream: &TcpStream,
+        stream: &Socket,
         bytes: usize,
         settings: &KafkaListenerSettings,
     ) -> Result<(), KafkaCloseReason> {
@@ -182,7 +210,7 @@ impl KafkaFrameReader {
     }
 
     /// Reads without blocking, up to `bytes` plus the next head. Returns whether `bytes` bytes are buffered.
-    fn has_read(&mut self, stream: &TcpStream, bytes: usize) -> Result<bool, KafkaCloseReason> {
+    fn has_read(&mut self, stream: &Socket, bytes: usize) -> Result<bool, KafkaCloseReason> {
         while self.buffer.len() < bytes {
             let most = bytes + HEAD_BYTES - self.buffer.len();
             match stream.try_read_buf(&mut (&mut self.buffer).limit(most)) {
@@ -217,8 +245,36 @@ impl KafkaFrameReader {
         }
     }
 
+    /// The same under TLS.
+    fn decrypt_first(&mut self, stream: &Socket) -> io::Result<Option<usize>> {
+        let mut first = [0; READ_AHEAD_BYTES];
+        match stream.try_read(&mut first) {
+            Ok(read) => {
+                let received = first.get(..read).unwrap_or_default();
+                self.buffer.extend_from_slice(received);
+                Ok(Some(read))
+            }
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Validates and returns the current SASL token's length.
+    fn token_length(&self) -> Result<usize, KafkaCloseReason> {
+        let length = self.buffer.first_chunk().ok_or(KafkaCloseReason::Gone)?;
+        let (bytes, limit) = (u32::from_be_bytes(*length) as usize, BEFORE_LOGIN_BYTES_MAX);
+        match bytes <= limit {
+            true => Ok(bytes),
+            false => Err(KafkaCloseReason::TooLargeBeforeLogin { bytes, limit }),
+        }
+    }
+
     /// Validates and returns the current request's length.
-    fn length(&self, settings: &KafkaListenerSettings) -> Result<usize, KafkaCloseReason> {
+    fn length(
+        &self,
+        settings: &KafkaListenerSettings,
+        is_admitted: impl FnOnce() -> bool,
+    ) -> Result<usize, KafkaCloseReason> {
         let Some((length, rest)) = self.buffer.split_first_chunk() else {
             return Err(KafkaCloseReason::Gone);
         };
@@ -229,12 +285,15 @@ impl KafkaFrameReader {
             _ => settings.request_bytes_max.min(PLAIN_BYTES_MAX),
         };
         let bytes = usize::try_from(said).unwrap_or(0);
-        if (REQUEST_BYTES_MIN..=limit).contains(&bytes) {
+        let refused = if bytes > BEFORE_LOGIN_BYTES_MAX && !is_admitted() {
+            let limit = BEFORE_LOGIN_BYTES_MAX;
+            KafkaCloseReason::TooLargeBeforeLogin { bytes, limit }
+        } else if bytes > limit {
+            KafkaCloseReason::TooLarge { bytes, limit }
+        } else if bytes < REQUEST_BYTES_MIN {
+            KafkaCloseReason::TooShort(said)
+        } else {
             return Ok(bytes);
-        }
-        let refused = match bytes > limit {
-            true => KafkaCloseReason::TooLarge { bytes, limit },
-            false => KafkaCloseReason::TooShort(said),
         };
         Err(other_protocol(*length).unwrap_or(refused))
     }
@@ -245,7 +304,9 @@ fn other_protocol(first: [u8; LENGTH_BYTES]) -> Option<KafkaCloseReason> {
     match &first {
         b"GET " | b"POST" | b"HEAD" | b"PUT " => Some(KafkaCloseReason::OtherProtocol("HTTP")),
         b"PRI " => Some(KafkaCloseReason::OtherProtocol("HTTP/2 or gRPC")),
-        [0x16, 0x03, _, _] => Some(KafkaCloseReason::OtherProtocol("TLS")),
+        [0x16, 0x03, _, _] => Some(KafkaCloseReason::OtherProtocol(
+            "TLS, which needs the setting cluster_key or tls_certificate",
+        )),
         _ => None,
     }
 }

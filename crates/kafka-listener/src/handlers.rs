@@ -1,23 +1,33 @@
 //! Request handlers, one module per Kafka API.
 
+mod access;
+mod acls;
+mod alter_client_quotas;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
+mod alter_user_scram_credentials;
 pub(crate) mod api_versions;
 mod broker_configs;
+mod client_quotas;
 mod configs;
 mod consumer_group_describe;
 mod consumer_group_heartbeat;
+mod create_acls;
 mod create_partitions;
 mod create_topics;
+mod delete_acls;
 mod delete_groups;
 mod delete_records;
 mod delete_topics;
+mod describe_acls;
+mod describe_client_quotas;
 mod describe_cluster;
 mod describe_configs;
 mod describe_groups;
 mod describe_log_dirs;
 mod describe_topic_partitions;
+mod describe_user_scram_credentials;
 mod elect_leaders;
 mod fetch;
 mod find_coordinator;
@@ -38,16 +48,54 @@ mod operations;
 pub(crate) mod produce;
 mod sync_group;
 
-use broker::{PartitionReader, ProduceSession};
+use std::pin::pin;
+
+use broker::{PartitionReader, ProduceSession, with_busy_time};
 use kafka_wire::{Api, ApiRequest, Wire, WireReader, WireWriter, messages};
+use model::access::QuotaKey;
 
 use crate::call::KafkaRequestContext;
 use crate::closed::KafkaCloseReason;
+use crate::login::{KafkaLogin, precedes_login};
 use crate::reply::KafkaReply;
+use crate::rights;
 
 pub(crate) trait KafkaHandler: ApiRequest {
     /// Handles the request. Errors are codes in the response.
     fn handle(self, call: &KafkaRequestContext) -> impl Future<Output = Self::Response> + Send;
+}
+
+/// What handlers keep between the requests of one connection.
+pub(crate) struct KafkaHandlerState {
+    pub(crate) session: ProduceSession<produce::ProduceResponseIndex>,
+    pub(crate) reader: PartitionReader,
+    pub(crate) login: KafkaLogin,
+}
+
+/// Handles a request of a supported version, and charges the time that it takes.
+pub(crate) async fn answer(
+    api: Api,
+    body: WireReader,
+    call: &KafkaRequestContext,
+    state: &mut KafkaHandlerState,
+) -> Result<KafkaReply, KafkaCloseReason> {
+    let is_charged = call.caller.has_quotas() && !precedes_login(api);
+    // A response is encoded before its own time is known, so the next request is throttled for it.
+    if is_charged {
+        call.throttle(QuotaKey::RequestTime, 0);
+    }
+    // Pinned here, so that the wrapper holds no second copy of it.
+    let handling = pin!(dispatch(api, body, call, state));
+    let (reply, busy) = with_busy_time(&call.caller, handling).await;
+    if is_charged {
+        let nanos = u64::try_from(busy.as_nanos()).unwrap_or(u64::MAX);
+        (call.caller).charge(&call.client_id, QuotaKey::RequestTime, nanos);
+    }
+    debug_assert!(
+        reply.is_err() || !rights::rule(api).needs_check() || call.caller.was_asked(),
+        "the handler of {api:?} responded without checking the caller's rights"
+    );
+    reply
 }
 
 /// Decodes a request. Ignores trailing bytes, as Kafka does: librdkafka sends some.
@@ -69,10 +117,18 @@ where
     R::Response: Send,
 {
     let request = read::<R>(body, call.version)?;
-    if needs_fresh_metadata(R::API) {
+    // A refresh asks the metadata leader: too much work for a client that may see nothing.
+    if needs_fresh_metadata(R::API) && call.caller.is_admitted() {
         call.broker.refresh_metadata().await;
     }
-    let response = request.handle(call).await;
+    encode::<R>(request.handle(call).await, call)
+}
+
+fn encode<R: ApiRequest>(
+    mut response: R::Response,
+    call: &KafkaRequestContext,
+) -> Result<KafkaReply, KafkaCloseReason> {
+    R::set_throttle_time(&mut response, call.throttle_time_ms());
     let mut written = WireWriter::default();
     response.write(&mut written, R::API.form(call.version))?;
     Ok(KafkaReply::Ready(written))
@@ -97,22 +153,35 @@ const fn needs_fresh_metadata(api: Api) -> bool {
             | Api::DescribeCluster
             | Api::ElectLeaders
             | Api::DeleteRecords
+            | Api::DescribeAcls
+            | Api::CreateAcls
+            | Api::DeleteAcls
+            | Api::DescribeClientQuotas
+            | Api::AlterClientQuotas
+            | Api::DescribeUserScramCredentials
+            | Api::AlterUserScramCredentials
     )
 }
 
 macro_rules! handled {
     ($($Name:ident: $module:ident::$ApiRequest:ident;)*) => {
-        /// Dispatches a request of a supported version.
-        pub(crate) async fn answer(
+        async fn dispatch(
             api: Api,
             body: WireReader,
             call: &KafkaRequestContext,
-            session: &mut ProduceSession<produce::ProduceResponseIndex>,
-            reader: &mut PartitionReader,
+            state: &mut KafkaHandlerState,
         ) -> Result<KafkaReply, KafkaCloseReason> {
             match api {
-                Api::Produce => produce::submit(body, call, session).await,
-                Api::Fetch => fetch::answer(read(body, call.version)?, call, reader).await,
+                Api::Produce => produce::submit(body, call, &mut state.session).await,
+                Api::Fetch => fetch::answer(read(body, call.version)?, call, &mut state.reader).await,
+                Api::SaslHandshake => {
+                    let response = state.login.handshake(&read(body, call.version)?, call);
+                    encode::<messages::sasl_handshake::SaslHandshakeRequest>(response, call)
+                }
+                Api::SaslAuthenticate => {
+                    let response = Box::pin(state.login.authenticate(read(body, call.version)?)).await?;
+                    encode::<messages::sasl_authenticate::SaslAuthenticateRequest>(response, call)
+                }
                 // Boxed, so that a connection's future is not as large as the largest handler's.
                 $(Api::$Name => Box::pin(handle::<messages::$module::$ApiRequest>(body, call)).await,)*
             }
@@ -153,4 +222,11 @@ handled! {
     ConsumerGroupHeartbeat: consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
     ConsumerGroupDescribe: consumer_group_describe::ConsumerGroupDescribeRequest;
     DescribeTopicPartitions: describe_topic_partitions::DescribeTopicPartitionsRequest;
+    DescribeAcls: describe_acls::DescribeAclsRequest;
+    CreateAcls: create_acls::CreateAclsRequest;
+    DeleteAcls: delete_acls::DeleteAclsRequest;
+    DescribeClientQuotas: describe_client_quotas::DescribeClientQuotasRequest;
+    AlterClientQuotas: alter_client_quotas::AlterClientQuotasRequest;
+    DescribeUserScramCredentials: describe_user_scram_credentials::DescribeUserScramCredentialsRequest;
+    AlterUserScramCredentials: alter_user_scram_credentials::AlterUserScramCredentialsRequest;
 }

@@ -3,8 +3,10 @@
 //! ```text
 //! KafkaProtocolListener::serve ── one connection
 //!   ├─ frames     reads requests within a memory budget
+//!   ├─ login      who the client is: its certificate, or SASL
 //!   ├─ handlers   one module per Kafka API
 //!   └─ send       responses, in the order of the requests; records go from the page cache to the socket
+//! rights  ── what each API requires of its caller
 //! failure ── maps broker errors to Kafka error codes
 //! ```
 //! As in Kafka, a connection's requests are handled one at a time. Only produce requests are pipelined: their batches
@@ -19,11 +21,13 @@ mod frames;
 mod handlers;
 mod listener;
 mod load;
+mod login;
 mod memory;
 mod meters;
 mod nodes;
 mod numbers;
 mod reply;
+mod rights;
 mod self_probe;
 mod send;
 mod settings;

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use broker::Broker;
-use tokio::net::TcpStream;
+use broker::{Broker, ClientOrigin};
+use tls::Socket;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::closed::KafkaCloseReason;
 use crate::connection::{KafkaConnection, MigratingConnection};
 use crate::load::CoreLoad;
+use crate::login::KafkaLogin;
 use crate::meters::KafkaMeters;
 use crate::self_probe::ProbeClientId;
 use crate::settings::KafkaListenerSettings;
@@ -46,10 +47,10 @@ impl KafkaProtocolListener {
     /// their responses. An unregistered broker closes it at once, so that the client tries another.
     ///
     /// `listener` names the accepting listener (`None` for the default) and selects the broker addresses in responses.
-    /// `on_request` is called for each complete request.
+    /// `on_request` is called for the first complete request, and for each later one of a client that is admitted.
     pub async fn serve(
         self: Arc<Self>,
-        stream: TcpStream,
+        stream: Socket,
         listener: Option<Arc<str>>,
         on_request: impl Fn() + Send + Sync + 'static,
         stopped: watch::Receiver<bool>,
@@ -57,7 +58,7 @@ impl KafkaProtocolListener {
         if !self.broker.is_registered() {
             return;
         }
-        let Ok(peer) = stream.peer_addr() else {
+        let Ok(peer) = stream.tcp().peer_addr() else {
             return;
         };
         let _open = self.meters.open();
@@ -66,7 +67,15 @@ impl KafkaProtocolListener {
             listener,
             on_request: Box::new(on_request),
         };
-        match serve(KafkaConnection::new(self.clone(), client), stream, stopped).await {
+        let origin = ClientOrigin {
+            listener: "kafka",
+            host: peer.ip(),
+            is_encrypted: stream.is_encrypted(),
+            certificate: stream.certificate().cloned(),
+        };
+        let login = KafkaLogin::new(&self.broker, origin);
+        let connection = KafkaConnection::new(self.clone(), client, login);
+        match serve(connection, stream, stopped).await {
             Ok(()) => tracing::debug!(%peer, "a Kafka client disconnected"),
             Err(reason) if reason.is_usual() => {
                 tracing::debug!(%peer, %reason, "a Kafka client's connection is closed");
@@ -82,7 +91,7 @@ impl KafkaProtocolListener {
 /// Serves a connection, moving it to the core that receives most of its batches if that core has fewer connections.
 async fn serve(
     connection: KafkaConnection,
-    stream: TcpStream,
+    stream: Socket,
     stopped: watch::Receiver<bool>,
 ) -> Result<(), KafkaCloseReason> {
     // Boxed, so that the future's memory is freed after a move.
@@ -95,7 +104,7 @@ async fn serve(
     {
         let stopped = stopped.clone();
         let serve = async move {
-            let stream = TcpStream::from_std(stream)?;
+            let stream = stream.attach()?;
             connection.serve(stream, stopped).await
         };
         // Dropping this future drops the set, which aborts the task.

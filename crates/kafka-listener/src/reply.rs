@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use kafka_wire::WireWriter;
 
 use crate::handlers::produce::PendingProduceResponse;
@@ -10,6 +11,8 @@ use crate::send::{ResponseMemory, SendfileSources};
 pub(crate) enum KafkaReply {
     /// An encoded response.
     Ready(WireWriter),
+    /// A SASL token with its length and no header, as after version 0 of SaslHandshake.
+    SaslToken(Bytes),
     Fetched(FetchReply),
     /// A response that waits for produce results. Not sent for `acks=0`.
     Produced(Box<PendingProduceResponse>),

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use kafka_wire::messages::api_versions::ApiVersionsRequest;
 use thiserror::Error;
-use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -44,12 +43,12 @@ impl ProbeClientId {
 }
 
 impl KafkaProtocolListener {
-    /// Connects to `address` as a client and checks that the request arrives at this listener. Run one probe at a time.
+    /// Connects to `address` and checks that the request arrives at this listener. Run one probe at a time.
     pub async fn probe_address(&self, address: &str) -> Result<(), AddressProbeError> {
         let name = format!("strandline-{}", uuid::Uuid::new_v4());
         self.own_call.0.send_replace(name.clone());
         let ask = async {
-            let stream = TcpStream::connect(address).await;
+            let stream = self.settings.tls.dial_broker(address).await;
             let stream = stream.map_err(|error| error.to_string())?;
             round_trip(stream, &ApiVersionsRequest::default(), 0, &name).await
         };

@@ -1,4 +1,5 @@
-//! Sends a response's chunks with vectored writes, and file-backed chunks with `sendfile`.
+//! Sends a response's chunks with vectored writes, and file-backed chunks with `sendfile` unless they must be
+//! encrypted.
 
 mod from_file;
 
@@ -10,7 +11,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use broker::{FetchPermit, FetchedPartition, FilePart};
 use bytes::{Buf, Bytes};
 use futures_util::FutureExt;
-use tokio::net::TcpStream;
+use tls::Socket;
+use tokio::task::yield_now;
 use tokio::time::{Instant, timeout};
 
 use crate::closed::KafkaCloseReason;
@@ -25,6 +27,9 @@ const PIECES_MAX: usize = 64;
 /// The size from which `sendfile` is cheaper than copying. Runs that the broker has not paged in are at least this
 /// large.
 const FILE_BYTES_MIN: usize = 16 << 10;
+
+/// The bytes to encrypt before the core's other tasks get a turn.
+const ENCRYPTED_RUN_BYTES: usize = 512 << 10;
 
 /// Maps a chunk's memory address to its file location.
 #[derive(Default)]
@@ -59,7 +64,7 @@ pub(crate) struct ResponseMemory {
 
 /// Sends all chunks at the client's pace. As in Kafka, any progress resets the timeout, unless others need the memory.
 pub(crate) async fn send(
-    stream: &TcpStream,
+    stream: &Socket,
     pieces: Vec<Bytes>,
     files: &SendfileSources,
     kept: ResponseMemory,
@@ -100,19 +105,22 @@ pub(crate) async fn send(
 
 /// Adds the bytes sent to `progress`.
 async fn send_all(
-    stream: &TcpStream,
+    stream: &Socket,
     pieces: Vec<Bytes>,
     files: &SendfileSources,
     progress: &AtomicUsize,
 ) -> Result<(), KafkaCloseReason> {
     let mut pieces = VecDeque::from(pieces);
+    // Under TLS the fetch has paged its batches in: see `KafkaRequestContext::can_send_files`.
+    let is_encrypted = stream.is_encrypted();
+    let mut run_bytes = 0;
     while let Some(first) = pieces.front() {
-        if let Some(file) = files.of(first) {
+        if !is_encrypted && let Some(file) = files.of(first) {
             send_from_file(stream, file, first.len(), progress).await?;
             pieces.pop_front();
             continue;
         }
-        let in_memory = |piece: &&Bytes| files.of(piece).is_none();
+        let in_memory = |piece: &&Bytes| is_encrypted || files.of(piece).is_none();
         let mut slices = [IoSlice::new(&[]); PIECES_MAX];
         let filled = slices.iter_mut().zip(pieces.iter().take_while(in_memory));
         let count = filled
@@ -122,16 +130,18 @@ async fn send_all(
         if let Some(sent) = or_wait(stream, sent).await? {
             progress.fetch_add(sent, Ordering::Relaxed);
             pass(&mut pieces, sent);
+            run_bytes += sent;
+        }
+        if is_encrypted && run_bytes >= ENCRYPTED_RUN_BYTES {
+            run_bytes = 0;
+            yield_now().await;
         }
     }
-    Ok(())
+    Ok(stream.flushed().await?)
 }
 
 /// Returns the write's result. On `WouldBlock`, waits until the socket is writable and returns `None`.
-async fn or_wait<T>(
-    stream: &TcpStream,
-    sent: io::Result<T>,
-) -> Result<Option<T>, KafkaCloseReason> {
+async fn or_wait<T>(stream: &Socket, sent: io::Result<T>) -> Result<Option<T>, KafkaCloseReason> {
     match sent {
         Ok(sent) => Ok(Some(sent)),
         Err(error) if error.kind() == ErrorKind::WouldBlock => {

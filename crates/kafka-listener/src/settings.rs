@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use tls::BrokerTls;
+
 use crate::memory::KafkaMemory;
 
 /// The slowest tolerated transfer rate.
@@ -28,6 +30,8 @@ pub struct KafkaListenerSettings {
     pub stall_max: Duration,
     /// The log directory reported to admin tools.
     pub data_directory: String,
+    /// Secures the connections that the listener opens: forwarded requests and the address probe. Default: no TLS.
+    pub tls: BrokerTls,
 }
 
 impl KafkaListenerSettings {
@@ -39,6 +43,7 @@ impl KafkaListenerSettings {
             idle_max: Duration::from_secs(10 * 60),
             stall_max: Duration::from_secs(30),
             data_directory: String::new(),
+            tls: BrokerTls::default(),
         }
     }
 

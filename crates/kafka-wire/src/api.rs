@@ -11,6 +11,9 @@ pub trait ApiRequest: Wire {
     const API: Api;
     /// The response type.
     type Response: Wire;
+
+    /// Sets the response's `throttle_time_ms` (KIP-219). SASL's responses have none.
+    fn set_throttle_time(response: &mut Self::Response, milliseconds: i32);
 }
 
 /// An operation that is generic over the request type.
@@ -20,6 +23,20 @@ pub trait Visitor {
 
     /// Runs the operation for one request type.
     fn visit<R: ApiRequest>(self) -> Self::Output;
+}
+
+macro_rules! set_throttle_time {
+    (SaslHandshake) => {
+        fn set_throttle_time(_: &mut Self::Response, _: i32) {}
+    };
+    (SaslAuthenticate) => {
+        fn set_throttle_time(_: &mut Self::Response, _: i32) {}
+    };
+    ($Name:ident) => {
+        fn set_throttle_time(response: &mut Self::Response, milliseconds: i32) {
+            response.throttle_time_ms = milliseconds;
+        }
+    };
 }
 
 macro_rules! apis {
@@ -81,6 +98,8 @@ macro_rules! apis {
         $(impl ApiRequest for messages::$module::$ApiRequest {
             const API: Api = Api::$Name;
             type Response = messages::$module::$Response;
+
+            set_throttle_time!($Name);
         })*
     };
 }
@@ -99,16 +118,21 @@ apis! {
     SyncGroup = 14, sync_group::{SyncGroupRequest, SyncGroupResponse}, 0..=5, flexible from 4;
     DescribeGroups = 15, describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse}, 0..=6, flexible from 5;
     ListGroups = 16, list_groups::{ListGroupsRequest, ListGroupsResponse}, 0..=5, flexible from 3;
+    SaslHandshake = 17, sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse}, 0..=1, flexible from i16::MAX;
     ApiVersions = 18, api_versions::{ApiVersionsRequest, ApiVersionsResponse}, 0..=4, flexible from 3;
     CreateTopics = 19, create_topics::{CreateTopicsRequest, CreateTopicsResponse}, 2..=7, flexible from 5;
     DeleteTopics = 20, delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse}, 1..=6, flexible from 4;
     DeleteRecords = 21, delete_records::{DeleteRecordsRequest, DeleteRecordsResponse}, 0..=2, flexible from 2;
     InitProducerId = 22, init_producer_id::{InitProducerIdRequest, InitProducerIdResponse}, 0..=5, flexible from 2;
     OffsetForLeaderEpoch = 23, offset_for_leader_epoch::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse}, 2..=4, flexible from 4;
+    DescribeAcls = 29, describe_acls::{DescribeAclsRequest, DescribeAclsResponse}, 0..=3, flexible from 2;
+    CreateAcls = 30, create_acls::{CreateAclsRequest, CreateAclsResponse}, 0..=3, flexible from 2;
+    DeleteAcls = 31, delete_acls::{DeleteAclsRequest, DeleteAclsResponse}, 0..=3, flexible from 2;
     DescribeConfigs = 32, describe_configs::{DescribeConfigsRequest, DescribeConfigsResponse}, 1..=4, flexible from 4;
     AlterConfigs = 33, alter_configs::{AlterConfigsRequest, AlterConfigsResponse}, 0..=2, flexible from 2;
     AlterReplicaLogDirs = 34, alter_replica_log_dirs::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse}, 1..=2, flexible from 2;
     DescribeLogDirs = 35, describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse}, 1..=4, flexible from 2;
+    SaslAuthenticate = 36, sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse}, 0..=2, flexible from 2;
     CreatePartitions = 37, create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse}, 0..=3, flexible from 2;
     DeleteGroups = 42, delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse}, 0..=2, flexible from 2;
     ElectLeaders = 43, elect_leaders::{ElectLeadersRequest, ElectLeadersResponse}, 0..=2, flexible from 2;
@@ -116,6 +140,10 @@ apis! {
     AlterPartitionReassignments = 45, alter_partition_reassignments::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse}, 0..=0, flexible from 0;
     ListPartitionReassignments = 46, list_partition_reassignments::{ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse}, 0..=0, flexible from 0;
     OffsetDelete = 47, offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse}, 0..=0, flexible from i16::MAX;
+    DescribeClientQuotas = 48, describe_client_quotas::{DescribeClientQuotasRequest, DescribeClientQuotasResponse}, 0..=1, flexible from 1;
+    AlterClientQuotas = 49, alter_client_quotas::{AlterClientQuotasRequest, AlterClientQuotasResponse}, 0..=1, flexible from 1;
+    DescribeUserScramCredentials = 50, describe_user_scram_credentials::{DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse}, 0..=0, flexible from 0;
+    AlterUserScramCredentials = 51, alter_user_scram_credentials::{AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse}, 0..=0, flexible from 0;
     DescribeCluster = 60, describe_cluster::{DescribeClusterRequest, DescribeClusterResponse}, 0..=2, flexible from 0;
     ConsumerGroupHeartbeat = 68, consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse}, 0..=1, flexible from 0;
     ConsumerGroupDescribe = 69, consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse}, 0..=1, flexible from 0;

@@ -35,7 +35,7 @@ pub use error::{ReadError, WriteError};
 pub use error_code::ErrorCode;
 pub use frame::{request_frame, response_frame};
 pub use header::RequestHeader;
-pub use primitives::ChunkedBytes;
+pub use primitives::{ChunkedBytes, SecretBytes};
 pub use reader::WireReader;
 pub use wire::{Form, Wire};
 pub use writer::WireWriter;

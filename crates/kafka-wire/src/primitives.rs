@@ -5,6 +5,8 @@
 //! fields    that may be null: i8 -1, or i8 1 and the fields
 //! ```
 
+use std::fmt;
+
 use bytes::{Buf, BufMut, Bytes};
 
 use crate::error::{ReadError, WriteError};
@@ -37,6 +39,7 @@ numbers! {
     i16: try_get_i16, put_i16;
     i32: try_get_i32, put_i32;
     i64: try_get_i64, put_i64;
+    f64: try_get_f64, put_f64;
 }
 
 impl Wire for bool {
@@ -212,6 +215,31 @@ impl Nullable for ChunkedBytes {
     #[cfg(test)]
     fn sample_rest(chance: &mut rand::rngs::StdRng, form: Form) -> Self {
         Self(vec![Bytes::sample_rest(chance, form)])
+    }
+}
+
+/// A bytes field that holds a password, a token or a key. `Debug` hides it.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct SecretBytes(pub Bytes);
+
+impl fmt::Debug for SecretBytes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("SecretBytes(..)")
+    }
+}
+
+impl Wire for SecretBytes {
+    fn read(reader: &mut WireReader, form: Form) -> Result<Self, ReadError> {
+        Bytes::read(reader, form).map(Self)
+    }
+
+    fn write(&self, writer: &mut WireWriter, form: Form) -> Result<(), WriteError> {
+        self.0.write(writer, form)
+    }
+
+    #[cfg(test)]
+    fn sample(chance: &mut rand::rngs::StdRng, form: Form) -> Self {
+        Self(Bytes::sample(chance, form))
     }
 }
 

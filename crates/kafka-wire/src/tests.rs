@@ -5,8 +5,8 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 
 use crate::{
-    Api, ApiRequest, ErrorCode, Form, ReadError, RequestHeader, Wire, WireReader, WireWriter,
-    messages,
+    Api, ApiRequest, ErrorCode, Form, ReadError, RequestHeader, SecretBytes, Wire, WireReader,
+    WireWriter, messages,
 };
 
 const SEED: u64 = 1;
@@ -33,7 +33,12 @@ where
     let is_new = |version| {
         matches!(api, Api::OffsetCommit | Api::OffsetFetch) && version > Theirs::VERSIONS.max
     };
-    for version in api.versions().filter(|version| !is_new(*version)) {
+    // It also lacks version 0 of the ACL APIs, which has a test of its own.
+    let is_old = |version| {
+        matches!(api, Api::DescribeAcls | Api::CreateAcls | Api::DeleteAcls) && version == 0
+    };
+    let is_shared = |version: &i16| !is_new(*version) && !is_old(*version);
+    for version in api.versions().filter(is_shared) {
         let form = api.form(version);
         for _ in 0..SAMPLES {
             let message = Ours::sample(&mut chance, form);
@@ -84,16 +89,21 @@ agree_on! {
     sync_group: SyncGroupRequest, SyncGroupResponse;
     describe_groups: DescribeGroupsRequest, DescribeGroupsResponse;
     list_groups: ListGroupsRequest, ListGroupsResponse;
+    sasl_handshake: SaslHandshakeRequest, SaslHandshakeResponse;
     api_versions: ApiVersionsRequest, ApiVersionsResponse;
     create_topics: CreateTopicsRequest, CreateTopicsResponse;
     delete_topics: DeleteTopicsRequest, DeleteTopicsResponse;
     delete_records: DeleteRecordsRequest, DeleteRecordsResponse;
     init_producer_id: InitProducerIdRequest, InitProducerIdResponse;
     offset_for_leader_epoch: OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse;
+    describe_acls: DescribeAclsRequest, DescribeAclsResponse;
+    create_acls: CreateAclsRequest, CreateAclsResponse;
+    delete_acls: DeleteAclsRequest, DeleteAclsResponse;
     describe_configs: DescribeConfigsRequest, DescribeConfigsResponse;
     alter_configs: AlterConfigsRequest, AlterConfigsResponse;
     alter_replica_log_dirs: AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse;
     describe_log_dirs: DescribeLogDirsRequest, DescribeLogDirsResponse;
+    sasl_authenticate: SaslAuthenticateRequest, SaslAuthenticateResponse;
     create_partitions: CreatePartitionsRequest, CreatePartitionsResponse;
     delete_groups: DeleteGroupsRequest, DeleteGroupsResponse;
     elect_leaders: ElectLeadersRequest, ElectLeadersResponse;
@@ -101,6 +111,10 @@ agree_on! {
     alter_partition_reassignments: AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse;
     list_partition_reassignments: ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse;
     offset_delete: OffsetDeleteRequest, OffsetDeleteResponse;
+    describe_client_quotas: DescribeClientQuotasRequest, DescribeClientQuotasResponse;
+    alter_client_quotas: AlterClientQuotasRequest, AlterClientQuotasResponse;
+    describe_user_scram_credentials: DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse;
+    alter_user_scram_credentials: AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse;
     describe_cluster: DescribeClusterRequest, DescribeClusterResponse;
     consumer_group_heartbeat: ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse;
     consumer_group_describe: ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse;
@@ -191,4 +205,44 @@ fn lists_take_no_more_memory_than_the_reader_lets_them() {
     assert_eq!(read(10 * each).unwrap().topics, request.topics);
     let refused = Err(ReadError::Memory { count: 10 });
     assert_eq!(read(10 * each - 1), refused);
+}
+
+#[test]
+fn version_0_of_the_acl_apis_has_no_pattern_type_and_means_literal() {
+    use messages::{create_acls, delete_acls, describe_acls};
+
+    fn read<M: Wire>(parts: &[&[u8]]) -> M {
+        let (bytes, form) = (Bytes::from(parts.concat()), Api::CreateAcls.form(0));
+        let message = M::read_all(bytes.clone(), form).unwrap();
+        assert_eq!(written(&message, form), bytes);
+        message
+    }
+
+    let (one, no_throttle, no_error) = (&[0, 0, 0, 1][..], &[0; 4][..], &[0, 0, 255, 255][..]);
+    let (topic, entry) = (&b"\x02\0\x01t"[..], &b"\0\x06User:a\0\x01*\x03\x02"[..]);
+    let create: create_acls::CreateAclsRequest = read(&[one, topic, entry]);
+    assert_eq!(create.creations[0].resource_pattern_type, 3);
+    let describe: describe_acls::DescribeAclsRequest = read(&[topic, entry]);
+    assert_eq!(describe.pattern_type_filter, 3);
+    let delete: delete_acls::DeleteAclsRequest = read(&[one, topic, entry]);
+    assert_eq!(delete.filters[0].pattern_type_filter, 3);
+    let described: describe_acls::DescribeAclsResponse =
+        read(&[no_throttle, no_error, one, topic, one, entry]);
+    assert_eq!(described.resources[0].acls[0].principal, "User:a");
+    let deleted: delete_acls::DeleteAclsResponse =
+        read(&[no_throttle, one, no_error, one, no_error, topic, entry]);
+    assert_eq!(deleted.filter_results[0].matching_acls[0].operation, 3);
+}
+
+#[test]
+fn debug_output_shows_no_login_and_no_salted_password() {
+    let secret = SecretBytes(Bytes::from_static(b"hunter2"));
+    let login = messages::sasl_authenticate::SaslAuthenticateRequest {
+        auth_bytes: secret.clone(),
+    };
+    let upsertion = messages::alter_user_scram_credentials::ScramCredentialUpsertion {
+        salted_password: secret,
+        ..Default::default()
+    };
+    assert!(!format!("{login:?} {upsertion:?}").contains("hunter2"));
 }

@@ -3,7 +3,7 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_wire::Api;
-use tokio::net::TcpStream;
+use tls::Socket;
 use tokio::time::{Instant, timeout};
 
 use super::{KafkaFrame, KafkaFrameReader, LENGTH_BYTES};
@@ -18,7 +18,7 @@ const KEPT_BYTES_MAX: usize = 192 << 10;
 
 struct OversizedProduceReader<'a> {
     frames: &'a mut KafkaFrameReader,
-    stream: &'a TcpStream,
+    stream: &'a Socket,
     settings: &'a KafkaListenerSettings,
     /// Bytes still to read.
     left: usize,
@@ -33,7 +33,7 @@ impl KafkaFrameReader {
     /// `None` if it is not a produce request or cannot be read. Not cancel safe.
     pub(crate) async fn without_records(
         &mut self,
-        stream: &TcpStream,
+        stream: &Socket,
         settings: &KafkaListenerSettings,
         bytes: usize,
     ) -> Option<KafkaFrame> {

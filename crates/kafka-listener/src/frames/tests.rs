@@ -3,10 +3,21 @@ use tokio::net::TcpListener;
 
 use super::*;
 
-async fn connection() -> (TcpStream, TcpStream) {
+async fn connection() -> (TcpStream, Socket) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let client = TcpStream::connect(listener.local_addr().unwrap()).await;
-    (client.unwrap(), listener.accept().await.unwrap().0)
+    let accepted = listener.accept().await.unwrap().0;
+    (client.unwrap(), Socket::plain(accepted))
+}
+
+/// The next request of a client that is admitted.
+async fn next(
+    frames: &mut KafkaFrameReader,
+    stream: &Socket,
+    settings: &KafkaListenerSettings,
+) -> Result<Option<KafkaFrame>, KafkaCloseReason> {
+    let kind = KafkaFrameKind::Request;
+    frames.next(stream, settings, kind, || true).await
 }
 
 /// A request's length prefix and API key.
@@ -18,7 +29,7 @@ fn head(api: Api, length: usize) -> Vec<u8> {
 async fn refusal(api: Api, length: usize, settings: &KafkaListenerSettings) -> String {
     let (mut client, stream) = connection().await;
     client.write_all(&head(api, length)).await.unwrap();
-    let refused = KafkaFrameReader::default().next(&stream, settings).await;
+    let refused = next(&mut KafkaFrameReader::default(), &stream, settings).await;
     refused.err().unwrap().to_string()
 }
 
@@ -63,12 +74,20 @@ async fn requests_in_a_row_come_whole_whatever_their_size_and_pieces() {
     });
     let mut frames = KafkaFrameReader::default();
     for (at, length) in (0_u8..).zip(lengths) {
-        let frame = frames.next(&stream, &settings).await.unwrap().unwrap();
+        let frame = next(&mut frames, &stream, &settings)
+            .await
+            .unwrap()
+            .unwrap();
         assert_eq!(frame.bytes.len(), length);
         assert!(frame.bytes[2..].iter().all(|byte| *byte == at));
     }
     sent.await.unwrap();
-    assert!(frames.next(&stream, &settings).await.unwrap().is_none());
+    assert!(
+        next(&mut frames, &stream, &settings)
+            .await
+            .unwrap()
+            .is_none()
+    );
 }
 
 #[tokio::test]
@@ -86,7 +105,7 @@ async fn a_stalled_client_is_dropped_if_others_wait_for_memory() {
     let mut other = settings.memory.arriving.arrive();
     other.grow(1 << 20).await;
     let mut frames = KafkaFrameReader::default();
-    let stalled = frames.next(&stream, &settings).await.err().unwrap();
+    let stalled = next(&mut frames, &stream, &settings).await.err().unwrap();
     assert_eq!(
         stalled.to_string(),
         "the client has sent a request too slowly, while others wait for memory, for 166.666666ms"
@@ -107,8 +126,8 @@ async fn a_request_keeps_its_memory_when_the_wait_for_its_rest_is_cancelled() {
     });
     let mut frames = KafkaFrameReader::default();
     while frames.buffer.len() < come {
-        let next = frames.next(&stream, &settings);
-        assert!(timeout(Duration::from_millis(20), next).await.is_err());
+        let waiting = next(&mut frames, &stream, &settings);
+        assert!(timeout(Duration::from_millis(20), waiting).await.is_err());
     }
     // All memory is held: another request finds only the reserve.
     let mut other = settings.memory.arriving.arrive();
@@ -117,11 +136,27 @@ async fn a_request_keeps_its_memory_when_the_wait_for_its_rest_is_cancelled() {
     drop(other);
     let mut client = sent.await.unwrap();
     let sent = tokio::spawn(async move { client.write_all(&rest).await.unwrap() });
-    let frame = frames.next(&stream, &settings).await.unwrap().unwrap();
+    let frame = next(&mut frames, &stream, &settings)
+        .await
+        .unwrap()
+        .unwrap();
     assert_eq!(frame.bytes.len(), 1 << 20);
     sent.await.unwrap();
     drop(frame);
-    let mut next = settings.memory.arriving.arrive();
-    next.grow(1 << 20).await;
+    let mut later = settings.memory.arriving.arrive();
+    later.grow(1 << 20).await;
     assert!(!settings.memory.arriving.is_short());
+}
+
+#[tokio::test]
+async fn a_sasl_token_may_be_shorter_than_any_request() {
+    let settings = KafkaListenerSettings::new(1 << 20, 4 << 20);
+    let (mut client, stream) = connection().await;
+    let mut frames = KafkaFrameReader::default();
+    for token in [&b""[..], b"\x01", b"\0a\0b"] {
+        client.write_u32(token.len() as u32).await.unwrap();
+        client.write_all(token).await.unwrap();
+        let frame = frames.next(&stream, &settings, KafkaFrameKind::SaslToken, || false);
+        assert_eq!(frame.await.unwrap().unwrap().bytes, token);
+    }
 }

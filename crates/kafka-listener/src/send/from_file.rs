@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use broker::FilePart;
 use rustix::io::Errno;
+use tls::Socket;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
@@ -15,20 +16,21 @@ use crate::closed::KafkaCloseReason;
 /// Whether this platform supports it. Others send from the memory map.
 pub(crate) const CAN_SEND: bool = cfg!(target_os = "linux");
 
-/// Sends `bytes` bytes of a file at the client's pace.
+/// Sends `bytes` bytes of a file at the client's pace. The socket must be plain.
 pub(super) async fn send_from_file(
-    stream: &TcpStream,
+    stream: &Socket,
     file: &FilePart,
     bytes: usize,
     progress: &AtomicUsize,
 ) -> Result<(), KafkaCloseReason> {
+    let tcp = stream.tcp();
     let mut position = file.position();
     let end = position + bytes as u64;
     while position < end {
         let left = usize::try_from(end - position).unwrap_or(usize::MAX);
-        let sent = stream.try_io(Interest::WRITABLE, || {
+        let sent = tcp.try_io(Interest::WRITABLE, || {
             let source = file.descriptor();
-            source.map_or(Ok(0), |source| send(stream, source, &mut position, left))
+            source.map_or(Ok(0), |source| send(tcp, source, &mut position, left))
         });
         if let Err(error) = &sent
             && Errno::from_io_error(error) == Some(Errno::IO)

@@ -9,7 +9,7 @@ use tokio::io::AsyncReadExt;
 
 use crate::stage::{Client, Stage, batch};
 
-fn fetch_request(offset: i64, bytes: i32) -> FetchRequest {
+pub(crate) fn fetch_request(offset: i64, bytes: i32) -> FetchRequest {
     let partition = FetchPartition {
         fetch_offset: offset,
         partition_max_bytes: bytes,
@@ -28,7 +28,7 @@ fn fetch_request(offset: i64, bytes: i32) -> FetchRequest {
     }
 }
 
-async fn fetch(client: &mut Client, offset: i64, bytes: i32) -> Vec<Batch> {
+pub(crate) async fn fetch(client: &mut Client, offset: i64, bytes: i32) -> Vec<Batch> {
     let mut answer = client.ask(&fetch_request(offset, bytes), 12).await;
     let partition = answer.responses.remove(0).partitions.remove(0);
     assert_eq!(partition.error_code, 0, "{partition:?}");

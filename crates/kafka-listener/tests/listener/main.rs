@@ -2,12 +2,20 @@
 
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 
+mod acls;
 mod bad_input;
+mod client_quotas;
+mod encrypted;
 mod fetching;
 mod groups;
 mod large_requests;
 mod offsets;
 mod producing;
+mod rights;
+mod sasl;
+mod scram_users;
 mod stage;
+mod throttling;
 mod topics;
+mod users;
 mod waiting_joins;

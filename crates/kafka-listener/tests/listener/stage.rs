@@ -1,9 +1,10 @@
 //! A broker with its Kafka port, and clients for it.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use broker::{Broker, BrokerIdentity, BrokerSettings};
+use broker::{Broker, BrokerIdentity, BrokerSettings, SecuritySettings};
 use bytes::Bytes;
 use kafka_listener::{KafkaListenerSettings, KafkaProtocolListener};
 use kafka_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
@@ -17,8 +18,9 @@ use peers::NoPeers;
 use replication::{Cores, Replication, ReplicationSettings};
 use segment_log::disk::RealDisk;
 use segment_log::{LogDirectory, LogDirectorySettings};
-use tempfile::TempDir;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tempfile::{NamedTempFile, TempDir};
+use tls::{BrokerTls, ClusterKey, TlsSettings};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -32,8 +34,12 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 /// A broker whose Kafka port is served until this is dropped.
 pub(crate) struct Stage {
     pub(crate) broker: Arc<Broker>,
-    address: std::net::SocketAddr,
-    _stop: watch::Sender<bool>,
+    pub(crate) kafka: Arc<KafkaProtocolListener>,
+    pub(crate) tls: BrokerTls,
+    pub(crate) address: std::net::SocketAddr,
+    /// How many requests have counted as activity.
+    pub(crate) activity: Arc<AtomicUsize>,
+    pub(crate) stop: watch::Sender<bool>,
     _cores: Arc<Cores>,
     _directory: TempDir,
 }
@@ -44,7 +50,32 @@ impl Stage {
     }
 
     pub(crate) async fn open_with(set: impl FnOnce(&mut KafkaListenerSettings)) -> Self {
+        Self::start(SecuritySettings::default(), set).await
+    }
+
+    /// A closed cluster with a cluster key.
+    pub(crate) async fn closed() -> Self {
+        Self::closed_with(None).await
+    }
+
+    pub(crate) async fn closed_with(session_lifetime_max: Option<Duration>) -> Self {
+        let security = SecuritySettings {
+            has_cluster_key: true,
+            assume_closed: true,
+            session_lifetime_max,
+        };
+        Self::start(security, |_| {}).await
+    }
+
+    async fn start(
+        security: SecuritySettings,
+        set: impl FnOnce(&mut KafkaListenerSettings),
+    ) -> Self {
         let directory = TempDir::new().unwrap();
+        let tls = match security.has_cluster_key {
+            true => with_cluster_key(),
+            false => BrokerTls::default(),
+        };
         let clock: Arc<dyn Clock> = Arc::new(SystemClock);
         let cores = Arc::new(Cores::start(1.try_into().unwrap()).unwrap());
         let disk = Arc::new(RealDisk::new(directory.path()));
@@ -69,31 +100,37 @@ impl Stage {
             kafka_address: Some(address.to_string()),
             rack: None,
         };
-        let broker = Broker::start(replication.unwrap(), clock, BrokerSettings::new(identity));
+        let mut settings = BrokerSettings::new(identity);
+        settings.security = security;
+        let broker = Broker::start(replication.unwrap(), clock, settings);
         let broker = broker.await.unwrap();
         let mut settings = KafkaListenerSettings::new(16 << 20, 64 << 20);
+        settings.tls = tls.clone();
         set(&mut settings);
         let kafka = KafkaProtocolListener::new(broker.clone(), settings);
         let (stop, stopped) = watch::channel(false);
-        tokio::spawn(async move {
-            while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(kafka.clone().serve(stream, None, || (), stopped.clone()));
-            }
-        });
+        let activity = Arc::new(AtomicUsize::new(0));
+        tokio::spawn(accept(
+            listener,
+            kafka.clone(),
+            tls.clone(),
+            activity.clone(),
+            stopped,
+        ));
         Self {
             broker,
+            kafka,
+            tls,
             address,
-            _stop: stop,
+            activity,
+            stop,
             _cores: cores,
             _directory: directory,
         }
     }
 
     pub(crate) async fn client(&self) -> Client {
-        Client {
-            stream: TcpStream::connect(self.address).await.unwrap(),
-            asked: 0,
-        }
+        Client::new(TcpStream::connect(self.address).await.unwrap())
     }
 
     /// Creates a topic and a client.
@@ -115,17 +152,67 @@ impl Stage {
     }
 }
 
+fn with_cluster_key() -> BrokerTls {
+    let file = NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), ClusterKey::generate().unwrap().expose()).unwrap();
+    let settings = TlsSettings {
+        cluster_key: Some(file.path().to_owned()),
+        ..TlsSettings::default()
+    };
+    BrokerTls::load(settings, SystemClock.now()).unwrap()
+}
+
+async fn accept(
+    listener: TcpListener,
+    kafka: Arc<KafkaProtocolListener>,
+    tls: BrokerTls,
+    activity: Arc<AtomicUsize>,
+    stopped: watch::Receiver<bool>,
+) {
+    while let Ok((stream, _)) = listener.accept().await {
+        let (kafka, tls) = (kafka.clone(), tls.clone());
+        let (activity, stopped) = (activity.clone(), stopped.clone());
+        let on_request = move || {
+            activity.fetch_add(1, Ordering::Relaxed);
+        };
+        tokio::spawn(async move {
+            if let Ok(socket) = tls.accept(stream).await {
+                kafka.serve(socket, None, on_request, stopped).await;
+            }
+        });
+    }
+}
+
+/// TCP or TLS.
+pub(crate) trait ClientStream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> ClientStream for T {}
+
 pub(crate) struct Client {
-    pub(crate) stream: TcpStream,
+    pub(crate) stream: Box<dyn ClientStream>,
     asked: i32,
 }
 
 impl Client {
+    pub(crate) fn new(stream: impl ClientStream + 'static) -> Self {
+        Self {
+            stream: Box::new(stream),
+            asked: 0,
+        }
+    }
+
+    /// Whether the broker closes the connection instead of responding.
+    pub(crate) async fn is_closed_by<R: ApiRequest>(&mut self, request: &R, version: i16) -> bool {
+        self.send(request, version).await;
+        self.next().await.is_none()
+    }
+
     /// Sends a request and returns its correlation id.
     pub(crate) async fn send<R: ApiRequest>(&mut self, request: &R, version: i16) -> i32 {
         self.asked += 1;
         let frame = request_frame(request, version, self.asked, "tests").unwrap();
         self.stream.write_all(&frame.concat()).await.unwrap();
+        self.stream.flush().await.unwrap();
         self.asked
     }
 

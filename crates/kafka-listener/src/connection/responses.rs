@@ -1,0 +1,127 @@
+//! The writing half of a connection.
+
+use std::mem;
+use std::pin::pin;
+
+use broker::ProduceResults;
+use bytes::Bytes;
+use futures_util::FutureExt;
+use kafka_wire::{Api, response_frame};
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::time::{Instant, sleep};
+
+use super::ConnectionIo;
+use crate::closed::KafkaCloseReason;
+use crate::handlers::produce::ProduceResponseIndex;
+use crate::reply::KafkaReply;
+use crate::send::{ResponseMemory, SendfileSources, send};
+
+/// Coalesced produce responses are flushed at this size.
+const READY_BYTES_MAX: usize = 16 << 10;
+
+pub(super) struct PendingKafkaResponse {
+    pub(super) api: Api,
+    pub(super) version: i16,
+    pub(super) correlation_id: i32,
+    pub(super) reply: KafkaReply,
+    pub(super) since: Instant,
+    pub(super) _permit: Option<OwnedSemaphorePermit>,
+}
+
+/// Responses that are sent together.
+#[derive(Default)]
+struct CoalescedResponses {
+    pieces: Vec<Bytes>,
+    bytes: usize,
+    /// The API and arrival time of each request, for the latency metric.
+    requests: Vec<(Api, Instant)>,
+}
+
+impl ConnectionIo<'_> {
+    /// Sends responses in request order, coalescing those that are ready.
+    pub(super) async fn write(
+        &self,
+        results: &mut ProduceResults<ProduceResponseIndex>,
+        mut unanswered: mpsc::UnboundedReceiver<PendingKafkaResponse>,
+    ) -> Result<(), KafkaCloseReason> {
+        let mut ready = CoalescedResponses::default();
+        loop {
+            let next = if let Ok(next) = unanswered.try_recv() {
+                next
+            } else {
+                self.send(&mut ready, &SendfileSources::default(), None)
+                    .await?;
+                match unanswered.recv().await {
+                    Some(next) => next,
+                    None => return Ok(()),
+                }
+            };
+            let (body, files, kept) = match next.reply {
+                KafkaReply::Ready(body) => (body, SendfileSources::default(), None),
+                KafkaReply::SaslToken(frame) => {
+                    ready.bytes += frame.len();
+                    ready.pieces.push(frame);
+                    continue;
+                }
+                KafkaReply::Fetched(fetched) => {
+                    if !fetched.delay.is_zero()
+                        && let Some(_share) =
+                            self.listener.settings.memory.try_keep(fetched.kept.bytes)
+                    {
+                        sleep(fetched.delay).await;
+                    }
+                    (fetched.body, fetched.files, Some(fetched.kept))
+                }
+                KafkaReply::Produced(produced) => {
+                    let mut finish =
+                        pin!(produced.finish(results, &self.listener.broker, next.version));
+                    let finished = finish.as_mut().now_or_never();
+                    if !matches!(finished, Some(Ok(_))) {
+                        self.send(&mut ready, &SendfileSources::default(), None)
+                            .await?;
+                    }
+                    let body = match finished {
+                        Some(finished) => finished?,
+                        None => finish.await?,
+                    };
+                    match body {
+                        Some(body) => (body, SendfileSources::default(), None),
+                        None => continue,
+                    }
+                }
+            };
+            ready.bytes += body.bytes();
+            let frame = response_frame(next.api, next.version, next.correlation_id, body)?;
+            ready.pieces.extend(frame);
+            ready.requests.push((next.api, next.since));
+            if ready.bytes >= READY_BYTES_MAX || next.api != Api::Produce {
+                self.send(&mut ready, &files, kept).await?;
+            }
+        }
+    }
+
+    /// `kept` is the memory held by a fetch response. Other responses hold their own size.
+    async fn send(
+        &self,
+        ready: &mut CoalescedResponses,
+        files: &SendfileSources,
+        kept: Option<ResponseMemory>,
+    ) -> Result<(), KafkaCloseReason> {
+        let CoalescedResponses {
+            pieces,
+            bytes,
+            requests,
+        } = mem::take(ready);
+        if !pieces.is_empty() {
+            let kept = kept.unwrap_or(ResponseMemory {
+                bytes,
+                ..ResponseMemory::default()
+            });
+            send(self.stream, pieces, files, kept, self.listener).await?;
+        }
+        for (api, since) in requests {
+            self.listener.meters.answered(api, since.elapsed());
+        }
+        Ok(())
+    }
+}
