@@ -73,8 +73,8 @@ impl BrokerTls {
         }))
     }
 
-    /// Reads the files again, renews the broker's certificate when it is due, and sets the gauges. Blocks. A bad file is
-    /// logged and keeps its previous contents. Existing connections are not affected.
+    /// Reads the files again, renews the broker's certificate when it is due, and sets the gauges. Blocks. A bad file
+    /// is logged and keeps its previous contents. Existing connections are not affected.
     pub fn reload(&self, now: Timestamp) {
         if !self.is_enabled() {
             return;
@@ -104,7 +104,8 @@ impl BrokerTls {
         (configs.operator.is_none()).then(|| cluster.key.certificate_authority())
     }
 
-    /// Issues a client certificate and its PKCS#8 key, both as PEM. Without a `lifetime` it expires with the cluster key.
+    /// Issues a client certificate and its PKCS#8 key, both as PEM. Without a `lifetime` it expires with the cluster
+    /// key.
     pub fn user_certificate(
         &self,
         user: &UserName,
@@ -119,8 +120,8 @@ impl BrokerTls {
         Ok((issued.certificate.pem(), key))
     }
 
-    /// While the cluster is closed, [`Self::dial_broker`] and [`Self::accept_peer`] return no plain socket. Closing cuts
-    /// those that they have returned.
+    /// While the cluster is closed, [`Self::dial_broker`] and [`Self::accept_peer`] return no plain socket. Closing
+    /// cuts those that they have returned.
     pub fn set_closed(&self, is_closed: bool) {
         self.0.plain.set_closed(is_closed);
     }

@@ -147,8 +147,8 @@ impl ClusterConfigs {
     }
 }
 
-/// Sends the broker's certificate only to a server that names its CA as trusted. A TLS 1.3 client finishes the handshake
-/// before the server has verified it, so it would otherwise learn of a refusal only at its first read.
+/// Sends the broker's certificate only to a server that names its CA as trusted. A TLS 1.3 client finishes the
+/// handshake before the server has verified it, so it would otherwise learn of a refusal only at its first read.
 #[derive(Debug)]
 pub(crate) struct OfferedCertificate {
     certified: Arc<CertifiedKey>,

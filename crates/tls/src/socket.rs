@@ -86,8 +86,8 @@ impl Socket {
         }
     }
 
-    /// Reads what has arrived, or fails with `WouldBlock`. `Ok(0)` is the end, with or without TLS's `close_notify`: the
-    /// protocols above detect truncated messages themselves.
+    /// Reads what has arrived, or fails with `WouldBlock`. `Ok(0)` is the end, with or without TLS's `close_notify`:
+    /// the protocols above detect truncated messages themselves.
     pub fn try_read(&self, mut buffer: &mut [u8]) -> io::Result<usize> {
         match self.layer.session()? {
             None => self.tcp.try_read(buffer),

@@ -77,8 +77,8 @@ impl AsyncWrite for Socket {
     }
 }
 
-/// Repeats `attempt` while it would block and the stream is ready. The attempt comes first, because the session may hold
-/// data of which the stream knows nothing.
+/// Repeats `attempt` while it would block and the stream is ready. The attempt comes first, because the session may
+/// hold data of which the stream knows nothing.
 fn poll_until_done<T>(
     tcp: &TcpStream,
     context: &mut Context<'_>,

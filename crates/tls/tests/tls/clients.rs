@@ -1,0 +1,119 @@
+//! Client ports: protocols, names and the kinds of certificates.
+
+use rustls::version::{TLS12, TLS13};
+use tls::{BROKER_NAME, BrokerTls, TlsSettings};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use crate::fixture::*;
+
+#[tokio::test]
+async fn one_port_serves_plaintext_and_both_versions_of_tls() {
+    let tls = Files::new().broker(0, &new_key());
+    let (mut plain, server) = tcp_pair().await;
+    plain.write_u8(7).await.unwrap();
+    let mut server = tls.accept(server).await.unwrap();
+    assert!(!server.is_encrypted());
+    assert_eq!(server.read_u8().await.unwrap(), 7);
+
+    let ca = tls.certificate_authority().unwrap();
+    assert!(!ca.contains("PRIVATE"));
+    for version in [&TLS12, &TLS13] {
+        let config = client_of(&[version], &ca, None);
+        let (mut server, mut client) = connect(&tls, config).await.unwrap();
+        assert!(server.is_encrypted() && server.certificate().is_none());
+        client.write_u8(8).await.unwrap();
+        client.flush().await.unwrap();
+        assert_eq!(server.read_u8().await.unwrap(), 8);
+    }
+}
+
+#[tokio::test]
+async fn without_tls_a_silent_client_is_accepted_at_once() {
+    let (_client, server) = tcp_pair().await;
+    let server = BrokerTls::default().accept(server).await.unwrap();
+    assert!(!server.is_encrypted());
+}
+
+#[tokio::test]
+async fn no_list_of_application_protocols_fails_a_client() {
+    let key = new_key();
+    let tls = Files::new().broker(0, &key);
+    let offering = |protocols: &[&str]| {
+        let mut config = client(&key, None);
+        config.alpn_protocols = protocols.iter().map(|p| p.as_bytes().to_vec()).collect();
+        config
+    };
+    let (_, both) = connect(&tls, offering(&["http/1.1", "h2"])).await.unwrap();
+    assert_eq!(both.get_ref().1.alpn_protocol(), Some(&b"h2"[..]));
+    let (_, other) = connect(&tls, offering(&["kafka"])).await.unwrap();
+    assert_eq!(other.get_ref().1.alpn_protocol(), None);
+
+    let (stream, server) = tcp_pair().await;
+    let connecting = handshake(offering(&["h2", "http/1.1"]), "localhost", stream);
+    let (_server, http) = tokio::join!(tls.accept_http(server), connecting);
+    let http = http.unwrap();
+    assert_eq!(http.get_ref().1.alpn_protocol(), Some(&b"http/1.1"[..]));
+}
+
+#[tokio::test]
+async fn a_brokers_certificate_has_its_valid_names() {
+    let (files, key) = (Files::new(), new_key());
+    let names = ["Kafka.Example.", "[fd00::1]", "0.0.0.0", "not a name", ""];
+    let settings = TlsSettings {
+        names: names.map(str::to_owned).to_vec(),
+        ..files.settings(0, &key)
+    };
+    let tls = BrokerTls::load(settings, now()).unwrap();
+    for (name, is_valid) in [
+        ("kafka.example", true),
+        ("fd00::1", true),
+        ("127.0.0.1", true),
+        (BROKER_NAME, true),
+        ("0.0.0.0", false),
+        ("other.example", false),
+    ] {
+        let connected = connect_as(&tls, client(&key, None), name).await;
+        assert_eq!(connected.is_ok(), is_valid, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn clients_see_the_operators_certificate_and_brokers_the_clusters() {
+    let (files, key, ca) = (Files::new(), new_key(), OperatorCa::new("operator"));
+    let (certificate, private) = ca.server();
+    let settings = TlsSettings {
+        certificate: files.write("tls.crt", certificate),
+        key: files.write("tls.key", private),
+        ..files.settings(0, &key)
+    };
+    let tls = BrokerTls::load(settings, now()).unwrap();
+    assert_eq!(tls.certificate_authority(), None);
+    assert!(is_trusted_by(&tls, &ca.pem).await && !is_trusted_by(&tls, &key).await);
+    let connected = connect_as(&tls, client(&key, None), BROKER_NAME).await;
+    connected.unwrap();
+}
+
+#[tokio::test]
+async fn a_client_certificate_names_a_user_or_fails_the_handshake() {
+    let (files, key, ca) = (Files::new(), new_key(), OperatorCa::new("operator"));
+    let settings = TlsSettings {
+        client_ca: files.write("ca.pem", &ca.pem),
+        ..files.settings(0, &key)
+    };
+    let tls = BrokerTls::load(settings, now()).unwrap();
+    let expired = user_identity(&tls, now().minus(2 * DAY), Some(DAY));
+    let foreign = user_identity(&files.broker(1, &new_key()), now(), None);
+    for (identity, owner) in [
+        (user_identity(&tls, now(), None), Some(app(Some(5)))),
+        (ca.forged_broker(), Some(app(None))),
+        (expired, None),
+        (foreign, None),
+    ] {
+        for version in [&TLS12, &TLS13] {
+            let config = client_of(&[version], &key, Some(&identity));
+            let connected = connect(&tls, config).await.ok();
+            let seen = connected.map(|(server, _)| server.certificate().cloned().unwrap());
+            assert_eq!(seen, owner);
+        }
+    }
+}
