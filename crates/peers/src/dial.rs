@@ -1,21 +1,25 @@
 //! Opens an outbound stream: resolves the address, connects and exchanges `Hello`s.
 
+use std::future::ready;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::stream;
+use hyper_util::rt::TokioIo;
 use rpc::framing::{MessageWriter, Pieces, request_body};
 use thiserror::Error;
+use tls::Socket;
 use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Uri, header};
 use tonic::transport::{Channel, Endpoint};
-use tower::ServiceExt;
+use tower::{ServiceExt, service_fn};
 
+use crate::authentication::{certified_broker, check_certified};
 use crate::stream::Incoming;
 use crate::wire::{PeerFrame, write};
-use crate::{Hello, PeerLimits};
+use crate::{Hello, PeerLimits, PeerSettings};
 
 /// The gRPC method path.
 pub(crate) const PATH: &str = "/strandline.internal.v1.Peer/Connect";
@@ -31,10 +35,11 @@ pub(crate) struct Dialled {
     pub(crate) incoming: Incoming,
     /// Dropping this closes the connection.
     pub(crate) channel: Channel,
+    pub(crate) is_encrypted: bool,
 }
 
 #[derive(Debug, Error)]
-pub(crate) enum DialError {
+pub(crate) enum PeerDialError {
     #[error("cannot resolve {address}: {source}")]
     Resolve { address: String, source: io::Error },
     #[error("cannot connect to {address}: {reason}")]
@@ -47,14 +52,17 @@ pub(crate) enum DialError {
     Protocol { address: String, reason: String },
 }
 
-pub(crate) async fn resolve(address: &str, limit: Duration) -> Result<Vec<SocketAddr>, DialError> {
+pub(crate) async fn resolve(
+    address: &str,
+    limit: Duration,
+) -> Result<Vec<SocketAddr>, PeerDialError> {
     match timeout(limit, tokio::net::lookup_host(address)).await {
         Ok(Ok(found)) => Ok(found.collect()),
-        Ok(Err(source)) => Err(DialError::Resolve {
+        Ok(Err(source)) => Err(PeerDialError::Resolve {
             address: address.to_owned(),
             source,
         }),
-        Err(_) => Err(DialError::Timeout {
+        Err(_) => Err(PeerDialError::Timeout {
             address: address.to_owned(),
             after: limit,
         }),
@@ -72,40 +80,87 @@ pub(crate) fn hello(hello: Hello) -> Pieces {
 pub(crate) async fn dial(
     address: SocketAddr,
     body: Body,
-    limits: &PeerLimits,
-) -> Result<Dialled, DialError> {
+    settings: &PeerSettings,
+) -> Result<Dialled, PeerDialError> {
     let text = address.to_string();
-    let shake = shake_hands(&text, body, limits);
+    let shake = connect(&text, body, settings);
+    let limits = &settings.limits;
     let after = limits.connect_timeout;
     match timeout(after, shake).await {
         Ok(dialled) => dialled,
-        Err(_) => Err(DialError::Timeout {
+        Err(_) => Err(PeerDialError::Timeout {
             address: text,
             after,
         }),
     }
 }
 
-async fn shake_hands(address: &str, body: Body, limits: &PeerLimits) -> Result<Dialled, DialError> {
-    let connect = |error: &dyn std::error::Error| DialError::Connect {
+async fn connect(
+    address: &str,
+    body: Body,
+    settings: &PeerSettings,
+) -> Result<Dialled, PeerDialError> {
+    let socket = settings.tls.dial_broker(address).await;
+    let socket = socket.map_err(|error| PeerDialError::Connect {
+        address: address.to_owned(),
+        reason: error.to_string(),
+    })?;
+    let certified = certified_broker(&socket);
+    let dialled = shake_hands(address, socket, body, &settings.limits).await;
+    match dialled {
+        Ok(dialled) => match check_certified(certified, &dialled.hello) {
+            Ok(()) => Ok(dialled),
+            Err(reason) => Err(PeerDialError::Connect {
+                address: address.to_owned(),
+                reason,
+            }),
+        },
+        // A closed cluster drops a plain connection without an answer.
+        Err(PeerDialError::Connect { address, reason }) if certified.is_none() => {
+            let cause = if settings.tls.has_cluster_key() {
+                "it has another cluster key"
+            } else {
+                "it has no cluster key"
+            };
+            let reason = format!(
+                "{reason}; if the cluster is closed, this broker is refused because {cause}: give all brokers the \
+                 same `cluster_key` file"
+            );
+            Err(PeerDialError::Connect { address, reason })
+        }
+        Err(error) => Err(error),
+    }
+}
+
+async fn shake_hands(
+    address: &str,
+    socket: Socket,
+    body: Body,
+    limits: &PeerLimits,
+) -> Result<Dialled, PeerDialError> {
+    let connect = |error: &dyn std::error::Error| PeerDialError::Connect {
         address: address.to_owned(),
         reason: with_sources(error),
     };
+    let is_encrypted = socket.is_encrypted();
+    // The channel must not reconnect by itself: the certificate that is checked is this socket's.
+    let mut socket = Some(TokioIo::new(socket));
+    let closed = || io::Error::other("the peer closed the connection");
+    let once = service_fn(move |_: Uri| ready(socket.take().ok_or_else(closed)));
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
         .map_err(|error| connect(&error))?
-        .connect_timeout(limits.connect_timeout)
-        .tcp_nodelay(true)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_frame_size(FRAME_BYTES_MAX)
         .http2_keep_alive_interval(limits.keepalive_interval)
         .keep_alive_timeout(limits.keepalive_timeout)
         .keep_alive_while_idle(true);
-    let channel = endpoint.connect().await.map_err(|error| connect(&error))?;
+    let channel = endpoint.connect_with_connector(once).await;
+    let channel = channel.map_err(|error| connect(&error))?;
     let request = request(address, body).map_err(|error| connect(&error))?;
     let response = channel.clone().oneshot(request).await;
     let response = response.map_err(|error| connect(&error))?;
-    let speech = |reason: String| DialError::Protocol {
+    let speech = |reason: String| PeerDialError::Protocol {
         address: address.to_owned(),
         reason,
     };
@@ -122,8 +177,9 @@ async fn shake_hands(address: &str, body: Body, limits: &PeerLimits) -> Result<D
             hello,
             incoming,
             channel,
+            is_encrypted,
         }),
-        Ok(PeerFrame::Refusal { reason }) => Err(DialError::Refused {
+        Ok(PeerFrame::Refusal { reason }) => Err(PeerDialError::Refused {
             address: address.to_owned(),
             reason,
         }),

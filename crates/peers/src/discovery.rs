@@ -96,8 +96,8 @@ impl SeedProber {
     /// Probes one address. Returns the error message on failure.
     async fn probe(&mut self, socket: SocketAddr, address: &str) -> Option<String> {
         let me = self.shared.me();
-        let limits = &self.shared.settings.limits;
-        let dialled = match dial::dial(socket, dial::probe(me.clone()), limits).await {
+        let settings = &self.shared.settings;
+        let dialled = match dial::dial(socket, dial::probe(me.clone()), settings).await {
             Ok(dialled) => dialled,
             Err(error) => return Some(error.to_string()),
         };

@@ -3,6 +3,7 @@
 //! - [`Peers`] is the interface through which a group calls its replicas on other brokers. [`PeerNetwork`] implements
 //!   it over gRPC and [`NoPeers`] for a single broker. The real and the simulated transport run one conformance suite.
 //! - [`AddressBook`] holds peer addresses; [`LeaderTable`] holds the gossip about leaders and load.
+//! - With a cluster key, streams use TLS and each `Hello` must name the broker of its certificate.
 //! - [`form`] founds a cluster or joins an existing one.
 //!
 //! The crate does not know Raft's logic, the log or the metadata's format, and stores nothing on disk. Payloads are
@@ -17,6 +18,7 @@
 mod accept;
 mod address_book;
 mod admission;
+mod authentication;
 mod call_error;
 #[doc(hidden)]
 pub mod conformance;

@@ -1,7 +1,8 @@
 //! The outbound side of one peer: maintains a stream to it and reads the replies.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
@@ -13,7 +14,8 @@ use tokio::time::{Instant, sleep};
 use tonic::body::Body;
 
 use crate::Hello;
-use crate::dial::{self, DialError, Dialled, Jitter};
+use crate::authentication::until_tls_works;
+use crate::dial::{self, Dialled, Jitter, PeerDialError};
 use crate::network::PeerContext;
 use crate::outbox::Outbox;
 use crate::stats::Counters;
@@ -35,6 +37,10 @@ pub(crate) struct PeerLink {
     pub(crate) forgotten: Notify,
     /// The number of inbound streams from this peer.
     pub(crate) inbound: AtomicUsize,
+    /// The number of those that do not use the cluster key.
+    pub(crate) plain_inbound: AtomicUsize,
+    /// Whether the outbound stream uses the cluster key; set before the outbox is up.
+    is_encrypted: AtomicBool,
     /// The peer's replica id, if it is a member.
     pub(crate) replica: Mutex<Option<ReplicaId>>,
 }
@@ -57,8 +63,17 @@ impl PeerLink {
             wake: Notify::new(),
             forgotten: Notify::new(),
             inbound: AtomicUsize::new(0),
+            plain_inbound: AtomicUsize::new(0),
+            is_encrypted: AtomicBool::new(false),
             replica: Mutex::new(None),
         })
+    }
+
+    /// Whether the outbound stream is up, and it and all inbound ones use the cluster key.
+    pub(crate) fn is_authenticated(&self) -> bool {
+        self.outbox.is_up()
+            && self.is_encrypted.load(Ordering::Acquire)
+            && self.plain_inbound.load(Ordering::Acquire) == 0
     }
 
     /// Maintains a stream to the peer until the network stops or the peer is removed.
@@ -124,10 +139,10 @@ impl PeerLink {
             for socket in resolved {
                 let stream = shared.next_stream();
                 self.outbox.dialling(stream);
-                let dialled = dial::dial(socket, self.body(shared, stream), limits).await;
+                let dialled = dial::dial(socket, self.body(shared, stream), &shared.settings).await;
                 last = match dialled {
                     Ok(dialled) => match self.check_hello(shared, &dialled.hello) {
-                        Ok(()) => return self.serve(shared, stream, dialled).await,
+                        Ok(()) => return self.serve(shared, stream, socket, dialled).await,
                         Err(ended) => {
                             if dialled.hello.broker != self.broker {
                                 shared.book.remove_discovered(self.broker, &address);
@@ -135,7 +150,7 @@ impl PeerLink {
                             ended
                         }
                     },
-                    Err(DialError::Refused { reason, .. }) => LinkEnd::Refused(reason),
+                    Err(PeerDialError::Refused { reason, .. }) => LinkEnd::Refused(reason),
                     Err(error) => LinkEnd::Failed(error.to_string()),
                 };
             }
@@ -172,19 +187,27 @@ impl PeerLink {
         Ok(())
     }
 
-    async fn serve(&self, shared: &Arc<PeerContext>, stream: u64, dialled: Dialled) -> LinkEnd {
+    async fn serve(
+        &self,
+        shared: &Arc<PeerContext>,
+        stream: u64,
+        address: SocketAddr,
+        dialled: Dialled,
+    ) -> LinkEnd {
         let Dialled {
             hello,
             incoming,
             channel,
+            is_encrypted,
         } = dialled;
+        self.is_encrypted.store(is_encrypted, Ordering::Release);
         self.counters.connections.fetch_add(1, Ordering::Relaxed);
         (shared.last_refused.lock()).take_if(|(refuser, _)| *refuser == self.broker);
         shared.leaders.begin(self.broker);
         shared.leaders.set_connected(self.broker, true);
         shared.roster.connected(self.broker, true);
         self.outbox.up(stream, hello.peer_format);
-        tracing::info!(broker = %self.broker, at = hello.advertised_peer, "connected");
+        tracing::info!(broker = %self.broker, at = hello.advertised_peer, tls = is_encrypted, "connected");
         // The membership status may have changed since the `Hello` was written.
         self.outbox.send_control(PeerFrame::Standing {
             standing: shared.me().standing,
@@ -198,9 +221,13 @@ impl PeerLink {
                 self.outbox.gossip();
             }
         };
+        let may_upgrade = !is_encrypted && shared.settings.tls.has_cluster_key();
         let ended = tokio::select! {
             ended = self.read(shared, &hello, incoming) => ended,
             () = telling => LinkEnd::Stopped,
+            () = until_tls_works(&shared.settings, self.broker, address), if may_upgrade => {
+                LinkEnd::Failed("it now accepts the cluster key, reconnecting with TLS".to_owned())
+            }
         };
         drop(channel);
         ended

@@ -25,6 +25,7 @@ use tokio::time::timeout;
 
 use crate::accept::{self, StreamFences};
 use crate::admission::{self, DuplicateBrokers};
+use crate::authentication::KeyRefusalLog;
 use crate::discovery;
 use crate::forming::{BootstrapEvent, PromiseRound};
 use crate::inboxes::Inboxes;
@@ -77,6 +78,7 @@ pub(crate) struct PeerContext {
     pub(crate) seed_errors: Mutex<BTreeMap<String, String>>,
     /// The last logged refusal of each broker.
     refusals: Mutex<BTreeMap<BrokerId, String>>,
+    pub(crate) key_refusals: KeyRefusalLog,
     /// The last refused outbound connection and the reason; cleared by a successful one to that broker.
     pub(crate) last_refused: Mutex<Option<(BrokerId, String)>>,
     policy: RwLock<Option<Arc<dyn PeerPolicy>>>,
@@ -126,6 +128,7 @@ impl PeerNetwork {
             duplicates: DuplicateBrokers::default(),
             seed_errors: Mutex::default(),
             refusals: Mutex::default(),
+            key_refusals: KeyRefusalLog::default(),
             last_refused: Mutex::default(),
             policy: RwLock::default(),
             recheck: watch::channel(0).0,
@@ -164,6 +167,12 @@ impl PeerNetwork {
     /// Every known peer, connected or not.
     pub fn peers(&self) -> Vec<KnownPeer> {
         self.shared.roster.all()
+    }
+
+    /// Whether a peer is connected and every stream with it, in either direction, uses the cluster key.
+    pub fn is_authenticated(&self, broker: BrokerId) -> bool {
+        let link = self.shared.links.read().by_broker.get(&broker).cloned();
+        link.is_some_and(|link| link.is_authenticated())
     }
 
     /// The reason for the last refused outbound connection, unless one has succeeded since.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use model::{BrokerId, DiskEpoch, DiskId};
+use tls::BrokerTls;
 
 use crate::MembershipStatus;
 
@@ -35,6 +36,8 @@ pub struct PeerSettings {
     pub limits: PeerLimits,
     /// Seeds the reconnect jitter; any number that differs between brokers.
     pub jitter_seed: u64,
+    /// Authenticates and encrypts the connections, if it has a cluster key.
+    pub tls: BrokerTls,
 }
 
 /// The addresses to probe for other brokers. They may include this broker's own.

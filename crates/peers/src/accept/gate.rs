@@ -1,32 +1,37 @@
 //! Limits the number and age of connections without a `Hello`.
 //!
-//! Anything that reaches the port can connect and stay silent, or speak HTTP/2 and never send a `Hello`. Such a
-//! connection holds one of [`HANDSHAKES_MAX`] permits until its `Hello` is accepted, and is closed if that takes too
-//! long. A connection carries one stream and is closed when that stream ends.
+//! Anything that reaches the port can connect and stay silent, or speak TLS or HTTP/2 and never send a `Hello`. Such a
+//! connection is closed if that takes too long, or once [`HANDSHAKES_MAX`] newer ones are pending: refusing the newest
+//! instead would let silent connections keep brokers out. A connection carries one stream and is closed when that
+//! stream ends.
 
+use std::collections::VecDeque;
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use model::BrokerId;
+use tls::Socket;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 use tonic::transport::server::Connected;
 
+use crate::authentication::certified_broker;
+
 /// Limit on connections without an accepted `Hello`. It exceeds what the brokers of a large cluster open at once during
 /// discovery.
-const HANDSHAKES_MAX: usize = 256;
+pub(super) const HANDSHAKES_MAX: usize = 256;
 /// Time allowed for sending a stream's last frames.
 const CLOSE_GRACE: Duration = Duration::from_secs(1);
 
 /// Admits new connections.
-#[derive(Clone)]
 pub(super) struct HandshakeLimiter {
-    permits: Arc<Semaphore>,
+    /// Oldest first. Connections that have since ended or completed their handshake are removed by the next `enter`.
+    pending: VecDeque<Weak<ConnectionDeadline>>,
     handshake_timeout: Duration,
 }
 
@@ -34,34 +39,53 @@ impl HandshakeLimiter {
     /// The handshake deadline is twice `connect_timeout`.
     pub(super) fn new(connect_timeout: Duration) -> Self {
         Self {
-            permits: Arc::new(Semaphore::new(HANDSHAKES_MAX)),
+            pending: VecDeque::new(),
             handshake_timeout: connect_timeout * 2,
         }
     }
 
-    /// Returns `None` if too many other connections have not completed the handshake.
-    pub(super) fn enter(&self) -> Option<Arc<ConnectionDeadline>> {
-        let place = self.permits.clone().try_acquire_owned().ok()?;
-        Some(Arc::new(ConnectionDeadline {
-            permit: Mutex::new(Some(place)),
+    /// Admits a connection, and closes the oldest pending one if there are too many.
+    pub(super) fn enter(&mut self) -> Arc<ConnectionDeadline> {
+        let is_pending = |gate: Arc<ConnectionDeadline>| !gate.is_open.load(Ordering::Acquire);
+        (self.pending).retain(|gate| gate.upgrade().is_some_and(is_pending));
+        if self.pending.len() >= HANDSHAKES_MAX
+            && let Some(oldest) = self.pending.pop_front().and_then(|gate| gate.upgrade())
+        {
+            tracing::debug!("too many peer handshakes are pending, closing the oldest");
+            oldest.evict();
+        }
+        let gate = Arc::new(ConnectionDeadline {
+            is_open: AtomicBool::new(false),
             ends: watch::Sender::new(Some(Instant::now() + self.handshake_timeout)),
-        }))
+        });
+        self.pending.push_back(Arc::downgrade(&gate));
+        gate
     }
 }
 
 /// Holds the deadline at which a connection is closed.
 pub(crate) struct ConnectionDeadline {
-    /// Held until the handshake completes.
-    permit: Mutex<Option<OwnedSemaphorePermit>>,
+    /// Whether the handshake has completed.
+    is_open: AtomicBool,
     /// `None`: no deadline.
     ends: watch::Sender<Option<Instant>>,
 }
 
 impl ConnectionDeadline {
-    /// Releases the permit and clears the deadline after an accepted `Hello`.
+    /// Leaves the limit and clears the deadline after an accepted `Hello`.
     pub(super) fn open(&self) {
-        drop(self.permit.lock().take());
+        self.is_open.store(true, Ordering::Release);
         self.ends.send_replace(None);
+    }
+
+    /// Moves the deadline to now, unless the handshake has just completed.
+    fn evict(&self) {
+        (self.ends).send_modify(|ends| *ends = ends.map(|_| Instant::now()));
+    }
+
+    /// Resolves at the deadline.
+    pub(super) async fn passed(&self) {
+        ended(self.ends.subscribe()).await;
     }
 
     /// Schedules the close of a connection whose stream has ended.
@@ -70,15 +94,23 @@ impl ConnectionDeadline {
     }
 }
 
-/// A TCP stream whose reads time out at its gate's deadline.
+/// What a request learns about its connection.
+#[derive(Clone)]
+pub(super) struct PeerConnectInfo {
+    pub(super) gate: Arc<ConnectionDeadline>,
+    /// The broker of the other end's certificate; `None` in plaintext.
+    pub(super) certified: Option<BrokerId>,
+}
+
+/// A socket whose reads time out at its gate's deadline.
 pub(super) struct DeadlineStream {
-    stream: TcpStream,
+    stream: Socket,
     gate: Arc<ConnectionDeadline>,
     ending: Pin<Box<dyn Future<Output = ()> + Send>>,
 }
 
 impl DeadlineStream {
-    pub(super) fn new(stream: TcpStream, gate: Arc<ConnectionDeadline>) -> Self {
+    pub(super) fn new(stream: Socket, gate: Arc<ConnectionDeadline>) -> Self {
         let ending = Box::pin(ended(gate.ends.subscribe()));
         Self {
             stream,
@@ -108,10 +140,13 @@ async fn ended(mut ends: watch::Receiver<Option<Instant>>) {
 }
 
 impl Connected for DeadlineStream {
-    type ConnectInfo = Arc<ConnectionDeadline>;
+    type ConnectInfo = PeerConnectInfo;
 
-    fn connect_info(&self) -> Arc<ConnectionDeadline> {
-        self.gate.clone()
+    fn connect_info(&self) -> PeerConnectInfo {
+        PeerConnectInfo {
+            gate: self.gate.clone(),
+            certified: certified_broker(&self.stream),
+        }
     }
 }
 

@@ -7,7 +7,8 @@ use model::ReplicaId;
 use tokio::time::timeout;
 
 use super::StreamFence;
-use super::gate::ConnectionDeadline;
+use super::gate::PeerConnectInfo;
+use crate::authentication::check_certified;
 use crate::link::PeerLink;
 use crate::network::PeerContext;
 use crate::replies::Replies;
@@ -24,6 +25,7 @@ struct Inbound {
     hello: Hello,
     /// Set by the first frame after the `Hello`.
     turn: Option<StreamFence>,
+    is_plain: bool,
 }
 
 /// Why a stream ends.
@@ -40,24 +42,22 @@ pub(super) async fn run(
     shared: Arc<PeerContext>,
     mut incoming: Incoming,
     replies: Arc<Replies>,
-    gate: Option<Arc<ConnectionDeadline>>,
+    connection: PeerConnectInfo,
 ) {
     let mut stopped = shared.stop.subscribe();
     tokio::select! {
-        () = serve(&shared, &mut incoming, &replies, gate.as_deref()) => {}
+        () = serve(&shared, &mut incoming, &replies, &connection) => {}
         _ = stopped.wait_for(|stop| *stop) => {}
     }
     replies.close();
-    if let Some(gate) = gate {
-        gate.close();
-    }
+    connection.gate.close();
 }
 
 async fn serve(
     shared: &Arc<PeerContext>,
     incoming: &mut Incoming,
     replies: &Arc<Replies>,
-    gate: Option<&ConnectionDeadline>,
+    connection: &PeerConnectInfo,
 ) {
     let limits = &shared.settings.limits;
     let hello = match timeout(limits.connect_timeout, incoming.next()).await {
@@ -70,23 +70,27 @@ async fn serve(
         // This broker dialled itself. The dialler detects that from the reply.
         return replies.send_control(PeerFrame::Hello(me));
     }
-    if let Err(reason) = shared.check_peer(&hello) {
+    let certified = check_certified(connection.certified, &hello);
+    if let Err(reason) = certified.and_then(|()| shared.check_peer(&hello)) {
         shared.log_refusal(hello.broker, &reason);
         return replies.send_control(PeerFrame::Refusal { reason });
     }
     replies.send_control(PeerFrame::Hello(me));
-    if let Some(gate) = gate {
-        gate.open();
-    }
+    connection.gate.open();
     let link = shared.record_hello(hello.clone());
     replies.count(link.counters.clone());
     link.inbound.fetch_add(1, Ordering::AcqRel);
+    let is_plain = connection.certified.is_none();
+    if is_plain {
+        link.plain_inbound.fetch_add(1, Ordering::AcqRel);
+    }
     let mut inbound = Inbound {
         shared: shared.clone(),
         replies: replies.clone(),
         link,
         hello,
         turn: None,
+        is_plain,
     };
     match inbound.read(incoming).await {
         InboundEnd::Refused(reason) => {
@@ -103,6 +107,9 @@ async fn serve(
 impl Drop for Inbound {
     fn drop(&mut self) {
         self.link.inbound.fetch_sub(1, Ordering::AcqRel);
+        if self.is_plain {
+            self.link.plain_inbound.fetch_sub(1, Ordering::AcqRel);
+        }
     }
 }
 

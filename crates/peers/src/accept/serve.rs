@@ -4,12 +4,12 @@ use std::convert::Infallible;
 use std::future::{Ready, ready};
 use std::io;
 use std::net::TcpListener;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use futures_util::{Stream, StreamExt};
+use futures_util::StreamExt;
+use futures_util::stream::{self, BoxStream};
 use rpc::framing::response;
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
@@ -23,7 +23,9 @@ use tonic::server::NamedService;
 use tonic::transport::Server;
 use tower::Service;
 
-use super::gate::{ConnectionDeadline, DeadlineStream, HandshakeLimiter};
+use super::gate::{
+    ConnectionDeadline, DeadlineStream, HANDSHAKES_MAX, HandshakeLimiter, PeerConnectInfo,
+};
 use super::inbound;
 use crate::PeerLimits;
 use crate::dial::PATH;
@@ -55,8 +57,8 @@ pub(crate) fn serve(
         tasks.push(core.spawn(serving));
         queues.push(queue);
     }
-    let door = HandshakeLimiter::new(shared.settings.limits.connect_timeout);
-    let accepting = accept(listener, queues, door, shared.stop.subscribe());
+    let limiter = HandshakeLimiter::new(shared.settings.limits.connect_timeout);
+    let accepting = accept(listener, queues, limiter, shared.stop.subscribe());
     tasks.extend(cores.first().map(|core| core.spawn(accepting)));
     tasks
 }
@@ -75,7 +77,7 @@ async fn serve_core(
     };
     let serving = server
         .add_service(service)
-        .serve_with_incoming_shutdown(CoreConnections(accepted), stop);
+        .serve_with_incoming_shutdown(connections(shared.clone(), accepted), stop);
     if let Err(error) = serving.await {
         tracing::error!(%error, "peer server stopped on one core");
     }
@@ -96,7 +98,7 @@ fn tuned(server: Server, limits: &PeerLimits) -> Server {
 async fn accept(
     listener: TcpListener,
     queues: Vec<mpsc::Sender<PeerConnection>>,
-    door: HandshakeLimiter,
+    mut limiter: HandshakeLimiter,
     mut stopped: watch::Receiver<bool>,
 ) {
     let listener = match tokio::net::TcpListener::from_std(listener) {
@@ -105,7 +107,7 @@ async fn accept(
     };
     let accepting = async {
         for queue in queues.iter().cycle() {
-            let arrived = next(&listener, &door).await;
+            let arrived = next(&listener, &mut limiter).await;
             // The receiver is dropped only at shutdown.
             let _ = queue.send(arrived).await;
         }
@@ -116,46 +118,58 @@ async fn accept(
     }
 }
 
-async fn next(listener: &tokio::net::TcpListener, door: &HandshakeLimiter) -> PeerConnection {
+async fn next(
+    listener: &tokio::net::TcpListener,
+    limiter: &mut HandshakeLimiter,
+) -> PeerConnection {
     loop {
-        let (stream, from) = match listener.accept().await {
-            Ok(accepted) => accepted,
+        let stream = match listener.accept().await {
+            Ok((stream, _)) => stream,
             Err(error) => {
                 tracing::debug!(%error, "cannot accept a peer connection, retrying");
                 sleep(PAUSE).await;
                 continue;
             }
         };
-        let Some(gate) = door.enter() else {
-            tracing::debug!(%from, "peer connection closed: too many handshakes are pending");
-            continue;
-        };
         // Detach the socket so that it can move to its core's runtime. This fails only for a closed socket.
         if let Ok(stream) = stream.set_nodelay(true).and_then(|()| stream.into_std()) {
-            return (stream, gate);
+            return (stream, limiter.enter());
         }
     }
 }
 
 type PeerConnection = (std::net::TcpStream, Arc<ConnectionDeadline>);
 
-/// The connections assigned to one core.
-struct CoreConnections(mpsc::Receiver<PeerConnection>);
+/// The connections assigned to one core, each once its TLS handshake is complete.
+fn connections(
+    shared: Arc<PeerContext>,
+    mut accepted: mpsc::Receiver<PeerConnection>,
+) -> BoxStream<'static, io::Result<DeadlineStream>> {
+    stream::poll_fn(move |context| accepted.poll_recv(context))
+        .map(move |connection| authenticate(shared.clone(), connection))
+        // More than the limiter leaves pending, so that silent connections never hold up a new one.
+        .buffer_unordered(2 * HANDSHAKES_MAX)
+        .filter_map(|stream| ready(stream.map(Ok)))
+        .boxed()
+}
 
-impl Stream for CoreConnections {
-    type Item = io::Result<DeadlineStream>;
-
-    fn poll_next(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<io::Result<DeadlineStream>>> {
-        let arrived = self.0.poll_recv(context);
-        arrived.map(|arrived| {
-            let gated =
-                |(stream, gate)| Ok(DeadlineStream::new(TcpStream::from_std(stream)?, gate));
-            arrived.map(gated)
-        })
+async fn authenticate(
+    shared: Arc<PeerContext>,
+    (stream, gate): PeerConnection,
+) -> Option<DeadlineStream> {
+    let stream = TcpStream::from_std(stream).ok()?;
+    let accepted = tokio::select! {
+        accepted = shared.settings.tls.accept_peer(stream) => accepted,
+        () = gate.passed() => return None,
+    };
+    match accepted {
+        Ok(socket) => return Some(DeadlineStream::new(socket, gate)),
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            shared.key_refusals.log(error.to_string());
+        }
+        Err(error) => tracing::debug!(%error, "peer connection ended during its handshake"),
     }
+    None
 }
 
 /// `strandline.internal.v1.Peer`.
@@ -180,10 +194,10 @@ impl Service<Request<Body>> for PeerService {
             let status = Status::unimplemented("brokers call nothing but Connect on this port");
             return ready(Ok(status.into_http()));
         }
-        let gate = request
-            .extensions()
-            .get::<Arc<ConnectionDeadline>>()
-            .cloned();
+        let Some(connection) = request.extensions().get::<PeerConnectInfo>().cloned() else {
+            let status = Status::internal("the request's connection is unknown");
+            return ready(Ok(status.into_http()));
+        };
         let limits = &self.0.settings.limits;
         // Twice the sender's own limit: it may have abandoned requests that are still open here.
         let replies = Replies::new(2 * limits.queue_bytes_max, limits.frame_bytes_max);
@@ -192,7 +206,7 @@ impl Service<Request<Body>> for PeerService {
             replies: replies.clone(),
             gather: HeartbeatTimer::new(limits.heartbeat_gather),
         };
-        tokio::spawn(inbound::run(self.0.clone(), incoming, replies, gate));
+        tokio::spawn(inbound::run(self.0.clone(), incoming, replies, connection));
         ready(Ok(response(sent.map(Ok))))
     }
 }

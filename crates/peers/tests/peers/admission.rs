@@ -17,20 +17,20 @@ use crate::cluster::{Broker, Memory, PATIENCE, Running, brokers, free_address, u
 
 const CLUSTER: ClusterId = ClusterId::from_bytes([1; 16]);
 
-fn members(count: u32) -> Vec<Broker> {
+pub(crate) fn members(count: u32) -> Vec<Broker> {
     let mut brokers = brokers(count);
     brokers.iter_mut().for_each(|b| b.is_member(CLUSTER));
     brokers
 }
 
-fn is_connected(running: &Running, broker: u32) -> bool {
+pub(crate) fn is_connected(running: &Running, broker: u32) -> bool {
     let stats = running.network.stats();
     stats
         .iter()
         .any(|peer| peer.broker == BrokerId::new(broker) && peer.connected)
 }
 
-async fn connected(all: &[&Running]) {
+pub(crate) async fn connected(all: &[&Running]) {
     until("all are connected", || {
         all.iter().all(|running| {
             running
@@ -209,7 +209,7 @@ async fn unknown_brokers_are_limited_and_removed_after_they_disconnect() {
     join_all([known.stop(), last.stop()]).await;
 }
 
-struct Echo;
+pub(crate) struct Echo;
 
 impl GroupInbox for Echo {
     fn deliver(&self, from: Option<ReplicaId>, request: PeerRequest, reply: ReplySlot) {
@@ -218,7 +218,11 @@ impl GroupInbox for Echo {
     }
 }
 
-async fn call(running: &Running, to: u64, kind: RequestKind) -> Result<PeerReply, PeerCallError> {
+pub(crate) async fn call(
+    running: &Running,
+    to: u64,
+    kind: RequestKind,
+) -> Result<PeerReply, PeerCallError> {
     let request = PeerRequest {
         group: GroupId::METADATA,
         kind,

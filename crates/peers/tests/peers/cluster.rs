@@ -106,6 +106,7 @@ pub(crate) fn broker(number: u32, initial_brokers: u32, addresses: &[String]) ->
                 ..PeerLimits::default()
             },
             jitter_seed: number.into(),
+            tls: tls::BrokerTls::default(),
         },
         memory: Memory::default(),
         fresh: ClusterId::from_bytes(id),

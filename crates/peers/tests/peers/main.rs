@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 
 mod admission;
+mod authentication;
 mod cluster;
 mod conformance;
 mod forming;
