@@ -56,7 +56,7 @@ use model::access::QuotaKey;
 
 use crate::call::KafkaRequestContext;
 use crate::closed::KafkaCloseReason;
-use crate::login::{KafkaLogin, precedes_login};
+use crate::login::KafkaLogin;
 use crate::reply::KafkaReply;
 use crate::rights;
 
@@ -132,6 +132,14 @@ fn encode<R: ApiRequest>(
     let mut written = WireWriter::default();
     response.write(&mut written, R::API.form(call.version))?;
     Ok(KafkaReply::Ready(written))
+}
+
+/// Whether clients send this API before they are logged in. Charging it would throttle all of them as one user.
+const fn precedes_login(api: Api) -> bool {
+    matches!(
+        api,
+        Api::ApiVersions | Api::SaslHandshake | Api::SaslAuthenticate
+    )
 }
 
 /// Whether the request reads cluster metadata or bases a change on it. All brokers must agree right after a change.

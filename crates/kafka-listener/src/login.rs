@@ -38,14 +38,6 @@ pub(crate) struct KafkaLogin {
     failure: Option<KafkaCloseReason>,
 }
 
-/// Whether clients send this API before they are logged in.
-pub(crate) const fn precedes_login(api: Api) -> bool {
-    matches!(
-        api,
-        Api::ApiVersions | Api::SaslHandshake | Api::SaslAuthenticate
-    )
-}
-
 impl KafkaLogin {
     pub(crate) fn new(broker: &Arc<Broker>, origin: ClientOrigin) -> Self {
         Self {
@@ -68,20 +60,23 @@ impl KafkaLogin {
     }
 
     /// Returns the caller for one request, or why the connection must close instead.
-    pub(crate) fn begin_request(&self, api: Api) -> Result<Caller, KafkaCloseReason> {
+    pub(crate) fn begin_request(&mut self, api: Api) -> Result<Caller, KafkaCloseReason> {
         if self.exchange.is_some() {
             return match api {
                 Api::SaslHandshake | Api::SaslAuthenticate => Ok(self.caller.clone()),
                 _ => Err(unexpected(api, "a SASL login is in progress")),
             };
         }
-        // A client that is about to log in must not be reported as anonymous.
-        if precedes_login(api) && *self.caller.principal() == Principal::Anonymous {
-            return Ok(self.caller.clone());
-        }
         match self.caller.for_request(api.name()) {
+            Ok(caller) => {
+                // The user that the certificate names may have been created since the client connected.
+                if caller.principal() != self.caller.principal() {
+                    self.caller = caller.clone();
+                }
+                Ok(caller)
+            }
             Err(_) if api == Api::SaslHandshake && self.has_expired() => Ok(self.caller.clone()),
-            caller => caller.map_err(KafkaCloseReason::NoSession),
+            Err(error) => Err(KafkaCloseReason::NoSession(error)),
         }
     }
 
@@ -209,7 +204,9 @@ impl KafkaLogin {
     }
 
     fn has_expired(&self) -> bool {
-        self.caller.session_lifetime() == Some(Duration::ZERO)
+        // The time left is never reported as less than a millisecond.
+        let left = self.caller.session_lifetime();
+        left.is_some_and(|left| left <= Duration::from_millis(1))
     }
 
     /// Closes the connection after the current response, and returns that response's code.

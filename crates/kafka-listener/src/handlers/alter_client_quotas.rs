@@ -31,7 +31,9 @@ impl KafkaHandler for AlterClientQuotasRequest {
 }
 
 async fn alter(request: &AlterClientQuotasRequest, call: &KafkaRequestContext) -> EntryOutcomes {
-    if let Err(rejection) = check_request(call, Operation::AlterConfigs, request.entries.len()) {
+    // Each change repeats its entity in the metadata command.
+    let counts = request.entries.iter().map(|entry| entry.ops.len().max(1));
+    if let Err(rejection) = check_request(call, Operation::AlterConfigs, counts.sum()) {
         return EntryOutcomes::refused(rejection);
     }
     let (mut outcomes, changes) = validate(request);

@@ -162,7 +162,7 @@ async fn each_deleting_filter_lists_its_matches() {
             (0, 2),
             (0, 2),
             (0, 0),
-            (ErrorCode::InvalidRequest.into(), 0)
+            (i16::from(ErrorCode::InvalidRequest), 0)
         ]
     );
     assert_eq!(
@@ -183,5 +183,8 @@ async fn the_matches_of_one_request_are_bounded() {
         .await
         .filter_results;
     assert_eq!(results[99].matching_acls.len(), 100);
-    assert_eq!(results[100].error_code, ErrorCode::PolicyViolation.into());
+    assert_eq!(
+        results[100].error_code,
+        i16::from(ErrorCode::PolicyViolation)
+    );
 }

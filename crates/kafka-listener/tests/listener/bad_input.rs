@@ -68,7 +68,10 @@ async fn an_unsupported_api_versions_request_gets_the_supported_versions() {
         .unwrap();
     assert_eq!(said, 9);
     let versions = ApiVersionsResponse::read(&mut answer, Api::ApiVersions.form(0)).unwrap();
-    assert_eq!(versions.error_code, ErrorCode::UnsupportedVersion.into());
+    assert_eq!(
+        versions.error_code,
+        i16::from(ErrorCode::UnsupportedVersion)
+    );
     assert_eq!(
         (
             versions.api_keys[0].api_key,
@@ -134,7 +137,7 @@ async fn batches_that_break_a_rule_are_refused_with_kafkas_codes_and_leave_no_tr
         ("too large", large, ErrorCode::MessageTooLarge),
     ] {
         let answer = client.produce("t", batch).await;
-        assert_eq!(answer.error_code, code.into(), "{what}: {answer:?}");
+        assert_eq!(answer.error_code, i16::from(code), "{what}: {answer:?}");
         assert_eq!(answer.base_offset, -1, "{what}");
         assert!(answer.error_message.is_some(), "{what}");
     }
@@ -152,15 +155,15 @@ async fn acks_that_are_none_and_topics_that_cannot_be_are_refused_for_each_parti
     let strange = client
         .ask(&produce_request("t", 2, vec![batch.clone()]), 9)
         .await;
-    assert_eq!(code(&strange), ErrorCode::InvalidRequiredAcks.into());
+    assert_eq!(code(&strange), i16::from(ErrorCode::InvalidRequiredAcks));
     let nameless = client
         .ask(&produce_request("a/b", -1, vec![batch.clone()]), 9)
         .await;
-    assert_eq!(code(&nameless), ErrorCode::InvalidTopicException.into());
+    assert_eq!(code(&nameless), i16::from(ErrorCode::InvalidTopicException));
     let mut by_id = produce_request("", -1, vec![batch]);
     by_id.topic_data[0].topic_id = [9; 16];
     let unknown = client.ask::<ProduceRequest>(&by_id, 13).await;
-    assert_eq!(code(&unknown), ErrorCode::UnknownTopicId.into());
+    assert_eq!(code(&unknown), i16::from(ErrorCode::UnknownTopicId));
 }
 
 #[tokio::test]

@@ -38,7 +38,10 @@ async fn a_first_login_replaces_the_user_of_a_certificate() {
         0
     );
     let back = log_in_plain(&mut client, "proxy", PASSWORD).await;
-    assert_eq!(back.error_code, ErrorCode::SaslAuthenticationFailed.into());
+    assert_eq!(
+        back.error_code,
+        i16::from(ErrorCode::SaslAuthenticationFailed)
+    );
 }
 
 #[tokio::test]
@@ -54,7 +57,7 @@ async fn a_broker_needs_no_rule_and_cannot_log_in_as_a_user() {
         0
     );
     let refused = client.ask(&handshake("PLAIN"), 1).await;
-    assert_eq!(refused.error_code, ErrorCode::IllegalSaslState.into());
+    assert_eq!(refused.error_code, i16::from(ErrorCode::IllegalSaslState));
 }
 
 #[tokio::test]

@@ -74,7 +74,7 @@ async fn a_member_learns_its_id_joins_shares_out_commits_and_leaves() {
     let stage = Stage::open().await;
     let mut client = stage.client_of("t", 1).await;
     let first = client.ask(&join(""), 9).await;
-    assert_eq!(first.error_code, ErrorCode::MemberIdRequired.into());
+    assert_eq!(first.error_code, i16::from(ErrorCode::MemberIdRequired));
     let member = first.member_id;
     assert!(member.starts_with("tests-"), "{member}");
     let joined = client.ask(&join(&member), 9).await;
@@ -106,9 +106,9 @@ async fn a_member_learns_its_id_joins_shares_out_commits_and_leaves() {
         response.topics[0].partitions[0].error_code
     };
     let stale = client.ask(&commit(&member, generation_id - 1), 9).await;
-    assert_eq!(code(stale), ErrorCode::IllegalGeneration.into());
+    assert_eq!(code(stale), i16::from(ErrorCode::IllegalGeneration));
     let stranger = client.ask(&commit("", -1), 9).await;
-    assert_eq!(code(stranger), ErrorCode::UnknownMemberId.into());
+    assert_eq!(code(stranger), i16::from(ErrorCode::UnknownMemberId));
     assert_eq!(committed(&mut client).await, None);
     assert_eq!(
         code(client.ask(&commit(&member, generation_id), 9).await),
@@ -133,7 +133,7 @@ async fn a_member_learns_its_id_joins_shares_out_commits_and_leaves() {
     let again = client.ask(&leave, 5).await;
     assert_eq!(
         again.members[0].error_code,
-        ErrorCode::UnknownMemberId.into()
+        i16::from(ErrorCode::UnknownMemberId)
     );
 }
 
@@ -179,7 +179,7 @@ async fn a_consumer_protocol_member_receives_and_releases_partitions() {
             .all(|one| !left[0].partitions.contains(one))
     );
     let fenced = client.ask(&beat("a", 1_000, None), 1).await;
-    assert_eq!(fenced.error_code, ErrorCode::FencedMemberEpoch.into());
+    assert_eq!(fenced.error_code, i16::from(ErrorCode::FencedMemberEpoch));
     let gone = client.ask(&beat("b", -1, None), 1).await;
     assert_eq!((gone.error_code, gone.member_epoch), (0, -1));
 }
@@ -194,12 +194,12 @@ async fn a_transactional_producer_is_rejected_at_once() {
         coordinator_keys: vec!["tx".to_owned()],
     };
     let new = client.ask(&find, 4).await.coordinators.remove(0);
-    assert_eq!(new.error_code, ErrorCode::UnsupportedVersion.into());
+    assert_eq!(new.error_code, i16::from(ErrorCode::UnsupportedVersion));
     assert!(new.error_message.unwrap().contains("no transactions"));
     let old = client.ask(&find, 2).await;
     assert_eq!(
         old.error_code,
-        ErrorCode::TransactionalIdAuthorizationFailed.into()
+        i16::from(ErrorCode::TransactionalIdAuthorizationFailed)
     );
     let begin = InitProducerIdRequest {
         transactional_id: Some("tx".to_owned()),
@@ -228,7 +228,7 @@ async fn offsets_are_committed_and_found_by_topic_id() {
         let topic = client.ask(&request, 10).await.topics.remove(0);
         assert_eq!(
             (topic.topic_id, topic.partitions[0].error_code),
-            (topic_id, code.into())
+            (topic_id, i16::from(code))
         );
         let request = OffsetFetchRequest {
             groups: vec![OffsetFetchRequestGroup {
@@ -252,7 +252,7 @@ async fn offsets_are_committed_and_found_by_topic_id() {
         let found = &topic.partitions[0];
         assert_eq!(
             (topic.topic_id, found.error_code, found.committed_offset),
-            (topic_id, code.into(), offset)
+            (topic_id, i16::from(code), offset)
         );
     }
     assert_eq!(committed(&mut client).await, Some(5));

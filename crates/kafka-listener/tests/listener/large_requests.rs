@@ -57,7 +57,7 @@ async fn a_stalled_large_request_blocks_no_other_producer() {
         let written = client.produce("t", large_batch(300_000));
         let written = timeout(Duration::from_secs(10), written).await;
         let written = written.expect("stalled clients block no producer");
-        assert_eq!(written.error_code, ErrorCode::None.into());
+        assert_eq!(written.error_code, i16::from(ErrorCode::None));
         drop(silent);
     }
 }
@@ -72,7 +72,7 @@ async fn memory_that_the_silent_hold_is_taken_from_them_once_it_is_needed() {
     let mut client = stage.client_of("t", 1).await;
     let _silent = announcers(&stage, 60, 1 << 20, 20 << 10).await;
     let written = client.produce("t", large_batch(300_000)).await;
-    assert_eq!(written.error_code, ErrorCode::None.into());
+    assert_eq!(written.error_code, i16::from(ErrorCode::None));
 }
 
 #[tokio::test]
@@ -88,7 +88,7 @@ async fn an_oversized_request_is_refused_per_partition_and_the_connection_stays_
         let answer = client.answer::<ProduceRequest>(version, first).await;
         let answers = answer.responses[0].partition_responses.iter();
         let codes: Vec<_> = answers.map(|one| (one.index, one.error_code)).collect();
-        let refused = (0..12).map(|index| (index, ErrorCode::MessageTooLarge.into()));
+        let refused = (0..12).map(|index| (index, i16::from(ErrorCode::MessageTooLarge)));
         assert_eq!(codes, refused.collect::<Vec<_>>());
         let reason = &answer.responses[0].partition_responses[0].error_message;
         let names_limit = |reason: &String| reason.contains("the limit of 1048576 bytes");

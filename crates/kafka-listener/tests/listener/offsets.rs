@@ -142,7 +142,7 @@ async fn a_client_that_knows_another_leader_looks_again() {
         (epoch + 1, ErrorCode::UnknownLeaderEpoch),
     ] {
         let read = fetched(&mut client, fetch(0, known)).await;
-        assert_eq!(read.error_code, code.into(), "{known}");
+        assert_eq!(read.error_code, i16::from(code), "{known}");
     }
     let request = FetchRequest {
         session_id: 3,
@@ -150,7 +150,10 @@ async fn a_client_that_knows_another_leader_looks_again() {
         ..fetch(0, -1)
     };
     let refused = client.ask(&request, 12).await;
-    assert_eq!(refused.error_code, ErrorCode::FetchSessionIdNotFound.into());
+    assert_eq!(
+        refused.error_code,
+        i16::from(ErrorCode::FetchSessionIdNotFound)
+    );
 }
 
 #[tokio::test]

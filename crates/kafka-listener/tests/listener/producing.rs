@@ -75,9 +75,15 @@ async fn a_retry_gets_the_original_offset_or_a_duplicate_error() {
         );
     }
     let old = client.produce("t", nth(1)).await;
-    assert_eq!(old.error_code, ErrorCode::DuplicateSequenceNumber.into());
+    assert_eq!(
+        old.error_code,
+        i16::from(ErrorCode::DuplicateSequenceNumber)
+    );
     let gap = client.produce("t", nth(9)).await;
-    assert_eq!(gap.error_code, ErrorCode::OutOfOrderSequenceNumber.into());
+    assert_eq!(
+        gap.error_code,
+        i16::from(ErrorCode::OutOfOrderSequenceNumber)
+    );
     assert_eq!(client.produce("t", nth(8)).await.base_offset, 8);
 }
 

@@ -40,7 +40,7 @@ async fn a_login_in_any_version_gives_the_connection_the_users_rights() {
         let mut client = stage.client().await;
         assert_eq!(
             write(&mut client).await,
-            ErrorCode::TopicAuthorizationFailed.into()
+            i16::from(ErrorCode::TopicAuthorizationFailed)
         );
         let done = log_in_scram(&mut client, "app", version).await;
         assert_eq!((done.error_code, done.session_lifetime_ms), (0, 0));
@@ -88,7 +88,7 @@ async fn wrong_credentials_get_their_error_and_then_the_connection_closes() {
         let failed = client.answer::<SaslAuthenticateRequest>(2, asked).await;
         assert_eq!(
             failed.error_code,
-            ErrorCode::SaslAuthenticationFailed.into()
+            i16::from(ErrorCode::SaslAuthenticationFailed)
         );
         assert!(failed.error_message.is_some());
         assert_eq!(client.next().await, None);
@@ -102,7 +102,7 @@ async fn plain_is_not_offered_without_tls() {
     let refused = client.ask(&handshake("PLAIN"), 1).await;
     assert_eq!(
         refused.error_code,
-        ErrorCode::UnsupportedSaslMechanism.into()
+        i16::from(ErrorCode::UnsupportedSaslMechanism)
     );
     assert_eq!(refused.mechanisms.len(), 2, "{refused:?}");
     assert_eq!(client.next().await, None);
@@ -172,7 +172,7 @@ async fn a_session_is_renewed_between_pipelined_requests_but_only_as_the_same_us
     let switched = log_in_plain(&mut client, "other", PASSWORD).await;
     assert_eq!(
         switched.error_code,
-        ErrorCode::SaslAuthenticationFailed.into()
+        i16::from(ErrorCode::SaslAuthenticationFailed)
     );
     assert_eq!(client.next().await, None);
 }

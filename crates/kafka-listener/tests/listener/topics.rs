@@ -61,7 +61,7 @@ async fn a_reader_of_a_deleted_topic_gets_no_records_of_its_successor() {
     let partition = &answer.responses[0].partitions[0];
     assert_eq!(
         partition.error_code,
-        ErrorCode::UnknownTopicId.into(),
+        i16::from(ErrorCode::UnknownTopicId),
         "{answer:?}"
     );
     assert_ne!(id_of(&mut client, "t").await, old);
@@ -134,7 +134,7 @@ async fn configs_are_set_shown_with_their_source_and_given_back() {
     let unknown = client.ask(&alter(0, "retention.years", Some("7")), 1).await;
     assert_eq!(
         unknown.responses[0].error_code,
-        ErrorCode::InvalidConfig.into()
+        i16::from(ErrorCode::InvalidConfig)
     );
 }
 

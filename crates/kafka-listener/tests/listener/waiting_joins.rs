@@ -59,7 +59,7 @@ async fn a_large_join_is_refused_while_waiting_joins_hold_the_memory() {
     let refused = other.ask(&large("h"), LEARNS_ITS_ID).await;
     assert_eq!(
         refused.error_code,
-        ErrorCode::CoordinatorNotAvailable.into()
+        i16::from(ErrorCode::CoordinatorNotAvailable)
     );
 
     // A small request passes, and ends the wait.
@@ -68,7 +68,7 @@ async fn a_large_join_is_refused_while_waiting_joins_hold_the_memory() {
     let joined = follower.answer::<JoinGroupRequest>(JOINS_AT_ONCE, waiting);
     assert_eq!(joined.await.error_code, 0);
     let retried = other.ask(&large("h"), LEARNS_ITS_ID).await;
-    assert_eq!(retried.error_code, ErrorCode::MemberIdRequired.into());
+    assert_eq!(retried.error_code, i16::from(ErrorCode::MemberIdRequired));
 }
 
 #[tokio::test]
