@@ -16,12 +16,14 @@ use rpc::framing::{IncomingMessages, MessageParser, response};
 use rpc::v1;
 use rpc::v1::consumer_server::Consumer;
 use tonic::body::Body;
-use tonic::codegen::http::{HeaderMap, Request, Response};
+use tonic::codegen::http::request::Parts;
+use tonic::codegen::http::{Request, Response};
 use tonic::metadata::MetadataMap;
 use tonic::server::NamedService;
 use tonic::{Status, Streaming};
 use tower::Service;
 
+use crate::access::GrpcCaller;
 use crate::broken_message::explained;
 use crate::consumer::ConsumerService;
 use crate::permit_body::hold;
@@ -98,11 +100,19 @@ impl BulkCalls for BulkProduce {
         let decoder = BoundedDecoder::default();
         let requests = IncomingMessages::new(body, parser);
         let requests = requests.map(move |message| decoder.read(message?));
-        let headers = MetadataMap::from_headers(head.headers);
-        let results = self.service.stream(requests, &headers);
-        let response = response(results.map(|results| results.map(|results| pieces::of(&results))));
-        Box::pin(std::future::ready(Ok(response)))
+        open_stream(&head, |caller| {
+            let results = self.service.stream(requests, caller);
+            response(results.map(|results| results.map(|results| pieces::of(&results))))
+        })
     }
+}
+
+fn open_stream(head: &Parts, open: impl FnOnce(GrpcCaller) -> Response<Body>) -> ResponseFuture {
+    let response = match GrpcCaller::in_extensions(&head.extensions) {
+        Ok(caller) => open(caller),
+        Err(status) => status.into_http(),
+    };
+    Box::pin(std::future::ready(Ok(response)))
 }
 
 /// Fetch and Subscribe.
@@ -118,16 +128,16 @@ impl BulkCalls for BulkConsume {
             "/strandline.v1.Consumer/Subscribe" => {
                 let (head, body) = request.into_parts();
                 let requests = self.requests(body);
-                let headers = MetadataMap::from_headers(head.headers);
-                let messages = self.service.stream(requests, &headers);
-                let messages = messages.map(|message| message.map(pieces::of_subscription));
-                Box::pin(std::future::ready(Ok(response(messages))))
+                open_stream(&head, |caller| {
+                    let messages = self.service.stream(requests, caller);
+                    response(messages.map(|message| message.map(pieces::of_subscription)))
+                })
             }
             "/strandline.v1.Consumer/Fetch" => {
                 let (head, body) = request.into_parts();
                 let requests = self.requests(body);
                 let service = Arc::clone(&self.service);
-                Box::pin(fetch(service, head.headers, requests))
+                Box::pin(fetch(service, head, requests))
             }
             _ => others(request),
         }
@@ -146,14 +156,13 @@ impl BulkConsume {
 
 async fn fetch(
     service: Arc<ConsumerService>,
-    headers: HeaderMap,
+    head: Parts,
     mut requests: Streaming<v1::FetchRequest>,
 ) -> Result<Response<Body>, Infallible> {
     let fetched = match requests.message().await {
         Ok(Some(request)) => {
-            let metadata = MetadataMap::from_headers(headers);
-            let request =
-                tonic::Request::from_parts(metadata, tonic::Extensions::default(), request);
+            let metadata = MetadataMap::from_headers(head.headers);
+            let request = tonic::Request::from_parts(metadata, head.extensions, request);
             service.fetch(request).await
         }
         Ok(None) => Err(Status::invalid_argument("the call has no request")),

@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use broker::Broker;
 use model::TopicName;
+use model::access::{Operation, QuotaKey, Resource};
 use rpc::v1;
 use rpc::v1::cluster_server::Cluster;
 use tonic::{Request, Response, Status};
 
+use crate::access::GrpcCaller;
 use crate::deadline::Deadline;
-use crate::failure;
 use crate::forward::Forwarder;
 use crate::meters::Meter;
 use crate::settings::GrpcApiSettings;
@@ -82,6 +83,7 @@ impl ClusterService {
 
     async fn describe_partitions(
         &self,
+        caller: &GrpcCaller,
         request: v1::DescribePartitionsRequest,
     ) -> Result<v1::DescribePartitionsResponse, v1::Error> {
         let names: Result<Vec<_>, _> = request
@@ -90,15 +92,30 @@ impl ClusterService {
             .map(|name| TopicName::new(name))
             .collect();
         let names = names?;
+        if names.is_empty() {
+            caller.check_admitted()?;
+        }
+        for name in &names {
+            caller
+                .check(Operation::Describe, Resource::topic(name.as_str()))
+                .await?;
+        }
         if request.create_missing {
             for name in &names {
-                let there = self.broker.partitions_to_produce_to(name).await;
-                there.map_err(|error| failure::missing_topic(&error))?;
+                if self.broker.partition_count(name).is_none() {
+                    caller.throttle(Some(QuotaKey::TopicChanges)).await?;
+                    caller.partitions_or_create(name).await?;
+                }
             }
         }
-        let found = self
+        let mut found = self
             .broker
             .describe_topics((!names.is_empty()).then_some(&names[..]));
+        if names.is_empty() {
+            found
+                .topics
+                .retain(|topic| caller.may_describe(topic.name.as_str()));
+        }
         Ok(v1::DescribePartitionsResponse {
             topics: found.topics.into_iter().map(describe::topic).collect(),
             unknown: found.unknown.iter().map(ToString::to_string).collect(),
@@ -139,7 +156,8 @@ impl Cluster for ClusterService {
         request: Request<v1::DescribePartitionsRequest>,
     ) -> Result<Response<v1::DescribePartitionsResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let answer = self.describe_partitions(request.into_inner());
+        let caller = GrpcCaller::of(&request)?;
+        let answer = self.describe_partitions(&caller, request.into_inner());
         self.meters
             .partitions
             .call_refreshed(&self.broker, deadline.or_fail(answer))
@@ -151,10 +169,11 @@ impl Cluster for ClusterService {
         request: Request<v1::TransferLeadershipRequest>,
     ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let forward = self.forward.permitted(request.metadata());
+        let caller = GrpcCaller::of(&request)?;
+        let forward = self.forward.for_caller(&caller);
         let work = self
             .movements
-            .transfer(request.into_inner(), forward, deadline);
+            .transfer(&caller, request.into_inner(), forward, deadline);
         let meter = &self.meters.transfer_leadership;
         meter
             .call_refreshed(&self.broker, deadline.or_fail(work))
@@ -166,7 +185,8 @@ impl Cluster for ClusterService {
         request: Request<v1::ReassignPartitionsRequest>,
     ) -> Result<Response<v1::ReassignPartitionsResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let work = self.movements.reassign(request.into_inner());
+        let caller = GrpcCaller::of(&request)?;
+        let work = self.movements.reassign(&caller, request.into_inner());
         let meter = &self.meters.reassign;
         meter
             .call_refreshed(&self.broker, deadline.or_fail(work))
@@ -178,7 +198,8 @@ impl Cluster for ClusterService {
         request: Request<v1::RebalanceRequest>,
     ) -> Result<Response<v1::RebalanceResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let work = self.movements.rebalance(request.into_inner());
+        let caller = GrpcCaller::of(&request)?;
+        let work = self.movements.rebalance(&caller, request.into_inner());
         let meter = &self.meters.rebalance;
         meter
             .call_refreshed(&self.broker, deadline.or_fail(work))
@@ -190,7 +211,8 @@ impl Cluster for ClusterService {
         request: Request<v1::DrainRequest>,
     ) -> Result<Response<v1::DrainResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let work = self.movements.drain(request.into_inner());
+        let caller = GrpcCaller::of(&request)?;
+        let work = self.movements.drain(&caller, request.into_inner());
         let meter = &self.meters.drain;
         meter
             .call_refreshed(&self.broker, deadline.or_fail(work))
@@ -202,7 +224,8 @@ impl Cluster for ClusterService {
         request: Request<v1::UndrainRequest>,
     ) -> Result<Response<v1::UndrainResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let work = self.movements.undrain(request.into_inner());
+        let caller = GrpcCaller::of(&request)?;
+        let work = self.movements.undrain(&caller, request.into_inner());
         let meter = &self.meters.undrain;
         meter
             .call_refreshed(&self.broker, deadline.or_fail(work))
@@ -214,7 +237,8 @@ impl Cluster for ClusterService {
         request: Request<v1::DecommissionRequest>,
     ) -> Result<Response<v1::DecommissionResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let work = self.movements.decommission(request.into_inner());
+        let caller = GrpcCaller::of(&request)?;
+        let work = self.movements.decommission(&caller, request.into_inner());
         let meter = &self.meters.decommission;
         meter
             .call_refreshed(&self.broker, deadline.or_fail(work))
@@ -226,7 +250,7 @@ impl Cluster for ClusterService {
         request: Request<v1::ListMovesRequest>,
     ) -> Result<Response<v1::ListMovesResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let forward = self.forward.permitted(request.metadata());
+        let forward = self.forward.permitted(&request);
         let work = self.movements.list(request.into_inner(), forward, deadline);
         self.meters
             .list_moves

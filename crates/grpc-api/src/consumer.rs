@@ -1,7 +1,8 @@
 //! The `Consumer` service.
 
+mod allowed;
 mod gather;
-mod offsets;
+pub(crate) mod offsets;
 mod plain;
 mod relay;
 pub(crate) mod request;
@@ -16,9 +17,9 @@ use futures_util::Stream;
 use model::Offset;
 use rpc::v1;
 use rpc::v1::consumer_server::Consumer;
-use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
+use crate::access::GrpcCaller;
 use crate::codec_jobs::CodecJobs;
 use crate::deadline::Deadline;
 use crate::forward::{Forwarder, LeaderHints};
@@ -104,10 +105,11 @@ impl ConsumerService {
     pub(crate) fn stream(
         &self,
         requests: Streaming<v1::SubscribeRequest>,
-        headers: &MetadataMap,
+        caller: GrpcCaller,
     ) -> impl Stream<Item = Result<v1::SubscribeResponse, Status>> + Send + use<> {
         let subscription = SubscriptionTask {
-            forward: self.forward.permitted(headers),
+            forward: self.forward.for_caller(&caller),
+            caller,
             hints: self.hints.clone(),
             broker: Arc::clone(&self.broker),
             responder: self.responder.clone(),
@@ -126,8 +128,8 @@ impl Consumer for ConsumerService {
         request: Request<v1::FetchRequest>,
     ) -> Result<Response<v1::FetchResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let forward = self.forward.permitted(request.metadata());
-        let work = self.read(request.into_inner(), deadline, forward);
+        let caller = GrpcCaller::of(&request)?;
+        let work = self.read_allowed(&caller, request.into_inner(), deadline);
         let (message, held) = self.meters.fetch.call(work).await?.into_inner();
         let mut response = Response::new(message);
         response.extensions_mut().insert(held);
@@ -141,8 +143,9 @@ impl Consumer for ConsumerService {
         &self,
         request: Request<Streaming<v1::SubscribeRequest>>,
     ) -> Result<Response<Self::SubscribeStream>, Status> {
-        let (headers, _, requests) = request.into_parts();
-        Ok(Response::new(Box::pin(self.stream(requests, &headers))))
+        let caller = GrpcCaller::of(&request)?;
+        let messages = self.stream(request.into_inner(), caller);
+        Ok(Response::new(Box::pin(messages)))
     }
 
     async fn list_offsets(
@@ -150,8 +153,8 @@ impl Consumer for ConsumerService {
         request: Request<v1::ListOffsetsRequest>,
     ) -> Result<Response<v1::ListOffsetsResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let forward = self.forward.permitted(request.metadata());
-        let work = deadline.or_fail(self.find(request.into_inner(), forward, deadline));
+        let caller = GrpcCaller::of(&request)?;
+        let work = deadline.or_fail(self.find_allowed(&caller, request.into_inner(), deadline));
         self.meters.list_offsets.call(work).await
     }
 }

@@ -53,6 +53,15 @@ impl Deadline {
             .map(|at| at.saturating_duration_since(Instant::now()))
     }
 
+    /// Replaces the timeout in a call's headers with the remaining time.
+    pub(crate) fn write(self, metadata: &mut MetadataMap) {
+        const DIGITS_MAX: u128 = 99_999_999;
+        let millis = self.left().map(|left| left.as_millis().min(DIGITS_MAX));
+        if let Some(Ok(timeout)) = millis.map(|millis| format!("{millis}m").parse()) {
+            metadata.insert("grpc-timeout", timeout);
+        }
+    }
+
     /// Caps `wanted` at the remaining time.
     pub(crate) fn cap(self, wanted: Duration) -> Duration {
         self.0.map_or(wanted, |at| {

@@ -14,6 +14,7 @@ use model::{BrokerId, GroupName, PartitionIndex, TopicName};
 use rpc::{Reason, v1};
 
 use crate::forward::ForwardTarget;
+pub(crate) use metadata_refusal::access;
 
 pub(crate) fn partition(failed: &At<PartitionError>) -> v1::Error {
     not_serving(failed, &failed.error)
@@ -265,6 +266,9 @@ pub(crate) fn change(error: &ChangeError) -> v1::Error {
             .with("free", free),
         ChangeError::UpgradeFirst { broker, .. } => {
             said(Reason::UpgradeFirst).with("broker", broker)
+        }
+        ChangeError::OverQuota { retry_after } => {
+            said(Reason::Overloaded).with("retry_after_ms", retry_after.as_millis())
         }
         ChangeError::TooManyWaiting { bytes, limit } => said(Reason::Overloaded)
             .with("bytes", bytes)

@@ -2,6 +2,7 @@
 
 mod by_target;
 mod channels;
+pub(crate) mod headers;
 mod leader_stream;
 
 use std::collections::HashMap;
@@ -9,28 +10,29 @@ use std::iter;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::Broker;
+use broker::{Broker, Caller};
+use model::access::Principal;
 use model::{BrokerId, PartitionIndex, TopicName};
 use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::consumer_client::ConsumerClient;
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::producer_client::ProducerClient;
+use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
 use rpc::{Reason, v1};
 use tonic::Request;
 use tonic::Status;
-use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 
+use crate::access::{GrpcCaller, ends_call};
 use crate::failure;
 use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
 use crate::topic::describe::broker_id;
 pub(crate) use by_target::{TargetParts, groups};
 use channels::Channels;
+use headers::{FOR_HEADER, FORWARDED_HEADER};
 pub(crate) use leader_stream::LeaderStream;
 
-/// Marks a forwarded request, which must not be forwarded again. The value is the sender's broker id.
-const FORWARDED_HEADER: &str = "strandline-forwarded";
 /// Added to a forwarded request's timeout to cover the round trip.
 const ROUND_TRIP_MARGIN: Duration = Duration::from_secs(10);
 
@@ -65,14 +67,17 @@ impl ForwardTarget {
         &self,
         answered: Result<Vec<R>, v1::Error>,
     ) -> impl Iterator<Item = Result<R, v1::Error>> {
-        let (results, missing) = match answered {
-            Ok(results) => (results, self.unreachable("no result")),
-            Err(error) => (Vec::new(), error),
+        let (results, failure) = match answered {
+            Ok(results) => (results, None),
+            Err(error) => (Vec::new(), Some(error)),
         };
-        results
-            .into_iter()
-            .map(Ok)
-            .chain(iter::repeat(missing).map(Err))
+        let missing = move || {
+            failure
+                .clone()
+                .unwrap_or_else(|| self.unreachable("no result"))
+        };
+        let results = results.into_iter().map(Ok);
+        results.chain(iter::repeat_with(missing).map(Err))
     }
 
     /// Maps the status of a failed call. Only for requests that are safe to repeat.
@@ -80,6 +85,15 @@ impl ForwardTarget {
         let error = v1::Error::from_status(status);
         if error.reason.is_empty() {
             self.unreachable(status.message())
+        } else {
+            self.unless_unauthenticated(error)
+        }
+    }
+
+    /// Makes `NOT_PROVEN` retryable: the target did not accept this broker, which says nothing about the client.
+    pub(crate) fn unless_unauthenticated(&self, error: v1::Error) -> v1::Error {
+        if ends_call(&error) {
+            self.unreachable("it does not accept this broker without the cluster key")
         } else {
             error
         }
@@ -95,22 +109,41 @@ pub(crate) struct Forwarder {
     /// block reads.
     batch_channels: Arc<Channels>,
     message_bytes_max: usize,
+    /// The client whose rights the target checks. `None`: this broker acts for itself.
+    client: Option<Caller>,
 }
 
 impl Forwarder {
     pub(crate) fn new(broker: Arc<Broker>, settings: &GrpcApiSettings) -> Self {
         Self {
             broker,
-            channels: Arc::default(),
-            batch_channels: Arc::default(),
+            channels: Arc::new(Channels::new(settings.tls.clone())),
+            batch_channels: Arc::new(Channels::new(settings.tls.clone())),
             message_bytes_max: settings.message_bytes_max,
+            client: None,
         }
     }
 
-    /// Returns `None` if the headers mark the request as already forwarded.
-    pub(crate) fn permitted(&self, headers: &MetadataMap) -> Option<Self> {
-        let was_forwarded = headers.contains_key(FORWARDED_HEADER);
-        (!was_forwarded).then(|| self.clone())
+    /// A forwarder that acts for the request's caller. `None` if the request was already forwarded.
+    pub(crate) fn permitted<T>(&self, request: &Request<T>) -> Option<Self> {
+        self.for_caller(request.extensions().get::<GrpcCaller>()?)
+    }
+
+    /// Like [`Forwarder::permitted`].
+    pub(crate) fn for_caller(&self, caller: &GrpcCaller) -> Option<Self> {
+        (!caller.was_forwarded()).then(|| {
+            let mut forward = self.clone();
+            forward.client = Some(caller.identity.clone());
+            forward
+        })
+    }
+
+    /// A forwarder with the broker's own rights, for the steps of a call that is authorised already.
+    pub(crate) fn for_broker(&self) -> Self {
+        Self {
+            client: None,
+            ..self.clone()
+        }
     }
 
     /// The partition's leader, if it is known and remote.
@@ -135,8 +168,14 @@ impl Forwarder {
     /// Builds a request that is marked as forwarded.
     pub(crate) fn request<T>(&self, message: T, timeout: Option<Duration>) -> Request<T> {
         let mut request = Request::new(message);
-        let here = self.broker.settings().identity.broker.get();
-        request.metadata_mut().insert(FORWARDED_HEADER, here.into());
+        let here = self.broker.settings().identity.broker;
+        let client = match &self.client {
+            Some(client) => headers::encode_client(client.principal(), client.host()),
+            None => headers::encode_client(&Principal::Broker(here), None),
+        };
+        let metadata = request.metadata_mut();
+        metadata.insert(FORWARDED_HEADER, here.get().into());
+        metadata.insert_bin(FOR_HEADER, client);
         if let Some(timeout) = timeout {
             request.set_timeout(timeout.saturating_add(ROUND_TRIP_MARGIN));
         }
@@ -170,6 +209,14 @@ impl Forwarder {
 
     pub(crate) fn cluster(&self, to: &ForwardTarget) -> Result<ClusterClient<Channel>, v1::Error> {
         let client = ClusterClient::new(self.channels.to(to)?);
+        Ok(client.max_decoding_message_size(self.response_bytes_max()))
+    }
+
+    pub(crate) fn security(
+        &self,
+        to: &ForwardTarget,
+    ) -> Result<SecurityClient<Channel>, v1::Error> {
+        let client = SecurityClient::new(self.channels.to(to)?);
         Ok(client.max_decoding_message_size(self.response_bytes_max()))
     }
 

@@ -4,12 +4,14 @@ mod lag;
 mod requests;
 mod reset;
 mod responses;
+mod rights;
 mod routing;
 
 use std::sync::Arc;
 
 use broker::{Broker, FetchOffsets, GroupDetails, LeaveGroup, NamedPartition};
 use futures_util::FutureExt;
+use model::access::{Operation, Resource};
 use model::{Clock, GroupName, MemberId};
 use rpc::v1;
 use rpc::v1::group_server::Group;
@@ -78,15 +80,20 @@ impl GroupService {
             call.message.member = requests::new_member();
         }
         let wanted = requests::join(&call)?;
-        let (group, member) = (wanted.group.clone(), wanted.member.clone());
+        let caller = call.caller.clone();
+        let group = rights::allowed_group(&caller, Operation::Read, &call.message.group).await?;
+        rights::check_subscription(&caller, &wanted.settings.subscription).await?;
+        let member = wanted.member.clone();
         let here = async {
             let joined = self.broker.join_group(wanted.clone()).await?;
             Ok(responses::joined(&member, joined, self.coordinator_here()))
         };
-        self.at_coordinator(&group, call, here, |mut api, request| async move {
+        let joined = self.at_coordinator(&group, call, here, |mut api, request| async move {
             api.join_group(request).await
-        })
-        .await
+        });
+        let joined = joined.await?;
+        rights::check_assignment(&caller, &group, &joined.assigned)?;
+        Ok(joined)
     }
 
     async fn heartbeat(
@@ -94,22 +101,27 @@ impl GroupService {
         call: GroupRpcCall<v1::HeartbeatRequest>,
     ) -> Result<v1::HeartbeatResponse, v1::Error> {
         let wanted = requests::heartbeat(&call)?;
-        let group = wanted.group.clone();
+        let caller = call.caller.clone();
+        let group = rights::allowed_group(&caller, Operation::Read, &call.message.group).await?;
+        rights::check_described(&caller, &call.message.holds).await?;
         let here = async {
             let assignment = self.broker.heartbeat_group(wanted.clone()).await?;
             Ok(responses::heartbeat(assignment, self.coordinator_here()))
         };
-        self.at_coordinator(&group, call, here, |mut api, request| async move {
+        let answer = self.at_coordinator(&group, call, here, |mut api, request| async move {
             api.heartbeat(request).await
-        })
-        .await
+        });
+        let answer = answer.await?;
+        rights::check_assignment(&caller, &group, &answer.assigned)?;
+        Ok(answer)
     }
 
     async fn leave(
         &self,
         call: GroupRpcCall<v1::LeaveGroupRequest>,
     ) -> Result<v1::LeaveGroupResponse, v1::Error> {
-        let group = GroupName::new(&call.message.group)?;
+        let group =
+            rights::allowed_group(&call.caller, Operation::Read, &call.message.group).await?;
         let member = MemberId::new(&call.message.member)?;
         let here = async {
             let (group, member) = (group.clone(), member.clone());
@@ -124,7 +136,28 @@ impl GroupService {
         .await
     }
 
+    /// Commits where the caller may read; the other partitions get their errors.
     async fn commit(
+        &self,
+        mut call: GroupRpcCall<v1::CommitOffsetsRequest>,
+    ) -> Result<v1::CommitOffsetsResponse, v1::Error> {
+        rights::allowed_group(&call.caller, Operation::Read, &call.message.group).await?;
+        let (caller, offsets) = (&call.caller, &mut call.message.offsets);
+        let refused = caller.take_refused(Operation::Read, offsets, |part| part.topic.as_str());
+        let refused = refused.await?;
+        let results = match refused.is_everything() {
+            true => Vec::new(),
+            false => self.commit_unchecked(call).boxed().await?.results,
+        };
+        let results = refused.merge(results, |part, error| v1::CommitResult {
+            topic: part.topic,
+            partition: part.partition,
+            error: Some(error),
+        });
+        Ok(v1::CommitOffsetsResponse { results })
+    }
+
+    async fn commit_unchecked(
         &self,
         call: GroupRpcCall<v1::CommitOffsetsRequest>,
     ) -> Result<v1::CommitOffsetsResponse, v1::Error> {
@@ -141,6 +174,25 @@ impl GroupService {
     }
 
     async fn fetch(
+        &self,
+        call: GroupRpcCall<v1::FetchOffsetsRequest>,
+    ) -> Result<v1::FetchOffsetsResponse, v1::Error> {
+        let caller = call.caller.clone();
+        rights::allowed_group(&caller, Operation::Describe, &call.message.group).await?;
+        rights::check_described(&caller, &call.message.partitions).await?;
+        let names_none = call
+            .message
+            .partitions
+            .iter()
+            .all(|topic| topic.partitions.is_empty());
+        let mut found = self.fetch_unchecked(call).boxed().await?;
+        if names_none {
+            found.offsets.retain(|one| caller.may_describe(&one.topic));
+        }
+        Ok(found)
+    }
+
+    async fn fetch_unchecked(
         &self,
         call: GroupRpcCall<v1::FetchOffsetsRequest>,
     ) -> Result<v1::FetchOffsetsResponse, v1::Error> {
@@ -165,8 +217,9 @@ impl GroupService {
         &self,
         call: GroupRpcCall<v1::DescribeGroupRequest>,
     ) -> Result<v1::DescribeGroupResponse, v1::Error> {
-        let group = GroupName::new(&call.message.group)?;
-        let deadline = call.deadline;
+        let (caller, deadline) = (call.caller.clone(), call.deadline);
+        let group =
+            rights::allowed_group(&caller, Operation::Describe, &call.message.group).await?;
         let here = async {
             let found = self.broker.describe_group(group.clone()).await?;
             let partitions = self.lags(&found, deadline).await;
@@ -176,25 +229,27 @@ impl GroupService {
                 self.coordinator_here(),
             ))
         };
-        self.at_coordinator(&group, call, here, |mut api, request| async move {
+        let found = self.at_coordinator(&group, call, here, |mut api, request| async move {
             api.describe_group(request).await
-        })
-        .await
+        });
+        Ok(rights::visible(&caller, found.await?))
     }
 
     async fn delete(
         &self,
         call: GroupRpcCall<v1::DeleteGroupRequest>,
     ) -> Result<v1::DeleteGroupResponse, v1::Error> {
-        let group = GroupName::new(&call.message.group)?;
+        let caller = call.caller.clone();
+        let group = rights::allowed_group(&caller, Operation::Delete, &call.message.group).await?;
+        let change = caller.begin_change(format!("deleted {}", Resource::group(group.as_str())));
         let here = async {
             self.broker.delete_group(group.clone()).await?;
             Ok(v1::DeleteGroupResponse {})
         };
-        self.at_coordinator(&group, call, here, |mut api, request| async move {
+        let deleted = self.at_coordinator(&group, call, here, |mut api, request| async move {
             api.delete_group(request).await
-        })
-        .await
+        });
+        change.finish_with(deleted.await)
     }
 }
 
@@ -212,7 +267,7 @@ macro_rules! calls {
                 &self,
                 request: Request<v1::$request>,
             ) -> Result<Response<v1::$response>, Status> {
-                let call = GroupRpcCall::of(request, &self.forward);
+                let call = GroupRpcCall::of(request, &self.forward)?;
                 let deadline = call.deadline;
                 // Boxed here and in callees: the future types are otherwise too deep for the compiler.
                 let work = deadline.or_fail(self.$work(call).boxed());

@@ -8,21 +8,24 @@ use crate::cluster::ClusterService;
 use crate::consumer::ConsumerService;
 use crate::group::GroupService;
 use crate::producer::ProducerService;
+use crate::security::SecurityService;
 use crate::topic::TopicService;
 use rpc::v1::cluster_server::ClusterServer;
 use rpc::v1::consumer_server::ConsumerServer;
 use rpc::v1::group_server::GroupServer;
 use rpc::v1::producer_server::ProducerServer;
+use rpc::v1::security_server::SecurityServer;
 use rpc::v1::topic_server::TopicServer;
 
 /// The health service names. The empty one means the whole server.
-pub const SERVICES: [&str; 6] = [
+pub const SERVICES: [&str; 7] = [
     "",
     ProducerServer::<ProducerService>::NAME,
     ConsumerServer::<ConsumerService>::NAME,
     GroupServer::<GroupService>::NAME,
     TopicServer::<TopicService>::NAME,
     ClusterServer::<ClusterService>::NAME,
+    SecurityServer::<SecurityService>::NAME,
 ];
 
 /// Health name for liveness probes: SERVING while the process responds.

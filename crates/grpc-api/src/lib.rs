@@ -6,12 +6,15 @@
 //!   ├─ consumer   fetch, subscribe, list offsets; plain: stored batches to records
 //!   ├─ group      consumer groups, at their coordinators
 //!   ├─ topic      topics, partitions, deleting records
-//!   └─ cluster    the cluster, its brokers, where partitions are
+//!   ├─ cluster    the cluster, its brokers, where partitions are
+//!   └─ security   users, tokens, rules, quotas, the report
+//! access ── around every service: the caller, its rights and its quotas
 //! forward ── forwards requests to leaders, one hop at most
 //! failure ── maps broker errors to gRPC reasons
 //! ```
 //! The crate translates between protobuf and broker types. It binds no socket and does not know Kafka's protocol.
 
+mod access;
 mod broken_message;
 mod bulk;
 mod cluster;
@@ -28,11 +31,13 @@ mod meters;
 mod permit_body;
 mod producer;
 mod routes;
+mod security;
 mod settings;
 mod stop;
 mod topic;
 mod transport;
 
+pub use access::GrpcOrigin;
 pub use group::{GroupLag, GroupLags};
 pub use health::{LIVENESS, SERVICES, STARTUP, set_serving, set_started};
 pub use routes::{GrpcApi, routes};

@@ -13,12 +13,13 @@ use std::sync::Arc;
 
 use broker::Broker;
 use futures_util::Stream;
+use model::access::QuotaKey;
 use model::{Acks, Clock};
 use rpc::v1::producer_server::Producer;
 use rpc::{InvalidField, v1};
-use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
+use crate::access::GrpcCaller;
 use crate::codec_jobs::CodecJobs;
 use crate::deadline::Deadline;
 use crate::failure;
@@ -58,7 +59,7 @@ impl ProducerService {
     ) -> Self {
         Self {
             preparer: Preparer {
-                placement: Arc::new(RecordPartitioner::new(Arc::clone(&broker))),
+                placement: Arc::new(RecordPartitioner::default()),
                 clock,
                 jobs,
                 last_topic: None,
@@ -76,13 +77,15 @@ impl ProducerService {
     }
 
     /// Returns `None` if the request was already forwarded.
-    fn leader_streams(&self, headers: &MetadataMap) -> Option<LeaderStreams> {
-        let forward = self.forward.permitted(headers)?;
+    fn leader_streams(&self, caller: &GrpcCaller) -> Option<LeaderStreams> {
+        let forward = self.forward.for_caller(caller)?;
         let hints = LeaderHints::new(Arc::clone(&self.broker));
         Some(LeaderStreams::new(forward, hints, self.forwarded_bytes_max))
     }
 
-    async fn issue_id(&self) -> Result<v1::InitProducerResponse, v1::Error> {
+    async fn issue_id(&self, caller: &GrpcCaller) -> Result<v1::InitProducerResponse, v1::Error> {
+        let allowed = caller.identity.check_idempotent_write();
+        allowed.map_err(|refusal| caller.refusal(&refusal))?;
         let issued = self.broker.init_producer().await;
         let id = issued.map_err(|error| failure::init_producer(&error))?;
         Ok(v1::InitProducerResponse {
@@ -96,13 +99,15 @@ impl ProducerService {
         &self,
         request: v1::ProduceRequest,
         deadline: Deadline,
-        passer: Option<LeaderStreams>,
+        caller: GrpcCaller,
     ) -> Result<v1::ProduceResponse, v1::Error> {
         let acks = Acks::from(v1::Acks::read("acks", request.acks)?);
         if request.batches.is_empty() {
             return Err(InvalidField::missing("batches", "at least one batch").into());
         }
-        let (submitter, mut answers) = open(&self.broker, &self.preparer, passer);
+        caller.check_debt(QuotaKey::ProduceBytes)?;
+        let passer = self.leader_streams(&caller);
+        let (submitter, mut answers) = open(&self.broker, &self.preparer, passer, caller);
         let batches = request.batches.iter().enumerate();
         let asked = batches.map(|(position, batch)| blank_result(position, batch));
         let mut not_submitted: VecDeque<_> = asked.collect();
@@ -110,7 +115,11 @@ impl ProducerService {
             // Moved in, so that the session ends after the last batch.
             let mut submitter = submitter;
             for (position, batch) in request.batches.into_iter().enumerate() {
-                submitter.submit(position, batch, acks).await;
+                // Earlier batches may be written, so the end of the client's session does not fail the whole call.
+                if let Err(error) = submitter.submit(position, batch, acks).await {
+                    let asked = not_submitted.front().cloned().unwrap_or_default();
+                    submitter.refuse(asked, error).await;
+                }
                 not_submitted.pop_front();
             }
         };
@@ -137,13 +146,14 @@ impl ProducerService {
     pub(crate) fn stream<R>(
         &self,
         requests: R,
-        headers: &MetadataMap,
+        caller: GrpcCaller,
     ) -> impl Stream<Item = Result<v1::ProduceStreamResponse, Status>> + Send + use<R>
     where
         R: Stream<Item = Result<v1::ProduceStreamRequest, Status>> + Send + Unpin + 'static,
     {
-        let (submitter, answers) = open(&self.broker, &self.preparer, self.leader_streams(headers));
-        tokio::spawn(stream::read(requests, submitter, self.stop.clone()));
+        let passer = self.leader_streams(&caller);
+        let (submitter, answers) = open(&self.broker, &self.preparer, passer, caller.clone());
+        tokio::spawn(stream::read(requests, submitter, caller, self.stop.clone()));
         stream::responses(answers, self.meters.produce_stream.open())
     }
 }
@@ -155,7 +165,8 @@ impl Producer for ProducerService {
         request: Request<v1::InitProducerRequest>,
     ) -> Result<Response<v1::InitProducerResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let work = deadline.or_fail(self.issue_id());
+        let caller = GrpcCaller::of(&request)?;
+        let work = deadline.or_fail(self.issue_id(&caller));
         self.meters.init_producer.call(work).await
     }
 
@@ -164,8 +175,8 @@ impl Producer for ProducerService {
         request: Request<v1::ProduceRequest>,
     ) -> Result<Response<v1::ProduceResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let passer = self.leader_streams(request.metadata());
-        let work = self.produce_all(request.into_inner(), deadline, passer);
+        let caller = GrpcCaller::of(&request)?;
+        let work = self.produce_all(request.into_inner(), deadline, caller);
         self.meters.produce.call(work).await
     }
 
@@ -176,7 +187,8 @@ impl Producer for ProducerService {
         &self,
         request: Request<Streaming<v1::ProduceStreamRequest>>,
     ) -> Result<Response<Self::ProduceStreamStream>, Status> {
-        let (headers, _, requests) = request.into_parts();
-        Ok(Response::new(Box::pin(self.stream(requests, &headers))))
+        let caller = GrpcCaller::of(&request)?;
+        let results = self.stream(request.into_inner(), caller);
+        Ok(Response::new(Box::pin(results)))
     }
 }

@@ -8,11 +8,13 @@ use rpc::v1::cluster_server::ClusterServer;
 use rpc::v1::consumer_server::ConsumerServer;
 use rpc::v1::group_server::GroupServer;
 use rpc::v1::producer_server::ProducerServer;
+use rpc::v1::security_server::SecurityServer;
 use rpc::v1::topic_server::TopicServer;
 use tonic::service::Routes;
 use tonic_health::server::HealthReporter;
 use tonic_reflection::server::{Builder, Error as ReflectionError};
 
+use crate::access::GrpcAccess;
 use crate::broken_message::ExplainBrokenMessages;
 use crate::bulk::{Bulk, BulkConsume, BulkProduce};
 use crate::cluster::ClusterService;
@@ -22,13 +24,15 @@ use crate::forward::Forwarder;
 use crate::group::{GroupLags, GroupService};
 use crate::health::set_serving;
 use crate::producer::ProducerService;
+use crate::security::SecurityService;
 use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
 use crate::stop::StreamStopper;
 use crate::topic::TopicService;
 
 /// Everything that the gRPC port serves.
 pub struct GrpcApi {
-    /// The services, health and reflection, for a [tuned](crate::tuned) server.
+    /// The services, health and reflection, for a [tuned](crate::tuned) server. They authenticate and authorise each
+    /// call by its [`GrpcOrigin`](crate::GrpcOrigin).
     pub routes: Routes,
     /// Reports service health. Services start as NOT_SERVING; see [`set_serving`].
     pub health: HealthReporter,
@@ -44,6 +48,34 @@ pub async fn routes(
     clock: Arc<dyn Clock>,
     settings: GrpcApiSettings,
 ) -> Result<GrpcApi, ReflectionError> {
+    let stop = StreamStopper::new();
+    let access = Arc::new(GrpcAccess {
+        broker,
+        stop: stop.signal(),
+        has_cluster_key: settings.tls.has_cluster_key(),
+    });
+    let (routes, lags) = services(&access, clock, &settings);
+    let (health, health_server) = tonic_health::server::health_reporter();
+    set_serving(&health, false).await;
+    let routes = routes
+        .add_service(access.guard(health_server))
+        .add_service(access.guard(descriptors().build_v1()?))
+        .add_service(access.guard(descriptors().build_v1alpha()?))
+        .prepare();
+    Ok(GrpcApi {
+        routes,
+        health,
+        stop,
+        lags,
+    })
+}
+
+/// The services of `strandline.v1`.
+fn services(
+    access: &Arc<GrpcAccess>,
+    clock: Arc<dyn Clock>,
+    settings: &GrpcApiSettings,
+) -> (Routes, GroupLags) {
     let incoming = settings.message_bytes_max;
     let outgoing = settings.message_bytes_max + RESPONSE_EXTRA_BYTES;
     macro_rules! limited {
@@ -55,26 +87,18 @@ pub async fn routes(
             )
         };
     }
-    let forward = Forwarder::new(Arc::clone(&broker), &settings);
-    let (stop, jobs) = (
-        StreamStopper::new(),
-        CodecJobs::new(settings.codec_jobs_max),
-    );
+    let (broker, stop) = (|| Arc::clone(&access.broker), || access.stop.clone());
+    let forward = Forwarder::new(broker(), settings);
+    let jobs = CodecJobs::new(settings.codec_jobs_max);
     let producer = Arc::new(ProducerService::new(
-        Arc::clone(&broker),
+        broker(),
         Arc::clone(&clock),
         jobs.clone(),
         forward.clone(),
-        stop.signal(),
-        &settings,
+        stop(),
+        settings,
     ));
-    let consumer = ConsumerService::new(
-        Arc::clone(&broker),
-        jobs,
-        forward.clone(),
-        stop.signal(),
-        &settings,
-    );
+    let consumer = ConsumerService::new(broker(), jobs, forward.clone(), stop(), settings);
     let consumer = Arc::new(consumer);
     let produce = BulkProduce {
         service: Arc::clone(&producer),
@@ -85,31 +109,27 @@ pub async fn routes(
         message_bytes_max: incoming,
     };
     let group = Arc::new(GroupService::new(
-        Arc::clone(&broker),
-        clock,
+        broker(),
+        Arc::clone(&clock),
         Arc::clone(&consumer),
         forward.clone(),
     ));
     let lags = GroupLags(Arc::clone(&group));
-    let topic = Arc::new(TopicService::new(Arc::clone(&broker), forward.clone()));
-    let cluster = Arc::new(ClusterService::new(broker, forward, &settings));
-    let (health, health_server) = tonic_health::server::health_reporter();
-    set_serving(&health, false).await;
-    let routes = Routes::new(Bulk::new(produce, limited!(ProducerServer, producer)))
-        .add_service(Bulk::new(consume, limited!(ConsumerServer, consumer)))
-        .add_service(limited!(GroupServer, group))
-        .add_service(limited!(TopicServer, topic))
-        .add_service(limited!(ClusterServer, cluster))
-        .add_service(health_server)
-        .add_service(descriptors().build_v1()?)
-        .add_service(descriptors().build_v1alpha()?)
-        .prepare();
-    Ok(GrpcApi {
-        routes,
-        health,
-        stop,
-        lags,
-    })
+    let topic = Arc::new(TopicService::new(broker(), forward.clone()));
+    let cluster = Arc::new(ClusterService::new(broker(), forward.clone(), settings));
+    let security = Arc::new(SecurityService::new(
+        broker(),
+        clock,
+        forward,
+        settings.tls.clone(),
+    ));
+    let routes = Routes::new(access.guard(Bulk::new(produce, limited!(ProducerServer, producer))))
+        .add_service(access.guard(Bulk::new(consume, limited!(ConsumerServer, consumer))))
+        .add_service(access.guard(limited!(GroupServer, group)))
+        .add_service(access.guard(limited!(TopicServer, topic)))
+        .add_service(access.guard(limited!(ClusterServer, cluster)))
+        .add_service(access.guard(limited!(SecurityServer, security)));
+    (routes, lags)
 }
 
 fn descriptors() -> Builder<'static> {

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use tls::BrokerTls;
+
 /// Response bytes allowed above the message limit, so that a maximum-size batch fits with its partition's offsets.
 pub(crate) const RESPONSE_EXTRA_BYTES: usize = 64 << 10;
 
 /// Settings of the gRPC API.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct GrpcApiSettings {
     /// The largest message that a client may send, in bytes; responses may have 64 KiB more. Default 16 MiB.
     pub message_bytes_max: usize,
@@ -18,6 +20,8 @@ pub struct GrpcApiSettings {
     pub heartbeat_interval: Duration,
     /// Maximum concurrent compression and decompression jobs, not counting small inline ones. Default 4.
     pub codec_jobs_max: usize,
+    /// Authenticates this broker when it forwards, and signs users' certificates. Default: no TLS.
+    pub tls: BrokerTls,
 }
 
 impl GrpcApiSettings {
@@ -29,6 +33,7 @@ impl GrpcApiSettings {
             forwarded_bytes_max: 32 << 20,
             heartbeat_interval: Duration::from_secs(10),
             codec_jobs_max: 4,
+            tls: BrokerTls::default(),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Leadership transfers and replica moves.
+//! Leadership transfers and replica moves. The access layer has checked the rights.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use model::{BrokerId, TopicName};
 use rpc::{InvalidField, v1};
 use tonic::Response;
 
+use crate::access::GrpcCaller;
 use crate::deadline::Deadline;
 use crate::failure;
 use crate::forward::{ForwardTarget, Forwarder, LeaderHints, groups};
@@ -28,6 +29,7 @@ impl Movements {
 
     pub(super) async fn transfer(
         &self,
+        caller: &GrpcCaller,
         request: v1::TransferLeadershipRequest,
         forward: Option<Forwarder>,
         deadline: Deadline,
@@ -35,18 +37,19 @@ impl Movements {
         let topic = TopicName::new(&request.topic)?;
         let partition = rpc::partition("partition", request.partition)?;
         let to = request.to.map(|to| broker("to", to)).transpose()?;
+        let whom = to.map(|to| format!(" to broker {to}")).unwrap_or_default();
+        let change =
+            format!("transferred the leadership of topic `{topic}`, partition {partition}{whom}");
+        let change = caller.begin_change(change);
         if let Some(forward) = forward
             && let Some(target) = forward.remote_leader(&topic, partition)
         {
-            let mut api = forward.cluster(&target)?;
-            let request = forward.request(request, deadline.left());
-            let answer = api.transfer_leadership(request).await;
-            return answer
-                .map(Response::into_inner)
-                .map_err(|status| target.failure(&status));
+            return change.finish_with(transfer_there(&target, &forward, request, deadline).await);
         }
         let transferred = self.broker.transfer_leadership(&topic, partition, to).await;
-        let leader = transferred.map_err(|error| self.hints.complete(failure::transfer(&error)))?;
+        let transferred =
+            transferred.map_err(|error| self.hints.complete(failure::transfer(&error)));
+        let leader = change.finish_with(transferred)?;
         Ok(v1::TransferLeadershipResponse {
             leader: broker_id(leader),
         })
@@ -54,6 +57,7 @@ impl Movements {
 
     pub(super) async fn reassign(
         &self,
+        caller: &GrpcCaller,
         request: v1::ReassignPartitionsRequest,
     ) -> Result<v1::ReassignPartitionsResponse, v1::Error> {
         if request.reassignments.is_empty() {
@@ -61,7 +65,14 @@ impl Movements {
         }
         let places = request.reassignments.iter().enumerate();
         let wishes: Result<Vec<_>, v1::Error> = places.map(parse_reassignment).collect();
-        let decided = self.broker.reassign(wishes?, request.validate_only).await;
+        let wishes = wishes?;
+        let begin = |wish: &ReassignmentRequest| {
+            caller
+                .begin_change(reassigned(wish))
+                .unless(request.validate_only)
+        };
+        let changes: Vec<_> = wishes.iter().map(begin).collect();
+        let decided = self.broker.reassign(wishes, request.validate_only).await;
         let result = |decided| match decided {
             Ok(decided) => v1::ReassignmentResult {
                 warning: warning_of(&decided),
@@ -73,17 +84,22 @@ impl Movements {
                 ..v1::ReassignmentResult::default()
             },
         };
-        Ok(v1::ReassignPartitionsResponse {
-            results: decided.into_iter().map(result).collect(),
-        })
+        let results: Vec<_> = decided.into_iter().map(result).collect();
+        for (change, result) in changes.into_iter().zip(&results) {
+            change.finish(result.error.as_ref());
+        }
+        Ok(v1::ReassignPartitionsResponse { results })
     }
 
     pub(super) async fn rebalance(
         &self,
+        caller: &GrpcCaller,
         request: v1::RebalanceRequest,
     ) -> Result<v1::RebalanceResponse, v1::Error> {
+        let change = caller.begin_change("rebalanced the cluster".to_owned());
+        let change = change.unless(request.dry_run);
         let decided = self.broker.rebalance(request.dry_run).await;
-        let decided = decided.map_err(|error| failure::change(&error))?;
+        let decided = change.finish_with(decided.map_err(|error| failure::change(&error)))?;
         Ok(v1::RebalanceResponse {
             moves: decided.moves.into_iter().map(wire_move).collect(),
             leader_moves: decided.leader_moves.into_iter().map(leader_move).collect(),
@@ -92,10 +108,13 @@ impl Movements {
 
     pub(super) async fn drain(
         &self,
+        caller: &GrpcCaller,
         request: v1::DrainRequest,
     ) -> Result<v1::DrainResponse, v1::Error> {
-        let drained = self.broker.drain(broker("broker", request.broker)?).await;
-        let leaders = drained.map_err(|error| failure::change(&error))?;
+        let id = broker("broker", request.broker)?;
+        let change = caller.begin_change(format!("drained broker {id}"));
+        let drained = self.broker.drain(id).await;
+        let leaders = change.finish_with(drained.map_err(|error| failure::change(&error)))?;
         Ok(v1::DrainResponse {
             leaders: count(leaders),
         })
@@ -103,20 +122,25 @@ impl Movements {
 
     pub(super) async fn undrain(
         &self,
+        caller: &GrpcCaller,
         request: v1::UndrainRequest,
     ) -> Result<v1::UndrainResponse, v1::Error> {
-        let undrained = self.broker.undrain(broker("broker", request.broker)?).await;
-        undrained.map_err(|error| failure::change(&error))?;
+        let id = broker("broker", request.broker)?;
+        let change = caller.begin_change(format!("undrained broker {id}"));
+        let undrained = self.broker.undrain(id).await;
+        change.finish_with(undrained.map_err(|error| failure::change(&error)))?;
         Ok(v1::UndrainResponse {})
     }
 
     pub(super) async fn decommission(
         &self,
+        caller: &GrpcCaller,
         request: v1::DecommissionRequest,
     ) -> Result<v1::DecommissionResponse, v1::Error> {
         let leaves = broker("broker", request.broker)?;
+        let change = caller.begin_change(format!("began to decommission broker {leaves}"));
         let decided = self.broker.decommission(leaves).await;
-        let moves = decided.map_err(|error| failure::change(&error))?;
+        let moves = change.finish_with(decided.map_err(|error| failure::change(&error)))?;
         Ok(v1::DecommissionResponse {
             moves: moves.into_iter().map(wire_move).collect(),
         })
@@ -152,6 +176,29 @@ impl Movements {
             moves: moves.into_iter().map(|(_, shown)| shown).collect(),
         })
     }
+}
+
+async fn transfer_there(
+    target: &ForwardTarget,
+    forward: &Forwarder,
+    request: v1::TransferLeadershipRequest,
+    deadline: Deadline,
+) -> Result<v1::TransferLeadershipResponse, v1::Error> {
+    let mut api = forward.cluster(target)?;
+    let request = forward.request(request, deadline.left());
+    let answer = api.transfer_leadership(request).await;
+    answer
+        .map(Response::into_inner)
+        .map_err(|status| target.failure(&status))
+}
+
+/// The text for the audit log.
+fn reassigned(wish: &ReassignmentRequest) -> String {
+    let brokers: Vec<_> = wish.brokers.iter().map(|id| id.get()).collect();
+    format!(
+        "reassigned topic `{}`, partition {} to the brokers {brokers:?}",
+        wish.topic, wish.partition
+    )
 }
 
 /// Fetches the progress of moves from their leader. Empty if the call fails.

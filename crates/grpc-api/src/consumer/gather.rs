@@ -120,7 +120,7 @@ impl ConsumerService {
             () = stop.stopped() => Err(shutting_down()),
         };
         Ok(LeaderFetchResults {
-            results: results_of(&asked, answered, target),
+            results: results_of(asked, answered, target),
             held: ResponsePermit::default(),
         })
     }
@@ -137,30 +137,26 @@ impl LeaderFetchResults {
 
 /// One result for each partition, each with its leader.
 pub(super) fn results_of(
-    asked: &[v1::FetchPartition],
+    asked: Vec<v1::FetchPartition>,
     answered: Result<Vec<v1::FetchResult>, v1::Error>,
     target: &ForwardTarget,
 ) -> Vec<v1::FetchResult> {
-    let failed = answered.as_ref().err().cloned();
-    let mut results = answered.unwrap_or_default().into_iter();
-    let result = |asked: &v1::FetchPartition| {
-        let lost = || v1::FetchResult {
-            topic: asked.topic.clone(),
-            partition: asked.partition,
-            next_offset: asked.offset,
-            error: Some(
-                failed
-                    .clone()
-                    .unwrap_or_else(|| target.unreachable("no result")),
-            ),
-            ..v1::FetchResult::default()
-        };
-        v1::FetchResult {
-            leader: target.to_leader(),
-            ..results.next().unwrap_or_else(lost)
-        }
-    };
-    asked.iter().map(result).collect()
+    let results = asked.into_iter().zip(target.results(answered));
+    let results = results.map(|(asked, result)| v1::FetchResult {
+        leader: target.to_leader(),
+        ..result.unwrap_or_else(|error| failed_fetch(asked, error))
+    });
+    results.collect()
+}
+
+pub(super) fn failed_fetch(asked: v1::FetchPartition, error: v1::Error) -> v1::FetchResult {
+    v1::FetchResult {
+        topic: asked.topic,
+        partition: asked.partition,
+        next_offset: asked.offset,
+        error: Some(error),
+        ..v1::FetchResult::default()
+    }
 }
 
 /// Merges results in request order. Drops records beyond `bytes_max`, except those of the first non-empty result.

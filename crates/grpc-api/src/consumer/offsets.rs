@@ -12,6 +12,7 @@ use crate::forward::{ForwardTarget, Forwarder, TargetParts, groups};
 type Queries = TargetParts<(v1::OffsetQuery, OffsetQuery)>;
 
 impl ConsumerService {
+    /// Checks no rights.
     pub(crate) async fn find(
         &self,
         request: v1::ListOffsetsRequest,
@@ -68,6 +69,15 @@ impl ConsumerService {
     }
 }
 
+pub(crate) fn failed_query(query: v1::OffsetQuery, error: v1::Error) -> v1::OffsetResult {
+    v1::OffsetResult {
+        topic: query.topic,
+        partition: query.partition,
+        error: Some(error),
+        ..v1::OffsetResult::default()
+    }
+}
+
 async fn find_there(
     group: &Queries,
     target: &ForwardTarget,
@@ -90,12 +100,7 @@ async fn find_there(
     };
     let results = target.results(answer.await);
     let results = asked.into_iter().zip(results).map(|(query, result)| {
-        let mut result = result.unwrap_or_else(|error| v1::OffsetResult {
-            topic: query.topic,
-            partition: query.partition,
-            error: Some(error),
-            ..v1::OffsetResult::default()
-        });
+        let mut result = result.unwrap_or_else(|error| failed_query(query, error));
         result.leader = target.to_leader();
         result
     });

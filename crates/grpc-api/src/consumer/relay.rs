@@ -3,6 +3,8 @@
 //! A single leader receives the client's credit directly. Several leaders each get a fixed share, replenished as their
 //! messages are sent. While the client has no credit, no upstream is read and HTTP/2 flow control applies backpressure.
 //! The client receives at most one share more than it granted.
+//!
+//! Rights are checked here before every message too: a leader knows nothing of the client's session.
 
 use std::collections::HashSet;
 use std::pin::Pin;
@@ -11,17 +13,20 @@ use std::time::Duration;
 
 use futures_util::future::poll_fn;
 use futures_util::{Stream, StreamExt, TryFutureExt};
+use model::access::{Operation, QuotaKey};
+use prost::Message as _;
 use rpc::v1;
 use rpc::v1::subscribe_request::Request as Wish;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::{ReceiverStream, UnboundedReceiverStream};
 use tonic::{Response, Status};
 
-use super::gather::results_of;
+use super::gather::{failed_fetch, results_of};
 use super::subscribe::{
     SubscribeRequests, SubscriptionCursor, SubscriptionEnd, SubscriptionMessage, SubscriptionTask,
-    grant,
+    grant, pause,
 };
+use crate::access::GrpcCaller;
 use crate::broken_message::explained;
 use crate::forward::{ForwardTarget, Forwarder, TargetParts, groups};
 use crate::stop::{StopSignal, shutting_down};
@@ -33,6 +38,7 @@ type Messages = Pin<Box<dyn Stream<Item = SubscriptionMessage> + Send>>;
 
 /// The streams of one subscription.
 pub(super) struct Relay {
+    caller: GrpcCaller,
     lanes: Vec<RelayUpstream>,
     /// Index of the upstream to poll first (round robin).
     turn: usize,
@@ -51,6 +57,8 @@ struct RelayUpstream {
     partitions: Vec<v1::FetchPartition>,
     /// Unsubscribed partitions, sent to the leader with the next grant.
     left: Vec<v1::LeftPartition>,
+    /// Topics that the caller may no longer read. The leader may have sent more of them.
+    refused: HashSet<String>,
     requests: mpsc::UnboundedSender<v1::SubscribeRequest>,
     messages: Messages,
 }
@@ -86,6 +94,7 @@ impl SubscriptionTask {
             self.lane(group.target, start, forward)
         });
         Some(Relay {
+            caller: self.caller.clone(),
             lanes: lanes.collect(),
             turn: 0,
             credit: reading.credit,
@@ -134,6 +143,7 @@ impl SubscriptionTask {
             target,
             partitions,
             left: Vec::new(),
+            refused: HashSet::new(),
             requests,
             messages,
         }
@@ -159,7 +169,8 @@ impl Relay {
                 return Err(SubscriptionEnd::Done);
             }
             let grants = self.grants;
-            let heartbeat = self.heartbeat_interval;
+            let pause = pause(&self.caller, may_send, self.heartbeat_interval);
+            let may_read = may_send && pause.is_zero();
             let outgoing = tokio::select! {
                 biased;
                 wish = requests.next(), if grants => {
@@ -168,9 +179,16 @@ impl Relay {
                 }
                 () = sender.closed() => return Err(SubscriptionEnd::Done),
                 () = stop.stopped() => return Err(shutting_down().into()),
-                (at, message) = self.next(), if may_send => self.take(at, message)?,
-                () = tokio::time::sleep(heartbeat), if !may_send => {
-                    Some((v1::SubscribeResponse::default(), None))
+                (at, mut message) = self.next(), if may_read => {
+                    if let Some(Ok((message, _))) = &mut message {
+                        self.check(at, message).await?;
+                    }
+                    self.take(at, message)?
+                }
+                () = tokio::time::sleep(pause), if !may_read => {
+                    let mut heartbeat = v1::SubscribeResponse::default();
+                    self.check(0, &mut heartbeat).await?;
+                    self.take(0, Some(Ok((heartbeat, None))))?
                 }
             };
             if let Some(outgoing) = outgoing {
@@ -180,6 +198,40 @@ impl Relay {
                     .map_err(|_| SubscriptionEnd::Done)?;
             }
         }
+    }
+
+    /// Replaces what the caller may no longer read in an upstream's message by errors, and charges the rest.
+    async fn check(
+        &mut self,
+        at: usize,
+        message: &mut v1::SubscribeResponse,
+    ) -> Result<(), SubscriptionEnd> {
+        let (caller, Some(lane)) = (&self.caller, self.lanes.get_mut(at)) else {
+            return Ok(());
+        };
+        let partitions = &mut lane.partitions;
+        let refused = caller.take_refused(Operation::Read, partitions, |part| part.topic.as_str());
+        let errors = refused.await?.merge(Vec::new(), failed_fetch);
+        for error in &errors {
+            lane.refused.insert(error.topic.clone());
+            lane.left.push(v1::LeftPartition {
+                topic: error.topic.clone(),
+                partition: error.partition,
+            });
+        }
+        let is_withheld = |result: &v1::FetchResult| {
+            let is_it = |read: &v1::FetchPartition| {
+                read.topic == result.topic && read.partition == result.partition
+            };
+            lane.refused.contains(&result.topic) && !lane.partitions.iter().any(is_it)
+        };
+        message.results.retain(|result| !is_withheld(result));
+        message.results.extend(errors);
+        // The local upstream charges its messages itself.
+        if lane.target.is_some() {
+            caller.charge(QuotaKey::FetchBytes, || message.encoded_len());
+        }
+        Ok(())
     }
 
     fn handle_request(
@@ -264,7 +316,7 @@ impl Relay {
                 match (lane.target, ended) {
                     (Some(target), Some(Err(status))) if !lane.partitions.is_empty() => {
                         let failure = Err(target.failure(&status));
-                        let results = results_of(&lane.partitions, failure, &target);
+                        let results = results_of(lane.partitions, failure, &target);
                         let message = v1::SubscribeResponse {
                             results,
                             used_bytes: 0,

@@ -192,7 +192,7 @@ fn ends(asked: &RequestedPosition, fetched: &FetchedPartition) -> v1::FetchResul
     }
 }
 
-fn failed(asked: &RequestedPosition, error: v1::Error) -> v1::FetchResult {
+pub(super) fn failed(asked: &RequestedPosition, error: v1::Error) -> v1::FetchResult {
     v1::FetchResult {
         topic: asked.topic.to_string(),
         partition: rpc::wire_partition(asked.partition),

@@ -2,25 +2,31 @@
 //!
 //! At most two messages are prepared ahead of the one being sent. A message holds its fetch permit until the next one
 //! is polled.
+//!
+//! Rights are checked at the start and before every message. A refused partition gets its error and is dropped.
 
 use std::collections::HashSet;
 use std::mem;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{Broker, FetchParams, FetchPermit, PartitionFetch, PartitionReader};
 use futures_util::{Stream, StreamExt, stream};
 use model::Offset;
+use model::access::{Operation, QuotaKey};
 use model::name::TOPIC_NAME_BYTES_MAX;
+use prost::Message as _;
 use rpc::v1::subscribe_request::Request as Wish;
 use rpc::{InvalidField, v1};
 use tokio::sync::mpsc;
 use tonic::Status;
 
 use super::RequestedPosition;
+use super::gather::failed_fetch;
 use super::request::{BYTES_MAX_DEFAULT, bytes_max, partitions};
-use super::respond::{FetchResults, Responder};
+use super::respond::{FetchResults, Responder, failed};
+use crate::access::GrpcCaller;
 use crate::broken_message::explained;
 use crate::forward::{Forwarder, LeaderHints};
 use crate::meters::OpenStream;
@@ -36,6 +42,7 @@ const LEFT_MAX: usize = 10_000;
 pub(super) struct SubscriptionTask {
     /// `None` forbids forwarding.
     pub(super) forward: Option<Forwarder>,
+    pub(super) caller: GrpcCaller,
     pub(super) hints: LeaderHints,
     pub(super) broker: Arc<Broker>,
     pub(super) responder: Responder,
@@ -119,7 +126,18 @@ impl SubscriptionTask {
         mut requests: SubscribeRequests,
         sender: &mpsc::Sender<SubscriptionMessage>,
     ) -> Result<std::convert::Infallible, SubscriptionEnd> {
-        let (mut reading, start) = self.begin(&mut requests).await?;
+        let (mut reading, mut start) = self.begin(&mut requests).await?;
+        let caller = self.caller.clone();
+        let asked = &mut start.partitions;
+        let refused = caller.take_refused(Operation::Read, asked, |part| part.topic.as_str());
+        let results = refused.await?.merge(Vec::new(), failed_fetch);
+        if let Some(refusals) = error_message(results) {
+            let sent = sender.send(Ok((refusals, None))).await;
+            if sent.is_err() || start.partitions.is_empty() {
+                return Err(SubscriptionEnd::Done);
+            }
+            reading.partitions = partitions(&start.partitions)?.0;
+        }
         if let Some(relay) = self.relay(start, &reading) {
             return relay.run(requests, sender).await;
         }
@@ -129,20 +147,35 @@ impl SubscriptionTask {
             if reading.partitions.is_empty() || (reading.credit <= 0 && !reading.grants) {
                 return Err(SubscriptionEnd::Done);
             }
-            let message = if reading.credit > 0 {
-                self.read(&mut reader, &mut reading, &mut requests, sender)
-                    .await?
+            let pause = pause(&caller, reading.credit > 0, self.heartbeat_interval);
+            let message = if reading.credit > 0 && pause.is_zero() {
+                let read = pin!(self.read(&mut reader, &mut reading, &mut requests, sender));
+                caller.metered(read).await?
             } else {
-                self.wait_for_credit(&mut reading, &mut requests, sender)
+                self.wait(pause, &mut reading, &mut requests, sender)
                     .await?
             };
             if let Some(message) = message {
+                caller.charge(QuotaKey::FetchBytes, || message.0.encoded_len());
                 sender
                     .send(Ok(message))
                     .await
                     .map_err(|_| SubscriptionEnd::Done)?;
             }
         }
+    }
+
+    /// Drops the partitions that the caller may not read. Returns the message with their errors, if there are any.
+    async fn drop_refused(
+        &self,
+        reading: &mut SubscriptionCursor,
+    ) -> Result<Option<v1::SubscribeResponse>, SubscriptionEnd> {
+        let (caller, partitions) = (&self.caller, &mut reading.partitions);
+        let refused = caller.take_refused(Operation::Read, partitions, |part| part.topic.as_str());
+        let results = refused
+            .await?
+            .merge(Vec::new(), |part, error| failed(&position(&part), error));
+        Ok(error_message(results))
     }
 
     async fn begin(
@@ -193,7 +226,7 @@ impl SubscriptionTask {
             bytes_max: Some(bytes_max),
         };
         let answer = {
-            let mut fetch = std::pin::pin!(reader.fetch(&request));
+            let mut fetch = pin!(reader.fetch(&request));
             loop {
                 tokio::select! {
                     biased;
@@ -205,6 +238,10 @@ impl SubscriptionTask {
             }
         };
         reading.partitions = request.partitions;
+        if let Some(refusals) = self.drop_refused(reading).await? {
+            // No offset has advanced, so the next read repeats this one for the other partitions.
+            return Ok(Some((refusals, None)));
+        }
         let asked = reading.asked();
         let plain_bytes = BYTES_MAX_DEFAULT.min(self.message_bytes_max as u64);
         let read = self
@@ -219,21 +256,23 @@ impl SubscriptionTask {
         Ok(Some((message, permit)))
     }
 
-    /// Waits for credit, or returns a heartbeat after `heartbeat_interval`.
-    async fn wait_for_credit(
+    /// Waits for a request, or returns a heartbeat after `pause`.
+    async fn wait(
         &mut self,
+        pause: Duration,
         reading: &mut SubscriptionCursor,
         requests: &mut SubscribeRequests,
         sender: &mpsc::Sender<SubscriptionMessage>,
     ) -> Result<Option<(v1::SubscribeResponse, Option<FetchPermit>)>, SubscriptionEnd> {
         tokio::select! {
             biased;
-            wish = requests.next() => {
+            wish = requests.next(), if reading.grants => {
                 reading.handle_request(wish.transpose())?;
                 Ok(None)
             }
-            () = tokio::time::sleep(self.heartbeat_interval) => {
-                Ok(Some((v1::SubscribeResponse::default(), None)))
+            () = tokio::time::sleep(pause) => {
+                let refusals = self.drop_refused(reading).await?;
+                Ok(Some((refusals.unwrap_or_default(), None)))
             }
             () = sender.closed() => Err(SubscriptionEnd::Done),
             () = self.stop.stopped() => Err(shutting_down().into()),
@@ -256,12 +295,7 @@ impl SubscriptionCursor {
     }
 
     fn asked(&self) -> Vec<RequestedPosition> {
-        let asked = |wanted: &PartitionFetch| RequestedPosition {
-            topic: wanted.topic.clone(),
-            partition: wanted.partition,
-            offset: wanted.offset,
-        };
-        self.partitions.iter().map(asked).collect()
+        self.partitions.iter().map(position).collect()
     }
 
     /// Applies a credit grant or the end of the request stream.
@@ -321,6 +355,36 @@ impl SubscriptionCursor {
             used_bytes,
         };
         (message, Some(read.permit))
+    }
+}
+
+/// `None` if there are no errors to send.
+fn error_message(results: Vec<v1::FetchResult>) -> Option<v1::SubscribeResponse> {
+    (!results.is_empty()).then_some(v1::SubscribeResponse {
+        results,
+        used_bytes: 0,
+    })
+}
+
+fn position(wanted: &PartitionFetch) -> RequestedPosition {
+    RequestedPosition {
+        topic: wanted.topic.clone(),
+        partition: wanted.partition,
+        offset: wanted.offset,
+    }
+}
+
+/// How long a subscription must not read, for lack of credit or of quota. It ends when a heartbeat is due.
+pub(super) fn pause(
+    caller: &GrpcCaller,
+    has_credit: bool,
+    heartbeat_interval: Duration,
+) -> Duration {
+    match has_credit {
+        true => caller
+            .debt(Some(QuotaKey::FetchBytes))
+            .min(heartbeat_interval),
+        false => heartbeat_interval,
     }
 }
 

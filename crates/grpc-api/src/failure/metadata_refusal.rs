@@ -1,12 +1,13 @@
 //! Maps refused changes of the cluster metadata to gRPC reasons. The parent module maps all other errors, including
 //! refused batches.
 
-use broker::{ConfigError, MetadataRefusal};
+use broker::{AccessRefusal, ConfigError, MetadataRefusal};
 use rpc::{Reason, v1};
 
 pub(super) fn of(refusal: &MetadataRefusal) -> v1::Error {
     let said = |reason| v1::Error::new(reason, refusal.to_string());
     match refusal {
+        MetadataRefusal::Access(refusal) => access(refusal),
         MetadataRefusal::Config(error) => config(error),
         MetadataRefusal::ConfigSetAndRemoved { name } => {
             said(Reason::InvalidConfig).with("config", name)
@@ -76,6 +77,18 @@ pub(super) fn of(refusal: &MetadataRefusal) -> v1::Error {
         | MetadataRefusal::AddressTooLong { .. }
         | MetadataRefusal::BadProducerIdCount { .. }
         | MetadataRefusal::ProducerIdsExhausted { .. } => said(Reason::Internal),
+    }
+}
+
+/// Maps a refused change of users, tokens, rules or quotas.
+pub(crate) fn access(refusal: &AccessRefusal) -> v1::Error {
+    let said = |reason| v1::Error::new(reason, refusal.to_string());
+    match refusal {
+        AccessRefusal::UnknownUser(user) => said(Reason::UnknownUser).with("user", user),
+        AccessRefusal::UserExists(user) => said(Reason::UserExists).with("user", user),
+        AccessRefusal::UnknownToken(id) => said(Reason::UnknownToken).with("id", id),
+        AccessRefusal::TooMany { limit, .. } => said(Reason::AccessLimit).with("limit", limit),
+        AccessRefusal::Invalid { .. } => said(Reason::InvalidField),
     }
 }
 

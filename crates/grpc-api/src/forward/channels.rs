@@ -4,9 +4,11 @@ use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use hyper_util::rt::TokioIo;
 use model::BrokerId;
 use rpc::v1;
-use tonic::transport::{Channel, Endpoint};
+use tls::BrokerTls;
+use tonic::transport::{Channel, Endpoint, Uri};
 
 use super::ForwardTarget;
 
@@ -18,13 +20,20 @@ const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 /// Streams that are not read must not hold up the others.
 const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
-#[derive(Debug, Default)]
-pub(super) struct Channels(Mutex<HashMap<BrokerId, (String, Channel)>>);
+pub(super) struct Channels {
+    tls: BrokerTls,
+    open: Mutex<HashMap<BrokerId, (String, Channel)>>,
+}
 
 impl Channels {
+    pub(super) fn new(tls: BrokerTls) -> Self {
+        let open = Mutex::default();
+        Self { tls, open }
+    }
+
     /// Returns the broker's connection, replacing it if the address changed.
     pub(super) fn to(&self, target: &ForwardTarget) -> Result<Channel, v1::Error> {
-        let mut channels = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut channels = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((address, channel)) = channels.get(&target.broker)
             && *address == target.address
         {
@@ -32,14 +41,18 @@ impl Channels {
         }
         let endpoint = Endpoint::from_shared(format!("http://{}", target.address));
         let endpoint = endpoint.map_err(|error| target.unreachable(error))?;
+        let (tls, address) = (self.tls.clone(), target.address.clone());
+        let connector = tower::service_fn(move |_: Uri| {
+            let (tls, address) = (tls.clone(), address.clone());
+            async move { tls.dial_broker(&address).await.map(TokioIo::new) }
+        });
         let channel = endpoint
             .connect_timeout(CONNECT_TIMEOUT)
-            .tcp_nodelay(true)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
             .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
-            .connect_lazy();
+            .connect_with_connector_lazy(connector);
         channels.insert(target.broker, (target.address.clone(), channel.clone()));
         Ok(channel)
     }

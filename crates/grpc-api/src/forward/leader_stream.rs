@@ -2,14 +2,17 @@
 //! unknown outcome; unsent ones were certainly not written.
 
 use std::collections::VecDeque;
+use std::mem;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::StreamExt;
 use rpc::v1;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio_stream::wrappers::UnboundedReceiverStream;
+use tonic::{Status, Streaming};
 
 use super::{ForwardTarget, Forwarder};
+use crate::access::ends_call;
 
 /// Receives the leader's result for a batch. Dropped without a call if the outcome is unknown.
 pub(crate) type ForwardCallback = Box<dyn FnOnce(v1::ProduceResult) + Send>;
@@ -37,18 +40,25 @@ impl LeaderStream {
         let (queue, unsent) = mpsc::unbounded_channel();
         let sent = Arc::new(Mutex::new(VecDeque::new()));
         let request = forward.request(outbound(unsent, Arc::clone(&sent)), None);
+        let target = target.clone();
         tokio::spawn(async move {
-            // However the stream ends, sent batches without a result have an unknown outcome.
-            let Ok(responses) = api.produce_stream(request).await else {
-                return;
+            let ended = match api.produce_stream(request).await {
+                Ok(responses) => settle_all(&sent, responses.into_inner()).await,
+                Err(status) => Err(status),
             };
-            let mut responses = responses.into_inner();
-            while let Ok(Some(response)) = responses.message().await {
-                for result in response.results {
-                    settle(&sent, result);
+            let unanswered = mem::take(&mut *sent.lock().unwrap_or_else(PoisonError::into_inner));
+            // A leader that ends the stream with `NOT_PROVEN` has answered every batch that it took. After any other
+            // end, batches without a result have an unknown outcome.
+            if let Err(status) = ended
+                && ends_call(&v1::Error::from_status(&status))
+            {
+                for (_, answer) in unanswered {
+                    answer(v1::ProduceResult {
+                        error: Some(target.failure(&status)),
+                        ..v1::ProduceResult::default()
+                    });
                 }
             }
-            sent.lock().unwrap_or_else(PoisonError::into_inner).clear();
         });
         Ok(Self { queue })
     }
@@ -108,6 +118,18 @@ fn outbound(
         number += 1;
         std::future::ready(batch.request.take())
     })
+}
+
+async fn settle_all(
+    sent: &Mutex<VecDeque<ForwardedBatch>>,
+    mut responses: Streaming<v1::ProduceStreamResponse>,
+) -> Result<(), Status> {
+    while let Some(response) = responses.message().await? {
+        for result in response.results {
+            settle(sent, result);
+        }
+    }
+    Ok(())
 }
 
 /// Passes a result to its batch's callback. Drops the callbacks of earlier batches.

@@ -11,6 +11,7 @@ use rpc::v1::offset_query::Position;
 use rpc::{v1, wire_offset, wire_partition};
 
 use super::{GroupService, partitions_of};
+use crate::consumer::offsets::failed_query;
 use crate::deadline::Deadline;
 
 /// Groups queried concurrently.
@@ -116,7 +117,7 @@ impl GroupService {
         places.iter().zip(answers.chunks(2)).map(lag).collect()
     }
 
-    /// Queries the partition leaders. Returns one result per query, in order.
+    /// Queries the partition leaders with this broker's own rights. Returns one result per query, in order.
     pub(super) async fn find(
         &self,
         queries: Vec<v1::OffsetQuery>,
@@ -135,12 +136,7 @@ impl GroupService {
             .find(request, Some(self.forward.clone()), deadline);
         let found = found.boxed().await;
         found.map(|found| found.results).unwrap_or_else(|error| {
-            let failed = |query: v1::OffsetQuery| v1::OffsetResult {
-                topic: query.topic,
-                partition: query.partition,
-                error: Some(error.clone()),
-                ..v1::OffsetResult::default()
-            };
+            let failed = |query| failed_query(query, error.clone());
             queries.into_iter().map(failed).collect()
         })
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::NamedPartition;
+use model::access::{Operation, Resource};
 use model::{GroupName, PartitionIndex, TopicName};
 use rpc::v1::offset_query::Position;
 use rpc::v1::reset_offsets_request::To;
@@ -10,7 +11,8 @@ use rpc::{InvalidField, v1};
 
 use super::lag::query;
 use super::routing::GroupRpcCall;
-use super::{GroupService, requests};
+use super::{GroupService, requests, rights};
+use crate::access::GrpcCaller;
 use crate::failure;
 
 impl GroupService {
@@ -18,7 +20,8 @@ impl GroupService {
         &self,
         call: GroupRpcCall<v1::ResetOffsetsRequest>,
     ) -> Result<v1::ResetOffsetsResponse, v1::Error> {
-        let group = GroupName::new(&call.message.group)?;
+        let caller = &call.caller;
+        let group = rights::allowed_group(caller, Operation::Read, &call.message.group).await?;
         let to = call.message.to.ok_or_else(|| {
             InvalidField::missing(
                 "to",
@@ -26,7 +29,10 @@ impl GroupService {
             )
         })?;
         let committed = self.committed(&group, &call).await?;
-        let places = self.places(&call.message.partitions, &committed)?;
+        let places = self.places(caller, &call.message.partitions, &committed)?;
+        let mut places = Vec::from_iter(places);
+        let refused = caller.take_refused(Operation::Read, &mut places, |place| place.0.as_str());
+        let refused = refused.await?;
         let queries = places.iter().flat_map(|place| {
             let earliest = Position::Earliest(v1::Earliest {});
             let latest = Position::Latest(v1::Latest {});
@@ -45,6 +51,12 @@ impl GroupService {
         if !call.message.dry_run {
             self.commit_reset(&group, &call, &mut results).await?;
         }
+        let results = refused.merge(results, |(topic, partition), error| v1::ResetResult {
+            topic: topic.to_string(),
+            partition: rpc::wire_partition(partition),
+            error: Some(error),
+            ..v1::ResetResult::default()
+        });
         Ok(v1::ResetOffsetsResponse { results })
     }
 
@@ -57,7 +69,7 @@ impl GroupService {
             group: group.to_string(),
             partitions: Vec::new(),
         };
-        let found = self.fetch(call.with(request)).await?;
+        let found = self.fetch_unchecked(call.with(request)).await?;
         let offsets = found.offsets.into_iter().filter_map(|one| {
             let partition = PartitionIndex::new(u32::try_from(one.partition).ok()?);
             Some(((TopicName::new(&one.topic).ok()?, partition), one.offset?))
@@ -66,20 +78,30 @@ impl GroupService {
     }
 
     /// The partitions to reset. A topic without partitions means all of them; no topics means all with a committed
-    /// offset.
+    /// offset that the caller may know of.
     fn places(
         &self,
+        caller: &GrpcCaller,
         asked: &[v1::TopicPartitions],
         committed: &BTreeMap<NamedPartition, i64>,
     ) -> Result<BTreeSet<NamedPartition>, v1::Error> {
         if asked.is_empty() {
-            return Ok(committed.keys().cloned().collect());
+            let is_known = |(topic, _): &&NamedPartition| {
+                let may_read = || {
+                    caller
+                        .identity
+                        .may(Operation::Read, Resource::topic(topic.as_str()))
+                };
+                caller.may_describe(topic.as_str()) || may_read()
+            };
+            return Ok(committed.keys().filter(is_known).cloned().collect());
         }
         let mut places: BTreeSet<NamedPartition> = requests::topic_partitions("partitions", asked)?
             .into_iter()
             .collect();
         for whole in asked.iter().filter(|topic| topic.partitions.is_empty()) {
             let name = TopicName::new(&whole.topic)?;
+            caller.check_now(Operation::Read, Resource::topic(name.as_str()))?;
             let topic = self
                 .broker
                 .topic(&name)
@@ -116,7 +138,14 @@ impl GroupService {
             offsets: offsets.collect(),
             ..v1::CommitOffsetsRequest::default()
         };
-        let committed = self.commit(call.with(request)).await?;
+        let (group, count) = (Resource::group(group.as_str()), sound.len());
+        let change = format!("reset the offsets of {group} in {count} partitions");
+        let change = call.caller.begin_change(change);
+        let committed = match self.commit_unchecked(call.with(request)).await {
+            Ok(committed) => committed,
+            Err(error) => return change.finish_with(Err(error)),
+        };
+        change.finish_each(committed.results.iter().map(|one| one.error.as_ref()));
         for (result, committed) in sound.into_iter().zip(committed.results) {
             result.error = committed.error;
         }

@@ -4,12 +4,14 @@ use broker::GroupError;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use model::GroupName;
+use model::access::{Operation, Resource};
 use rpc::v1;
 use rpc::v1::group_client::GroupClient;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use super::{GroupService, responses};
+use crate::access::GrpcCaller;
 use crate::deadline::Deadline;
 use crate::failure;
 use crate::forward::{ForwardTarget, Forwarder};
@@ -19,6 +21,7 @@ const CLIENT_HEADER: &str = "strandline-client";
 
 pub(super) struct GroupRpcCall<T> {
     pub(super) message: T,
+    pub(super) caller: GrpcCaller,
     pub(super) deadline: Deadline,
     /// Empty if unknown.
     pub(super) client_host: String,
@@ -27,31 +30,31 @@ pub(super) struct GroupRpcCall<T> {
 }
 
 impl<T> GroupRpcCall<T> {
-    pub(super) fn of(request: Request<T>, forward: &Forwarder) -> Self {
+    pub(super) fn of(request: Request<T>, forward: &Forwarder) -> Result<Self, Status> {
+        let caller = GrpcCaller::of(&request)?;
         let reported = request.metadata().get(CLIENT_HEADER);
         let reported = reported
+            .filter(|_| caller.may_report_host())
             .and_then(|host| host.to_str().ok())
             .map(str::to_owned);
-        let seen = || {
-            request
-                .remote_addr()
-                .map(|address| address.ip().to_string())
-        };
-        Self {
+        let seen = || caller.identity.host().map(|host| host.to_string());
+        Ok(Self {
             deadline: Deadline::of(request.metadata()),
             client_host: reported.or_else(seen).unwrap_or_default(),
-            forward: forward.permitted(request.metadata()),
+            forward: forward.for_caller(&caller),
             message: request.into_inner(),
-        }
+            caller,
+        })
     }
 
-    /// Another request on behalf of this one.
+    /// A step of this call, which is authorised already. The coordinator serves it with this broker's rights.
     pub(super) fn with<U>(&self, message: U) -> GroupRpcCall<U> {
         GroupRpcCall {
             message,
+            caller: self.caller.clone(),
             deadline: self.deadline,
             client_host: self.client_host.clone(),
-            forward: self.forward.clone(),
+            forward: self.forward.as_ref().map(Forwarder::for_broker),
         }
     }
 }
@@ -122,8 +125,22 @@ impl GroupService {
         ForwardTarget { broker, address }.to_leader()
     }
 
-    /// The groups of all coordinators.
+    /// The groups that the caller may describe.
     pub(super) async fn list(
+        &self,
+        call: GroupRpcCall<v1::ListGroupsRequest>,
+    ) -> Result<v1::ListGroupsResponse, v1::Error> {
+        call.caller.check_admitted()?;
+        let mut listed = self.list_all(call.with(call.message)).boxed().await?;
+        let caller = &call.caller.identity;
+        listed
+            .groups
+            .retain(|one| caller.may(Operation::Describe, Resource::group(&one.group)));
+        Ok(listed)
+    }
+
+    /// The groups of all coordinators.
+    async fn list_all(
         &self,
         call: GroupRpcCall<v1::ListGroupsRequest>,
     ) -> Result<v1::ListGroupsResponse, v1::Error> {
@@ -178,6 +195,6 @@ fn coordinator_failure(target: &ForwardTarget, status: &Status) -> v1::Error {
     if error.reason.is_empty() {
         failure::coordinator_unreachable(target, status.message())
     } else {
-        error
+        target.unless_unauthenticated(error)
     }
 }

@@ -2,54 +2,42 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use broker::{Broker, MissingTopicError};
+use broker::MissingTopicError;
 use model::partitioner::partition_for_key;
 use model::{PartitionIndex, TopicName};
 use rpc::{InvalidField, v1};
 
+use crate::access::GrpcCaller;
 use crate::failure;
 
+#[derive(Default)]
 pub(super) struct RecordPartitioner {
-    broker: Arc<Broker>,
     turn: AtomicU32,
 }
 
 impl RecordPartitioner {
-    pub(super) fn new(broker: Arc<Broker>) -> Self {
-        Self {
-            broker,
-            turn: AtomicU32::new(0),
-        }
-    }
-
-    /// Groups records by partition; their order within a partition stays.
+    /// Groups records by partition; their order within a partition stays. A missing topic may be created.
     pub(super) async fn group(
         &self,
+        caller: &GrpcCaller,
         topic: &TopicName,
         records: Vec<v1::Record>,
     ) -> Result<BTreeMap<PartitionIndex, Vec<v1::Record>>, v1::Error> {
         if records.is_empty() {
             return Err(InvalidField::missing("records", "at least one record").into());
         }
-        let partitions = self.partitions_of(topic).await?;
+        let partitions = NonZeroU32::new(caller.partitions_or_create(topic).await?);
+        let partitions = partitions.ok_or_else(|| {
+            let topic = topic.clone();
+            failure::missing_topic(&MissingTopicError::Unknown { topic })
+        })?;
         Ok(group(
             records,
             partitions,
             self.turn.fetch_add(1, Ordering::Relaxed),
         ))
-    }
-
-    /// How many partitions a topic has; a missing one is created first, unless the broker forbids it.
-    pub(super) async fn partitions_of(&self, topic: &TopicName) -> Result<NonZeroU32, v1::Error> {
-        let found = self.broker.partitions_to_produce_to(topic).await;
-        let partitions = found.map_err(|error| failure::missing_topic(&error))?;
-        let none = MissingTopicError::Unknown {
-            topic: topic.clone(),
-        };
-        NonZeroU32::new(partitions).ok_or_else(|| failure::missing_topic(&none))
     }
 }
 

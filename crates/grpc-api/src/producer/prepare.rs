@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use model::access::{Operation, Resource};
 use model::batch::{Batch, Codec, InvalidBatch, ProducerStamp};
 use model::{Clock, Offset, PartitionIndex, TopicName};
 use prost::Message as _;
@@ -11,6 +12,7 @@ use rpc::v1::produce_batch::Payload;
 use rpc::{InvalidField, v1};
 
 use super::partitioner::RecordPartitioner;
+use crate::access::GrpcCaller;
 use crate::codec_jobs::CodecJobs;
 
 /// One per session.
@@ -34,9 +36,18 @@ pub(super) struct Prepared {
 }
 
 impl Preparer {
-    /// Checks what can be checked without the broker, and encodes plain records.
-    pub(super) async fn prepare(&mut self, batch: v1::ProduceBatch) -> Result<Prepared, v1::Error> {
-        let topic = self.topic(&batch.topic)?;
+    /// Checks the caller's right to write and what else can be checked without the broker, and encodes plain records.
+    pub(super) async fn prepare(
+        &mut self,
+        caller: &GrpcCaller,
+        batch: v1::ProduceBatch,
+    ) -> Result<Prepared, v1::Error> {
+        let topic = self
+            .topic(&batch.topic)
+            .inspect_err(|_| caller.identity.nothing_to_check())?;
+        caller
+            .check(Operation::Write, Resource::topic(topic.as_str()))
+            .await?;
         let in_topic = |error: InvalidField| v1::Error::from(error).in_topic(topic.as_str());
         let partition = batch
             .partition
@@ -78,7 +89,7 @@ impl Preparer {
                 )]
             }
             (Some(Payload::Records(records)), None) => {
-                let encoded = self.place(&topic, records).await;
+                let encoded = self.place(caller, &topic, records).await;
                 encoded.map_err(|error| error.in_topic(topic.as_str()))?
             }
         };
@@ -103,6 +114,7 @@ impl Preparer {
     /// Groups records by the partitions they belong to, and encodes each group.
     async fn place(
         &self,
+        caller: &GrpcCaller,
         topic: &TopicName,
         records: v1::PlainRecords,
     ) -> Result<PartitionedBatches, v1::Error> {
@@ -110,7 +122,7 @@ impl Preparer {
             let expected = "a partition, since sequence numbers count per partition";
             return Err(InvalidField::missing("partition", expected).into());
         }
-        let groups = self.placement.group(topic, records.records).await?;
+        let groups = self.placement.group(caller, topic, records.records).await?;
         let mut parts = PartitionedBatches::with_capacity(groups.len());
         for (partition, group) in groups {
             parts.push((

@@ -7,13 +7,16 @@ use std::iter::repeat_n;
 use std::sync::Arc;
 
 use broker::{Broker, Destination, ProduceResults, ProduceSession};
+use model::access::QuotaKey;
 use model::{Acks, PartitionIndex, TopicName};
+use prost::Message as _;
 use rpc::v1;
 use tonic::Status;
 
 use super::answer::{ProduceSlotTag, blank_result, failed};
 use super::leader_streams::{LeaderStreams, outgoing};
 use super::prepare::{Prepared, Preparer};
+use crate::access::{GrpcCaller, ends_call};
 use crate::forward::{ForwardTarget, LeaderHints};
 
 /// Most results in one message.
@@ -24,12 +27,15 @@ pub(super) fn open(
     broker: &Arc<Broker>,
     preparer: &Preparer,
     passer: Option<LeaderStreams>,
+    caller: GrpcCaller,
 ) -> (Submitter, ProduceResultReceiver) {
-    let (session, results) = broker.produce_session();
+    let (mut session, results) = broker.produce_session();
+    session.set_caller(caller.identity.clone(), caller.client_id());
     let submitter = Submitter {
         session,
         preparer: preparer.clone(),
         passer,
+        caller,
     };
     let answers = ProduceResultReceiver {
         results,
@@ -43,19 +49,32 @@ pub(super) struct Submitter {
     session: ProduceSession<ProduceSlotTag>,
     preparer: Preparer,
     passer: Option<LeaderStreams>,
+    caller: GrpcCaller,
 }
 
 impl Submitter {
-    /// Submits one batch; waits while there is no slot for it, or no memory.
-    pub(super) async fn submit(&mut self, position: usize, batch: v1::ProduceBatch, acks: Acks) {
+    /// Submits one batch; waits while there is no slot for it, or no memory. Fails, and queues no result, only if the
+    /// caller may do nothing any more.
+    pub(super) async fn submit(
+        &mut self,
+        position: usize,
+        batch: v1::ProduceBatch,
+        acks: Acks,
+    ) -> Result<(), v1::Error> {
+        self.caller
+            .charge(QuotaKey::ProduceBytes, || batch.encoded_len());
         let asked = blank_result(position, &batch);
         let Prepared {
             topic,
             parts,
             expected,
-        } = match self.preparer.prepare(batch).await {
+        } = match self.preparer.prepare(&self.caller, batch).await {
             Ok(prepared) => prepared,
-            Err(error) => return self.refuse(asked, error).await,
+            Err(error) if ends_call(&error) => return Err(error),
+            Err(error) => {
+                self.refuse(asked, error).await;
+                return Ok(());
+            }
         };
         let asked = repeat_n(asked, parts.len());
         for ((partition, batch), mut asked) in parts.into_iter().zip(asked) {
@@ -77,6 +96,7 @@ impl Submitter {
             let asked = ProduceSlotTag::Pending(asked);
             self.session.submit_to(to, batch, acks, asked).await;
         }
+        Ok(())
     }
 
     /// The remote leader to forward to, if there is one and forwarding is allowed.
@@ -90,7 +110,7 @@ impl Submitter {
             return None;
         }
         // Auto-create the topic first: its leader may be remote. The submit reports any failure.
-        let _ = self.preparer.placement.partitions_of(topic).await;
+        let _ = self.caller.partitions_or_create(topic).await;
         passer.remote_leader(topic, partition)
     }
 

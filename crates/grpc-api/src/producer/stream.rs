@@ -1,50 +1,80 @@
 //! ProduceStream: a task submits batches while the response stream yields results.
 
+use std::pin::pin;
+
 use futures_util::{Stream, StreamExt, stream};
+use model::access::QuotaKey;
 use rpc::v1;
 use tokio::time::sleep;
 use tonic::Status;
 
 use super::answer::blank_result;
 use super::session::{ProduceResultReceiver, Submitter};
+use crate::access::GrpcCaller;
 use crate::broken_message::explained;
 use crate::meters::OpenStream;
 use crate::stop::{DISCONNECT_GRACE, StopSignal, shutting_down};
 
-/// Submits batches until the client ends the stream, the result receiver is dropped, or the API stops.
+const QUOTA: Option<QuotaKey> = Some(QuotaKey::ProduceBytes);
+
+/// Submits batches until the client ends the stream or may do nothing any more, the result receiver is dropped, or the
+/// API stops. Reads nothing while the client is over its quota.
 pub(super) async fn read(
     mut requests: impl Stream<Item = Result<v1::ProduceStreamRequest, Status>> + Unpin,
     mut submitter: Submitter,
+    caller: GrpcCaller,
     mut stop: StopSignal,
 ) {
     for position in 0.. {
+        if !caller.debt(QUOTA).is_zero() {
+            let gone = submitter.abandoned();
+            let waited = tokio::select! {
+                waited = caller.throttle(QUOTA) => waited,
+                () = gone => return,
+            };
+            if let Err(error) = waited {
+                return submitter.end(error.into()).await;
+            }
+        }
         let request = tokio::select! {
             biased;
             request = requests.next() => request.transpose(),
             () = stop.stopped() => Err(shutting_down().into()),
         };
-        match request {
-            Ok(Some(request)) => {
-                let gone = submitter.abandoned();
-                tokio::select! {
-                    biased;
-                    () = submit(&mut submitter, position, request) => {}
-                    () = async { gone.await; sleep(DISCONNECT_GRACE).await } => return,
-                }
-            }
+        let request = match request {
+            Ok(Some(request)) => request,
             Ok(None) => return,
             Err(status) => return submitter.end(explained(status)).await,
+        };
+        let gone = submitter.abandoned();
+        let submitted = {
+            let submitting = pin!(submit(&mut submitter, &caller, position, request));
+            tokio::select! {
+                biased;
+                submitted = caller.metered(submitting) => submitted,
+                () = async { gone.await; sleep(DISCONNECT_GRACE).await } => return,
+            }
+        };
+        if let Err(error) = submitted {
+            return submitter.end(error.into()).await;
         }
     }
 }
 
-async fn submit(submitter: &mut Submitter, position: usize, request: v1::ProduceStreamRequest) {
+async fn submit(
+    submitter: &mut Submitter,
+    caller: &GrpcCaller,
+    position: usize,
+    request: v1::ProduceStreamRequest,
+) -> Result<(), v1::Error> {
     let batch = request.batch.unwrap_or_default();
     match v1::Acks::read("acks", request.acks) {
         Ok(acks) => submitter.submit(position, batch, acks.into()).await,
         Err(error) => {
+            caller.identity.nothing_to_check();
             let asked = blank_result(position, &batch);
             submitter.refuse(asked, error.into()).await;
+            Ok(())
         }
     }
 }

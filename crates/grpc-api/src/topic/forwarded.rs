@@ -1,22 +1,54 @@
 //! DeleteRecords and ApplyRetention, routed to each partition's leader.
 
 use futures_util::future::join_all;
+use model::TopicName;
+use model::access::Operation;
 use rpc::v1;
 
 use super::{TopicService, describe, requests};
+use crate::access::GrpcCaller;
 use crate::deadline::Deadline;
 use crate::failure;
 use crate::forward::{ForwardTarget, Forwarder, TargetParts, groups};
 use crate::topic::requests::Deletion;
 
 impl TopicService {
-    pub(super) async fn delete_records(
+    /// Deletes where the caller may; the other partitions get their errors.
+    pub(super) async fn delete_allowed(
         &self,
-        request: v1::DeleteRecordsRequest,
-        forward: Option<Forwarder>,
+        caller: &GrpcCaller,
+        mut request: v1::DeleteRecordsRequest,
         deadline: Deadline,
     ) -> Result<v1::DeleteRecordsResponse, v1::Error> {
-        let wanted = requests::delete_records(&request)?;
+        let partitions = &mut request.partitions;
+        let refused =
+            caller.take_refused(Operation::Delete, partitions, |part| part.topic.as_str());
+        let refused = refused.await?;
+        let mut results = Vec::new();
+        if !refused.is_everything() {
+            let wanted = requests::delete_records(&request)?;
+            let changes: Vec<_> = wanted
+                .iter()
+                .map(|one| caller.begin_change(deleted(one)))
+                .collect();
+            let forward = self.forward.for_caller(caller);
+            results = Box::pin(self.delete_at_leaders(request, wanted, forward, deadline)).await;
+            for (change, result) in changes.into_iter().zip(&results) {
+                change.finish(result.error.as_ref());
+            }
+        }
+        Ok(v1::DeleteRecordsResponse {
+            results: refused.merge(results, failed_deletion),
+        })
+    }
+
+    async fn delete_at_leaders(
+        &self,
+        request: v1::DeleteRecordsRequest,
+        wanted: Vec<Deletion>,
+        forward: Option<Forwarder>,
+        deadline: Deadline,
+    ) -> Vec<v1::LogStartResult> {
         let asked = request.partitions.into_iter().zip(wanted).collect();
         let groups = groups(asked, |(_, one): &(_, Deletion)| {
             forward.as_ref()?.remote_leader(&one.topic, one.partition)
@@ -33,9 +65,7 @@ impl TopicService {
         let mut results: Vec<_> = join_all(answers).await.into_iter().flatten().collect();
         results.sort_by_key(|(place, _)| *place);
         let results = results.into_iter().map(|(_, result)| self.hinted(result));
-        Ok(v1::DeleteRecordsResponse {
-            results: results.collect(),
-        })
+        results.collect()
     }
 
     async fn delete_here(
@@ -53,13 +83,30 @@ impl TopicService {
         join_all(deletions).await
     }
 
-    pub(super) async fn apply_retention(
+    pub(super) async fn retain_allowed(
         &self,
+        caller: &GrpcCaller,
+        request: v1::ApplyRetentionRequest,
+        deadline: Deadline,
+    ) -> Result<v1::ApplyRetentionResponse, v1::Error> {
+        let name = requests::allowed_name(caller, Operation::Delete, &request.name).await?;
+        let change = caller.begin_change(format!("applied the retention of topic `{name}`"));
+        let forward = self.forward.for_caller(caller);
+        let applied = Box::pin(self.retain_at_leaders(name, request, forward, deadline)).await;
+        match &applied {
+            Ok(applied) => change.finish_each(applied.results.iter().map(|one| one.error.as_ref())),
+            Err(error) => change.finish(Some(error)),
+        }
+        applied
+    }
+
+    async fn retain_at_leaders(
+        &self,
+        name: TopicName,
         request: v1::ApplyRetentionRequest,
         forward: Option<Forwarder>,
         deadline: Deadline,
     ) -> Result<v1::ApplyRetentionResponse, v1::Error> {
-        let name = requests::name(&request.name)?;
         let applied = self.broker.apply_retention(&name).await;
         let applied = applied.map_err(|error| failure::change(&error))?;
         let groups = groups(applied, |(partition, _)| {
@@ -104,6 +151,27 @@ impl TopicService {
     }
 }
 
+/// The text for the audit log.
+fn deleted(one: &Deletion) -> String {
+    let which = match one.before {
+        Some(offset) => format!("the records before offset {offset}"),
+        None => "all records".to_owned(),
+    };
+    format!(
+        "deleted {which} of topic `{}`, partition {}",
+        one.topic, one.partition
+    )
+}
+
+fn failed_deletion(asked: v1::DeleteRecordsPartition, error: v1::Error) -> v1::LogStartResult {
+    v1::LogStartResult {
+        topic: asked.topic,
+        partition: asked.partition,
+        error: Some(error),
+        ..v1::LogStartResult::default()
+    }
+}
+
 async fn delete_there(
     group: TargetParts<(v1::DeleteRecordsPartition, Deletion)>,
     target: &ForwardTarget,
@@ -125,12 +193,7 @@ async fn delete_there(
     let results = target.results(answer.await);
     let results = group.parts.into_iter().zip(results);
     let results = results.map(|((place, (asked, _)), result)| {
-        let mut result = result.unwrap_or_else(|error| v1::LogStartResult {
-            topic: asked.topic,
-            partition: asked.partition,
-            error: Some(error),
-            ..v1::LogStartResult::default()
-        });
+        let mut result = result.unwrap_or_else(|error| failed_deletion(asked, error));
         result.leader = target.to_leader();
         (place, result)
     });

@@ -1,9 +1,12 @@
 //! Validates topic requests.
 
 use broker::CreateTopic;
+use model::access::{Operation, Resource};
 use model::name::NameError;
 use model::{Offset, PartitionIndex, TopicName};
 use rpc::{InvalidField, v1};
+
+use crate::access::GrpcCaller;
 
 pub(crate) struct Deletion {
     pub(super) topic: TopicName,
@@ -14,6 +17,17 @@ pub(crate) struct Deletion {
 
 pub(super) fn name(name: &str) -> Result<TopicName, NameError> {
     TopicName::new(name)
+}
+
+/// Validates a topic's name and checks the caller's right on it.
+pub(super) async fn allowed_name(
+    caller: &GrpcCaller,
+    operation: Operation,
+    topic: &str,
+) -> Result<TopicName, v1::Error> {
+    let name = name(topic)?;
+    caller.check(operation, Resource::topic(topic)).await?;
+    Ok(name)
 }
 
 pub(super) fn count(field: &str, value: i32) -> Result<u32, InvalidField> {

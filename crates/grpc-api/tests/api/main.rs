@@ -8,6 +8,7 @@ mod consume;
 mod produce;
 mod produce_stream;
 mod refused_batches;
+mod rights;
 mod several;
 mod stage;
 mod subscribe;

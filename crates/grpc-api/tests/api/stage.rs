@@ -20,12 +20,15 @@ use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::Status;
+use tonic::service::Routes;
 use tonic::transport::{Channel, Endpoint, Server};
 
 /// A broker whose API is served until this is dropped.
 pub(crate) struct Stage {
     pub(crate) broker: Arc<Broker>,
     pub(crate) channel: Channel,
+    /// The same services without a connection. A request brings its origin in its extensions.
+    pub(crate) routes: Routes,
     pub(crate) stop: StreamStopper,
     _cores: Arc<Cores>,
     _directory: TempDir,
@@ -73,7 +76,7 @@ impl Stage {
         grpc_api::set_serving(&api.health, true).await;
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let server = grpc_api::tuned(Server::builder(), 100).add_routes(api.routes);
+        let server = grpc_api::tuned(Server::builder(), 100).add_routes(api.routes.clone());
         tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
         let channel = Endpoint::from_shared(format!("http://{address}"))
             .unwrap()
@@ -81,6 +84,7 @@ impl Stage {
         Self {
             broker,
             channel,
+            routes: api.routes,
             stop: api.stop,
             _cores: cores,
             _directory: directory,

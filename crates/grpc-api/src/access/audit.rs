@@ -1,0 +1,105 @@
+//! Audits a change of the cluster, also if the call is cancelled while the change is under way.
+
+use model::access::{Principal, QuotaKey};
+use rpc::{Retry, v1};
+
+use super::caller::{CallRoute, GrpcCaller};
+
+/// A change under way. Dropping it unfinished audits it with an unknown outcome.
+#[must_use]
+pub(crate) struct PendingChange<'a> {
+    caller: &'a GrpcCaller,
+    /// `None` if there is nothing to record.
+    description: Option<String>,
+    /// Partitions that it creates or deletes.
+    partitions: u32,
+    has_succeeded: bool,
+}
+
+impl GrpcCaller {
+    /// Call it just before the change. `description` is in the past tense and holds no unescaped client text.
+    pub(crate) fn begin_change(&self, description: String) -> PendingChange<'_> {
+        PendingChange {
+            caller: self,
+            description: Some(description),
+            partitions: 0,
+            has_succeeded: false,
+        }
+    }
+
+    /// Whether the broker where the client is connected audits this call. An open cluster without a cluster key cannot
+    /// tell brokers from clients, and believes the header as it believes its peer port.
+    fn is_audited_elsewhere(&self) -> bool {
+        match self.route {
+            CallRoute::Direct => false,
+            CallRoute::FromBroker => true,
+            CallRoute::FromUnverifiedBroker | CallRoute::MarkedForwarded => {
+                *self.identity.principal() == Principal::Anonymous
+                    && !self.access.has_cluster_key
+                    && !self.access.broker.is_closed()
+            }
+        }
+    }
+}
+
+impl PendingChange<'_> {
+    /// A dry run is neither audited nor charged.
+    pub(crate) fn unless(mut self, is_dry_run: bool) -> Self {
+        if is_dry_run {
+            self.description = None;
+        }
+        self
+    }
+
+    /// Also charges these created or deleted partitions to the quota of topic changes.
+    pub(crate) fn charging(mut self, partitions: u32) -> Self {
+        self.partitions = partitions;
+        self
+    }
+
+    /// Audits the change, unless the error says that it had no effect.
+    pub(crate) fn finish(mut self, error: Option<&v1::Error>) {
+        match error.map(v1::Error::retry) {
+            None => self.has_succeeded = true,
+            Some(Retry::OnlyIfIdempotent) => {}
+            Some(Retry::Never | Retry::Safe) => self.description = None,
+        }
+    }
+
+    /// Like [`PendingChange::finish`], and passes the result on.
+    pub(crate) fn finish_with<T>(self, result: Result<T, v1::Error>) -> Result<T, v1::Error> {
+        self.finish(result.as_ref().err());
+        result
+    }
+
+    /// Finishes a change of several partitions by the best of their outcomes.
+    pub(crate) fn finish_each<'e>(self, errors: impl Iterator<Item = Option<&'e v1::Error>>) {
+        let rank = |error: &Option<&v1::Error>| {
+            error.map(|error| error.retry() != Retry::OnlyIfIdempotent)
+        };
+        match errors.min_by_key(rank) {
+            Some(best) => self.finish(best),
+            None => drop(self.unless(true)),
+        }
+    }
+}
+
+impl Drop for PendingChange<'_> {
+    fn drop(&mut self) {
+        let Some(description) = &self.description else {
+            return;
+        };
+        let (caller, partitions) = (self.caller, self.partitions as usize);
+        if partitions > 0 {
+            caller.charge(QuotaKey::TopicChanges, || partitions);
+        }
+        if !caller.is_audited_elsewhere() {
+            let doubt = if self.has_succeeded {
+                ""
+            } else {
+                " (outcome unknown)"
+            };
+            caller.identity.audit(format_args!("{description}{doubt}"));
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Requests and responses with some topics that the caller may use, and some that it may not.
+
+use model::TopicName;
+use model::access::Operation::{Create, Describe, DescribeConfigs, Read, Write};
+use model::access::ResourceType::{Group, Topic};
+use model::access::{AccessRule, PatternType};
+use rpc::v1;
+use rpc::v1::cluster_client::ClusterClient;
+
+use super::{Client, FOUND, closed_stage, rule, set_rules};
+use crate::stage::{from, plain, reason, reason_in};
+
+fn reasons(errors: impl Iterator<Item = Option<v1::Error>>) -> Vec<String> {
+    errors.map(reason_in).collect()
+}
+
+#[tokio::test]
+async fn a_refused_partition_keeps_its_place_and_the_others_are_served() {
+    let stage = closed_stage(&["secret"]).await;
+    let rules = [
+        rule(Read, Topic, FOUND),
+        rule(Write, Topic, FOUND),
+        rule(Read, Group, FOUND),
+    ];
+    set_rules(&stage, &rules).await;
+    let app = Client::app(&stage);
+    let topics = ["secret", FOUND, "never"];
+    let expected = ["NOT_ALLOWED", "", "NOT_ALLOWED"];
+
+    let produced = app
+        .produce(topics.map(|topic| plain(topic, 0, &["v"])).into())
+        .await;
+    assert_eq!(reasons(produced.into_iter().map(|one| one.error)), expected);
+    let committed = app.commit(&topics).await;
+    assert_eq!(
+        reasons(committed.into_iter().map(|one| one.error)),
+        expected
+    );
+    let request = app.request(v1::FetchRequest {
+        partitions: topics.map(|topic| from(topic, 0, 0)).into(),
+        ..Default::default()
+    });
+    let fetched = app
+        .consumer()
+        .fetch(request)
+        .await
+        .unwrap()
+        .into_inner()
+        .results;
+    assert_eq!(fetched[1].records.len(), 2);
+    assert_eq!(reasons(fetched.into_iter().map(|one| one.error)), expected);
+}
+
+#[tokio::test]
+async fn pages_and_their_tokens_name_only_visible_topics() {
+    let stage = closed_stage(&["a", "b", "c", "d", "e"]).await;
+    set_rules(
+        &stage,
+        &[rule(Describe, Topic, "b"), rule(Describe, Topic, "e")],
+    )
+    .await;
+    let app = Client::app(&stage);
+    let mut page_token = String::new();
+    for (topic, token) in [("b", "after:b"), ("e", "")] {
+        let request = app.request(v1::ListTopicsRequest {
+            page_size: 1,
+            page_token,
+            prefix: String::new(),
+        });
+        let page = app
+            .topics()
+            .list_topics(request)
+            .await
+            .unwrap()
+            .into_inner();
+        let names: Vec<_> = page.topics.iter().map(|topic| &topic.name).collect();
+        assert_eq!(names, [topic]);
+        assert_eq!(page.next_page_token, token);
+        page_token = page.next_page_token;
+    }
+    let request = app.request(v1::DescribePartitionsRequest::default());
+    let all = ClusterClient::new(app.routes.clone())
+        .describe_partitions(request)
+        .await;
+    assert_eq!(all.unwrap().into_inner().topics.len(), 2);
+}
+
+#[tokio::test]
+async fn a_group_shows_only_visible_topics() {
+    let stage = closed_stage(&["secret"]).await;
+    assert_eq!(
+        Client::admin(&stage).commit(&["secret"]).await[0].error,
+        None
+    );
+    set_rules(
+        &stage,
+        &[rule(Read, Group, FOUND), rule(Read, Topic, FOUND)],
+    )
+    .await;
+    let app = Client::app(&stage);
+    let (group, mut api) = (|| FOUND.to_owned(), app.groups());
+    let describe = app.request(v1::DescribeGroupRequest { group: group() });
+    let fetch = app.request(v1::FetchOffsetsRequest {
+        group: group(),
+        partitions: Vec::new(),
+    });
+    let reset = app.request(v1::ResetOffsetsRequest {
+        group: group(),
+        to: Some(v1::reset_offsets_request::To::Offset(0)),
+        ..Default::default()
+    });
+    for answer in [
+        format!(
+            "{:?}",
+            api.describe_group(describe).await.unwrap().into_inner()
+        ),
+        format!("{:?}", api.fetch_offsets(fetch).await.unwrap().into_inner()),
+        format!("{:?}", api.reset_offsets(reset).await.unwrap().into_inner()),
+    ] {
+        assert!(
+            answer.contains("topic: \"found\"") && !answer.contains("secret"),
+            "{answer}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_pattern_needs_a_rule_for_all_that_it_can_match() {
+    let stage = closed_stage(&[]).await;
+    let prefix = AccessRule {
+        pattern: PatternType::Prefixed,
+        ..rule(Describe, Topic, "fo")
+    };
+    set_rules(&stage, &[rule(Read, Group, FOUND), prefix]).await;
+    let app = Client::app(&stage);
+    let join = |pattern: &str| {
+        app.request(v1::JoinGroupRequest {
+            group: FOUND.to_owned(),
+            pattern: pattern.to_owned(),
+            ..Default::default()
+        })
+    };
+    assert_eq!(
+        reason(app.groups().join_group(join("f.*")).await),
+        "NOT_ALLOWED"
+    );
+    app.groups().join_group(join("fou.*")).await.unwrap();
+}
+
+#[tokio::test]
+async fn configs_are_shown_only_with_their_own_right() {
+    let stage = closed_stage(&[]).await;
+    let app = Client::app(&stage);
+    let rules = [
+        rule(Describe, Topic, FOUND),
+        rule(DescribeConfigs, Topic, FOUND),
+    ];
+    for (rules, has_configs) in [(&rules[..1], false), (&rules[..], true)] {
+        set_rules(&stage, rules).await;
+        let request = app.request(v1::GetTopicRequest {
+            name: FOUND.to_owned(),
+        });
+        let topic = app
+            .topics()
+            .get_topic(request)
+            .await
+            .unwrap()
+            .into_inner()
+            .topic;
+        assert_eq!(!topic.unwrap().configs.is_empty(), has_configs);
+    }
+}
+
+#[tokio::test]
+async fn no_path_creates_a_topic_without_the_right() {
+    let stage = closed_stage(&[]).await;
+    let app = Client::app(&stage);
+    let rules = [rule(Write, Topic, "*"), rule(Create, Topic, "*")];
+    for (rules, expected) in [(&rules[..1], "UNKNOWN_TOPIC"), (&rules[..], "")] {
+        set_rules(&stage, rules).await;
+        let unplaced = v1::ProduceBatch {
+            partition: None,
+            ..plain("unplaced", 0, &["v"])
+        };
+        let produced = app
+            .produce(vec![plain("placed", 0, &["v"]), unplaced])
+            .await;
+        assert_eq!(
+            reasons(produced.into_iter().map(|one| one.error)),
+            [expected; 2]
+        );
+        let request = app.request(v1::DescribePartitionsRequest {
+            topics: vec!["described".to_owned()],
+            create_missing: true,
+        });
+        let described = ClusterClient::new(app.routes.clone())
+            .describe_partitions(request)
+            .await;
+        assert_eq!(described.is_ok(), expected.is_empty());
+        for topic in ["placed", "unplaced", "described"] {
+            let partitions = stage
+                .broker
+                .partition_count(&TopicName::new(topic).unwrap());
+            assert_eq!(partitions.is_some(), expected.is_empty(), "{topic}");
+        }
+    }
+}
