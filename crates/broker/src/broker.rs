@@ -17,6 +17,7 @@ use crate::groups::CoordinatorShards;
 use crate::meters::BrokerMeters;
 use crate::partitions::PartitionTable;
 use crate::producer_ids::ProducerIds;
+use crate::security::BrokerSecurity;
 use crate::state::ClusterMachine;
 use crate::topics::PendingPlacements;
 use crate::{BrokerSettings, NotJoined, StartError};
@@ -39,6 +40,7 @@ pub struct Broker {
     pub(crate) placing: PendingPlacements,
     pub(crate) coordinators: CoordinatorShards,
     pub(crate) meters: Arc<BrokerMeters>,
+    pub(crate) security: Arc<BrokerSecurity>,
     pub(crate) background: Mutex<Vec<JoinHandle<()>>>,
     pub(crate) stop: watch::Sender<bool>,
     /// Whether this start's registration is applied here.
@@ -68,6 +70,14 @@ impl Broker {
     /// Whether this start's registration is applied here.
     pub fn is_registered(&self) -> bool {
         *self.registered.borrow()
+    }
+
+    /// Marks this start as registered. One lock covers both flags, so that no reader sees one without the other.
+    pub(crate) fn set_registered(&self) {
+        self.registered.send_modify(|registered| {
+            *registered = true;
+            self.security.applied.set_registered();
+        });
     }
 
     /// Waits for the registration, without a timeout.

@@ -23,6 +23,11 @@ pub trait ClusterGossip: Send + Sync + 'static {
         false
     }
 
+    /// Whether all streams with another broker are authenticated by the cluster key.
+    fn is_authenticated(&self, _broker: BrokerId) -> bool {
+        true
+    }
+
     /// A broker's last reported load.
     fn load(&self, broker: BrokerId) -> Option<BrokerLoad>;
 

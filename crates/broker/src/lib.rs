@@ -8,6 +8,7 @@
 //!   ├─ cluster state   the metadata group: commands in, results out
 //!   ├─ partitions      which topics there are and which local partitions are open; kept in step with the
 //!   │                  cluster's state by one loop (`reconcile`)
+//!   ├─ security        logins, checks of rights, quotas, the report and the audit log
 //!   └─ in background   reconcile, retention, scrub, gossip, leadership, replica moves, group coordinators
 //! ```
 
@@ -32,6 +33,7 @@ mod producer_ids;
 mod readiness;
 mod retention;
 mod scrub;
+mod security;
 mod settings;
 mod shutdown;
 mod start;
@@ -42,10 +44,13 @@ mod throttles;
 mod topics;
 
 // Types in the broker's results and errors, re-exported so that users need not depend on their crates.
+pub use credentials::scram::from_salted_password;
+pub use metadata::access::{check_credential, check_quota, check_rule};
 pub use metadata::plan::TopicWarning;
 pub use metadata::{
-    BrokerAdminState, ConfigError, ConfigKind, ConfigSource, DoubtStatus, MetadataRefusal,
-    TopicConfigDescription,
+    AccessChange, AccessRefusal, BrokerAdminState, ConfigError, ConfigKind, ConfigSource,
+    DoubtStatus, MetadataRefusal, TokenRecord, TopicConfigDescription, UserChange, UserExpectation,
+    UserRecord,
 };
 
 pub use replication::{ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd};
@@ -79,6 +84,10 @@ pub use produce::{
     CommittedBatch, Destination, OwnSlot, ProduceResult, ProduceResults, ProduceSession,
 };
 pub use readiness::{NotReady, NotReadyReason, Readiness};
+pub use security::{
+    AccessChangeError, AccessChanged, AccessDenied, Caller, ClientOrigin, HeaderLogins, LoginError,
+    SaslExchange, SaslStep, SecuritySettings, with_busy_time,
+};
 pub use settings::{BrokerIdentity, BrokerSettings, Formation};
 pub use start::{registered_replica, registration};
 pub use throttles::Throttle;

@@ -1,6 +1,7 @@
 //! The counters and histograms of the hot paths, looked up once.
 
 use metrics::{Counter, Histogram, counter, histogram};
+use model::access::QuotaKey;
 
 /// Counts what goes in and out.
 pub(crate) struct BrokerMeters {
@@ -46,6 +47,49 @@ impl BrokerMeters {
             commit_seconds: histogram!("strandline_commit_seconds"),
             fetch_seconds: histogram!("strandline_fetch_seconds"),
             fetched_records: counter!("strandline_fetched_records_total"),
+        }
+    }
+}
+
+/// Counts refusals, logins and throttling.
+pub(crate) struct SecurityMeters {
+    pub(crate) refused: Counter,
+    /// Requests that an open cluster has served although the rules do not allow them.
+    pub(crate) would_refuse: Counter,
+    pub(crate) logins_ok: Counter,
+    pub(crate) logins_failed: Counter,
+    pub(crate) logins_busy: Counter,
+    throttled: [Counter; 4],
+}
+
+impl SecurityMeters {
+    /// The counters of the recorder that is installed now.
+    pub(crate) fn new() -> Self {
+        let throttled =
+            |key: QuotaKey| counter!("strandline_throttled_total", "quota" => key.as_str());
+        Self {
+            refused: counter!("strandline_access_refused_total"),
+            would_refuse: counter!("strandline_access_would_refuse_total"),
+            logins_ok: counter!("strandline_logins_total", "outcome" => "ok"),
+            logins_failed: counter!("strandline_logins_total", "outcome" => "failed"),
+            logins_busy: counter!("strandline_logins_total", "outcome" => "busy"),
+            throttled: [
+                throttled(QuotaKey::ProduceBytes),
+                throttled(QuotaKey::FetchBytes),
+                throttled(QuotaKey::RequestTime),
+                throttled(QuotaKey::TopicChanges),
+            ],
+        }
+    }
+
+    /// Counts the charges that have left a client over this quota.
+    pub(crate) fn throttled(&self, key: QuotaKey) -> &Counter {
+        let [produce, fetch, time, changes] = &self.throttled;
+        match key {
+            QuotaKey::ProduceBytes => produce,
+            QuotaKey::FetchBytes => fetch,
+            QuotaKey::RequestTime => time,
+            QuotaKey::TopicChanges => changes,
         }
     }
 }

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use model::{BrokerId, ClusterId, DiskEpoch, DiskId};
 
+use crate::SecuritySettings;
+
 /// This broker's identity. The caller stores `disk`, `start_counter` and `epoch` durably in the data directory. It
 /// increments the counter before every start, and the epoch only once the previous one is registered.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,6 +99,8 @@ pub struct BrokerSettings {
     pub offsets_retention: Duration,
     /// How many partitions' members are changed at a time. Default 64, bounds [`BrokerSettings::PARALLEL_OPENS`].
     pub parallel_moves_max: usize,
+    /// The cluster key and the lifetime of sessions. Default: no key, no limit.
+    pub security: SecuritySettings,
 }
 
 impl BrokerSettings {
@@ -148,6 +152,7 @@ impl BrokerSettings {
             leader_balance_after: Duration::from_secs(30),
             offsets_retention: 7 * DAY,
             parallel_moves_max: 64,
+            security: SecuritySettings::default(),
         }
     }
 }

@@ -28,6 +28,8 @@ use crate::groups::{self, CoordinatorShards};
 use crate::meters::BrokerMeters;
 use crate::partitions::{PartitionTable, Reconciler, free_memory, heal};
 use crate::producer_ids::ProducerIds;
+use crate::security::BrokerSecurity;
+use crate::state::ClusterMachine;
 use crate::topics::PendingPlacements;
 use crate::{Broker, BrokerSettings, Formation, StartError};
 use crate::{gossip, leadership, listeners, movement, retention, scrub, throttles};
@@ -69,6 +71,8 @@ impl Broker {
     ) -> Result<Arc<Self>, StartError> {
         let formation = settings.formation;
         let metadata = metadata::open(&replication, &gossip, formation).await?;
+        let access = metadata.read(ClusterMachine::access);
+        let security = BrokerSecurity::new(access, clock.clone(), &settings.security);
         let broker = Arc::new(Self {
             produce_budget: ByteBudget::new(settings.produce_bytes_in_flight_max),
             fetch_budget: FetchBudget::new(settings.fetch_bytes_in_flight_max),
@@ -79,6 +83,7 @@ impl Broker {
             placing: PendingPlacements::default(),
             coordinators: CoordinatorShards::default(),
             meters: Arc::new(BrokerMeters::new()),
+            security: Arc::new(security),
             background: Mutex::default(),
             stop: watch::Sender::new(false),
             registered: watch::Sender::new(false),

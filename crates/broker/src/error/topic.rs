@@ -1,8 +1,13 @@
 //! Errors of metadata changes.
 
+use std::time::Duration;
+
 use metadata::MetadataRefusal;
 use model::BrokerId;
 use thiserror::Error;
+
+/// The version of the metadata's format that added the access state.
+const ACCESS_FORMAT: u8 = 8;
 
 /// Why a change of topics (or of anything else in the cluster's state) was not made.
 #[allow(missing_docs)]
@@ -43,7 +48,7 @@ pub enum ChangeError {
         free: u64,
     },
     /// A broker may not be able to read the change; nothing has changed.
-    #[error("the change needs version {needed} of the metadata's format on every broker, and broker {broker} {}", match .reads { Some(reads) => format!("reads only {reads}; upgrade it first"), None => "is down; start or decommission it".to_owned() })]
+    #[error("{} version {needed} of the metadata's format on every broker, and broker {broker} {}", what_needs(.needed), match .reads { Some(reads) => format!("reads only {reads}; upgrade it first"), None => "is down; start or decommission it".to_owned() })]
     UpgradeFirst {
         broker: BrokerId,
         /// The version of the change.
@@ -51,6 +56,12 @@ pub enum ChangeError {
         /// The newest that it reads; `None` where it is not connected.
         reads: Option<u8>,
     },
+    /// The client is over its quota of topic changes; nothing has changed.
+    #[error(
+        "the client is over its quota `controller_mutation_rate`; try again in {} ms, or raise it with `strand security quota set`",
+        .retry_after.as_millis()
+    )]
+    OverQuota { retry_after: Duration },
     /// Too many changes wait to be committed; nothing has changed.
     #[error(
         "{bytes} bytes of changes wait to be committed, the limit is {limit}; try again in a moment"
@@ -70,6 +81,13 @@ pub enum ChangeError {
     /// The broker is shutting down; nothing has changed.
     #[error("the broker is shutting down; try again in a moment")]
     ShuttingDown,
+}
+
+fn what_needs(format: &u8) -> &'static str {
+    match *format {
+        ACCESS_FORMAT => "users, tokens, rules, quotas and closing need",
+        _ => "the change needs",
+    }
 }
 
 /// Why no producer id is issued.

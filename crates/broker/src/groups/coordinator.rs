@@ -234,8 +234,8 @@ impl<'a> ActiveCoordinator<'a> {
             broker.state(|cluster| {
                 let now = Instant::now();
                 let state = machine.groups();
-                let mut round = CoordinatorRound::new(state, cluster, (now, time));
-                round.is_first_release = &is_first_release;
+                let mut round =
+                    CoordinatorRound::new(state, cluster, (now, time), &is_first_release);
                 if self.known_version != Some(state.version) {
                     // A member may have joined in an entry whose outcome was unknown.
                     self.sessions.adopt(state, now);

@@ -62,13 +62,14 @@ impl<'a> CoordinatorRound<'a> {
         state: &'a CoordinatorState,
         cluster: &'a ClusterState,
         (now, time): (Instant, Timestamp),
+        is_first_release: &'a dyn Fn(BrokerId) -> bool,
     ) -> Self {
         Self {
             state,
             cluster,
             now,
             time,
-            is_first_release: &|_| false,
+            is_first_release,
             touched: BTreeMap::new(),
             changes: Vec::new(),
             bytes: 0,

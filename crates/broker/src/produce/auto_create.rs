@@ -3,16 +3,24 @@
 use std::collections::BTreeMap;
 
 use metadata::{MetadataRefusal, TopicSpec};
+use model::access::QuotaKey;
 use model::{PartitionIndex, TopicName};
 use tokio::time::{Instant, timeout_at};
 
 use crate::partitions::Located;
 use crate::topics::BROKERS_WAIT_MAX;
-use crate::{Broker, ChangeError, MissingTopicError, PartitionError, ProduceBatchError};
+use crate::{Broker, Caller, ChangeError, MissingTopicError, PartitionError, ProduceBatchError};
+
+/// The client whose right and quota an automatic creation needs.
+#[derive(Clone, Copy)]
+pub(super) struct TopicCreator<'a> {
+    pub(super) caller: &'a Caller,
+    pub(super) client_id: &'a str,
+}
 
 impl Broker {
     /// How many partitions a topic has that is about to be produced to; it is created where it is missing and that is
-    /// allowed.
+    /// allowed. The listener checks the client's right and quota.
     ///
     /// # Errors
     /// [`MissingTopicError`]: there is none, and none was created.
@@ -20,12 +28,35 @@ impl Broker {
         &self,
         topic: &TopicName,
     ) -> Result<u32, MissingTopicError> {
+        self.count_or_create(topic, None).await
+    }
+
+    /// Like [`Broker::partitions_to_produce_to`], but creates the topic only if the caller may and is within its quota,
+    /// and audits that.
+    ///
+    /// # Errors
+    /// [`MissingTopicError`]: there is none, and none was created.
+    pub async fn partitions_for_producer(
+        &self,
+        topic: &TopicName,
+        caller: &Caller,
+        client_id: &str,
+    ) -> Result<u32, MissingTopicError> {
+        let creator = TopicCreator { caller, client_id };
+        self.count_or_create(topic, Some(creator)).await
+    }
+
+    async fn count_or_create(
+        &self,
+        topic: &TopicName,
+        creator: Option<TopicCreator<'_>>,
+    ) -> Result<u32, MissingTopicError> {
         if let Some(partitions) = self.partition_count(topic) {
             return Ok(partitions);
         }
         self.joined()?;
-        if self.settings.auto_create_topics {
-            let created = self.auto_create(topic).await;
+        if self.may_auto_create(topic, creator) {
+            let created = self.auto_create(topic, creator).await;
             created.map_err(|reason| MissingTopicError::NotCreated {
                 topic: topic.clone(),
                 reason,
@@ -41,10 +72,11 @@ impl Broker {
         &self,
         topic: &TopicName,
         partition: PartitionIndex,
+        creator: Option<TopicCreator<'_>>,
     ) -> Result<Located, ProduceBatchError> {
         match self.locate(topic, partition).await {
-            Err(PartitionError::UnknownTopic) if self.settings.auto_create_topics => {
-                let created = self.auto_create(topic).await;
+            Err(PartitionError::UnknownTopic) if self.may_auto_create(topic, creator) => {
+                let created = self.auto_create(topic, creator).await;
                 created.map_err(|reason| ProduceBatchError::NotCreated { reason })?;
                 Ok(self.locate(topic, partition).await?)
             }
@@ -52,14 +84,30 @@ impl Broker {
         }
     }
 
+    fn may_auto_create(&self, topic: &TopicName, creator: Option<TopicCreator<'_>>) -> bool {
+        self.settings.auto_create_topics
+            && creator.is_none_or(|by| by.caller.check_create_topic(topic.as_str()).is_ok())
+    }
+
     /// Proposes the topic once, however many producers ask for it at the same time.
-    async fn auto_create(&self, name: &TopicName) -> Result<(), ChangeError> {
+    async fn auto_create(
+        &self,
+        name: &TopicName,
+        creator: Option<TopicCreator<'_>>,
+    ) -> Result<(), ChangeError> {
         // The deadline includes the wait for the lock, so concurrent callers time out together.
         let deadline = Instant::now() + BROKERS_WAIT_MAX;
         let turn = timeout_at(deadline, self.auto_creation.lock()).await;
         let _one_at_a_time = turn.map_err(|_| ChangeError::NoQuorum)?;
         if self.state(|state| state.topic_named(name).is_some()) {
             return Ok(());
+        }
+        let charge = |partitions: u32| {
+            let key = QuotaKey::TopicChanges;
+            creator.map(|by| by.caller.charge(by.client_id, key, partitions.into()))
+        };
+        if let Some(retry_after) = charge(0).filter(|wait| !wait.is_zero()) {
+            return Err(ChangeError::OverQuota { retry_after });
         }
         let wanted = TopicSpec {
             name: name.clone(),
@@ -68,7 +116,14 @@ impl Broker {
             placement: None,
             configs: BTreeMap::new(),
         };
-        match self.propose_topic(&wanted, deadline).await {
+        // Charged first: the client may disconnect while the proposal goes on.
+        charge(wanted.partitions);
+        let proposed = self.propose_topic(&wanted, deadline).await;
+        if let (Some(by), Ok(_) | Err(ChangeError::OutcomeUnknown)) = (creator, &proposed) {
+            let change = format!("created topic `{name}` by producing to it");
+            by.caller.audit(change);
+        }
+        match proposed {
             // Created concurrently by another request.
             Err(ChangeError::Refused(MetadataRefusal::TopicExists { .. })) => Ok(()),
             Err(reason) => Err(reason),

@@ -6,6 +6,7 @@ use model::{PartitionIndex, TopicName};
 use tokio::sync::watch;
 
 use super::Destination;
+use super::auto_create::TopicCreator;
 use crate::partitions::{Located, OpenTopic};
 use crate::{Broker, ProduceBatchError};
 
@@ -43,13 +44,18 @@ impl LastTopic {
         &mut self,
         broker: &Broker,
         to: &Destination<'_>,
+        creator: Option<TopicCreator<'_>>,
     ) -> Result<Located, ProduceBatchError> {
         let located = match self.find(to.topic, to.partition) {
             Some(found) => found,
             None => {
                 let located = match to.id {
                     Some(_) => broker.locate(to.topic, to.partition).await?,
-                    None => broker.locate_or_create(to.topic, to.partition).await?,
+                    None => {
+                        broker
+                            .locate_or_create(to.topic, to.partition, creator)
+                            .await?
+                    }
                 };
                 // Until registration, a partition may be one that was deleted or moved while the broker was down.
                 self.topic = Some(located.topic.clone()).filter(|_| broker.is_registered());

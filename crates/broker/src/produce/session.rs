@@ -8,6 +8,7 @@ use replication::AnswerSink;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
+use super::auto_create::TopicCreator;
 use super::check::check;
 use super::core_affinity::CoreAffinity;
 use super::last_topic::LastTopic;
@@ -16,12 +17,14 @@ use super::refused::BatchSequence;
 use super::slots::{Proposed, ResultSlots, SlotPosition};
 use super::{Destination, ProduceResult};
 use crate::partitions::{LocalPartition, Located};
-use crate::{At, Broker, PartitionError, ProduceBatchError};
+use crate::{At, Broker, Caller, PartitionError, ProduceBatchError};
 
 /// Submits batches, each under a label of the caller's. Dropping it ends the session; what was submitted is still
 /// answered.
 pub struct ProduceSession<L = u64> {
     broker: Arc<Broker>,
+    caller: Option<Caller>,
+    client_id: String,
     last_topic: LastTopic,
     home: CoreAffinity,
     slots: Arc<ResultSlots<L>>,
@@ -49,6 +52,8 @@ impl Broker {
         let slots = Arc::new(ResultSlots::new(slots_max, self.meters.clone()));
         let session = ProduceSession {
             broker: self.clone(),
+            caller: None,
+            client_id: String::new(),
             last_topic: LastTopic::new(self),
             home: CoreAffinity::default(),
             sink: slots.clone(),
@@ -59,6 +64,13 @@ impl Broker {
 }
 
 impl<L: Send + 'static> ProduceSession<L> {
+    /// Names the client of the following batches. A missing topic is then created only if that client may create it and
+    /// is within its quota. The listener checks Write before it submits.
+    pub fn set_caller(&mut self, caller: Caller, client_id: &str) {
+        self.caller = Some(caller);
+        client_id.clone_into(&mut self.client_id);
+    }
+
     /// Submits a batch as it came from the client. Its result, good or bad, comes out of [`ProduceResults`] with `tag`;
     /// a batch with [`Acks::None`] has none.
     ///
@@ -90,7 +102,9 @@ impl<L: Send + 'static> ProduceSession<L> {
             partition: None,
             is_over: false,
         };
-        let located = self.last_topic.locate(&self.broker, &to).await;
+        let client_id = self.client_id.as_str();
+        let creator = (self.caller.as_ref()).map(|caller| TopicCreator { caller, client_id });
+        let located = self.last_topic.locate(&self.broker, &to, creator).await;
         let proposed = match located {
             Ok(located) => {
                 self.home.count(located.partition.group.runtime());

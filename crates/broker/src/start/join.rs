@@ -116,7 +116,7 @@ impl Broker {
         let command = register(&self.settings.identity, Some(self.replica()));
         let answer = self.change_once(&command).await;
         self.registered_as(&answer.map_err(StartError::Register)?)?;
-        self.registered.send_replace(true);
+        self.set_registered();
         Ok(())
     }
 
@@ -131,7 +131,7 @@ impl Broker {
         self.registered_as(&answer)?;
         self.wait_for_registration().await?;
         *self.joining.lock() = None;
-        self.registered.send_replace(true);
+        self.set_registered();
         tracing::info!("registered with the cluster");
         Ok(())
     }
@@ -179,11 +179,15 @@ impl Broker {
     }
 
     async fn form(&self, cluster: ClusterId, initial_brokers: u32) -> Result<(), ChangeError> {
-        let command = Command::FormCluster(FormCluster {
+        let form = FormCluster {
             cluster,
             initial_brokers,
             limits: ClusterLimits::default(),
-        });
+        };
+        let command = match self.settings.security.assume_closed {
+            true => Command::FormClosedCluster(form),
+            false => Command::FormCluster(form),
+        };
         self.change_once(&command).await?;
         tracing::info!(%cluster, initial_brokers, "the cluster has formed");
         Ok(())

@@ -1,5 +1,6 @@
 //! Proposes metadata commands.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -51,9 +52,10 @@ impl Broker {
             return Err(ChangeError::ShuttingDown);
         }
         // No replica could apply a malformed command, which would stop the metadata group.
-        Command::decode(&command).map_err(|error| ChangeError::TooLarge {
+        let decoded = Command::decode(&command).map_err(|error| ChangeError::TooLarge {
             reason: error.to_string(),
         })?;
+        self.check_all_read(decoded.least_version())?;
         let proposed = self.metadata.propose(command).await;
         proposed.map_err(|error| self.change_error(error))
     }
@@ -81,20 +83,7 @@ impl Broker {
         if needed <= self.metadata_version() {
             return Ok(());
         }
-        let here = self.settings.identity.broker;
-        let others: Vec<BrokerId> = self.state(|state| {
-            // Initial brokers that have not registered count too. A broker that started standalone may have any id.
-            let first = (0..state.initial_brokers()).filter(|_| state.initial_brokers() > 1);
-            let first = first.map(BrokerId::new);
-            let all = first.chain(state.brokers().map(|known| known.id));
-            let has_left = |id| {
-                state
-                    .broker(id)
-                    .is_some_and(|known| known.state == BrokerAdminState::Decommissioned)
-            };
-            all.filter(|id| *id != here && !has_left(*id)).collect()
-        });
-        for broker in others {
+        for broker in self.other_brokers() {
             let reads = self.gossip.metadata_format(broker);
             if reads.is_none_or(|reads| reads < needed) {
                 return Err(ChangeError::UpgradeFirst {
@@ -105,6 +94,23 @@ impl Broker {
             }
         }
         Ok(())
+    }
+
+    /// Every other broker that is not decommissioned, including initial brokers that have not registered yet.
+    pub(crate) fn other_brokers(&self) -> BTreeSet<BrokerId> {
+        let here = self.settings.identity.broker;
+        self.state(|state| {
+            // A broker that started standalone may have any id.
+            let first = (0..state.initial_brokers()).filter(|_| state.initial_brokers() > 1);
+            let first = first.map(BrokerId::new);
+            let all = first.chain(state.brokers().map(|known| known.id));
+            let has_left = |id| {
+                state
+                    .broker(id)
+                    .is_some_and(|known| known.state == BrokerAdminState::Decommissioned)
+            };
+            all.filter(|id| *id != here && !has_left(*id)).collect()
+        })
     }
 
     /// The version of the metadata's format that a broker must read to take part.

@@ -1,20 +1,31 @@
 //! The cluster's state as the metadata group replicates it.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use metadata::format::encode_answer;
 use metadata::{ClusterState, Command};
 use replication::StateMachine;
 
+use crate::security::AppliedAccess;
+
 /// Applies commands to the state.
 #[derive(Debug, Default)]
 pub(crate) struct ClusterMachine {
     state: ClusterState,
+    /// Follows `state`.
+    access: Arc<AppliedAccess>,
 }
 
 impl ClusterMachine {
     /// The state as it is applied here.
     pub(crate) fn state(&self) -> &ClusterState {
         &self.state
+    }
+
+    /// The access state, which sessions read without the metadata's lock.
+    pub(crate) fn access(&self) -> Arc<AppliedAccess> {
+        self.access.clone()
     }
 }
 
@@ -25,8 +36,18 @@ impl StateMachine for ClusterMachine {
                 "a command of the cluster cannot be read by this version of the broker: {error}"
             )
         })?;
-        let outcome = self.state.apply(&command);
-        Ok(encode_answer(&outcome.map(|outcome| outcome.answer)))
+        let apply = |state: &mut ClusterState| {
+            encode_answer(&state.apply(&command).map(|outcome| outcome.answer))
+        };
+        let (Command::ChangeAccess(_) | Command::FormClosedCluster(_)) = &command else {
+            return Ok(apply(&mut self.state));
+        };
+        let mut answer = Bytes::new();
+        self.access.replace(|| {
+            answer = apply(&mut self.state);
+            self.state.access().cloned()
+        });
+        Ok(answer)
     }
 
     fn snapshot(&self) -> Bytes {
@@ -35,6 +56,7 @@ impl StateMachine for ClusterMachine {
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
         self.state = ClusterState::decode_snapshot(snapshot).map_err(|error| error.to_string())?;
+        self.access.replace(|| self.state.access().cloned());
         Ok(())
     }
 }

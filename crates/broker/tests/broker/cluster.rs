@@ -11,4 +11,5 @@ mod power_cuts;
 mod readiness;
 mod repairs;
 mod restarts;
+mod security;
 mod stage;

@@ -19,4 +19,5 @@ mod offsets;
 mod produce;
 mod restart;
 mod retention;
+mod security;
 mod topics;

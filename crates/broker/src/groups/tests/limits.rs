@@ -38,7 +38,8 @@ fn admit(
     state: &mut CoordinatorState,
     mut request: impl CoordinatorRequest,
 ) -> Result<(), GroupError> {
-    let mut round = CoordinatorRound::new(state, &stage.cluster, (stage.now, stage.time));
+    let mut round =
+        CoordinatorRound::new(state, &stage.cluster, (stage.now, stage.time), &|_| false);
     let answer = request.decide(&mut DecisionContext {
         round: &mut round,
         sessions: &mut MemberSessions::default(),

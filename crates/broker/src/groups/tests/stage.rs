@@ -149,7 +149,8 @@ impl Stage {
     /// Decides something in a round of its own; what has changed is replicated.
     pub(super) fn round<T>(&mut self, decide: impl FnOnce(&mut DecisionContext<'_, '_>) -> T) -> T {
         let state = self.machine.groups();
-        let mut round = CoordinatorRound::new(state, &self.cluster, (self.now, self.time));
+        let mut round =
+            CoordinatorRound::new(state, &self.cluster, (self.now, self.time), &|_| false);
         for (name, kept) in &state.groups {
             let consumer = &kept.group.consumer;
             if consumer.is_to_aim || !consumer.knows_topics(&self.cluster) {

@@ -13,6 +13,8 @@ pub(super) struct FakeGossip {
     leaders: Mutex<HashMap<GroupId, (BrokerId, LeaderView)>>,
     loads: Mutex<HashMap<BrokerId, BrokerLoad>>,
     gone: Mutex<HashSet<BrokerId>>,
+    /// The brokers that are connected without the cluster key.
+    pub(super) plain: Mutex<HashSet<BrokerId>>,
     replicas: Mutex<HashMap<BrokerId, ReplicaId>>,
 }
 
@@ -49,6 +51,10 @@ impl ClusterGossip for GossipEndpoint {
 
     fn is_reachable(&self, broker: BrokerId) -> bool {
         !self.gossip.gone.lock().contains(&broker)
+    }
+
+    fn is_authenticated(&self, broker: BrokerId) -> bool {
+        !self.gossip.plain.lock().contains(&broker)
     }
 
     fn load(&self, broker: BrokerId) -> Option<BrokerLoad> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use broker::{
     At, Broker, BrokerAdminState, BrokerIdentity, BrokerSettings, CreateTopic, Formation,
-    ProduceBatchError, StartError, registered_replica, registration,
+    ProduceBatchError, SecuritySettings, StartError, registered_replica, registration,
 };
 use bytes::Bytes;
 use model::batch::Batch;
@@ -36,7 +36,9 @@ struct Member {
 /// The brokers of one test.
 pub(super) struct Stage {
     pub(super) network: Arc<Network>,
-    gossip: Arc<FakeGossip>,
+    pub(super) gossip: Arc<FakeGossip>,
+    /// For the brokers that start from now on.
+    pub(super) security: SecuritySettings,
     members: BTreeMap<u32, Member>,
     disks: u8,
     racks: &'static [&'static str],
@@ -53,6 +55,7 @@ impl Stage {
         let mut stage = Self {
             network: Arc::default(),
             gossip: Arc::default(),
+            security: SecuritySettings::default(),
             members: BTreeMap::new(),
             disks: 0,
             racks,
@@ -148,6 +151,7 @@ impl Stage {
         let member = &self.members[&broker];
         let settings = BrokerSettings {
             formation: member.formation,
+            security: self.security.clone(),
             retention_interval: Duration::from_secs(3600),
             leader_balance_after: Duration::from_millis(500),
             ..BrokerSettings::new(self.identity(broker))

@@ -1,0 +1,245 @@
+//! The sender of a request, as listeners see it.
+
+use std::fmt::{self, Display};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use model::access::{Operation, Principal, QuotaKey, Resource, ResourceType, RoleName};
+
+use super::audit::log_change;
+use super::question::{AccessQuestion, AccessQuestionKind};
+use super::session::ClientSession;
+use super::{AccessDenied, LoginError};
+
+/// A view of a client's session for one request. Clones are cheap and share the session.
+#[derive(Clone)]
+pub struct Caller {
+    session: Arc<ClientSession>,
+    /// The request's name in the audit log.
+    api: &'static str,
+    /// Whether an open cluster keeps findings about it.
+    is_reported: bool,
+    /// `None` in release builds, where a request must not allocate for it.
+    was_asked: Option<Arc<AtomicBool>>,
+}
+
+impl Caller {
+    pub(super) fn new(session: ClientSession) -> Self {
+        Self {
+            session: Arc::new(session),
+            api: "",
+            is_reported: true,
+            was_asked: cfg!(debug_assertions).then(Arc::default),
+        }
+    }
+
+    /// Begins a request: names it for the audit log, and resets [`Caller::was_asked`].
+    ///
+    /// # Errors
+    /// [`LoginError::SessionEnded`] if the user, password or token has changed or the session has expired;
+    /// [`LoginError::NotJoined`] for a client of a closed cluster until this broker is registered.
+    pub fn for_request(&self, api: &'static str) -> Result<Self, LoginError> {
+        let session = self.session.current();
+        session.check_alive()?;
+        Ok(Self {
+            session: session.clone(),
+            api,
+            is_reported: self.is_reported,
+            was_asked: cfg!(debug_assertions).then(Arc::default),
+        })
+    }
+
+    /// The client that a broker forwards for; `None` unless this caller is a broker. The forwarding broker has checked
+    /// the client's session and charged its quotas.
+    pub fn on_behalf_of(&self, principal: Principal, host: Option<IpAddr>) -> Option<Self> {
+        matches!(self.principal(), Principal::Broker(_)).then(|| Self {
+            session: Arc::new(ClientSession::new(&self.session.security, principal, host)),
+            ..self.clone()
+        })
+    }
+
+    /// A view that leaves no findings while the cluster is open: for requests that claim to be forwarded but come
+    /// without the cluster key.
+    #[must_use]
+    pub fn unreported(&self) -> Self {
+        Self {
+            is_reported: false,
+            ..self.clone()
+        }
+    }
+
+    /// Who sends the request.
+    pub fn principal(&self) -> &Principal {
+        &self.session.principal
+    }
+
+    /// The client's address in canonical form; `None` on the admin socket.
+    pub fn host(&self) -> Option<IpAddr> {
+        self.session.host
+    }
+
+    /// The user's current roles.
+    pub fn roles(&self) -> Vec<RoleName> {
+        self.session.security.applied.read(|view| {
+            let user = self.session.user().and_then(|name| view.state.user(name));
+            let roles = user.into_iter().flat_map(|user| &user.roles);
+            roles.cloned().collect()
+        })
+    }
+
+    /// Whether secrets may pass: the connection uses TLS, loopback or the admin socket.
+    pub fn is_private(&self) -> bool {
+        self.session.is_private()
+    }
+
+    /// The time until the session expires (KIP-368). At least 1 ms, since 0 means "never" on Kafka's wire.
+    pub fn session_lifetime(&self) -> Option<Duration> {
+        let expires = self.session.expires()?.as_millis();
+        let left = expires.saturating_sub(self.session.security.clock.now().as_millis());
+        Some(Duration::from_millis(left.max(1).unsigned_abs()))
+    }
+
+    /// Whether the cluster is open, the client is authenticated, or some rule allows anonymous clients something.
+    /// Leaves no finding, and does not count as asked.
+    pub fn is_admitted(&self) -> bool {
+        self.session.may(AccessQuestion::ADMISSION)
+    }
+
+    /// [`Caller::is_admitted`] as a check.
+    pub fn check_admitted(&self) -> Result<(), AccessDenied> {
+        self.ask(AccessQuestion::ADMISSION)
+    }
+
+    /// Checks a right against the current rules and session. A closed cluster reports, audits and refuses what they do
+    /// not allow; an open one only reports it.
+    pub fn check(&self, operation: Operation, resource: Resource<'_>) -> Result<(), AccessDenied> {
+        self.ask(AccessQuestion::of(operation, resource))
+    }
+
+    /// The verdict of [`Caller::check`] without audit or report: for lists, and for the first of two alternatives.
+    pub fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
+        self.mark_asked();
+        self.session.may(AccessQuestion::of(operation, resource))
+    }
+
+    /// Checks for Create on the cluster or on the topic.
+    pub fn check_create_topic(&self, topic: &str) -> Result<(), AccessDenied> {
+        let kind = AccessQuestionKind::CreateTopic;
+        self.ask(AccessQuestion { kind, name: topic })
+    }
+
+    /// Checks for Write on any topic, or IdempotentWrite on the cluster (KIP-679).
+    pub fn check_idempotent_write(&self) -> Result<(), AccessDenied> {
+        let kind = AccessQuestionKind::IdempotentWrite;
+        self.ask(AccessQuestion { kind, name: "" })
+    }
+
+    /// Checks for Describe on every topic that a subscription's regular expression can ever match, since coordinators
+    /// assign topics without knowing rights. It needs an allow rule on `*` or on a prefix of the pattern's literal
+    /// start, and no deny rule that could match.
+    pub fn check_pattern(&self, pattern: &str) -> Result<(), AccessDenied> {
+        self.ask(AccessQuestion {
+            kind: AccessQuestionKind::Pattern,
+            name: pattern,
+        })
+    }
+
+    /// The allowed operations among those that Kafka lists for the resource's type, as a bit set (KIP-430).
+    pub fn authorized_operations(&self, resource: Resource<'_>) -> i32 {
+        let operations = operations_on(resource.kind).iter();
+        let allowed = operations.filter(|operation| self.may(**operation, resource));
+        allowed.fold(0, |set, operation| set | (1 << operation.code()))
+    }
+
+    /// Counts as asked: for a request that names nothing to check, or is malformed before any name is known.
+    pub fn nothing_to_check(&self) {
+        self.mark_asked();
+    }
+
+    /// Whether this request's view, or a clone of it, was asked for a verdict. Always true in release builds.
+    pub fn was_asked(&self) -> bool {
+        (self.was_asked.as_ref()).is_none_or(|was_asked| was_asked.load(Ordering::Relaxed))
+    }
+
+    /// Audits a change of the cluster that has succeeded or may have. A broker with neither a cluster key nor any user,
+    /// rule or quota logs nothing.
+    pub fn audit(&self, change: impl Display) {
+        if self.session.stamp().is_in_use() {
+            self.audit_always(&change.to_string());
+        }
+    }
+
+    /// Records usage and returns how long to throttle the client, at most 30 s. `amount` is in bytes, nanoseconds or
+    /// partitions, by `key`; 0 only asks.
+    pub fn charge(&self, client_id: &str, key: QuotaKey, amount: u64) -> Duration {
+        self.session.charge(client_id, key, amount)
+    }
+
+    /// Whether a quota may apply. If not, usage need not be measured.
+    pub fn has_quotas(&self) -> bool {
+        self.session.has_quotas()
+    }
+
+    pub(super) fn audit_always(&self, change: &str) {
+        log_change(self.principal(), self.host(), self.api, change);
+    }
+
+    fn ask(&self, question: AccessQuestion<'_>) -> Result<(), AccessDenied> {
+        self.mark_asked();
+        if !self.is_reported && !self.session.stamp().is_closed() {
+            return Ok(());
+        }
+        self.session.check(question, self.api)
+    }
+
+    fn mark_asked(&self) {
+        if let Some(was_asked) = &self.was_asked {
+            was_asked.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
+impl fmt::Debug for Caller {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Caller")
+            .field("principal", self.principal())
+            .field("host", &self.host())
+            .field("api", &self.api)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Kafka's `AclEntry.supportedOperations`.
+const fn operations_on(kind: ResourceType) -> &'static [Operation] {
+    use Operation::{
+        Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, Describe,
+        DescribeConfigs, DescribeTokens, IdempotentWrite, Read, Write,
+    };
+    match kind {
+        ResourceType::Topic => &[
+            Read,
+            Write,
+            Create,
+            Delete,
+            Alter,
+            Describe,
+            DescribeConfigs,
+            AlterConfigs,
+        ],
+        ResourceType::Group => &[Read, Delete, Describe, DescribeConfigs, AlterConfigs],
+        ResourceType::Cluster => &[
+            Create,
+            Alter,
+            Describe,
+            ClusterAction,
+            DescribeConfigs,
+            AlterConfigs,
+            IdempotentWrite,
+        ],
+        ResourceType::TransactionalId => &[Write, Describe],
+        ResourceType::DelegationToken => &[Describe],
+        ResourceType::User => &[CreateTokens, DescribeTokens],
+    }
+}

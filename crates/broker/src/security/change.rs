@@ -1,0 +1,250 @@
+//! Changes users, tokens, rules and quotas, and opens or closes the cluster. The listener has authorised the caller.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use credentials::{scram, token};
+use metadata::{
+    AccessChange, AccessRefusal, Command, CommandReply, MetadataRefusal, TokenRecord, UserChange,
+    UserExpectation,
+};
+use model::access::{QuotaChange, ScramCredential, ScramMechanism, Secret, UserName};
+use thiserror::Error;
+
+use super::Caller;
+use crate::{Broker, ChangeError};
+
+const PASSWORD_BYTES_MAX: usize = 1024;
+
+/// How many entries a change has really added and removed.
+#[allow(missing_docs)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct AccessChanged {
+    pub added: u64,
+    pub removed: u64,
+}
+
+/// Why the access state was not changed.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+pub enum AccessChangeError {
+    /// The change is invalid or exceeds a limit; nothing has changed.
+    #[error(transparent)]
+    Refused(AccessRefusal),
+    /// Closing would cut off a broker; nothing has changed.
+    #[error("the cluster cannot be closed yet: {}", .obstacles.join(". "))]
+    CannotClose { obstacles: Vec<String> },
+    /// The metadata did not take the change, or the outcome is unknown.
+    #[error(transparent)]
+    Change(ChangeError),
+}
+
+impl From<ChangeError> for AccessChangeError {
+    fn from(error: ChangeError) -> Self {
+        match error {
+            ChangeError::Refused(MetadataRefusal::Access(refusal)) => Self::Refused(refusal),
+            other => Self::Change(other),
+        }
+    }
+}
+
+impl Broker {
+    /// Makes a change, waits until it is applied here, and audits it.
+    ///
+    /// # Errors
+    /// [`AccessChangeError`].
+    pub async fn change_access(
+        &self,
+        caller: &Caller,
+        change: AccessChange,
+    ) -> Result<AccessChanged, AccessChangeError> {
+        self.refresh_metadata().await;
+        let closes = matches!(change, AccessChange::SetClosed(true));
+        if closes && !(self.is_registered() && self.is_closed()) {
+            let obstacles = self.obstacles_to_closing();
+            if !obstacles.is_empty() {
+                return Err(AccessChangeError::CannotClose { obstacles });
+            }
+        }
+        let mut audit = AccessChangeAudit {
+            caller,
+            lines: describe(&change),
+            is_certain: false,
+        };
+        let outcome = self.propose_access(Command::ChangeAccess(change)).await;
+        match &outcome {
+            Ok(changed) if *changed != AccessChanged::default() => audit.is_certain = true,
+            Err(ChangeError::OutcomeUnknown) => {}
+            _ => audit.lines.clear(),
+        }
+        Ok(outcome?)
+    }
+
+    async fn propose_access(&self, command: Command) -> Result<AccessChanged, ChangeError> {
+        // Older brokers cannot read any access command in the log, so the first one is sent only if it has an effect.
+        let has_leader = self.metadata.status().serves || self.metadata.hears_leader();
+        let is_current = self.is_registered() && has_leader;
+        let unused = self.state(|state| state.access().is_none().then(|| state.clone()));
+        if let Some(mut trial) = unused.filter(|_| is_current)
+            && trial.apply(&command)?.effects.is_empty()
+        {
+            return Ok(AccessChanged::default());
+        }
+        match self.change(command).await? {
+            CommandReply::AccessChanged { added, removed } => Ok(AccessChanged { added, removed }),
+            _ => Err(ChangeError::OutcomeUnknown),
+        }
+    }
+
+    /// Creates a token for an existing user. The cluster keeps only the digest of the secret.
+    ///
+    /// # Errors
+    /// [`AccessChangeError`].
+    pub async fn create_token(
+        &self,
+        caller: &Caller,
+        user: UserName,
+        lifetime: Option<Duration>,
+    ) -> Result<(TokenRecord, Secret), AccessChangeError> {
+        if lifetime.is_some_and(|lifetime| lifetime.as_millis() == 0) {
+            return Err(invalid("a token's lifetime must be at least 1 ms"));
+        }
+        let secret = token::generate().map_err(invalid)?;
+        let digest = token::digest(secret.expose());
+        let created = self.clock.now();
+        let record = TokenRecord {
+            digest: digest.ok_or_else(|| invalid("the generated token is malformed"))?,
+            user,
+            created,
+            expires: lifetime.map(|lifetime| created.plus(lifetime)),
+        };
+        let change = AccessChange::CreateToken(record.clone());
+        self.change_access(caller, change).await?;
+        Ok((record, secret))
+    }
+
+    /// Derives the credentials of a password for every SCRAM mechanism, on a blocking thread.
+    ///
+    /// # Errors
+    /// [`AccessChangeError::Refused`] unless the password has 1 to 1,024 bytes.
+    pub async fn password_credentials(
+        &self,
+        password: Secret,
+    ) -> Result<Vec<ScramCredential>, AccessChangeError> {
+        if !(1..=PASSWORD_BYTES_MAX).contains(&password.expose().len()) {
+            let reason = format!("a password must have 1 to {PASSWORD_BYTES_MAX} bytes");
+            return Err(invalid(reason));
+        }
+        let derive = move || -> Result<Vec<ScramCredential>, AccessChangeError> {
+            let of = |one: &ScramMechanism| scram::credential(*one, &password).map_err(invalid);
+            ScramMechanism::ALL.iter().map(of).collect()
+        };
+        let derived = self.security.logins.run(derive).await;
+        derived.ok_or(ChangeError::ShuttingDown)?
+    }
+
+    /// One sentence for each reason why closing would cut off a broker; empty for a standalone broker.
+    pub fn obstacles_to_closing(&self) -> Vec<String> {
+        let here = self.settings.identity.broker;
+        if !self.is_registered() {
+            return vec![format!(
+                "broker {here} has not joined its cluster yet; ask another one, or try again in a moment"
+            )];
+        }
+        let has_key = self.settings.security.has_cluster_key;
+        let others = self.other_brokers();
+        let mut obstacles = Vec::new();
+        if !has_key && !others.is_empty() {
+            obstacles.push(format!(
+                "broker {here} has no cluster key; create one with `strand security key`, and restart every broker \
+                 with it as `cluster_key`"
+            ));
+        }
+        for broker in others {
+            if !self.gossip.is_reachable(broker) {
+                obstacles.push(format!(
+                    "broker {broker} is down; start it with the cluster key, or decommission it"
+                ));
+            } else if has_key && !self.gossip.is_authenticated(broker) {
+                obstacles.push(format!(
+                    "broker {broker} is connected without the cluster key; restart it with the same `cluster_key` as \
+                     broker {here}"
+                ));
+            }
+        }
+        obstacles
+    }
+}
+
+fn invalid(reason: impl Display) -> AccessChangeError {
+    let reason = reason.to_string();
+    AccessChangeError::Refused(AccessRefusal::Invalid { reason })
+}
+
+/// Audits a change on drop, so that a client cannot avoid the audit by disconnecting once the change is proposed.
+struct AccessChangeAudit<'a> {
+    caller: &'a Caller,
+    lines: Vec<String>,
+    is_certain: bool,
+}
+
+impl Drop for AccessChangeAudit<'_> {
+    fn drop(&mut self) {
+        for line in &mut self.lines {
+            if !self.is_certain {
+                line.push_str(" (outcome unknown)");
+            }
+            self.caller.audit_always(line);
+        }
+    }
+}
+
+/// One line for each part of a change, without secrets.
+fn describe(change: &AccessChange) -> Vec<String> {
+    let line = match change {
+        AccessChange::SetClosed(true) => "closed the cluster".to_owned(),
+        AccessChange::SetClosed(false) => "opened the cluster".to_owned(),
+        AccessChange::PutUser(change) => describe_user(change),
+        AccessChange::DeleteUser(user) => {
+            format!("deleted user `{user}` with its tokens, rules and quotas")
+        }
+        AccessChange::CreateToken(token) => {
+            let expiry = token.expires.map(|at| {
+                let lifetime = at.as_millis().saturating_sub(token.created.as_millis());
+                format!(", valid for {} s", lifetime / 1000)
+            });
+            let (id, user, expiry) = (token.id(), &token.user, expiry.unwrap_or_default());
+            format!("created token {id} for user `{user}`{expiry}")
+        }
+        AccessChange::DeleteToken(id) => format!("revoked token {id}"),
+        AccessChange::UpdateRules { add, remove } => {
+            let added = add.iter().map(|rule| format!("added rule: {rule}"));
+            let removed = remove.iter().map(|rule| format!("removed rule: {rule}"));
+            return added.chain(removed).collect();
+        }
+        AccessChange::UpdateQuotas(changes) => return changes.iter().map(describe_quota).collect(),
+    };
+    vec![line]
+}
+
+fn describe_user(change: &UserChange) -> String {
+    let verb = match change.expect {
+        UserExpectation::Missing => "created",
+        UserExpectation::Existing => "changed",
+        UserExpectation::Either => "created or changed",
+    };
+    let set = change.set.iter().map(|credential| credential.mechanism);
+    let parts = std::iter::once(format!("{verb} user `{}`", change.name))
+        .chain(set.map(|one| format!("set its {one} password")))
+        .chain((change.remove.iter()).map(|one| format!("removed its {one} password")))
+        .chain((change.add_roles.iter()).map(|role| format!("assigned role `{role}`")))
+        .chain((change.remove_roles.iter()).map(|role| format!("unassigned role `{role}`")));
+    parts.collect::<Vec<_>>().join(", ")
+}
+
+fn describe_quota(QuotaChange { entity, key, rate }: &QuotaChange) -> String {
+    match rate {
+        Some(rate) => format!("set quota {key} of {entity} to {}", rate.get()),
+        None => format!("removed quota {key} of {entity}"),
+    }
+}

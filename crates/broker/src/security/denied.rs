@@ -1,0 +1,231 @@
+//! The error of a refused request, with the command that would allow it.
+//!
+//! The text depends only on the request and the rules, never on whether the resource exists.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use metadata::AccessDecision;
+use model::access::{
+    AccessRule, Grantee, Operation, PatternType, Permission, Principal, Resource, ResourceType,
+};
+use thiserror::Error;
+
+use super::LoginError;
+use super::question::{AccessQuestion, AccessQuestionKind, ClientRights};
+use super::text::{NAME_BYTES_MAX, printable, shell_word};
+
+/// A request that the caller may not make. Clones are cheap.
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[error("{}", .facts.message)]
+pub struct AccessDenied {
+    facts: Arc<DenialFacts>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+struct DenialFacts {
+    principal: Principal,
+    operation: Operation,
+    resource: String,
+    /// A `strand` command; empty if there is none.
+    remedy: String,
+    message: String,
+    is_unauthenticated: bool,
+}
+
+impl AccessDenied {
+    /// Whether the client must log in, because it is not admitted or its session has ended.
+    pub fn is_unauthenticated(&self) -> bool {
+        self.facts.is_unauthenticated
+    }
+
+    /// `principal`, `operation`, `resource` and, if there is one, `remedy`.
+    pub fn facts(&self) -> Vec<(&'static str, String)> {
+        let mut facts = vec![
+            ("principal", self.facts.principal.to_string()),
+            ("operation", self.facts.operation.to_string()),
+            ("resource", self.facts.resource.clone()),
+            ("remedy", self.facts.remedy.clone()),
+        ];
+        facts.retain(|(_, value)| !value.is_empty());
+        facts
+    }
+
+    /// Explains why the rules do not allow `question`.
+    pub(super) fn by_rules(rights: ClientRights<'_>, question: AccessQuestion<'_>) -> Self {
+        let principal = (rights.user.cloned()).map_or(Principal::Anonymous, Principal::User);
+        let (operation, resource) = (question.right().0, resource_of(question));
+        let remedy = remedy(rights, question).unwrap_or_default();
+        let is_unauthenticated = question.kind == AccessQuestionKind::Admission;
+        let message = if is_unauthenticated {
+            "the cluster is closed and the client has no credentials; log in with a password, token or certificate \
+             (`strand security user add NAME` creates a user)"
+                .to_owned()
+        } else {
+            let log_in = rights.user.map_or("log in, or ", |_| "");
+            let grant = match remedy.is_empty() {
+                true => "ask an administrator for the right".to_owned(),
+                false => format!("ask an administrator to run `{remedy}`"),
+            };
+            let denials = match question.kind {
+                AccessQuestionKind::Pattern => " (no deny rule may overlap a pattern)",
+                _ => "",
+            };
+            format!(
+                "{principal} is not allowed to {operation} {resource}; {log_in}{grant}{denials}"
+            )
+        };
+        let facts = Arc::new(DenialFacts {
+            principal,
+            operation,
+            resource,
+            remedy,
+            message,
+            is_unauthenticated,
+        });
+        Self { facts }
+    }
+
+    /// The refusal for a session that may make no request at all.
+    pub(super) fn by_session(
+        principal: &Principal,
+        question: AccessQuestion<'_>,
+        error: &LoginError,
+    ) -> Self {
+        let facts = Arc::new(DenialFacts {
+            principal: principal.clone(),
+            operation: question.right().0,
+            resource: resource_of(question),
+            remedy: String::new(),
+            message: error.to_string(),
+            is_unauthenticated: *error != LoginError::NotJoined,
+        });
+        Self { facts }
+    }
+
+    /// What was refused, for the report.
+    pub(super) fn detail(&self) -> String {
+        match self.facts.is_unauthenticated {
+            true => "connect without credentials".to_owned(),
+            false => format!("{} {}", self.facts.operation, self.facts.resource),
+        }
+    }
+
+    pub(super) fn remedy(&self) -> &str {
+        &self.facts.remedy
+    }
+
+    /// The size of its texts.
+    pub(super) fn bytes(&self) -> usize {
+        self.facts.resource.len() + self.facts.remedy.len() + self.facts.message.len()
+    }
+}
+
+fn resource_of(question: AccessQuestion<'_>) -> String {
+    let name = printable(question.name, NAME_BYTES_MAX);
+    match (question.kind, question.right().1.kind) {
+        (AccessQuestionKind::Pattern, _) => format!("every topic that can match `{name}`"),
+        (_, ResourceType::Cluster) => Resource::CLUSTER.to_string(),
+        (_, kind) => format!("{kind} `{name}`"),
+    }
+}
+
+fn remedy(rights: ClientRights<'_>, question: AccessQuestion<'_>) -> Option<String> {
+    let ClientRights { state, user, host } = rights;
+    let (operation, resource) = question.right();
+    let (pattern, name) = if question.kind == AccessQuestionKind::Pattern {
+        (PatternType::Prefixed, rights.hidden_prefix(question.name)?)
+    } else if let AccessDecision::Denied(rule) = state.decide(user, host, operation, resource) {
+        return command(rule);
+    } else if resource.name.ends_with('*') {
+        // The command would read the name as a prefix, and grant more than was refused.
+        return None;
+    } else {
+        (PatternType::Literal, resource.name.to_owned())
+    };
+    command(&AccessRule {
+        grantee: user.cloned().map_or(Grantee::Anonymous, Grantee::User),
+        resource_type: resource.kind,
+        pattern,
+        name,
+        host: None,
+        operation,
+        permission: Permission::Allow,
+    })
+}
+
+/// The command that adds an allow rule or removes a deny rule.
+fn command(rule: &AccessRule) -> Option<String> {
+    let verb = match rule.permission {
+        Permission::Allow => "allow",
+        Permission::Deny => "revoke --deny",
+    };
+    let host = |host: IpAddr| format!(" --host {host}");
+    let host = rule.host.map(host).unwrap_or_default();
+    let grantee = grantee_argument(&rule.grantee);
+    let grantee = shell_word(&grantee)?;
+    let (operation, kind) = (rule.operation, rule.resource_type);
+    let command = format!("strand security {verb}{host} {grantee} {operation} {kind}");
+    if kind == ResourceType::Cluster {
+        return Some(command);
+    }
+    let name = match rule.pattern {
+        PatternType::Literal => rule.name.clone(),
+        PatternType::Prefixed => format!("{}*", rule.name),
+    };
+    let end_of_flags = if name.starts_with('-') { " --" } else { "" };
+    Some(format!("{command}{end_of_flags} {}", shell_word(&name)?))
+}
+
+fn grantee_argument(grantee: &Grantee) -> String {
+    let is_ambiguous = |name: &str| {
+        let is_reserved = |word: &&str| word.eq_ignore_ascii_case(name);
+        name.contains(':')
+            || name.starts_with('-')
+            || ["anonymous", "everyone"].iter().any(is_reserved)
+    };
+    match grantee {
+        Grantee::Everyone => "everyone".to_owned(),
+        Grantee::Anonymous => "anonymous".to_owned(),
+        Grantee::Role(role) => format!("role:{role}"),
+        Grantee::User(user) if is_ambiguous(user.as_str()) => grantee.to_string(),
+        Grantee::User(user) => user.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::AccessState;
+    use model::access::UserName;
+
+    use super::*;
+
+    fn refusal(user: &str, group: &str) -> AccessDenied {
+        let (state, user) = (AccessState::default(), UserName::new(user).unwrap());
+        let rights = ClientRights {
+            state: &state,
+            user: Some(&user),
+            host: None,
+        };
+        let question = AccessQuestion::of(Operation::Read, Resource::group(group));
+        AccessDenied::by_rules(rights, question)
+    }
+
+    #[test]
+    fn a_remedy_grants_exactly_what_was_refused_or_is_left_out() {
+        let remedy = |user, group| refusal(user, group).remedy().to_owned();
+        assert_eq!(
+            remedy("everyone", "-a b"),
+            "strand security allow User:everyone read group -- '-a b'"
+        );
+        assert_eq!(remedy("app", "*"), "");
+        assert_eq!(remedy("app", "a\nb"), "");
+    }
+
+    #[test]
+    fn a_refusal_is_short_and_on_one_line_whatever_the_name() {
+        let refused = refusal("app", &"\n".repeat(30_000));
+        assert!(refused.bytes() < 1000, "{refused}");
+        assert!(!refused.to_string().contains('\n'));
+    }
+}

@@ -1,0 +1,201 @@
+//! Logins by the `authorization` header of gRPC and HTTP: `Basic` and `Bearer`.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use credentials::{AuthorizationHeader, token};
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::applied::AccessStamp;
+use super::login_error::LoginFailure;
+use super::report::FindingCounter;
+use super::{Caller, ClientOrigin, LoginError};
+use crate::Broker;
+
+/// How long a rejected header is remembered: a JWT may become valid with time or with new keys.
+const REJECTED_FOR: Duration = Duration::from_secs(1);
+
+/// The logins of one connection. It remembers the last good and the last bad header, so a call costs a comparison.
+pub struct HeaderLogins {
+    origin: ClientOrigin,
+    known: Mutex<KnownHeaders>,
+    /// Held while a header is verified, so that concurrent first calls verify it once.
+    verifying: tokio::sync::Mutex<()>,
+}
+
+#[derive(Default)]
+struct KnownHeaders {
+    /// The caller without a header.
+    connection: Option<Caller>,
+    good: Option<(Box<[u8]>, Caller)>,
+    bad: Option<BadHeader>,
+}
+
+struct BadHeader {
+    header: Box<[u8]>,
+    error: LoginError,
+    finding: Option<Arc<FindingCounter>>,
+    /// It is verified again under another stamp, or after `until`.
+    stamp: AccessStamp,
+    until: Option<Instant>,
+}
+
+impl HeaderLogins {
+    /// For a new connection.
+    pub fn new(origin: ClientOrigin) -> Self {
+        Self {
+            origin,
+            known: Mutex::default(),
+            verifying: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// Where the connection comes from.
+    pub fn origin(&self) -> &ClientOrigin {
+        &self.origin
+    }
+
+    /// The caller for one call, after [`Caller::for_request`]. A header takes precedence over a certificate. An open
+    /// cluster reports a bad header and then ignores it, because programs may send one that is meant for a proxy.
+    ///
+    /// # Errors
+    /// [`LoginError`], after 100 ms if the credentials are at fault.
+    pub async fn caller(
+        &self,
+        broker: &Arc<Broker>,
+        authorization: Option<&[u8]>,
+        api: &'static str,
+    ) -> Result<Caller, LoginError> {
+        let is_read = || self.origin.is_encrypted || broker.security.applied.stamp().is_in_use();
+        if let Some(header) = authorization.filter(|_| is_read()) {
+            // A closed cluster catches up before it refuses a header again.
+            let known = self.remembered(broker, header, api, !broker.is_closed());
+            let outcome = match known {
+                Some(outcome) => outcome,
+                // Boxed to keep the future of the usual call small.
+                None => Box::pin(self.log_in(broker, header, api)).await,
+            };
+            match outcome {
+                Ok(caller) => return Ok(caller),
+                Err(error) if error == LoginError::Busy || broker.is_closed() => {
+                    error.delay().await;
+                    return Err(error);
+                }
+                Err(_) => {}
+            }
+        }
+        if let Some(outcome) = self.remembered_connection(api) {
+            return outcome;
+        }
+        let caller = Box::pin(broker.caller_after_refresh(&self.origin)).await;
+        self.known.lock().connection = Some(caller.clone());
+        caller.for_request(api)
+    }
+
+    fn remembered_connection(&self, api: &'static str) -> Option<Result<Caller, LoginError>> {
+        unless_ended(self.known.lock().connection.as_ref()?, api)
+    }
+
+    /// The outcome for the last good header and, if `with_bad`, for the last bad one.
+    fn remembered(
+        &self,
+        broker: &Broker,
+        header: &[u8],
+        api: &'static str,
+        with_bad: bool,
+    ) -> Option<Result<Caller, LoginError>> {
+        let known = self.known.lock();
+        if let Some((good, caller)) = &known.good
+            && token::is_same(good, header)
+            && let Some(outcome) = unless_ended(caller, api)
+        {
+            return Some(outcome);
+        }
+        let bad = known.bad.as_ref().filter(|bad| {
+            with_bad
+                && bad.stamp == broker.security.applied.stamp()
+                && bad.until.is_none_or(|until| Instant::now() < until)
+                && token::is_same(&bad.header, header)
+        })?;
+        if let Some(finding) = &bad.finding {
+            if finding.is_dropped() {
+                return None;
+            }
+            broker.security.count_failed_login(&self.origin, finding);
+        }
+        Some(Err(bad.error.clone()))
+    }
+
+    async fn log_in(
+        &self,
+        broker: &Broker,
+        header: &[u8],
+        api: &'static str,
+    ) -> Result<Caller, LoginError> {
+        let security = &broker.security;
+        if security.applied.stamp().awaits_registration() {
+            return Err(LoginError::NotJoined);
+        }
+        if self.origin.is_encrypted {
+            broker.refresh_for_login().await;
+        }
+        let _turn = self.verifying.lock().await;
+        if let Some(outcome) = self.remembered(broker, header, api, true) {
+            return outcome;
+        }
+        let stamp = security.applied.stamp();
+        let failure = match self.verify(broker, header).await {
+            Ok(caller) => {
+                self.known.lock().good = Some((header.into(), caller.clone()));
+                return caller.for_request(api);
+            }
+            Err(failure) => failure,
+        };
+        let may_pass = matches!(failure.error, LoginError::Rejected { .. });
+        let (error, finding) = security.login_failed(&self.origin, "authorization header", failure);
+        if error != LoginError::Busy {
+            self.known.lock().bad = Some(BadHeader {
+                header: header.into(),
+                error: error.clone(),
+                finding,
+                stamp,
+                until: may_pass.then(|| Instant::now() + REJECTED_FOR),
+            });
+        }
+        Err(error)
+    }
+
+    async fn verify(&self, broker: &Broker, header: &[u8]) -> Result<Caller, LoginFailure> {
+        let origin = &self.origin;
+        if !origin.is_encrypted {
+            return Err(LoginError::NeedsTls.into());
+        }
+        let parsed = AuthorizationHeader::parse(header);
+        let parsed = parsed.map_err(|error| LoginFailure::rejected(None, error))?;
+        let login = match parsed {
+            AuthorizationHeader::Basic { user, password } => {
+                broker.verify_password(origin, &user, password).await?
+            }
+            AuthorizationHeader::Bearer(bearer) => broker.verify_bearer(origin, bearer).await?,
+        };
+        broker.security.start_session(origin, login)
+    }
+}
+
+impl fmt::Debug for HeaderLogins {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("HeaderLogins")
+            .field("origin", &self.origin)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Begins a request; `None` if the session has ended. Every call carries its credentials, so they are verified again.
+fn unless_ended(caller: &Caller, api: &'static str) -> Option<Result<Caller, LoginError>> {
+    match caller.for_request(api) {
+        Err(LoginError::SessionEnded { .. }) => None,
+        outcome => Some(outcome),
+    }
+}

@@ -1,0 +1,80 @@
+//! Reads of the applied access state and the report. Call [`Broker::refresh_metadata`] first.
+
+use std::net::IpAddr;
+
+use metadata::{AccessState, TokenRecord, UserRecord};
+use model::access::{
+    AccessRule, Finding, Operation, QuotaEntity, QuotaKey, QuotaRate, Resource, RuleFilter,
+    UserName,
+};
+
+use crate::Broker;
+
+impl Broker {
+    /// The users, sorted by name.
+    pub fn users(&self) -> Vec<(UserName, UserRecord)> {
+        let state = self.access_state();
+        let users = state.users();
+        users
+            .map(|(name, user)| (name.clone(), user.clone()))
+            .collect()
+    }
+
+    /// One user.
+    pub fn user(&self, name: &UserName) -> Option<UserRecord> {
+        (self.security.applied).read(|view| view.state.user(name).cloned())
+    }
+
+    /// The tokens of one user or of all, sorted by id.
+    pub fn tokens(&self, user: Option<&UserName>) -> Vec<TokenRecord> {
+        let state = self.access_state();
+        let is_selected = |token: &&TokenRecord| user.is_none_or(|user| *user == token.user);
+        state.tokens().filter(is_selected).cloned().collect()
+    }
+
+    /// Up to `limit` rules that the filter selects and that sort after `after`, in order.
+    pub fn rules(
+        &self,
+        filter: &RuleFilter,
+        after: Option<&AccessRule>,
+        limit: usize,
+    ) -> Vec<AccessRule> {
+        let state = self.access_state();
+        let selected = state.rules_after(after).filter(|rule| filter.matches(rule));
+        selected.take(limit).cloned().collect()
+    }
+
+    /// The quotas, sorted by entity and key.
+    pub fn quotas(&self) -> Vec<(QuotaEntity, QuotaKey, QuotaRate)> {
+        let state = self.access_state();
+        let quotas = state.quotas();
+        quotas
+            .map(|(entity, key, rate)| (entity.clone(), key, rate))
+            .collect()
+    }
+
+    /// The rule that decides a request of `user`, or of an anonymous client. Only an allow rule means it is allowed.
+    pub fn deciding_rule(
+        &self,
+        user: Option<&UserName>,
+        host: Option<IpAddr>,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Option<AccessRule> {
+        let host = host.map(|host| host.to_canonical());
+        self.security.applied.read(|view| {
+            let decision = view.state.decide(user, host, operation, resource);
+            decision.rule().cloned()
+        })
+    }
+
+    /// This broker's findings since its start, at most 1,000, and how many it has dropped for newer ones.
+    pub fn findings(&self) -> (Vec<Finding>, u64) {
+        self.security.report.findings()
+    }
+
+    /// A cheap copy, so that a long scan holds no lock.
+    fn access_state(&self) -> AccessState {
+        self.security.applied.read(|view| view.state.clone())
+    }
+}

@@ -1,0 +1,93 @@
+//! The questions that a session asks the rules.
+
+use std::net::IpAddr;
+
+use metadata::AccessState;
+use model::access::{Operation, Resource, ResourceType, UserName};
+
+use super::pattern::literal_prefixes;
+
+/// What a request needs. The name is empty where the kind has none.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct AccessQuestion<'a> {
+    pub(super) kind: AccessQuestionKind,
+    pub(super) name: &'a str,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum AccessQuestionKind {
+    /// To be authenticated, or anonymous with some grant.
+    Admission,
+    Operation(Operation, ResourceType),
+    /// Create on the cluster or on the topic.
+    CreateTopic,
+    /// Write on any topic, or IdempotentWrite on the cluster (KIP-679).
+    IdempotentWrite,
+    /// Describe on every topic that the regular expression can match.
+    Pattern,
+}
+
+impl<'a> AccessQuestion<'a> {
+    pub(super) const ADMISSION: AccessQuestion<'static> = AccessQuestion {
+        kind: AccessQuestionKind::Admission,
+        name: "",
+    };
+
+    pub(super) const fn of(operation: Operation, resource: Resource<'a>) -> Self {
+        Self {
+            kind: AccessQuestionKind::Operation(operation, resource.kind),
+            name: resource.name,
+        }
+    }
+
+    /// The operation and resource that a refusal names.
+    pub(super) fn right(self) -> (Operation, Resource<'a>) {
+        let name = self.name;
+        match self.kind {
+            AccessQuestionKind::Admission => (Operation::Describe, Resource::CLUSTER),
+            AccessQuestionKind::Operation(operation, kind) => (operation, Resource { kind, name }),
+            AccessQuestionKind::CreateTopic => (Operation::Create, Resource::topic(name)),
+            AccessQuestionKind::IdempotentWrite => (Operation::IdempotentWrite, Resource::CLUSTER),
+            AccessQuestionKind::Pattern => (Operation::Describe, Resource::topic(name)),
+        }
+    }
+}
+
+/// The rules as they apply to one client.
+#[derive(Clone, Copy)]
+pub(super) struct ClientRights<'a> {
+    pub(super) state: &'a AccessState,
+    /// `None` if the client is anonymous.
+    pub(super) user: Option<&'a UserName>,
+    pub(super) host: Option<IpAddr>,
+}
+
+impl ClientRights<'_> {
+    pub(super) fn allow(self, question: AccessQuestion<'_>) -> bool {
+        let Self { state, user, host } = self;
+        let allows = |operation: Operation, resource: Resource<'_>| {
+            state.decide(user, host, operation, resource).is_allowed()
+        };
+        let (operation, resource) = question.right();
+        match question.kind {
+            AccessQuestionKind::Admission => user.is_some() || state.grants_anonymous(),
+            AccessQuestionKind::Operation(..) => allows(operation, resource),
+            AccessQuestionKind::CreateTopic => {
+                allows(operation, Resource::CLUSTER) || allows(operation, resource)
+            }
+            AccessQuestionKind::IdempotentWrite => {
+                allows(operation, resource)
+                    || state.allows_on_any(user, host, Operation::Write, ResourceType::Topic)
+            }
+            AccessQuestionKind::Pattern => self.hidden_prefix(question.name).is_none(),
+        }
+    }
+
+    /// A prefix of the pattern under which there may be topics that the client may not describe.
+    pub(super) fn hidden_prefix(self, pattern: &str) -> Option<String> {
+        let Self { state, user, host } = self;
+        literal_prefixes(pattern).into_iter().find(|prefix| {
+            !state.allows_prefix(user, host, Operation::Describe, ResourceType::Topic, prefix)
+        })
+    }
+}
