@@ -1,12 +1,15 @@
-//! Admin API for topics, consumer groups and the cluster.
+//! Admin API for topics, consumer groups, the cluster and its security.
 
+mod access;
 mod cluster;
 mod description;
 mod groups;
 mod moves;
 mod offsets;
 mod topics;
+mod users;
 
+pub use access::{AccessReport, AccessVerdict, RulesChanged, SecurityStatus};
 pub use cluster::{BrokerDescription, BrokerState, ClusterDescription};
 pub use description::{
     ConfigDescription, DoubtState, PartitionDescription, ReplicaDoubt, TopicDescription,
@@ -18,6 +21,7 @@ pub use groups::{
 pub use moves::{LeaderMove, Move, MoveState, Reassigned, Reassignment, Rebalance};
 pub use offsets::{OffsetPosition, OffsetsError};
 pub use topics::{AcceptedLoss, CreatedTopic, LogStart, NewTopic, TopicChange};
+pub use users::{TokenDescription, UserDescription, UserUpdate};
 
 use crate::client::Client;
 

@@ -206,6 +206,7 @@ impl BatchConsumer {
         let now = Instant::now();
         let address = source.clone().unwrap_or_else(|| self.client.address());
         let api = self.client.consumer_api_at(&address);
+        let token = self.client.token_in_use();
         let mut positions = Vec::new();
         for (partition, place) in &mut self.places {
             if !place.is_read && place.not_before <= now && place.leader == source {
@@ -214,7 +215,7 @@ impl BatchConsumer {
             }
         }
         if !positions.is_empty() {
-            let stream = SubscribeStream::open(address, api, positions, share);
+            let stream = SubscribeStream::open(address, api, token, positions, share);
             self.streams.insert(source, stream);
         }
     }

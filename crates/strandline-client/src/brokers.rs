@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Endpoint;
 
+use crate::admin_socket::admin_socket_path;
 use crate::client::AddressError;
 use crate::close_guard::{ConnectionCloseGuard, ConnectionTasks};
-use crate::connector::Connector;
+use crate::connector::{BrokerChannel, ClientTransport, Connector};
 use crate::settings::ClientSettings;
 use crate::unreachable::UnreachableAddresses;
 
@@ -39,7 +40,7 @@ struct BrokerPoolState {
     current: String,
     /// The other brokers, in failover order.
     others: Vec<String>,
-    channels: BTreeMap<(String, ConnectionPurpose), Channel>,
+    channels: BTreeMap<(String, ConnectionPurpose), BrokerChannel>,
 }
 
 /// What a connection is for.
@@ -52,21 +53,32 @@ pub(crate) enum ConnectionPurpose {
 }
 
 impl BrokerPool {
+    /// `connector` is not used if the only address is an admin socket.
     pub(crate) fn new(
         addresses: &[String],
         settings: Arc<ClientSettings>,
+        connector: Connector,
     ) -> Result<Self, AddressError> {
         let (current, others) = addresses.split_first().ok_or_else(|| AddressError {
             address: String::new(),
         })?;
-        if let Some(address) = addresses.iter().find(|address| endpoint(address).is_none()) {
+        let socket = admin_socket_path(current).filter(|_| others.is_empty());
+        let is_invalid = |address: &&String| socket.is_none() && endpoint(address).is_none();
+        if let Some(address) = addresses.iter().find(is_invalid) {
             let address = address.clone();
             return Err(AddressError { address });
         }
-        let connector = Connector::new(settings.connect_timeout);
+        let timeout = settings.connect_timeout;
+        let (connector, detours) = match socket {
+            Some(path) => (
+                Connector::admin_socket(timeout, path.to_owned()),
+                UnreachableAddresses::all(),
+            ),
+            None => (connector, UnreachableAddresses::new(timeout)),
+        };
         connector.set_brokers(addresses.to_vec());
         Ok(Self {
-            detours: UnreachableAddresses::new(settings.connect_timeout),
+            detours,
             connector,
             settings,
             first: addresses.to_vec(),
@@ -78,12 +90,21 @@ impl BrokerPool {
         })
     }
 
+    pub(crate) fn connector(&self) -> &Connector {
+        &self.connector
+    }
+
+    /// Whether the application named this address, as opposed to a broker advertising it.
+    pub(crate) fn is_bootstrap(&self, address: &str) -> bool {
+        self.first.iter().any(|first| first == address)
+    }
+
     pub(crate) fn count(&self) -> usize {
         self.known().others.len() + 1
     }
 
     /// The broker for the next call.
-    pub(crate) fn current(&self) -> (String, Channel) {
+    pub(crate) fn current(&self) -> (String, BrokerChannel) {
         let address = self.known().current.clone();
         let channel = self.channel(&address, ConnectionPurpose::Calls);
         (address, channel)
@@ -94,18 +115,18 @@ impl BrokerPool {
         &self,
         address: &str,
         used_for: ConnectionPurpose,
-    ) -> (Channel, ConnectionCloseGuard) {
+    ) -> (BrokerChannel, ConnectionCloseGuard) {
         let tasks = ConnectionTasks::default();
         let severing = tasks.close_guard();
         let endpoint = self.tuned(address, used_for).executor(tasks);
-        (self.connector.channel(&endpoint, address), severing)
+        (self.connector.channel(endpoint, address), severing)
     }
 
     /// Returns the shared connection to `address`. An invalid address never connects.
-    pub(crate) fn channel(&self, address: &str, used_for: ConnectionPurpose) -> Channel {
+    pub(crate) fn channel(&self, address: &str, used_for: ConnectionPurpose) -> BrokerChannel {
         let open = || {
             self.connector
-                .channel(&self.tuned(address, used_for), address)
+                .channel(self.tuned(address, used_for), address)
         };
         let mut known = self.known();
         let channel = known.channels.entry((address.to_owned(), used_for));
@@ -124,8 +145,11 @@ impl BrokerPool {
             })
     }
 
-    /// Replaces the known brokers, keeping the bootstrap addresses.
+    /// Replaces the known brokers, keeping the bootstrap addresses. A client of the admin socket uses no others.
     pub(crate) fn learn(&self, addresses: impl Iterator<Item = String>) {
+        if let ClientTransport::AdminSocket(_) = self.connector.transport() {
+            return;
+        }
         let mut known = self.known();
         let mut others: Vec<String> = Vec::new();
         for address in addresses.chain(self.first.iter().cloned()) {
@@ -166,16 +190,31 @@ impl BrokerPool {
 }
 
 fn endpoint(address: &str) -> Option<Endpoint> {
-    Endpoint::from_shared(format!("http://{address}")).ok()
+    let endpoint = Endpoint::from_shared(format!("http://{address}")).ok();
+    endpoint.filter(|_| admin_socket_path(address).is_none())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn pool(addresses: &[String]) -> Result<BrokerPool, AddressError> {
+        BrokerPool::new(addresses, Arc::default(), Connector::new(Duration::ZERO))
+    }
+
+    #[tokio::test]
+    async fn a_client_of_the_admin_socket_uses_no_advertised_address() {
+        let brokers = pool(&["./admin.sock".to_owned()]).unwrap();
+        brokers.learn(["b:1".to_owned()].into_iter());
+        brokers.fail_over_from("./admin.sock");
+        assert_eq!(brokers.current().0, "./admin.sock");
+        assert!(brokers.unreachable_addresses().contains("b:1"));
+        assert!(pool(&["./admin.sock", "b:1"].map(str::to_owned)).is_err());
+    }
+
     #[tokio::test]
     async fn failover_cycles_through_the_brokers() {
-        let brokers = BrokerPool::new(&["a:1".to_owned()], Arc::default()).unwrap();
+        let brokers = pool(&["a:1".to_owned()]).unwrap();
         brokers.fail_over_from("a:1");
         assert_eq!(brokers.current().0, "a:1", "there is no other");
         let advertised = ["b:1", "no address", "c:1"];
@@ -197,14 +236,14 @@ mod tests {
     #[tokio::test]
     async fn every_bootstrap_address_is_used() {
         let given = ["a:1", "b:1"].map(str::to_owned);
-        let brokers = BrokerPool::new(&given, Arc::default()).unwrap();
+        let brokers = pool(&given).unwrap();
         assert_eq!(brokers.count(), 2);
         brokers.fail_over_from("a:1");
         assert_eq!(brokers.current().0, "b:1");
         brokers.learn(["b:1", "c:1"].into_iter().map(str::to_owned));
         assert_eq!(brokers.count(), 3, "the first is not forgotten");
         let none = ["a:1", "no address"].map(str::to_owned);
-        let refused = BrokerPool::new(&none, Arc::default()).unwrap_err();
+        let refused = pool(&none).unwrap_err();
         assert_eq!(refused.address, "no address");
     }
 }

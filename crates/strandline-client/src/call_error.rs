@@ -37,7 +37,7 @@ pub enum CallError {
         /// The timeout that elapsed.
         timeout: Duration,
     },
-    /// The broker refused.
+    /// The broker refused. Also a TLS handshake that would fail again, with the reason `TLS_FAILED`.
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// The broker's response violates the API.
@@ -66,6 +66,9 @@ impl CallError {
                 _ => Self::Refused(Refusal::from(status)),
             };
         };
+        if let Some(refusal) = innermost.downcast_ref::<Refusal>() {
+            return Self::Refused(refusal.clone());
+        }
         if causes.iter().any(|cause| cause.is::<TimeoutExpired>()) {
             return Self::TimedOut { address, timeout };
         }
@@ -74,6 +77,14 @@ impl CallError {
             Self::Unreachable { address, cause }
         } else {
             Self::Disconnected { address, cause }
+        }
+    }
+
+    /// The refusal, if it concerns TLS, credentials or rights.
+    pub(crate) fn denial(&self) -> Option<&Refusal> {
+        match self {
+            Self::Refused(refusal) if refusal.is_denial() => Some(refusal),
+            _ => None,
         }
     }
 

@@ -1,17 +1,21 @@
 //! The handle to a cluster.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rpc::v1;
 use thiserror::Error;
 use tonic::Status;
-use tonic::transport::Channel;
 
 use crate::admin::{Admin, BrokerDescription};
+use crate::admin_socket::admin_socket_path;
 use crate::brokers::{BrokerPool, ConnectionPurpose};
 use crate::call_error::CallError;
 use crate::close_guard::ConnectionCloseGuard;
+use crate::connector::{BrokerChannel, ClientTransport, Connector};
+use crate::profile::{DEFAULT_SERVER, Profile};
+use crate::security::{ClientSecurity, ConnectError, TLS_FAILED, TokenInUse};
 use crate::settings::ClientSettings;
 use crate::unary::{Clusters, Consumers, Producers, ServiceClient};
 use crate::unreachable::UnreachableAddresses;
@@ -37,6 +41,8 @@ pub struct Client {
 impl Client {
     /// Creates a client for the broker at `address` (`HOST:PORT`). It connects lazily, so the first call reports an
     /// unreachable address. Requires a tokio runtime.
+    ///
+    /// An address with a `/`, or `unix:PATH`, is a broker's admin socket. Every call then goes through that socket.
     pub fn connect(address: &str) -> Result<Self, AddressError> {
         Self::connect_with(address, ClientSettings::default())
     }
@@ -54,9 +60,45 @@ impl Client {
         addresses: &[String],
         settings: ClientSettings,
     ) -> Result<Self, AddressError> {
+        let connector = Connector::new(settings.connect_timeout);
+        Self::over(addresses, settings, connector)
+    }
+
+    /// Like [`Client::connect_to_any`], with TLS and credentials.
+    ///
+    /// # Errors
+    /// Also fails if a certificate or secret is unreadable or malformed. The first call reports a failed handshake or
+    /// login.
+    pub fn connect_secure(
+        addresses: &[String],
+        settings: ClientSettings,
+        security: ClientSecurity,
+    ) -> Result<Self, ConnectError> {
+        let connector = match addresses {
+            [only] if admin_socket_path(only).is_some() => Connector::new(settings.connect_timeout),
+            _ => Connector::secure(settings.connect_timeout, &security)?,
+        };
+        Ok(Self::over(addresses, settings, connector)?)
+    }
+
+    /// Like [`Client::connect_secure`], with a profile's addresses and security, and the default settings.
+    pub fn connect_profile(profile: &Profile) -> Result<Self, ConnectError> {
+        let default = [DEFAULT_SERVER.to_owned()];
+        let addresses = match profile.server.as_slice() {
+            [] => default.as_slice(),
+            given => given,
+        };
+        Self::connect_secure(addresses, ClientSettings::default(), profile.security())
+    }
+
+    fn over(
+        addresses: &[String],
+        settings: ClientSettings,
+        connector: Connector,
+    ) -> Result<Self, AddressError> {
         let settings = Arc::new(settings);
         Ok(Self {
-            brokers: Arc::new(BrokerPool::new(addresses, settings.clone())?),
+            brokers: Arc::new(BrokerPool::new(addresses, settings.clone(), connector)?),
             settings,
         })
     }
@@ -119,8 +161,21 @@ impl Client {
     }
 
     /// The address and channel of the broker for the next call.
-    pub(crate) fn current_broker(&self) -> (String, Channel) {
+    pub(crate) fn current_broker(&self) -> (String, BrokerChannel) {
         self.brokers.current()
+    }
+
+    pub(crate) fn token_in_use(&self) -> TokenInUse {
+        self.brokers.connector().token_in_use()
+    }
+
+    /// Whether the next call is encrypted or stays on this machine.
+    pub(crate) fn is_private(&self) -> bool {
+        let address = self.address();
+        let is_loopback = |address: SocketAddr| address.ip().to_canonical().is_loopback();
+        !matches!(self.brokers.connector().transport(), ClientTransport::Plain)
+            || address.starts_with("localhost:")
+            || address.parse().is_ok_and(is_loopback)
     }
 
     pub(crate) fn brokers_known(&self) -> usize {
@@ -147,7 +202,18 @@ impl Client {
 
     /// Classifies a status received from `address`.
     pub(crate) fn call_error_at(&self, status: &Status, address: &str) -> CallError {
-        CallError::of(status, address, self.settings.request_timeout)
+        match CallError::of(status, address, self.settings.request_timeout) {
+            // The broker that advertised this address can still forward to it.
+            CallError::Refused(refusal)
+                if refusal.reason == TLS_FAILED && !self.brokers.is_bootstrap(address) =>
+            {
+                CallError::Unreachable {
+                    address: address.to_owned(),
+                    cause: refusal.message,
+                }
+            }
+            error => error,
+        }
     }
 
     pub(crate) fn malformed(&self, problem: impl Into<String>) -> CallError {

@@ -5,6 +5,8 @@
 //! and [`BatchConsumer`] reads them by offset. The client encodes and decodes batches, so brokers pass the bytes
 //! through. This crate depends on the API and the batch format, not on broker internals.
 //!
+//! For TLS and credentials, see [`ClientSecurity`] and [`Profile`].
+//!
 //! ```no_run
 //! use strandline_client::{Client, OutgoingRecord, Producer, ProducerSettings, TopicName};
 //!
@@ -18,6 +20,7 @@
 //! ```
 
 mod admin;
+mod admin_socket;
 mod batch_consumer;
 mod batch_producer;
 mod brokers;
@@ -27,7 +30,9 @@ mod close_guard;
 mod connector;
 mod consumer;
 mod producer;
+mod profile;
 mod refusal;
+mod security;
 mod settings;
 mod topic_partition;
 mod unary;
@@ -35,12 +40,14 @@ mod unreachable;
 mod wire;
 
 pub use admin::{
-    AcceptedLoss, Admin, BrokerDescription, BrokerState, ClusterDescription, ConfigDescription,
-    CreatedTopic, DoubtState, GroupDescription, GroupListing, GroupListings, GroupMember,
-    GroupPartition, LeaderMove, LogStart, Move, MoveState, NewTopic, OffsetPosition, OffsetsError,
-    PartitionDescription, Reassigned, Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo,
-    TopicChange, TopicDescription,
+    AcceptedLoss, AccessReport, AccessVerdict, Admin, BrokerDescription, BrokerState,
+    ClusterDescription, ConfigDescription, CreatedTopic, DoubtState, GroupDescription,
+    GroupListing, GroupListings, GroupMember, GroupPartition, LeaderMove, LogStart, Move,
+    MoveState, NewTopic, OffsetPosition, OffsetsError, PartitionDescription, Reassigned,
+    Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RulesChanged, SecurityStatus,
+    TokenDescription, TopicChange, TopicDescription, UserDescription, UserUpdate,
 };
+pub use admin_socket::admin_socket_path;
 pub use batch_consumer::{
     BatchConsumer, BatchConsumerSettings, Chunk, ConsumeError, Damage, DamagedError, Trouble,
 };
@@ -51,11 +58,18 @@ pub use batch_producer::{
 pub use call_error::CallError;
 pub use client::{AddressError, Client};
 pub use consumer::{Assignor, ConsumedRecord, Consumer, ConsumerSettings, StartAt, Subscription};
+pub use model::access::{
+    AccessRule, CLUSTER_RESOURCE, Finding, FindingKind, Grantee, Operation, PatternType,
+    Permission, Principal, PrincipalError, QuotaChange, QuotaEntity, QuotaKey, QuotaName,
+    QuotaRate, Resource, ResourceType, RoleName, Secret, TokenId, UserName, WILDCARD,
+};
 pub use model::batch::{Codec, RecordHeader};
-pub use model::{Acks, Durability, Offset, PartitionIndex, Timestamp, TopicName};
+pub use model::{Acks, BrokerId, Durability, Offset, PartitionIndex, Timestamp, TopicName};
 pub use producer::{Delivery, OutgoingRecord, Producer, ProducerSettings, RecordMetadata};
+pub use profile::{DEFAULT_SERVER, Profile, ProfileError};
 pub use refusal::Refusal;
 pub use rpc::{ExitClass, Reason, Retry};
+pub use security::{ClientSecurity, ConnectError, SecretSource};
 pub use settings::ClientSettings;
 pub use tonic::Code;
 pub use topic_partition::TopicPartition;

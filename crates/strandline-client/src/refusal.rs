@@ -6,6 +6,8 @@ use rpc::{ExitClass, Reason, Retry, v1};
 use thiserror::Error;
 use tonic::{Code, Status};
 
+use crate::security::TLS_FAILED;
+
 /// An error returned by a broker. The message is for people; the code, reason and metadata are for programs.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("{message}")]
@@ -38,6 +40,13 @@ impl Refusal {
             Reason::ReadFailed,
         ];
         self.retry == Retry::Safe && !needs_help.into_iter().any(|reason| self.is(reason))
+    }
+
+    /// Whether TLS, the credentials or a right is at fault. Waiting does not help.
+    pub(crate) fn is_denial(&self) -> bool {
+        let is_of_access = matches!(self.code, Code::Unauthenticated | Code::PermissionDenied);
+        let is_of_tls = self.is(Reason::TlsRequired) || self.reason == TLS_FAILED;
+        self.retry == Retry::Never && (is_of_access || is_of_tls)
     }
 
     /// Whether another broker may succeed.

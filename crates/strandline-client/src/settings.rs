@@ -10,7 +10,7 @@ const MESSAGE_OVERHEAD_BYTES: usize = 1 << 20;
 /// Settings of a [`Client`](crate::Client).
 #[derive(Clone, Debug)]
 pub struct ClientSettings {
-    /// Timeout for opening a TCP connection.
+    /// Timeout for opening a connection, including the TLS handshake.
     pub connect_timeout: Duration,
     /// Timeout of a single call. Streams and long polls have their own limits.
     pub request_timeout: Duration,

@@ -9,13 +9,14 @@ use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::consumer_client::ConsumerClient;
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::producer_client::ProducerClient;
+use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
 use tokio::time::{Instant, sleep};
-use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use crate::call_error::CallError;
 use crate::client::Client;
+use crate::connector::BrokerChannel;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
@@ -32,15 +33,15 @@ pub(crate) enum RetryPolicy {
 /// A generated gRPC client on a connection to one broker.
 pub(crate) trait ServiceClient {
     /// Creates a client that accepts responses of up to `message_bytes_max` bytes.
-    fn over(channel: Channel, message_bytes_max: usize) -> Self;
+    fn over(channel: BrokerChannel, message_bytes_max: usize) -> Self;
 }
 
 macro_rules! apis {
     ($($name:ident = $client:ident)*) => {$(
-        pub(crate) type $name = $client<Channel>;
+        pub(crate) type $name = $client<BrokerChannel>;
 
         impl ServiceClient for $name {
-            fn over(channel: Channel, message_bytes_max: usize) -> Self {
+            fn over(channel: BrokerChannel, message_bytes_max: usize) -> Self {
                 Self::new(channel).max_decoding_message_size(message_bytes_max)
             }
         }
@@ -52,6 +53,7 @@ apis! {
     Consumers = ConsumerClient
     Groups = GroupClient
     Producers = ProducerClient
+    SecurityApi = SecurityClient
     Topics = TopicClient
 }
 
@@ -71,8 +73,12 @@ impl Client {
             let mut request = Request::new(message.clone());
             request.set_timeout(end.saturating_duration_since(Instant::now()));
             let mut api = A::over(channel, self.message_bytes_max());
+            let token = self.token_in_use();
             let error = match send(&mut api, request).await {
                 Ok(response) => return Ok(response.into_inner()),
+                Err(status) if token.is_renewed_after(status.code()) && Instant::now() < end => {
+                    continue;
+                }
                 Err(status) => self.call_error_at(&status, &address),
             };
             if error.should_fail_over() {

@@ -15,6 +15,8 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 pub(crate) struct UnreachableAddresses {
     around: Arc<Mutex<BTreeSet<String>>>,
     connect_timeout: Duration,
+    /// Whether every address counts as unreachable and none is probed.
+    is_all: bool,
 }
 
 impl UnreachableAddresses {
@@ -22,17 +24,26 @@ impl UnreachableAddresses {
         Self {
             around: Arc::default(),
             connect_timeout,
+            is_all: false,
+        }
+    }
+
+    /// For a client of the admin socket.
+    pub(crate) fn all() -> Self {
+        Self {
+            is_all: true,
+            ..Self::new(Duration::ZERO)
         }
     }
 
     /// Whether `address` is marked unreachable.
     pub(crate) fn contains(&self, address: &str) -> bool {
-        locked(&self.around).contains(address)
+        self.is_all || locked(&self.around).contains(address)
     }
 
     /// Marks `address` unreachable until a probe connects. Requires a tokio runtime.
     pub(crate) fn mark(&self, address: &str) {
-        if !locked(&self.around).insert(address.to_owned()) {
+        if self.is_all || !locked(&self.around).insert(address.to_owned()) {
             return;
         }
         let (around, address) = (Arc::downgrade(&self.around), address.to_owned());

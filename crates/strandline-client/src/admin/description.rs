@@ -17,7 +17,7 @@ pub struct TopicDescription {
     pub replication_factor: u32,
     /// The partitions, in order.
     pub partitions: Vec<PartitionDescription>,
-    /// All configs, including defaults; empty in listings.
+    /// All configs, including defaults; empty in listings, and for a caller without DescribeConfigs on the topic.
     pub configs: Vec<ConfigDescription>,
 }
 

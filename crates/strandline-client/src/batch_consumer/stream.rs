@@ -8,14 +8,14 @@ use std::task::{Context, Poll};
 use futures_util::{Stream, StreamExt, TryFutureExt};
 use model::Offset;
 use rpc::v1;
-use rpc::v1::consumer_client::ConsumerClient;
 use rpc::v1::subscribe_request::Request;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tonic::transport::Channel;
 use tonic::{Response, Status};
 
+use crate::security::TokenInUse;
 use crate::topic_partition::TopicPartition;
+use crate::unary::Consumers;
 
 type SubscribeResponseStream =
     Pin<Box<dyn Stream<Item = Result<v1::SubscribeResponse, Status>> + Send>>;
@@ -40,7 +40,8 @@ pub(super) struct SubscribeStream {
 impl SubscribeStream {
     pub(super) fn open(
         address: String,
-        mut api: ConsumerClient<Channel>,
+        mut api: Consumers,
+        token: TokenInUse,
         positions: Vec<(TopicPartition, Offset)>,
         share: i64,
     ) -> Self {
@@ -62,12 +63,17 @@ impl SubscribeStream {
             let requests = UnboundedReceiverStream::new(queue);
             api.subscribe(requests).await.map(Response::into_inner)
         };
+        let check = move |response: Result<v1::SubscribeResponse, Status>| {
+            let response = response.map_err(|status| token.explain(status))?;
+            let checked = token.check(response.results.iter().map(|result| &result.error));
+            checked.map(|()| response)
+        };
         let mut stream = Self {
             address,
             partitions: positions.into_iter().map(|(of, _)| of).collect(),
             left: Vec::new(),
             requests,
-            responses: Box::pin(call.try_flatten_stream()),
+            responses: Box::pin(call.try_flatten_stream().map(check)),
             credit: share,
             share,
         };

@@ -59,7 +59,7 @@ impl NonIdempotentDriver {
     /// Runs until the producer is closed and every batch has its result.
     pub(super) async fn run(mut self) -> Result<(), ProduceError> {
         while let Some(first) = self.next().await {
-            let mut stream = ProduceStream::open(&self.client);
+            let mut stream = ProduceStream::open(&self.client, self.settings.acks);
             let mut ledger = InFlightLedger::default();
             self.send(first, &stream, &mut ledger);
             let cause = match self.run_stream(&mut stream, &mut ledger).await {
@@ -77,6 +77,12 @@ impl NonIdempotentDriver {
                 again.push(in_flight);
             }
             self.send_again_first(again);
+            if cause.denial().is_some() {
+                for mut in_flight in self.again.drain(..) {
+                    in_flight.last_error = Some(cause.clone());
+                    in_flight.give_up();
+                }
+            }
             self.back_off().await;
         }
         self.unacknowledged.map_or(Ok(()), Err)

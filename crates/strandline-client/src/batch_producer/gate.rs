@@ -1,6 +1,11 @@
 //! Counts the batches passed to the network, and can atomically stop further ones.
 
+use std::error::Error;
 use std::sync::atomic::{AtomicU64, Ordering};
+
+use tonic::Status;
+
+use crate::refusal::Refusal;
 
 /// A batch that has not passed this gate was certainly not sent.
 #[derive(Debug, Default)]
@@ -23,6 +28,13 @@ impl SendGate {
     /// Number of batches passed so far.
     pub(super) fn passed(&self) -> u64 {
         self.state.load(Ordering::Acquire) & !SHUT
+    }
+
+    /// Handles a stream that failed to open. If the broker denied access, it read no batch: the count becomes zero.
+    pub(super) fn fail_to_open(&self, status: &Status) {
+        if status.source().is_none() && Refusal::from(status).is_denial() {
+            self.state.store(SHUT, Ordering::Release);
+        }
     }
 
     /// Shuts the gate and returns the final count.

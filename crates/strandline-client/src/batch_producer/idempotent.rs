@@ -129,6 +129,11 @@ impl IdempotentDriver {
                 Err(error) => error,
             };
             self.set_last_error(&cause);
+            if let Some(refusal) = cause.denial() {
+                self.placing.give_up_all();
+                let routes = self.lanes.values_mut();
+                routes.for_each(|route| route.lane.refuse_all(refusal));
+            }
             self.expire();
             let now = Instant::now();
             sleep_until((now + backoff).min(self.wakes_at(now))).await;
@@ -260,8 +265,8 @@ impl IdempotentDriver {
             .producer_api_at(&wanted, ConnectionPurpose::Streams);
         let number = self.next_connection;
         self.next_connection += 1;
-        let connection =
-            ProducerConnection::open(number, wanted, only, api, self.event_sender.clone());
+        let (token, events) = (self.client.token_in_use(), self.event_sender.clone());
+        let connection = ProducerConnection::open(number, wanted, only, api, token, events);
         self.connections.insert(number, connection);
         Some(number)
     }
@@ -382,6 +387,9 @@ impl IdempotentDriver {
                 route
                     .lane
                     .handle_disconnect(|id| was_read && had_left(id), cause);
+                if let Some(refusal) = cause.denial() {
+                    route.lane.refuse_all(refusal);
+                }
                 route.back_off();
             }
         }

@@ -41,7 +41,7 @@ struct StreamOutlet {
 }
 
 impl ProduceStream {
-    pub(super) fn open(client: &Client) -> Self {
+    pub(super) fn open(client: &Client, acks: Acks) -> Self {
         let (outbound, queue) = mpsc::unbounded_channel();
         let exit = Arc::new(StreamOutlet::default());
         let leaving = Arc::clone(&exit);
@@ -49,11 +49,24 @@ impl ProduceStream {
             UnboundedReceiverStream::new(queue).take_while(move |_| ready(leaving.pass()));
         let (mut api, severing) =
             client.producer_api_at(&client.address(), ConnectionPurpose::Calls);
-        let call = async move { api.produce_stream(messages).await.map(Response::into_inner) };
+        let (outlet, token) = (Arc::clone(&exit), client.token_in_use());
+        let call = async move {
+            let opened = api.produce_stream(messages).await;
+            // Batches without acknowledgement have completed already, so they stay counted as lost.
+            if let (Err(status), Acks::Quorum) = (&opened, acks) {
+                outlet.gate.fail_to_open(status);
+            }
+            opened.map(Response::into_inner)
+        };
+        let check = move |response: Result<v1::ProduceStreamResponse, Status>| {
+            let response = response.map_err(|status| token.explain(status))?;
+            let checked = token.check(response.results.iter().map(|result| &result.error));
+            checked.map(|()| response)
+        };
         Self {
             outbound: Some(outbound),
             exit,
-            responses: Box::pin(call.try_flatten_stream()),
+            responses: Box::pin(call.try_flatten_stream().map(check)),
             _severing: severing,
         }
     }

@@ -247,6 +247,8 @@ impl MembershipTask {
                     tracing::info!(group = %self.group.name, %refusal, "removed from the group, rejoining");
                     return;
                 }
+                // The next join reports the error to the application.
+                Ok(Err(error)) if error.denial().is_some() => return,
                 _ if state.heard.elapsed() >= self.settings.session_timeout => return,
                 // The coordinator is changing; the next one restarts all session timers.
                 Ok(Err(CallError::Refused(_))) => sleep(RETRY_AFTER).await,

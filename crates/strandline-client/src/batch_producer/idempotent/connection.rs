@@ -16,6 +16,7 @@ use tonic::Status;
 use super::super::gate::SendGate;
 use crate::call_error::CallError;
 use crate::close_guard::ConnectionCloseGuard;
+use crate::security::TokenInUse;
 use crate::topic_partition::TopicPartition;
 use crate::unary::Producers;
 
@@ -56,6 +57,7 @@ impl ProducerConnection {
         address: String,
         only: Option<TopicPartition>,
         (mut api, severing): (Producers, ConnectionCloseGuard),
+        token: TokenInUse,
         events: mpsc::UnboundedSender<ProducerEvent>,
     ) -> Self {
         let (outbound, queue) = mpsc::unbounded_channel();
@@ -63,14 +65,22 @@ impl ProducerConnection {
         let passes = Arc::clone(&gate);
         let messages =
             UnboundedReceiverStream::new(queue).take_while(move |_| ready(passes.pass()));
+        let opening = Arc::clone(&gate);
         tokio::spawn(async move {
             let ended = match api.produce_stream(messages).await {
-                Err(status) => Some(status),
+                Err(status) => {
+                    opening.fail_to_open(&status);
+                    Some(status)
+                }
                 Ok(responses) => {
                     let mut responses = responses.into_inner();
                     loop {
                         match responses.message().await {
                             Ok(Some(response)) => {
+                                let errors = response.results.iter().map(|result| &result.error);
+                                if let Err(status) = token.check(errors) {
+                                    break Some(status);
+                                }
                                 let results = ProducerEvent::Results(number, response.results);
                                 if events.send(results).is_err() {
                                     return;
@@ -82,6 +92,7 @@ impl ProducerConnection {
                     }
                 }
             };
+            let ended = ended.map(|status| token.explain(status));
             // The producer may have been dropped.
             let _ = events.send(ProducerEvent::Ended(number, ended));
         });

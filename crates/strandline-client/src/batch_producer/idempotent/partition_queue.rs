@@ -237,6 +237,23 @@ impl SequencedQueue {
         self.recover();
     }
 
+    /// Fails every batch with a permanent refusal. None may be in flight.
+    pub(super) fn refuse_all(&mut self, refusal: &Refusal) {
+        for _ in 0..self.batches.len() {
+            if self
+                .batches
+                .front()
+                .is_some_and(|batch| batch.stamp.is_some())
+            {
+                self.refuse(0, refusal.clone());
+            } else {
+                self.has_stopped |= self.stops_at_failure;
+                self.finish(0, Err(ProduceError::Refused(refusal.clone())));
+            }
+        }
+        self.recover();
+    }
+
     /// Records `cause` as the last error of the unsent batches.
     pub(super) fn set_last_error(&mut self, cause: &CallError) {
         for batch in self.batches.iter_mut().filter(|batch| !batch.is_under_way) {

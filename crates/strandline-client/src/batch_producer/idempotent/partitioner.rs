@@ -120,6 +120,11 @@ impl DeferredPartitioner {
         }
     }
 
+    /// Fails the waiting batches with their last error.
+    pub(super) fn give_up_all(&mut self) {
+        self.waiting.drain(..).for_each(InFlight::give_up);
+    }
+
     /// Fails the batches past their deadline.
     pub(super) fn expire(&mut self, now: Instant) {
         let waiting = std::mem::take(&mut self.waiting);

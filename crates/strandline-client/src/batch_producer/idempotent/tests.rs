@@ -152,3 +152,16 @@ async fn a_leader_change_backs_off_once_for_all_in_flight_batches() {
     assert_eq!(route.leader.as_deref(), Some("127.0.0.1:2"));
     assert_eq!(route.not_before, Instant::now() + BACKOFF_MIN);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_that_ends_for_its_credentials_fails_all_its_batches_at_once() {
+    let mut driver = driver();
+    let _sent = take(&mut driver, 0).await;
+    let queued = take(&mut driver, 0).await;
+    driver.send_all(PRODUCER, Instant::now());
+    let revoked = v1::Error::new(Reason::NotProven, "the token is revoked");
+    driver.handle_event(ProducerEvent::Ended(0, Some(revoked.into())));
+    assert!(driver.is_empty());
+    let error = queued.await.unwrap_err();
+    assert!(matches!(error, ProduceError::Refused(_)), "{error:?}");
+}

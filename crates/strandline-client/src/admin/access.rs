@@ -1,0 +1,223 @@
+//! Closes and opens the cluster, and manages its rules and quotas.
+
+use std::net::IpAddr;
+
+use model::BrokerId;
+use model::access::{AccessRule, Finding, Grantee, Operation, Principal, QuotaChange, Resource};
+use rpc::{InvalidField, v1};
+
+use super::Admin;
+use crate::call_error::CallError;
+use crate::unary::{RetryPolicy, SecurityApi};
+use crate::wire::{self, Problem};
+
+/// The caller, and what a client needs to connect.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SecurityStatus {
+    /// Whom the broker takes this client for.
+    pub principal: Principal,
+    /// The user's roles.
+    pub roles: Vec<String>,
+    /// Whether the cluster refuses what no rule allows.
+    pub is_closed: bool,
+    /// Whether the responding broker offers TLS.
+    pub has_tls: bool,
+    /// The cluster key's CA certificates as PEM; `None` without TLS, or if clients see the operator's certificate.
+    pub certificate_authority: Option<String>,
+    /// The brokers' advertised gRPC addresses.
+    pub grpc_addresses: Vec<String>,
+    /// The brokers' advertised Kafka addresses.
+    pub kafka_addresses: Vec<String>,
+}
+
+/// What the brokers have observed since they started.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AccessReport {
+    /// Whether the cluster is closed.
+    pub is_closed: bool,
+    /// Each finding with the broker that made it.
+    pub findings: Vec<(BrokerId, Finding)>,
+    /// Why the cluster cannot be closed now, as sentences.
+    pub obstacles: Vec<String>,
+    /// The brokers whose findings are missing because they did not respond.
+    pub silent_brokers: Vec<BrokerId>,
+    /// Number of findings that the brokers dropped for newer ones.
+    pub dropped: u64,
+}
+
+/// What the rules say about a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AccessVerdict {
+    /// Whether the rules allow it. An open cluster serves it anyway.
+    pub is_allowed: bool,
+    /// The deciding rule; `None` if none matches.
+    pub rule: Option<AccessRule>,
+    /// Whether the cluster is closed.
+    pub is_closed: bool,
+}
+
+/// The effect of [`Admin::update_rules`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RulesChanged {
+    /// Number of added rules that were new.
+    pub added: u64,
+    /// Number of removed rules that existed.
+    pub removed: u64,
+}
+
+impl Admin {
+    /// Returns this client's principal and the cluster's security state. Needs no right.
+    pub async fn who_am_i(&self) -> Result<SecurityStatus, CallError> {
+        let request = v1::WhoAmIRequest {};
+        let answer = self
+            .client
+            .call(RetryPolicy::Always, request, SecurityApi::who_am_i)
+            .await?;
+        Ok(SecurityStatus {
+            principal: self.checked(answer.principal.parse::<Principal>())?,
+            roles: answer.roles,
+            is_closed: answer.closed,
+            has_tls: answer.tls,
+            certificate_authority: Some(answer.certificate_authority).filter(|pem| !pem.is_empty()),
+            grpc_addresses: answer.grpc_addresses,
+            kafka_addresses: answer.kafka_addresses,
+        })
+    }
+
+    /// Closes or opens the cluster. Returns whether that changed its state.
+    pub async fn set_closed(&self, closed: bool) -> Result<bool, CallError> {
+        let request = v1::SetClosedRequest { closed };
+        let answer = self
+            .client
+            .call(RetryPolicy::IfNotDone, request, SecurityApi::set_closed)
+            .await?;
+        Ok(answer.changed)
+    }
+
+    /// Lists anonymous and plaintext clients, failed logins, and requests that the rules do not allow.
+    pub async fn get_report(&self) -> Result<AccessReport, CallError> {
+        let request = v1::GetReportRequest {};
+        let answer = self
+            .client
+            .call(RetryPolicy::Always, request, SecurityApi::get_report)
+            .await?;
+        self.checked(read_report(answer))
+    }
+
+    /// Asks which rule decides a request. Without a host, only the rules for every host apply.
+    pub async fn check_access(
+        &self,
+        principal: &Principal,
+        host: Option<IpAddr>,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Result<AccessVerdict, CallError> {
+        let request = v1::CheckAccessRequest {
+            principal: principal.to_string(),
+            host: host.map(|host| host.to_string()).unwrap_or_default(),
+            operation: i32::from(operation.code()),
+            resource_type: i32::from(resource.kind.code()),
+            name: resource.name.to_owned(),
+        };
+        let answer = self
+            .client
+            .call(RetryPolicy::Always, request, SecurityApi::check_access)
+            .await?;
+        Ok(AccessVerdict {
+            is_allowed: answer.allowed,
+            rule: self.checked(answer.rule.as_ref().map(v1::Rule::to_model).transpose())?,
+            is_closed: answer.closed,
+        })
+    }
+
+    /// Adds and removes rules, all or none. Adding an existing rule or removing a missing one is no error.
+    pub async fn update_rules(
+        &self,
+        add: &[AccessRule],
+        remove: &[AccessRule],
+    ) -> Result<RulesChanged, CallError> {
+        let request = v1::UpdateRulesRequest {
+            add: add.iter().map(v1::Rule::from).collect(),
+            remove: remove.iter().map(v1::Rule::from).collect(),
+        };
+        let answer = self
+            .client
+            .call(RetryPolicy::IfNotDone, request, SecurityApi::update_rules)
+            .await?;
+        Ok(RulesChanged {
+            added: self.checked(wire::count("added", answer.added))?,
+            removed: self.checked(wire::count("removed", answer.removed))?,
+        })
+    }
+
+    /// Lists the rules that name `grantee`, or all, sorted by grantee and resource.
+    pub async fn list_rules(
+        &self,
+        grantee: Option<&Grantee>,
+    ) -> Result<Vec<AccessRule>, CallError> {
+        let mut rules = Vec::new();
+        let mut after = None;
+        loop {
+            let principal = grantee.map(Grantee::to_string).unwrap_or_default();
+            let request = v1::ListRulesRequest { principal, after };
+            let mut page = self
+                .client
+                .call(RetryPolicy::Always, request, SecurityApi::list_rules)
+                .await?;
+            for rule in &page.rules {
+                rules.push(self.checked(rule.to_model())?);
+            }
+            after = page.rules.pop();
+            if !page.more || after.is_none() {
+                return Ok(rules);
+            }
+        }
+    }
+
+    /// Sets and removes quotas, all or none.
+    pub async fn update_quotas(&self, changes: &[QuotaChange]) -> Result<(), CallError> {
+        let quotas = changes.iter().map(v1::Quota::from).collect();
+        let request = v1::UpdateQuotasRequest { quotas };
+        let answer = self
+            .client
+            .call(RetryPolicy::Always, request, SecurityApi::update_quotas)
+            .await;
+        answer.map(drop)
+    }
+
+    /// Lists the quotas, each as the change that sets it.
+    pub async fn list_quotas(&self) -> Result<Vec<QuotaChange>, CallError> {
+        let request = v1::ListQuotasRequest {};
+        let answer = self
+            .client
+            .call(RetryPolicy::Always, request, SecurityApi::list_quotas)
+            .await?;
+        let quotas = answer.quotas.iter().map(v1::Quota::to_model);
+        self.checked(quotas.collect::<Result<Vec<_>, InvalidField>>())
+    }
+
+    /// Reports an invalid part of a response as malformed.
+    pub(super) fn checked<T>(&self, read: Result<T, impl ToString>) -> Result<T, CallError> {
+        read.map_err(|problem| self.client.malformed(problem.to_string()))
+    }
+}
+
+fn read_report(answer: v1::GetReportResponse) -> Result<AccessReport, Problem> {
+    let read = |finding: &v1::Finding| -> Result<_, Problem> {
+        let broker = wire::broker(finding.broker)?;
+        Ok((
+            broker,
+            finding.to_model().map_err(|error| error.to_string())?,
+        ))
+    };
+    Ok(AccessReport {
+        is_closed: answer.closed,
+        findings: answer.findings.iter().map(read).collect::<Result<_, _>>()?,
+        obstacles: answer.obstacles,
+        silent_brokers: wire::brokers(answer.silent_brokers)?,
+        dropped: wire::count("dropped", answer.dropped)?,
+    })
+}
