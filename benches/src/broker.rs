@@ -130,6 +130,10 @@ impl Broker {
         self.kafka
     }
 
+    pub(crate) fn admin_socket(&self) -> PathBuf {
+        self.data.join("admin.sock")
+    }
+
     /// The process id; the wrapper's, if there is one.
     pub(crate) fn process_id(&self) -> u32 {
         self.process.id()

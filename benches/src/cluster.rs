@@ -36,6 +36,11 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts the brokers on empty directories in `home` and waits until all are ready.
     pub(crate) fn start(program: &Path, home: &Path) -> Result<Self> {
+        Self::start_with(program, home, &[])
+    }
+
+    /// Like `start`, with more flags for every broker.
+    pub(crate) fn start_with(program: &Path, home: &Path, more: &[String]) -> Result<Self> {
         let ports = free_ports(BROKERS * LISTENERS.len())?;
         let peers: Vec<_> = (0..BROKERS)
             .map(|id| format!("127.0.0.1:{}", ports[id * LISTENERS.len() + PEER_LISTENER]))
@@ -47,6 +52,7 @@ impl Cluster {
             for (listener, port) in LISTENERS.iter().zip(its_ports) {
                 flags.extend([(*listener).to_owned(), format!("127.0.0.1:{port}")]);
             }
+            flags.extend_from_slice(more);
             let data = home.join(format!("broker-{id}"));
             Place { flags, data }
         };
@@ -173,7 +179,8 @@ impl Cluster {
         self.brokers.iter().flatten()
     }
 
-    fn any(&self) -> Result<&Broker> {
+    /// The first running broker.
+    pub(crate) fn any(&self) -> Result<&Broker> {
         self.running().next().context("no broker runs")
     }
 

@@ -27,4 +27,4 @@ pub(crate) use pin::OneProcessor;
 pub(crate) use resident::Resident;
 pub(crate) use scratch::{Scratch, target_directory};
 pub(crate) use slow_disk::SlowDisk;
-pub(crate) use statistics::Spread;
+pub(crate) use statistics::{SplitMix64, Spread};

@@ -2,6 +2,7 @@
 
 mod batches;
 mod closed_loop;
+mod connects;
 mod door;
 mod kafka_clients;
 mod kafka_consumer;
@@ -15,6 +16,7 @@ mod through;
 
 pub(crate) use batches::{batch_of, encoded_batch, produce_frame};
 pub(crate) use closed_loop::{ClosedLoop, Until};
+pub(crate) use connects::Connects;
 pub(crate) use door::{CatchUp, Door, Producer};
 pub(crate) use kafka_clients::KafkaClients;
 pub(crate) use kafka_open_loop::KafkaOpenLoop;

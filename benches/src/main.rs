@@ -38,6 +38,10 @@
 //! | `profile` | a lone and a bulk batch on the Kafka port, hop by hop | a bare sink | – |
 //! | `client` | the Rust client: records/s in and out, p50 from end to end | the bare API | encoding and decoding batches |
 //! | `groups` | durable commits/s; rebalances of 100 members and 1,000 partitions | – | a sync per round of commits; the members' round trips |
+//! | `tls` | produce and fetch with 100,000 rules, over plaintext and TLS: CPU, throughput | an open broker without a key | encryption at both ends; no `sendfile` |
+//! | `tls-peers` | P7's loads and bulk produce with TLS between three brokers | three without a key | each batch is encrypted and decrypted twice |
+//! | `handshakes` | connections of one call: TLS, login by certificate, by password | plaintext | key exchange and signatures; PBKDF2 |
+//! | `check` | an uncached access check with 100,000 rules; their memory | 10 rules | cache misses |
 //! | `aa` | P1's floor against itself | the same | how far noise alone moves a ratio |
 //! | `micro` | the storage in this process | bare system calls | – |
 //! | `floors` | the floors without a broker | – | – |
@@ -61,12 +65,14 @@
 
 mod apache_kafka;
 mod broker;
+mod closed;
 mod cluster;
 mod floor;
 mod harness;
 mod kafka_topics;
 mod load;
 mod options;
+mod rules;
 mod targets;
 mod wire;
 

@@ -108,6 +108,14 @@ pub(crate) enum Target {
     Client,
     /// Consumer groups: commits, rebalances.
     Groups,
+    /// Produce and fetch on a closed broker, over plaintext and TLS, against an open one.
+    Tls,
+    /// Three brokers with TLS between them, against three without.
+    TlsPeers,
+    /// New connections: plaintext, TLS, and logins by certificate and by password.
+    Handshakes,
+    /// Time of an uncached access check, and memory of 100,000 rules.
+    Check,
     /// A floor against itself, to show this machine's current noise.
     Aa,
     /// The storage alone, in this process, against bare system calls.

@@ -2,12 +2,14 @@
 
 mod bulk_produce;
 mod catch_up;
+mod check;
 mod client;
 mod disturbed;
 mod durable;
 mod failover;
 mod floors;
 mod groups;
+mod handshakes;
 mod hibernation;
 mod idle_latency;
 mod instructions;
@@ -20,6 +22,8 @@ mod spread_reads;
 mod start;
 mod storage;
 mod thousands;
+mod tls;
+mod tls_peers;
 
 use std::path::PathBuf;
 
@@ -76,6 +80,10 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::Profile => kafka::profile::measure(setup),
         Target::Client => client::measure(setup),
         Target::Groups => groups::measure(setup),
+        Target::Tls => tls::measure(setup),
+        Target::TlsPeers => tls_peers::measure(setup),
+        Target::Handshakes => handshakes::measure(setup),
+        Target::Check => check::measure(setup),
         Target::Aa => floors::against_itself(setup),
         Target::Micro => storage::measure(setup),
         Target::Floors => floors::all(setup),

@@ -5,7 +5,9 @@
 mod connection;
 mod kafka;
 mod message;
+mod tls;
 
 pub(crate) use connection::{Connection, Requests, Responses};
 pub(crate) use kafka::{KafkaConnection, kafka_frame};
 pub(crate) use message::frame;
+pub(crate) use tls::{Route, client_config};

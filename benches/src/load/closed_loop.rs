@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 use std::iter::Cycle;
-use std::net::SocketAddr;
 use std::slice;
 use std::time::{Duration, Instant};
 
@@ -13,7 +12,7 @@ use rpc::v1::ProduceStreamResponse;
 
 use super::block_on;
 use crate::harness::{Latencies, Pass};
-use crate::wire::{Connection, Requests};
+use crate::wire::{Connection, Requests, Route};
 
 /// A closed-loop load on one gRPC connection.
 pub(crate) struct ClosedLoop {
@@ -39,11 +38,11 @@ pub(crate) enum Until {
 
 impl ClosedLoop {
     /// Runs the load and waits for the last response.
-    pub(crate) fn run(&self, server: SocketAddr) -> Result<Pass> {
-        block_on(self.drive(server))
+    pub(crate) fn run(&self, server: impl Into<Route>) -> Result<Pass> {
+        block_on(self.drive(server.into()))
     }
 
-    async fn drive(&self, server: SocketAddr) -> Result<Pass> {
+    async fn drive(&self, server: Route) -> Result<Pass> {
         let connection = Connection::open(server).await?;
         let start = Instant::now();
         let streams = self

@@ -1,13 +1,13 @@
 //! Loads that run on either the gRPC or the Kafka port.
 
 use std::fmt::{self, Display};
-use std::net::SocketAddr;
 
 use anyhow::Result;
 use bytes::Bytes;
 
 use super::{ClosedLoop, Until, kafka_consumer, kafka_producer, produce_frame, subscriber};
 use crate::harness::Pass;
+use crate::wire::Route;
 
 /// A broker's client port. The discriminant doubles as the subject index, so a benchmark of both ports must list them
 /// in this order, before the floors.
@@ -38,7 +38,7 @@ pub(crate) struct Producer<'a> {
 
 impl Producer<'_> {
     /// Runs the load and waits for the last response.
-    pub(crate) fn run(&self, door: Door, server: SocketAddr) -> Result<Pass> {
+    pub(crate) fn run(&self, door: Door, server: impl Into<Route>) -> Result<Pass> {
         match door {
             Door::Grpc => {
                 let message = produce_frame(self.topic, 0, self.batch.clone())?;
@@ -50,7 +50,7 @@ impl Producer<'_> {
                 };
                 load.run(server)
             }
-            Door::Kafka => kafka_producer::run(self, server),
+            Door::Kafka => kafka_producer::run(self, server.into()),
         }
     }
 }
@@ -67,10 +67,10 @@ pub(crate) struct CatchUp<'a> {
 
 impl CatchUp<'_> {
     /// Reads as fast as `server` sends.
-    pub(crate) fn run(&self, door: Door, server: SocketAddr) -> Result<Pass> {
+    pub(crate) fn run(&self, door: Door, server: impl Into<Route>) -> Result<Pass> {
         match door {
-            Door::Grpc => subscriber::run(self, server),
-            Door::Kafka => kafka_consumer::run(self, server),
+            Door::Grpc => subscriber::run(self, server.into()),
+            Door::Kafka => kafka_consumer::run(self, server.into()),
         }
     }
 }

@@ -2,7 +2,6 @@
 //!
 //! Like Kafka's own client, it keeps one fetch in flight, and it uses that client's default size limits.
 
-use std::net::SocketAddr;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
@@ -13,7 +12,7 @@ use model::batch::{BatchHeader, HEADER_BYTES};
 
 use super::CatchUp;
 use crate::harness::Pass;
-use crate::wire::KafkaConnection;
+use crate::wire::{KafkaConnection, Route};
 
 /// `max.partition.fetch.bytes`.
 const PARTITION_BYTES: i32 = 1 << 20;
@@ -25,7 +24,7 @@ const WAIT_MS: i32 = 500;
 const AROUND_BYTES: usize = 4 << 10;
 
 /// Reads until `load.bytes` are received.
-pub(super) fn run(load: &CatchUp<'_>, server: SocketAddr) -> Result<Pass> {
+pub(super) fn run(load: &CatchUp<'_>, server: Route) -> Result<Pass> {
     let partitions = usize::try_from(load.partitions)?;
     let most_bytes = (partitions * PARTITION_BYTES as usize).min(RESPONSE_BYTES as usize);
     let mut connection = KafkaConnection::open_for(server, most_bytes + AROUND_BYTES)?;

@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 use std::iter::repeat_n;
-use std::net::SocketAddr;
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
@@ -14,14 +13,14 @@ use kafka_wire::messages::produce::{
 use super::door::Producer;
 use super::raw_tcp::WRITE_BYTES;
 use crate::harness::{Latencies, Pass};
-use crate::wire::{KafkaConnection, kafka_frame};
+use crate::wire::{KafkaConnection, Route, kafka_frame};
 
 /// `acks=all`: wait for all in-sync replicas.
 const ACKS_ALL: i16 = -1;
 const TIMEOUT_MS: i32 = 30_000;
 
 /// Runs the load and waits for the last response.
-pub(super) fn run(load: &Producer<'_>, server: SocketAddr) -> Result<Pass> {
+pub(super) fn run(load: &Producer<'_>, server: Route) -> Result<Pass> {
     let frame = produce_request(load.topic, load.batch)?;
     // Write several requests at once, like the floor's sender. The others in flight keep the broker busy meanwhile.
     let at_a_time = (WRITE_BYTES / frame.len()).clamp(1, load.in_flight.div_ceil(4));

@@ -1,6 +1,5 @@
 //! An unthrottled gRPC consumer that does not decode batches.
 
-use std::net::SocketAddr;
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
@@ -12,17 +11,17 @@ use rpc::v1::{
 
 use super::{CatchUp, block_on};
 use crate::harness::Pass;
-use crate::wire::{Connection, frame};
+use crate::wire::{Connection, Route, frame};
 
 /// The subscription's flow-control credit.
 const CREDIT_BYTES: i64 = 64 << 20;
 
 /// Reads until `load.bytes` are received.
-pub(super) fn run(load: &CatchUp<'_>, server: SocketAddr) -> Result<Pass> {
+pub(super) fn run(load: &CatchUp<'_>, server: Route) -> Result<Pass> {
     block_on(read(load, server))
 }
 
-async fn read(load: &CatchUp<'_>, server: SocketAddr) -> Result<Pass> {
+async fn read(load: &CatchUp<'_>, server: Route) -> Result<Pass> {
     let connection = Connection::open(server).await?;
     let partition = |partition| FetchPartition {
         topic: load.topic.to_owned(),

@@ -11,7 +11,7 @@ use crate::harness::{Bound, Figure, Resident, Scratch, Spread};
 
 const STARTS: usize = 3;
 /// Idle time before a broker counts as at rest.
-const AT_REST: Duration = Duration::from_secs(2);
+pub(super) const AT_REST: Duration = Duration::from_secs(2);
 
 /// Partitions of one replica each.
 const PARTITIONS: i32 = 2_000;

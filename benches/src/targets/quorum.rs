@@ -13,9 +13,9 @@ use crate::harness::{Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, a
 use crate::load::{ClosedLoop, Until, encoded_batch, produce_frame, raw_ping_pong};
 
 /// Batches per pass with one in flight (`ALONE`) and with 64 (`TOGETHER`).
-const ALONE: u64 = 400;
-const TOGETHER: u64 = 6_000;
-const IN_FLIGHT: usize = 64;
+pub(super) const ALONE: u64 = 400;
+pub(super) const TOGETHER: u64 = 6_000;
+pub(super) const IN_FLIGHT: usize = 64;
 
 const TOPIC: &str = "quorum";
 

@@ -8,9 +8,12 @@ use h2::client::{ResponseFuture, SendRequest};
 use h2::{RecvStream, SendStream};
 use http::{HeaderMap, Method, Request, Version, header};
 use prost::Message;
+use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 
 use super::message::Received;
+use super::tls::{READ_BYTES, Route};
 
 const WINDOW_BYTES: u32 = 16 << 20;
 const FRAME_BYTES: u32 = 1 << 20;
@@ -23,9 +26,22 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    pub(crate) async fn open(server: SocketAddr) -> Result<Self> {
-        let socket = TcpStream::connect(server).await.context("connecting")?;
+    pub(crate) async fn open(server: impl Into<Route>) -> Result<Self> {
+        let Route { address, tls } = server.into();
+        let socket = TcpStream::connect(address).await.context("connecting")?;
         socket.set_nodelay(true)?;
+        let Some(config) = tls else {
+            return Self::over(socket, address).await;
+        };
+        let socket = BufReader::with_capacity(READ_BYTES, socket);
+        let handshake = TlsConnector::from(config).connect(address.ip().into(), socket);
+        Self::over(handshake.await.context("the TLS handshake")?, address).await
+    }
+
+    async fn over(
+        socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+        server: SocketAddr,
+    ) -> Result<Self> {
         let (requests, connection) = h2::client::Builder::new()
             .initial_window_size(WINDOW_BYTES)
             .initial_connection_window_size(WINDOW_BYTES)
@@ -43,15 +59,26 @@ impl Connection {
 
     /// Calls a streaming method: `package.Service/Method`.
     pub(crate) async fn call(&self, method: &str) -> Result<(Requests, Responses)> {
-        let request = Request::builder()
+        self.call_with(method, None).await
+    }
+
+    /// Like `call`, with the value of an `authorization` header.
+    pub(crate) async fn call_with(
+        &self,
+        method: &str,
+        authorization: Option<&str>,
+    ) -> Result<(Requests, Responses)> {
+        let mut request = Request::builder()
             .method(Method::POST)
             .version(Version::HTTP_2)
             .uri(format!("http://{}/{method}", self.server))
             .header(header::CONTENT_TYPE, "application/grpc")
-            .header(header::TE, "trailers")
-            .body(())?;
+            .header(header::TE, "trailers");
+        if let Some(authorization) = authorization {
+            request = request.header(header::AUTHORIZATION, authorization);
+        }
         let mut ready = self.requests.clone().ready().await?;
-        let (response, body) = ready.send_request(request, false)?;
+        let (response, body) = ready.send_request(request.body(())?, false)?;
         let responses = Responses {
             state: State::Head(response),
             received: Received::default(),

@@ -3,13 +3,15 @@
 
 use std::io::Write;
 use std::mem;
-use std::net::{SocketAddr, TcpStream};
+use std::net::TcpStream;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use kafka_wire::{Api, ApiRequest, Wire, WireReader, request_frame};
 use rustix::buffer::spare_capacity;
+
+use super::tls::{BlockingTls, Route};
 
 /// The last Produce and Fetch version that identifies topics by name instead of by id.
 const LAST_WITH_NAMES: i16 = 12;
@@ -37,6 +39,7 @@ fn version(api: Api) -> i16 {
 
 pub(crate) struct KafkaConnection {
     socket: TcpStream,
+    tls: Option<BlockingTls>,
     received: Vec<u8>,
     /// Spare capacity reserved before each read, in bytes.
     room: usize,
@@ -44,16 +47,19 @@ pub(crate) struct KafkaConnection {
 
 impl KafkaConnection {
     /// Connects, for responses without records.
-    pub(crate) fn open(server: SocketAddr) -> Result<Self> {
+    pub(crate) fn open(server: impl Into<Route>) -> Result<Self> {
         Self::open_for(server, SMALL_RESPONSES_BYTES)
     }
 
     /// Connects. Receiving a response of up to `response_bytes` never reallocates the buffer.
-    pub(crate) fn open_for(server: SocketAddr, response_bytes: usize) -> Result<Self> {
-        let socket = TcpStream::connect(server).context("connecting")?;
+    pub(crate) fn open_for(server: impl Into<Route>, response_bytes: usize) -> Result<Self> {
+        let Route { address, tls } = server.into();
+        let socket = TcpStream::connect(address).context("connecting")?;
         socket.set_nodelay(true)?;
         socket.set_read_timeout(Some(ANSWERED_WITHIN))?;
+        let tls = tls.map(|config| BlockingTls::start(config, &socket));
         Ok(Self {
+            tls: tls.transpose()?,
             socket,
             received: Vec::new(),
             room: response_bytes,
@@ -62,10 +68,13 @@ impl KafkaConnection {
 
     /// Sends consecutive framed requests.
     pub(crate) fn send(&mut self, frames: &[u8]) -> Result<()> {
-        Ok(self.socket.write_all(frames)?)
+        match &mut self.tls {
+            None => Ok(self.socket.write_all(frames)?),
+            Some(tls) => tls.send(frames),
+        }
     }
 
-    /// The socket, for a second thread that sends.
+    /// The socket, for a second thread that sends. It bypasses TLS.
     pub(crate) fn socket(&self) -> &TcpStream {
         &self.socket
     }
@@ -88,9 +97,17 @@ impl KafkaConnection {
                 return Ok(responses);
             }
             self.received.reserve(self.room);
-            let read = rustix::io::read(&self.socket, spare_capacity(&mut self.received))
-                .context("waiting for a response")?;
+            let read = self.receive().context("waiting for a response")?;
             ensure!(read > 0, "the broker has closed the connection");
+        }
+    }
+
+    /// Appends to `received` and returns the number of bytes; 0 once the broker has closed the connection.
+    fn receive(&mut self) -> Result<usize> {
+        let into = &mut self.received;
+        match &mut self.tls {
+            None => Ok(rustix::io::read(&self.socket, spare_capacity(into))?),
+            Some(tls) => tls.receive(into),
         }
     }
 }
