@@ -11,11 +11,11 @@ use clap::{Parser, Subcommand};
 pub(crate) use global::{GlobalArgs, OutputFormat};
 pub(crate) use model::vocabulary::size as byte_count;
 pub(crate) use parsers::{
-    KeyValueArg, Separator, ServerAddresses, assignment, broker, brokers, duration, separator,
+    KeyValueArg, Separator, assignment, broker, brokers, duration, separator,
 };
 
 use crate::commands::{
-    bench, broker, cluster, completions, consume, dev, group, log, produce, topic,
+    bench, broker, cluster, completions, consume, dev, group, log, produce, security, topic,
 };
 use crate::failure::{CliError, ExitKind};
 
@@ -27,13 +27,14 @@ Examples:
   strand consume greetings --from-beginning --until-end
   strand consume greetings --group readers          read in a group, resuming at its committed offsets
   strand topic describe greetings --json
+  strand security --help                            keys, users and rules
 
 Exit codes:
   0  success
   1  failed
   2  invalid command line
   3  not found: a topic, a partition, a file
-  4  input refused: an invalid argument, out of range, already exists
+  4  input refused: an invalid argument, out of range, already exists; wrong credentials or a missing right
   5  no broker reachable, or a timeout; the outcome of a write may be unknown
   6  no space, or over a limit
   7  the data directory is unusable: locked, foreign, newer or damaged";
@@ -57,6 +58,7 @@ pub(crate) enum CliCommand {
     Consume(consume::ConsumeArgs),
     Group(group::GroupCommand),
     Cluster(cluster::ClusterCommand),
+    Security(security::SecurityCommand),
     Log(log::LogCommand),
     Bench(bench::BenchCommand),
     Completions(completions::CompletionsArgs),

@@ -9,31 +9,42 @@ pub(crate) mod dev;
 pub(crate) mod group;
 pub(crate) mod log;
 pub(crate) mod produce;
+pub(crate) mod security;
 pub(crate) mod topic;
 
 use tokio::runtime::Builder;
 
-use crate::arguments::{Cli, CliCommand, OutputFormat, ServerAddresses};
+use crate::arguments::{Cli, CliCommand, GlobalArgs};
 use crate::failure::{CliError, ExitKind};
 use crate::session::CliSession;
+use crate::target::{self, AdminSocketUse};
 
 pub(crate) fn run(cli: Cli) -> Result<(), CliError> {
     let format = cli.global.format();
+    if let CliCommand::Security(command) = &cli.command
+        && let Some(outcome) = command.run_offline(format)
+    {
+        return outcome;
+    }
     match cli.command {
         CliCommand::Broker(command) => broker::run(command),
         CliCommand::Dev(args) => dev::run(&args),
         CliCommand::Completions(args) => completions::run(&args),
         CliCommand::Log(command) => log::run(&command, format),
-        command => with_session(&cli.global.server, format, command),
+        command => with_session(&cli.global, command),
     }
 }
 
 /// Runs a command that talks to a broker, on a single-threaded runtime to avoid handoffs between threads.
-fn with_session(
-    server: &ServerAddresses,
-    format: OutputFormat,
-    command: CliCommand,
-) -> Result<(), CliError> {
+fn with_session(global: &GlobalArgs, command: CliCommand) -> Result<(), CliError> {
+    let socket_use = match &command {
+        CliCommand::Security(_) => AdminSocketUse::AfterDefaultProfile,
+        CliCommand::Cluster(command) if command.is_about_itself() => {
+            AdminSocketUse::BeforeDefaultProfile
+        }
+        _ => AdminSocketUse::Never,
+    };
+    let profile = target::choose(global, socket_use)?;
     let runtime = Builder::new_current_thread()
         .enable_all()
         .build()
@@ -45,13 +56,14 @@ fn with_session(
             )
         })?;
     let outcome = runtime.block_on(async {
-        let session = CliSession::open(server, format).await?;
+        let session = CliSession::open(profile, global.format()).await?;
         match command {
             CliCommand::Topic(command) => topic::run(command, &session).await,
             CliCommand::Produce(args) => produce::run(args, &session).await,
             CliCommand::Consume(args) => consume::run(args, &session).await,
             CliCommand::Group(command) => group::run(command, &session).await,
             CliCommand::Cluster(command) => cluster::run(command, &session).await,
+            CliCommand::Security(command) => security::run(command, &session).await,
             CliCommand::Bench(command) => bench::run(command, &session).await,
             CliCommand::Broker(_)
             | CliCommand::Dev(_)

@@ -11,6 +11,7 @@ mod output;
 mod progress;
 mod retry;
 mod session;
+mod target;
 mod time;
 mod waiting;
 

@@ -39,6 +39,14 @@ pub(crate) fn write_table<const COLUMNS: usize>(
     headings: [&str; COLUMNS],
     rows: impl IntoIterator<Item = [String; COLUMNS]>,
 ) -> Result<(), CliError> {
+    write_line(&table_text(headings, rows))
+}
+
+/// The text of [`write_table`], without a final line feed.
+pub(crate) fn table_text<const COLUMNS: usize>(
+    headings: [&str; COLUMNS],
+    rows: impl IntoIterator<Item = [String; COLUMNS]>,
+) -> String {
     let mut table = Table::new();
     table
         .load_style(presets::NOTHING)
@@ -55,7 +63,7 @@ pub(crate) fn write_table<const COLUMNS: usize>(
         .lines()
         .map(|line| line.trim_end().to_owned())
         .collect();
-    write_line(&lines.join("\n"))
+    lines.join("\n")
 }
 
 /// Writes a line to stderr, for people.

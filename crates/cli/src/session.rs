@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use model::spelling::closest;
-use strandline_client::{Admin, Client, ClientSettings};
+use strandline_client::{Admin, Client, Profile};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::arguments::{OutputFormat, ServerAddresses};
-use crate::failure::{CliError, ExitKind};
+use crate::arguments::OutputFormat;
+use crate::failure::CliError;
 use crate::output::notice;
 
 /// How long an address may take to accept a connection before the next one is tried.
@@ -20,22 +20,23 @@ const BROKERS_WAIT: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub(crate) struct CliSession {
     pub(crate) client: Client,
+    /// The addresses and credentials in use.
+    pub(crate) profile: Profile,
     pub(crate) format: OutputFormat,
 }
 
 impl CliSession {
-    /// Creates a client that starts with the first reachable address in `server`. Sends no request yet.
-    pub(crate) async fn open(
-        server: &ServerAddresses,
-        format: OutputFormat,
-    ) -> Result<Self, CliError> {
+    /// Creates a client that starts with the first reachable address of the profile. Sends no request yet.
+    pub(crate) async fn open(mut profile: Profile, format: OutputFormat) -> Result<Self, CliError> {
         warn_of_near_misses();
-        let mut addresses = server.0.clone();
-        let first = answering(&addresses).await;
-        addresses.rotate_left(first);
-        let client = Client::connect_to_any(&addresses, ClientSettings::default())
-            .map_err(|error| CliError::new(ExitKind::Usage, "USAGE", error.to_string()))?;
-        Ok(Self { client, format })
+        let first = answering(&profile.server).await;
+        profile.server.rotate_left(first);
+        let client = Client::connect_profile(&profile)?;
+        Ok(Self {
+            client,
+            profile,
+            format,
+        })
     }
 
     /// Discovers the other brokers for failover. If that fails, the client keeps the given addresses.
@@ -52,18 +53,21 @@ impl CliSession {
     }
 }
 
-/// With a misspelled `STRAND_SERVER` the command would go to the default address.
+/// With a misspelled `STRAND_SERVER` or `STRAND_PROFILE` the command would go to the default address.
 fn warn_of_near_misses() {
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    for name in names.filter(|name| name != "STRAND_SERVER") {
+    for name in names.filter(|name| name != "STRAND_SERVER" && name != "STRAND_PROFILE") {
         let lower = name.to_ascii_lowercase();
         let rest = lower.strip_prefix("strand_");
         let rest = rest.or(lower.strip_prefix("strandline_"));
-        if rest.is_some_and(|rest| closest(rest, ["server", "broker"]).is_some()) {
-            notice(&format!(
-                "warning: environment variable {name} has no effect; did you mean STRAND_SERVER?"
-            ));
-        }
+        let meant = match rest.and_then(|rest| closest(rest, ["server", "broker", "profile"])) {
+            Some("profile") => "STRAND_PROFILE",
+            Some(_) => "STRAND_SERVER",
+            None => continue,
+        };
+        notice(&format!(
+            "warning: environment variable {name} has no effect; did you mean {meant}?"
+        ));
     }
 }
 

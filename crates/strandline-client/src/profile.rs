@@ -48,7 +48,7 @@ pub struct Profile {
 #[non_exhaustive]
 pub enum ProfileError {
     /// The file cannot be read.
-    #[error("cannot read the profile {}: {cause}", path.display())]
+    #[error("cannot read the profile {}: {cause}", .path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
@@ -56,7 +56,7 @@ pub enum ProfileError {
         cause: io::Error,
     },
     /// The file's content is invalid.
-    #[error("the profile {} is invalid: {problem}", path.display())]
+    #[error("the profile {} is invalid: {problem}", .path.display())]
     Invalid {
         /// The file.
         path: PathBuf,
@@ -64,7 +64,11 @@ pub enum ProfileError {
         problem: String,
     },
     /// No profile has this name.
-    #[error("there is no [profiles.{name}] in {}; use one of [{}], or a path such as ./{name}", path.display(), known.join(", "))]
+    #[error(
+        "there is no [profiles.{name}] in {}; use one of [{}], or a path such as ./{name}",
+        .path.display(),
+        .known.join(", ")
+    )]
     Unknown {
         /// The user's configuration file.
         path: PathBuf,

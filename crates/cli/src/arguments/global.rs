@@ -14,18 +14,29 @@ pub(crate) enum OutputFormat {
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct GlobalArgs {
-    /// Any broker of the cluster; with several addresses, the first reachable one is used
+    /// Any broker of the cluster, or the path of an admin socket; with several addresses, the first reachable one is
+    /// used [default: the profile's, else 127.0.0.1:7700]
     #[arg(
         long,
         visible_alias = "broker",
         global = true,
         env = "STRAND_SERVER",
-        default_value = "127.0.0.1:7700",
         value_name = "HOST:PORT,..",
         value_parser = addresses,
         help_heading = "Global options"
     )]
-    pub(crate) server: ServerAddresses,
+    pub(crate) server: Option<ServerAddresses>,
+
+    /// Addresses, CA and credentials: a file, or a name in ~/.config/strand/config.toml
+    /// [default: that file's top level]
+    #[arg(
+        long,
+        global = true,
+        env = "STRAND_PROFILE",
+        value_name = "NAME|FILE",
+        help_heading = "Global options"
+    )]
+    pub(crate) profile: Option<String>,
 
     /// Output format of results and errors
     #[arg(

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use model::vocabulary::{self, WordError};
+use strandline_client::admin_socket_path;
 
 /// `K=V`, split at the first `=`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,8 +20,14 @@ pub(crate) struct Separator(pub(crate) Vec<u8>);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ServerAddresses(pub(crate) Vec<String>);
 
-/// Parses `HOST:PORT,HOST:PORT`.
+/// Parses `HOST:PORT,HOST:PORT`, or the path of an admin socket.
 pub(crate) fn addresses(text: &str) -> Result<ServerAddresses, String> {
+    if admin_socket_path(text).is_some() {
+        return Ok(ServerAddresses(vec![text.to_owned()]));
+    }
+    if text.ends_with(".sock") {
+        return Err(format!("write a socket's path with a `/`, as in ./{text}"));
+    }
     let read = text.split(',').map(|part| address(part.trim()));
     read.collect::<Result<_, _>>().map(ServerAddresses)
 }
@@ -142,6 +149,7 @@ mod tests {
         let expected = ServerAddresses(vec!["a:1".to_owned(), "[::1]:2".to_owned()]);
         assert_eq!(addresses("a:1, [::1]:2"), Ok(expected));
         assert!(addresses("a:1,").is_err() && addresses("").is_err());
+        assert_eq!(addresses("./a,b/admin.sock").unwrap().0.len(), 1);
         assert_eq!(brokers("3,1, 2"), Ok(vec![3, 1, 2]));
         for text in ["", "1,", "x", "-1", "1,1"] {
             assert!(brokers(text).is_err(), "{text}");

@@ -28,7 +28,7 @@ fn the_server_and_the_output_may_follow_any_command() {
         "strand cluster describe --json --server h:1",
     ] {
         let cli = parse_words(words);
-        assert_eq!(cli.global.server.0, ["h:1"], "{words}");
+        assert_eq!(cli.global.server.as_ref().unwrap().0, ["h:1"], "{words}");
         assert_eq!(cli.global.format(), OutputFormat::Json, "{words}");
     }
     assert_eq!(
@@ -73,7 +73,7 @@ fn several_brokers_may_be_named_and_both_names_of_the_option_will_do() {
         "strand cluster drain 2 --wait --timeout 30s --broker a:1,b:2",
     ] {
         assert_eq!(
-            parse_words(words).global.server.0,
+            parse_words(words).global.server.unwrap().0,
             ["a:1", "b:2"],
             "{words}"
         );

@@ -39,6 +39,13 @@ enum ClusterAction {
     Moves(moves::MovesArgs),
 }
 
+impl ClusterCommand {
+    /// Whether the command has `--self`.
+    pub(crate) fn is_about_itself(&self) -> bool {
+        matches!(&self.action, ClusterAction::Drain(args) if args.itself)
+    }
+}
+
 pub(crate) async fn run(command: ClusterCommand, session: &CliSession) -> Result<(), CliError> {
     match command.action {
         ClusterAction::Describe(args) => describe::run(args, session).await,

@@ -141,10 +141,15 @@ pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), C
     }
     let input = InputReader::open(args.file.as_deref(), args.text)?;
     let ask = async || fetch_topic_and_limits(session, &args.topic).await;
-    let (topic, limits) = retry_transient(args.timeout, CallError::is_passing, ask).await?;
+    let (topic, mut limits) = retry_transient(args.timeout, CallError::is_passing, ask).await?;
     let codec = Codec::from(args.compression);
     let splitter = LineSplitter::new(line_bytes_max(codec, limits));
     let batch_bytes_max = args.batch_bytes.min(limits.topic).min(limits.message);
+    if topic.as_ref().is_some_and(|topic| topic.configs.is_empty()) {
+        // Without DescribeConfigs the limit is unknown: lines are batched for the default, and the broker judges longer
+        // ones.
+        limits.topic = limits.message.max(DECOMPRESSED_BYTES_MAX as u64);
+    }
     let settings = BatchProducerSettings {
         acks: match args.acks {
             AcksChoice::Quorum => Acks::Quorum,

@@ -1,7 +1,10 @@
 //! Maps client errors to command failures.
 
+use std::io::ErrorKind;
+
 use strandline_client::{
-    CallError, ConsumeError, DamagedError, ExitClass, OffsetsError, ProduceError, Refusal,
+    CallError, ConnectError, ConsumeError, DamagedError, ExitClass, OffsetsError, ProduceError,
+    ProfileError, Refusal,
 };
 
 use super::{CliError, ExitKind};
@@ -17,6 +20,32 @@ impl From<ExitClass> for ExitKind {
             ExitClass::Unavailable => Self::Unavailable,
             ExitClass::OverLimit => Self::OverLimit,
         }
+    }
+}
+
+impl From<ConnectError> for CliError {
+    fn from(error: ConnectError) -> Self {
+        let (exit, reason) = match &error {
+            ConnectError::Unreadable { path, .. } if !path.exists() => {
+                (ExitKind::NotFound, "FILE_NOT_FOUND")
+            }
+            ConnectError::Unreadable { .. } => (ExitKind::Failed, "INPUT"),
+            _ => (ExitKind::Usage, "USAGE"),
+        };
+        Self::new(exit, reason, error.to_string())
+    }
+}
+
+impl From<ProfileError> for CliError {
+    fn from(error: ProfileError) -> Self {
+        let exit = match &error {
+            ProfileError::Unreadable { cause, .. } if cause.kind() == ErrorKind::NotFound => {
+                ExitKind::NotFound
+            }
+            ProfileError::Unknown { .. } => ExitKind::NotFound,
+            _ => ExitKind::Usage,
+        };
+        Self::new(exit, "INVALID_PROFILE", error.to_string())
     }
 }
 

@@ -137,7 +137,8 @@ impl TlsDialer {
         use rustls::Error::{AlertReceived, InvalidCertificate, InvalidMessage};
         match error {
             InvalidCertificate(UnknownIssuer | BadSignature) => format!(
-                "has a certificate of an unknown CA, not of {}; set `ca` to the cluster's, which `strand security ca` prints",
+                "has a certificate of an unknown CA, not of {}; set `ca` to the cluster's, which \
+                 `strand security ca` prints",
                 match self.ca {
                     Some(_) => "the one in `ca`",
                     None => "one that this system trusts",

@@ -265,6 +265,11 @@ async fn open_topic(args: &BenchProduceArgs, session: &CliSession) -> Result<Non
         Err(CallError::Refused(refusal)) if refusal.is(Reason::TopicExists) => {
             session.admin().get_topic(&args.topic).await?
         }
+        // Write suffices for an existing topic.
+        Err(CallError::Refused(refusal)) if refusal.is(Reason::NotAllowed) => {
+            let found = session.admin().get_topic(&args.topic).await;
+            found.map_err(|_| refusal)?
+        }
         Err(error) => return Err(error.into()),
     };
     let partitions = u32::try_from(topic.partitions.len())

@@ -38,9 +38,9 @@ pub(crate) struct DrainArgs {
     /// The broker id
     #[arg(value_name = "ID", value_parser = broker, required_unless_present = "itself")]
     broker: Option<i32>,
-    /// Drain the broker at --server, which is about to stop
+    /// Drain the broker at --server or else at the local admin socket, which is about to stop
     #[arg(long = "self", conflicts_with = "broker")]
-    itself: bool,
+    pub(super) itself: bool,
     #[command(flatten)]
     waiting: WaitArgs,
 }
@@ -98,7 +98,8 @@ async fn own_broker_id(
         request_timeout: JOIN_WAIT_MAX,
         ..ClientSettings::default()
     };
-    if let Ok(client) = Client::connect_with(&session.client.address(), settings)
+    let (address, security) = (session.client.address(), session.profile.security());
+    if let Ok(client) = Client::connect_secure(&[address], settings, security)
         && let Err(CallError::Refused(refusal)) = client.admin().describe_cluster().await
         && refusal.is(Reason::NotReady)
     {

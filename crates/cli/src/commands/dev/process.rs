@@ -14,7 +14,8 @@ use crate::output::notice;
 const READY: &str = "strand broker ";
 
 /// Per-broker settings that must not be inherited from the environment.
-const NOT_INHERITED: [&str; 3] = [
+const NOT_INHERITED: [&str; 4] = [
+    "STRAND_ADMIN_SOCKET",
     "STRAND_ADVERTISE_GRPC",
     "STRAND_ADVERTISE_PEER",
     "STRAND_CLUSTER_PEERS",

@@ -81,6 +81,9 @@ pub(super) fn topic(topic: &TopicDescription, session: &CliSession) -> Result<()
     ];
     write_table(headings, topic.partitions.iter().map(partition_row))?;
     write_line("")?;
+    if topic.configs.is_empty() {
+        return write_line("configs are not shown without describe-configs on the topic");
+    }
     let set = topic.configs.iter().filter(|config| config.is_set);
     let defaults = topic.configs.iter().filter(|config| !config.is_set);
     let rows = set.chain(defaults).map(|config| {

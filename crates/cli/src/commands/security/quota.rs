@@ -1,0 +1,229 @@
+//! `strand security quota`.
+
+use clap::{ArgGroup, Args, Subcommand};
+use indicatif::BinaryBytes;
+use serde_json::{Value, json};
+use strandline_client::{QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate};
+
+use crate::arguments::byte_count;
+use crate::failure::CliError;
+use crate::output::{write_json, write_line, write_table};
+use crate::session::CliSession;
+use crate::waiting::answered;
+
+const AFTER_HELP: &str = "\
+Examples:
+  strand security quota set --each-user --produce 10MiB --fetch 50MiB      the default for every user
+  strand security quota set --user app --produce 100MiB
+  strand security quota remove --user app --produce
+  strand security quota remove --user app                                  all of its quotas
+
+Each broker enforces a quota by itself and slows a client down instead of refusing it. The most specific quota
+applies. Clients without credentials are the user ANONYMOUS.";
+
+/// Limit the throughput of users and applications
+#[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = AFTER_HELP)]
+pub(super) struct QuotaCommand {
+    #[command(subcommand)]
+    action: QuotaAction,
+}
+
+#[derive(Debug, Subcommand)]
+enum QuotaAction {
+    Set(SetQuotaArgs),
+    Remove(RemoveQuotaArgs),
+    /// List the quotas
+    List,
+}
+
+#[derive(Debug, Args)]
+#[group(required = true, multiple = true)]
+struct QuotaEntityArgs {
+    /// For this user
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
+    /// For each user without a quota of its own
+    #[arg(long, conflicts_with = "user")]
+    each_user: bool,
+    /// For clients with this client id
+    #[arg(long, value_name = "ID")]
+    client_id: Option<String>,
+    /// For each client id without a quota of its own
+    #[arg(long, conflicts_with = "client_id")]
+    each_client_id: bool,
+}
+
+/// Set quotas; those not named stay as they are
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP, group = ArgGroup::new("rates").required(true).multiple(true))]
+struct SetQuotaArgs {
+    #[command(flatten)]
+    entity: QuotaEntityArgs,
+    /// Bytes produced per second, as in 10MiB
+    #[arg(long, value_name = "BYTES", value_parser = byte_rate, group = "rates")]
+    produce: Option<QuotaRate>,
+    /// Bytes fetched per second
+    #[arg(long, value_name = "BYTES", value_parser = byte_rate, group = "rates")]
+    fetch: Option<QuotaRate>,
+    /// Time spent on requests, in percent of one processor
+    #[arg(long, value_name = "PERCENT", value_parser = rate, group = "rates")]
+    request_time: Option<QuotaRate>,
+    /// Partitions created or deleted per second
+    #[arg(long, value_name = "N", value_parser = rate, group = "rates")]
+    topic_changes: Option<QuotaRate>,
+}
+
+/// Remove the named quotas, or all four
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+struct RemoveQuotaArgs {
+    #[command(flatten)]
+    entity: QuotaEntityArgs,
+    /// The quota of bytes produced
+    #[arg(long)]
+    produce: bool,
+    /// The quota of bytes fetched
+    #[arg(long)]
+    fetch: bool,
+    /// The quota of request time
+    #[arg(long)]
+    request_time: bool,
+    /// The quota of partitions created or deleted
+    #[arg(long)]
+    topic_changes: bool,
+}
+
+/// In the order of the options.
+const KEYS: [QuotaKey; 4] = [
+    QuotaKey::ProduceBytes,
+    QuotaKey::FetchBytes,
+    QuotaKey::RequestTime,
+    QuotaKey::TopicChanges,
+];
+
+const NOT_POSITIVE: &str = "write a number above 0; `strand security quota remove` lifts a quota";
+
+fn byte_rate(text: &str) -> Result<QuotaRate, String> {
+    let bytes = byte_count(text.trim_end_matches("/s")).map_err(|error| error.to_string())?;
+    QuotaRate::new(bytes as f64).ok_or_else(|| NOT_POSITIVE.to_owned())
+}
+
+fn rate(text: &str) -> Result<QuotaRate, &'static str> {
+    let number = text
+        .trim_end_matches('%')
+        .trim_end_matches("/s")
+        .parse::<f64>();
+    number.ok().and_then(QuotaRate::new).ok_or(NOT_POSITIVE)
+}
+
+impl QuotaEntityArgs {
+    fn change(&self, key: QuotaKey, rate: Option<QuotaRate>) -> QuotaChange {
+        let part = |name: &Option<String>, is_default: bool| {
+            let named = name.clone().map(QuotaName::Named);
+            named.or(is_default.then_some(QuotaName::Default))
+        };
+        let entity = QuotaEntity {
+            user: part(&self.user, self.each_user),
+            client_id: part(&self.client_id, self.each_client_id),
+        };
+        QuotaChange { entity, key, rate }
+    }
+}
+
+pub(super) async fn run(command: QuotaCommand, session: &CliSession) -> Result<(), CliError> {
+    let admin = session.admin();
+    let changes: Vec<_> = match command.action {
+        QuotaAction::Set(args) => {
+            let rates = [
+                args.produce,
+                args.fetch,
+                args.request_time,
+                args.topic_changes,
+            ];
+            let set = KEYS
+                .into_iter()
+                .zip(rates)
+                .filter(|(_, rate)| rate.is_some());
+            set.map(|(key, rate)| args.entity.change(key, rate))
+                .collect()
+        }
+        QuotaAction::Remove(args) => {
+            let named = [
+                args.produce,
+                args.fetch,
+                args.request_time,
+                args.topic_changes,
+            ];
+            let is_all = !named.contains(&true);
+            let removed = KEYS
+                .into_iter()
+                .zip(named)
+                .filter(|(_, is_named)| is_all || *is_named);
+            removed
+                .map(|(key, _)| args.entity.change(key, None))
+                .collect()
+        }
+        QuotaAction::List => return show(&answered(admin.list_quotas()).await?, session),
+    };
+    answered(admin.update_quotas(&changes)).await?;
+    show(&changes, session)
+}
+
+fn show(quotas: &[QuotaChange], session: &CliSession) -> Result<(), CliError> {
+    if session.json() {
+        return write_json(&quotas.iter().map(quota_json).collect::<Vec<_>>());
+    }
+    if quotas.is_empty() {
+        return write_line("no quotas");
+    }
+    write_table(["FOR", "QUOTA", "LIMIT PER BROKER"], quotas.iter().map(row))
+}
+
+fn row(quota: &QuotaChange) -> [String; 3] {
+    let name = match quota.key {
+        QuotaKey::ProduceBytes => "produce",
+        QuotaKey::FetchBytes => "fetch",
+        QuotaKey::RequestTime => "request-time",
+        QuotaKey::TopicChanges => "topic-changes",
+    };
+    let limit = match (quota.key, quota.rate.map(QuotaRate::get)) {
+        (_, None) => "removed".to_owned(),
+        (QuotaKey::RequestTime, Some(rate)) => format!("{rate} % of a processor"),
+        (QuotaKey::TopicChanges, Some(rate)) => format!("{rate} partitions/s"),
+        (_, Some(rate)) => format!("{}/s", BinaryBytes(rate as u64)),
+    };
+    [quota.entity.to_string(), name.to_owned(), limit]
+}
+
+fn quota_json(quota: &QuotaChange) -> Value {
+    let part = |name: &Option<QuotaName>| match name {
+        Some(QuotaName::Named(name)) => (Some(name.clone()), false),
+        Some(QuotaName::Default) => (None, true),
+        None => (None, false),
+    };
+    let (user, each_user) = part(&quota.entity.user);
+    let (client_id, each_client_id) = part(&quota.entity.client_id);
+    json!({
+        "user": user,
+        "each_user": each_user,
+        "client_id": client_id,
+        "each_client_id": each_client_id,
+        "key": quota.key.as_str(),
+        "rate": quota.rate.map(QuotaRate::get),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rates_are_positive_and_may_name_their_unit() {
+        assert_eq!(byte_rate("1KiB/s").map(QuotaRate::get), Ok(1024.0));
+        assert_eq!(rate("12.5%").map(QuotaRate::get), Ok(12.5));
+        for text in ["0", "-1", "inf", "NaN", ""] {
+            assert!(rate(text).is_err() && byte_rate(text).is_err(), "{text}");
+        }
+    }
+}
