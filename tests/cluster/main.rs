@@ -23,4 +23,5 @@ mod paused;
 mod programs;
 mod released;
 mod rolling_restart;
+mod security;
 mod waits;

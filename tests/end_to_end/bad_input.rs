@@ -4,6 +4,7 @@
 mod batches;
 mod groups;
 mod provocations;
+mod security;
 mod sequences;
 mod stage;
 mod table;
@@ -12,7 +13,6 @@ use std::collections::BTreeSet;
 
 use rpc::Reason;
 
-use provocations::PROVOCATIONS;
 use stage::{Seen, Stage};
 use table::{Row, rows};
 
@@ -20,7 +20,8 @@ use table::{Row, rows};
 fn every_line_of_the_readmes_table_of_errors_is_what_happens() {
     let rows = rows();
     let documented: BTreeSet<_> = rows.iter().map(|row| row.what.as_str()).collect();
-    let provoked: BTreeSet<_> = PROVOCATIONS.iter().map(|(what, _)| *what).collect();
+    let provocations = [provocations::PROVOCATIONS, security::PROVOCATIONS].concat();
+    let provoked: BTreeSet<_> = provocations.iter().map(|(what, _)| *what).collect();
     assert_eq!(
         documented, provoked,
         "the table's lines, and what is provoked"
@@ -28,7 +29,7 @@ fn every_line_of_the_readmes_table_of_errors_is_what_happens() {
 
     let stage = Stage::open();
     let mut wrong = Vec::new();
-    for (what, provoke) in PROVOCATIONS {
+    for (what, provoke) in &provocations {
         let row = rows
             .iter()
             .find(|row| row.what == *what)

@@ -22,5 +22,6 @@ mod overload;
 mod power_loss;
 mod producer;
 mod retention;
+mod security;
 mod shared_client;
 mod system_calls;

@@ -3,6 +3,7 @@
 //! Each test prints that client's 99th percentile without and with the overload. With `STRAND_OVERLOAD_ROUNDS=300` and
 //! `--test-threads 1`, on a machine that does nothing else, the second must be within twice the first.
 
+mod logins;
 mod raw_grpc;
 
 use std::io::Write;
@@ -32,7 +33,13 @@ const ROUND_MAX: Duration = Duration::from_secs(20);
 
 /// Runs `overload` against a broker, and checks that another client is served while its connections stay open.
 fn beside<T>(overload: impl FnOnce(&Broker) -> T) -> Broker {
-    let broker = Broker::with(&FLAGS.split_whitespace().collect::<Vec<_>>());
+    beside_with(&[], overload)
+}
+
+/// The same, for a broker with more flags.
+fn beside_with<T>(flags: &[&str], overload: impl FnOnce(&Broker) -> T) -> Broker {
+    let budgets: Vec<_> = FLAGS.split_whitespace().collect();
+    let broker = Broker::with(&[&budgets[..], flags].concat());
     for topic in ["served", "quiet"] {
         broker.strand(&["topic", "create", topic]).ok();
     }

@@ -19,7 +19,7 @@ use super::stage::{SMALL, SOUND, Seen, Stage};
 /// A free port, whichever it is.
 const ANY_PORT: &str = "127.0.0.1:0";
 
-type Provoke = fn(&Stage) -> Vec<Seen>;
+pub(super) type Provoke = fn(&Stage) -> Vec<Seen>;
 
 /// Each row's description and the function that provokes it.
 pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[

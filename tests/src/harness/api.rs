@@ -1,5 +1,6 @@
 //! A raw gRPC client over the generated types.
 
+use std::mem;
 use std::time::Duration;
 
 use rpc::v1::cluster_client::ClusterClient;
@@ -7,38 +8,52 @@ use rpc::v1::consumer_client::ConsumerClient;
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::produce_batch::Payload;
 use rpc::v1::producer_client::ProducerClient;
+use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
 use rpc::v1::{
     FetchPartition, FetchRequest, FetchResult, PlainRecords, ProduceBatch, ProduceRequest,
     ProduceResult, Record,
 };
-use tonic::Status;
-use tonic::transport::{Channel, Endpoint};
+use tonic::metadata::MetadataMap;
+use tonic::service::Interceptor;
+use tonic::service::interceptor::InterceptedService;
+use tonic::transport::Channel;
+use tonic::{Request, Status};
+
+use super::login::Login;
 
 /// Larger than any message the tests need.
 const MESSAGE_BYTES_MAX: usize = 256 << 20;
+
+type Transport = InterceptedService<Channel, ExtraHeaders>;
 
 /// Every service, over one connection.
 #[derive(Clone, Debug)]
 pub struct Api {
     /// Puts records into topics.
-    pub producer: ProducerClient<Channel>,
+    pub producer: ProducerClient<Transport>,
     /// Reads records.
-    pub consumer: ConsumerClient<Channel>,
+    pub consumer: ConsumerClient<Transport>,
     /// Coordinates consumer groups.
-    pub group: GroupClient<Channel>,
+    pub group: GroupClient<Transport>,
     /// Creates, shows, changes and deletes topics.
-    pub topic: TopicClient<Channel>,
+    pub topic: TopicClient<Transport>,
     /// Shows the cluster.
-    pub cluster: ClusterClient<Channel>,
+    pub cluster: ClusterClient<Transport>,
+    /// Manages users and rules.
+    pub security: SecurityClient<Transport>,
 }
 
 impl Api {
     /// Connects to a broker's gRPC address.
     pub async fn connect(address: &str) -> Result<Self, tonic::transport::Error> {
-        let endpoint = Endpoint::from_shared(format!("http://{address}"))?
-            .connect_timeout(Duration::from_secs(5));
-        let channel = endpoint.connect().await?;
+        Self::connect_as(address, &Login::default()).await
+    }
+
+    /// The same, with a login's TLS and headers.
+    pub async fn connect_as(address: &str, login: &Login) -> Result<Self, tonic::transport::Error> {
+        let headers = ExtraHeaders(login.headers.clone());
+        let channel = InterceptedService::new(login.channel(address).await?, headers);
         Ok(Self {
             producer: ProducerClient::new(channel.clone())
                 .max_decoding_message_size(MESSAGE_BYTES_MAX)
@@ -47,7 +62,8 @@ impl Api {
                 .max_decoding_message_size(MESSAGE_BYTES_MAX),
             group: GroupClient::new(channel.clone()),
             topic: TopicClient::new(channel.clone()),
-            cluster: ClusterClient::new(channel),
+            cluster: ClusterClient::new(channel.clone()),
+            security: SecurityClient::new(channel),
         })
     }
 
@@ -79,6 +95,21 @@ impl Api {
         results
             .pop()
             .ok_or_else(|| Status::internal("a partition without a result"))
+    }
+}
+
+/// Adds headers to every call.
+#[derive(Clone, Debug)]
+pub struct ExtraHeaders(Vec<(&'static str, String)>);
+
+impl Interceptor for ExtraHeaders {
+    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        let mut headers = mem::take(request.metadata_mut()).into_headers();
+        for (name, value) in &self.0 {
+            headers.insert(*name, value.parse().expect("a header's value"));
+        }
+        *request.metadata_mut() = MetadataMap::from_headers(headers);
+        Ok(request)
     }
 }
 

@@ -11,14 +11,14 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use super::ran::{Ran, run, without_settings};
+use super::ran::{Ran, admin_socket, against, run, without_settings};
 use super::running::{Running, TIMEOUT};
 use super::strand_binary;
 
 /// How to start a broker.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
-    /// Flags of `strand broker` beyond data directory and addresses.
+    /// Flags of `strand broker` beyond the data directory. A listener that they omit takes a free loopback port.
     pub flags: Vec<String>,
     /// The data directory; `None`: a temporary one.
     pub data: Option<PathBuf>,
@@ -194,9 +194,24 @@ impl Broker {
 
     /// `strand` against it, yet to be run.
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(strand_binary());
-        command.args(arguments).args(["--server", self.grpc()]);
-        command
+        against(self.grpc(), arguments)
+    }
+
+    /// The path of its admin socket.
+    pub fn admin_socket(&self) -> String {
+        admin_socket(&self.data)
+    }
+
+    /// Runs `strand` over its admin socket.
+    #[track_caller]
+    pub fn admin(&self, arguments: &[&str]) -> Ran {
+        self.admin_in(arguments, b"")
+    }
+
+    /// Runs `strand` over its admin socket, with this input.
+    #[track_caller]
+    pub fn admin_in(&self, arguments: &[&str], stdin: &[u8]) -> Ran {
+        run(against(&self.admin_socket(), arguments), stdin, TIMEOUT)
     }
 }
 
@@ -228,17 +243,14 @@ fn command(plan: &Plan, data: &Path, log: &Path) -> Command {
         .append(true)
         .open(log)
         .expect("the log file opens");
+    command.arg("broker");
+    for listener in ["--grpc", "--kafka", "--http"] {
+        if !plan.flags.iter().any(|flag| flag == listener) {
+            command.args([listener, "127.0.0.1:0"]);
+        }
+    }
     command
-        .args([
-            "broker",
-            "--grpc",
-            "127.0.0.1:0",
-            "--kafka",
-            "127.0.0.1:0",
-            "--http",
-            "127.0.0.1:0",
-            "--data",
-        ])
+        .arg("--data")
         .arg(data)
         .args(&plan.flags)
         .stdin(Stdio::null())

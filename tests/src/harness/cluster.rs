@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use super::broker::Ended;
 use super::http::{HttpAnswer, get};
 use super::ports::free_port;
-use super::ran::{Ran, run, without_settings};
+use super::ran::{Ran, admin_socket, against, run, without_settings};
 use super::running::{Running, TIMEOUT};
 use super::strand_binary;
 use super::wait::eventually;
@@ -24,6 +24,8 @@ pub struct Cluster {
     initial: u32,
     flags: Vec<String>,
     members: Vec<Member>,
+    /// The profile that commands log in with.
+    profile: Option<String>,
     home: TempDir,
 }
 
@@ -104,6 +106,7 @@ impl Cluster {
             initial: brokers,
             flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
             members: Vec::new(),
+            profile: None,
             home,
         };
         for _ in 0..brokers {
@@ -336,15 +339,35 @@ impl Cluster {
     /// Runs `strand` against one broker.
     #[track_caller]
     pub fn strand_at(&self, id: u32, arguments: &[&str]) -> Ran {
-        let mut command = Command::new(strand_binary());
-        command.args(arguments).args(["--server", &self.grpc(id)]);
-        run(command, b"", TIMEOUT)
+        run(self.command_at(&self.grpc(id), arguments), b"", TIMEOUT)
+    }
+
+    /// Runs `strand` over one broker's admin socket.
+    #[track_caller]
+    pub fn admin_at(&self, id: u32, arguments: &[&str]) -> Ran {
+        run(against(&self.admin_socket(id), arguments), b"", TIMEOUT)
+    }
+
+    /// The path of a broker's admin socket.
+    pub fn admin_socket(&self, id: u32) -> String {
+        admin_socket(self.data(id))
+    }
+
+    /// From now on, commands over the network log in with this profile.
+    pub fn use_profile(&mut self, path: String) {
+        self.profile = Some(path);
     }
 
     /// `strand` against whichever broker answers, yet to be run.
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(strand_binary());
-        command.args(arguments).args(["--server", &self.servers()]);
+        self.command_at(&self.servers(), arguments)
+    }
+
+    pub(super) fn command_at(&self, server: &str, arguments: &[&str]) -> Command {
+        let mut command = against(server, arguments);
+        if let Some(profile) = &self.profile {
+            command.args(["--profile", profile]);
+        }
         command
     }
 
@@ -411,6 +434,10 @@ impl Cluster {
             }
         };
         without_settings(&mut command);
+        if !member.host.starts_with("127.") {
+            // The last release ignores the variable, and would refuse the flag.
+            command.env("STRAND_INSECURE", "true");
+        }
         let log = File::options()
             .create(true)
             .append(true)

@@ -3,6 +3,7 @@
 use std::ffi::OsStr;
 use std::io::{Read, Write};
 use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -147,8 +148,23 @@ pub(super) fn attempt(mut command: Command, stdin: &[u8], limit: Duration) -> Re
     })
 }
 
-/// Keeps the developer's own broker settings out of the child's environment.
+/// `strand` with these arguments against `server`, yet to be run.
+pub(super) fn against(server: &str, arguments: &[&str]) -> Command {
+    let mut command = Command::new(strand_binary());
+    without_settings(&mut command);
+    command.args(arguments).args(["--server", server]);
+    command
+}
+
+/// The address of the admin socket in a data directory.
+pub(super) fn admin_socket(data: &Path) -> String {
+    data.join("admin.sock").display().to_string()
+}
+
+/// Keeps the developer's own broker settings and profiles out of the child's environment.
 pub(super) fn without_settings(command: &mut Command) {
+    let nowhere = concat!(env!("CARGO_MANIFEST_DIR"), "/no-such-directory");
+    command.env("XDG_CONFIG_HOME", nowhere);
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("STRAND_") || name == "RUST_LOG" {
             command.env_remove(name);

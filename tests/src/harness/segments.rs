@@ -11,14 +11,14 @@ pub fn segment_files(data: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// Every file below a directory, sorted by path. Files that vanish meanwhile are left out.
+/// Every regular file below a directory, sorted by path. The admin socket and files that vanish meanwhile are left out.
 pub fn data_files(directory: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         match entry.file_type() {
             Ok(kind) if kind.is_dir() => found.extend(data_files(&entry.path())),
-            Ok(_) => found.push(entry.path()),
-            Err(_) => {}
+            Ok(kind) if kind.is_file() => found.push(entry.path()),
+            Ok(_) | Err(_) => {}
         }
     }
     found.sort();

@@ -1,7 +1,6 @@
 //! Collects each broker's view of the cluster for failure messages.
 
 use std::fmt::Write as _;
-use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -9,7 +8,6 @@ use serde_json::Value;
 use super::cluster::Cluster;
 use super::http::get_within;
 use super::ran::attempt;
-use super::strand_binary;
 
 /// Timeout per request, so that a stuck broker does not hide the others' responses.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -51,8 +49,7 @@ impl Cluster {
     }
 
     fn asked(&self, id: u32, arguments: &[&str]) -> String {
-        let mut command = Command::new(strand_binary());
-        command.args(arguments).args(["--server", &self.grpc(id)]);
+        let command = self.command_at(&self.grpc(id), arguments);
         match attempt(command, b"", PATIENCE) {
             Ok(ran) if ran.code == 0 => ran.text(),
             Ok(ran) => ran.to_string(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use crate::harness::{Api, TIMEOUT};
+use crate::harness::{Api, Login, TIMEOUT};
 use checker::history::Recorder;
 use tokio::sync::watch;
 use tokio::time::{Duration, sleep, timeout};
@@ -25,6 +25,7 @@ pub struct Stage {
     /// How long a producer rests before each new batch.
     pace: Duration,
     addresses: watch::Sender<Vec<String>>,
+    login: Login,
     turn: Arc<AtomicUsize>,
     pub(super) stopping: watch::Sender<bool>,
     /// How many batches were acknowledged, by partition.
@@ -42,6 +43,7 @@ impl Stage {
             recorder: Arc::default(),
             pace: Duration::ZERO,
             addresses: watch::Sender::new(addresses),
+            login: Login::default(),
             turn: Arc::default(),
             stopping: watch::Sender::new(false),
             counts: watch::Sender::new([0; PARTITIONS as usize]),
@@ -54,6 +56,15 @@ impl Stage {
     /// Makes each producer sleep for `pace` before each batch, for a steady load.
     pub fn at_pace(self, pace: Duration) -> Self {
         Self { pace, ..self }
+    }
+
+    /// A copy that connects with this login and has its own stop signal.
+    pub fn logged_in(&self, login: Login) -> Self {
+        Self {
+            login,
+            stopping: watch::Sender::new(false),
+            ..self.clone()
+        }
     }
 
     /// A copy without pacing and with its own stop signal.
@@ -83,7 +94,8 @@ impl Stage {
             let addresses = self.addresses.borrow().clone();
             let turn = self.turn.fetch_add(1, Ordering::Relaxed);
             let address = &addresses[turn % addresses.len()];
-            if let Ok(Ok(api)) = timeout(CONNECT_WAIT_MAX, Api::connect(address)).await {
+            let connecting = Api::connect_as(address, &self.login);
+            if let Ok(Ok(api)) = timeout(CONNECT_WAIT_MAX, connecting).await {
                 return api;
             }
             // An address change can be awaited, but a restart has to be polled.
