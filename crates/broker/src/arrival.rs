@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
 
@@ -29,6 +30,17 @@ pub struct RequestMemory {
     memory: RequestMemoryPool,
     held: Option<OwnedSemaphorePermit>,
     reserve: Option<OwnedSemaphorePermit>,
+}
+
+/// The memory of a call's last large message, shared by the reader of its body and its handler.
+#[derive(Clone, Debug, Default)]
+pub struct MessageReservation(Arc<Mutex<Option<RequestMemory>>>);
+
+impl MessageReservation {
+    /// Replaces the memory; `None` releases it.
+    pub fn set(&self, memory: Option<RequestMemory>) {
+        *self.0.lock() = memory;
+    }
 }
 
 impl RequestMemoryPool {

@@ -55,7 +55,7 @@ pub use metadata::{
 
 pub use replication::{ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd};
 
-pub use arrival::{RequestMemory, RequestMemoryPool};
+pub use arrival::{MessageReservation, RequestMemory, RequestMemoryPool};
 pub use broker::Broker;
 pub use cluster::{
     BrokerOverview, ClusterOverview, KafkaNode, LeadershipMove, ReassignmentRequest,

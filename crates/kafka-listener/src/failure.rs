@@ -114,6 +114,7 @@ pub(crate) const fn change(error: &ChangeError) -> ErrorCode {
     match error {
         ChangeError::Refused(refusal) => metadata_refusal::of(refusal),
         ChangeError::TooLarge { .. } => ErrorCode::InvalidRequest,
+        ChangeError::OverQuota { .. } => ErrorCode::ThrottlingQuotaExceeded,
         ChangeError::TooManyReplicas { .. } | ChangeError::UpgradeFirst { .. } => {
             ErrorCode::PolicyViolation
         }

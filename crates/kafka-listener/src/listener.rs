@@ -73,7 +73,7 @@ impl KafkaProtocolListener {
             is_encrypted: stream.is_encrypted(),
             certificate: stream.certificate().cloned(),
         };
-        let login = KafkaLogin::new(&self.broker, origin);
+        let login = KafkaLogin::new(&self.broker, origin).await;
         let connection = KafkaConnection::new(self.clone(), client, login);
         match serve(connection, stream, stopped).await {
             Ok(()) => tracing::debug!(%peer, "a Kafka client disconnected"),

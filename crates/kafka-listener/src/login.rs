@@ -39,9 +39,9 @@ pub(crate) struct KafkaLogin {
 }
 
 impl KafkaLogin {
-    pub(crate) fn new(broker: &Arc<Broker>, origin: ClientOrigin) -> Self {
+    pub(crate) async fn new(broker: &Arc<Broker>, origin: ClientOrigin) -> Self {
         Self {
-            caller: broker.caller(&origin),
+            caller: Box::pin(broker.caller_after_refresh(&origin)).await,
             origin,
             has_logged_in: false,
             exchange: None,

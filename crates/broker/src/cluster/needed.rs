@@ -38,11 +38,11 @@ mod tests {
 
     #[test]
     fn a_replica_is_needed_where_the_others_in_sync_are_no_quorum() {
-        assert_eq!(needed_of(3, &[0, 1, 2]), []);
+        assert_eq!(needed_of(3, &[0, 1, 2]), [0_u64; 0]);
         // The lagging replica may still stop.
         assert_eq!(needed_of(3, &[0, 1]), [0, 1]);
         assert_eq!(needed_of(3, &[]), [0, 1, 2]);
-        assert_eq!(needed_of(5, &[0, 1, 2, 3]), []);
+        assert_eq!(needed_of(5, &[0, 1, 2, 3]), [0_u64; 0]);
         assert_eq!(needed_of(5, &[0, 1, 2]), [0, 1, 2]);
         assert_eq!(needed_of(4, &[0, 1, 2]), [0, 1, 2]);
     }
@@ -56,7 +56,7 @@ mod tests {
 
     #[test]
     fn groups_that_can_never_spare_a_replica_need_none() {
-        assert_eq!(needed_of(1, &[0]), []);
-        assert_eq!(needed_of(2, &[0]), []);
+        assert_eq!(needed_of(1, &[0]), [0_u64; 0]);
+        assert_eq!(needed_of(2, &[0]), [0_u64; 0]);
     }
 }

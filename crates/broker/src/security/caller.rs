@@ -177,6 +177,12 @@ impl Caller {
         self.session.charge(client_id, key, amount)
     }
 
+    /// The most that one fetch should return, so that the pause after it is about ten seconds at most.
+    pub fn fetch_bytes_max(&self, client_id: &str) -> u64 {
+        let rate = self.session.rate(client_id, QuotaKey::FetchBytes);
+        rate.map_or(u64::MAX, |rate| (rate.get() * 10.0).ceil() as u64)
+    }
+
     /// Whether a quota may apply. If not, usage need not be measured.
     pub fn has_quotas(&self) -> bool {
         self.session.has_quotas()

@@ -70,7 +70,7 @@ impl Broker {
 
     /// This broker's findings since its start, at most 1,000, and how many it has dropped for newer ones.
     pub fn findings(&self) -> (Vec<Finding>, u64) {
-        self.security.report.findings()
+        self.security.report.findings(&self.access_state())
     }
 
     /// A cheap copy, so that a long scan holds no lock.

@@ -3,15 +3,18 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 
+use metadata::AccessState;
 use model::Timestamp;
 use model::access::{Finding, FindingKind, Principal};
 use parking_lot::Mutex;
 
 use super::audit::AuditRepeats;
 use super::origin::network_of;
+use super::question::{AccessQuestion, AccessQuestionKind, ClientRights};
+use super::text::NAME_BYTES_MAX;
 
 const FINDINGS_MAX: usize = 1000;
 
@@ -30,6 +33,8 @@ pub(super) struct FindingCounter {
     pub(super) key: FindingKey,
     pub(super) audited: AuditRepeats,
     remedy: Mutex<String>,
+    /// What the rules did not allow.
+    question: OnceLock<(AccessQuestionKind, String)>,
     first: Timestamp,
     last_ms: AtomicI64,
     count: AtomicU64,
@@ -45,6 +50,24 @@ impl FindingCounter {
     /// Whether the report has dropped it for a newer one. If so, ask the report again.
     pub(super) fn is_dropped(&self) -> bool {
         self.is_dropped.load(Relaxed)
+    }
+
+    /// Keeps the question, so that it can be asked again. A longer name is cut in the key, which others then share.
+    pub(super) fn set_question(&self, question: AccessQuestion<'_>) {
+        if question.name.len() < NAME_BYTES_MAX {
+            (self.question).get_or_init(|| (question.kind, question.name.to_owned()));
+        }
+    }
+
+    fn is_allowed_by(&self, state: &AccessState) -> bool {
+        let user = match &self.key.principal {
+            Principal::User(user) => Some(user),
+            _ => None,
+        };
+        let host = self.key.host;
+        self.question.get().is_some_and(|(kind, name)| {
+            ClientRights { state, user, host }.allow(AccessQuestion { kind: *kind, name })
+        })
     }
 
     fn finding(&self) -> Finding {
@@ -94,6 +117,7 @@ impl SecurityReport {
             key: key.clone(),
             audited: AuditRepeats::new(),
             remedy: Mutex::new(remedy.to_owned()),
+            question: OnceLock::new(),
             first: now,
             last_ms: AtomicI64::new(now.as_millis()),
             count: AtomicU64::new(0),
@@ -105,10 +129,13 @@ impl SecurityReport {
         counter
     }
 
-    /// The findings, sorted by kind, principal and host, and how many were dropped.
-    pub(super) fn findings(&self) -> (Vec<Finding>, u64) {
+    /// The findings, sorted by kind, principal and host, and how many were dropped. An open cluster's are a forecast,
+    /// without the requests that the rules allow by now; a closed one's are a history.
+    pub(super) fn findings(&self, state: &AccessState) -> (Vec<Finding>, u64) {
         let table = self.0.lock();
-        let findings = table.by_key.values().map(|counter| counter.finding());
+        let counters = table.by_key.values();
+        let current = counters.filter(|counter| state.is_closed() || !counter.is_allowed_by(state));
+        let findings = current.map(|counter| counter.finding());
         let counted = findings.filter(|finding| finding.count > 0);
         (counted.collect(), table.dropped)
     }
@@ -163,7 +190,7 @@ mod tests {
             .collect();
         observe(&report, "192.0.2.1", 0);
         assert!(!quiet.is_dropped() && flood[0].is_dropped());
-        let (findings, dropped) = report.findings();
+        let (findings, dropped) = report.findings(&AccessState::default());
         assert_eq!((findings.len(), dropped), (FINDINGS_MAX, 2000));
         assert_eq!((findings[0].host, findings[0].count), (quiet.key.host, 2));
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use metadata::AccessState;
 use model::Timestamp;
-use model::access::{FindingKind, Principal, QuotaKey, UserName};
+use model::access::{FindingKind, Principal, QuotaKey, QuotaRate, UserName};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
@@ -215,6 +215,18 @@ impl ClientSession {
         throttle
     }
 
+    pub(super) fn rate(&self, client_id: &str, key: QuotaKey) -> Option<QuotaRate> {
+        if !self.has_quotas() {
+            return None;
+        }
+        let applied = &self.security.applied;
+        applied.read(|view| Some(view.state.quota(self.quota_user(), client_id, key)?.1))
+    }
+
+    fn quota_user(&self) -> &str {
+        self.user().map_or("ANONYMOUS", UserName::as_str)
+    }
+
     pub(super) fn stamp(&self) -> AccessStamp {
         self.security.applied.stamp()
     }
@@ -288,6 +300,7 @@ impl ClientSession {
             return None;
         };
         let finding = self.finding(FindingKind::NotAllowed, denied.detail(), denied.remedy());
+        finding.set_question(question);
         let verdict = CachedVerdict::Refused(denied.clone(), finding.clone());
         verdicts.insert(question, verdict);
         Some((denied, finding))
@@ -319,7 +332,7 @@ impl ClientSession {
     }
 
     fn bucket(&self, client_id: &str, key: QuotaKey) -> Option<Arc<QuotaBucket>> {
-        let user = self.user().map_or("ANONYMOUS", UserName::as_str);
+        let user = self.quota_user();
         let buckets = &self.security.buckets;
         self.security.applied.read(|view| {
             let quota = view.state.quota(user, client_id, key)?;

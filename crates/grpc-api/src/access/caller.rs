@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{AccessDenied, Caller, with_busy_time};
+use broker::{AccessDenied, Caller, MessageReservation, with_busy_time};
 use model::TopicName;
 use model::access::{Operation, QuotaKey, Resource, ResourceType};
 use rpc::{Reason, v1};
@@ -33,6 +33,8 @@ pub(crate) struct GrpcCaller {
     pub(crate) identity: Caller,
     pub(super) route: CallRoute,
     pub(super) client_id: Option<Arc<str>>,
+    /// The memory of a stream's last message.
+    pub(super) reservation: Option<MessageReservation>,
     pub(super) access: Arc<GrpcAccess>,
 }
 
@@ -194,6 +196,10 @@ impl GrpcCaller {
             let debt = self.debt(quota);
             if debt.is_zero() {
                 return Ok(());
+            }
+            // Other clients may need it while this one waits.
+            if let Some(reservation) = &self.reservation {
+                reservation.set(None);
             }
             let mut stop = self.access.stop.clone();
             tokio::select! {

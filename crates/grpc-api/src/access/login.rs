@@ -54,6 +54,7 @@ pub(super) async fn log_in(
         identity,
         route,
         client_id,
+        reservation: extensions.get().cloned(),
         access,
     })
 }

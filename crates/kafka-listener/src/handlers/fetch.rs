@@ -172,11 +172,13 @@ fn broker_request(
     } else {
         0
     };
+    let bytes_max = u64::from(numbers::non_negative(request.max_bytes));
+    let within_quota = call.caller.fetch_bytes_max(&call.client_id);
     broker::FetchParams {
         partitions: wanted.iter().flatten().flatten().cloned().collect(),
         wait_max: Duration::from_millis(wait_max.into()),
         bytes_min: numbers::non_negative(request.min_bytes).into(),
-        bytes_max: Some(numbers::non_negative(request.max_bytes).into()),
+        bytes_max: Some(bytes_max.min(within_quota)),
     }
 }
 

@@ -256,7 +256,7 @@ impl PendingProduceResponse {
         for (topic, name) in self.response.responses.iter_mut().zip(&self.names) {
             let Some(name) = name else { continue };
             for answer in &mut topic.partition_responses {
-                let is_elsewhere = answer.error_code == ErrorCode::NotLeaderOrFollower.into();
+                let is_elsewhere = answer.error_code == i16::from(ErrorCode::NotLeaderOrFollower);
                 let partition = numbers::partition(answer.index).filter(|_| is_elsewhere);
                 let known = partition.and_then(|partition| broker.leadership(name, partition));
                 answer.current_leader = nodes::leader(known);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
-use broker::RequestMemoryPool;
+use broker::{MessageReservation, RequestMemoryPool};
 use grpc_api::GrpcOrigin;
 use http_body::Body as HttpBody;
 use rpc::{Reason, v1};
@@ -17,7 +17,7 @@ use tonic::transport::server::TcpConnectInfo;
 use tower::{Layer, Service};
 
 use super::calls::{CallSlot, Calls};
-use super::request_body::{BudgetedRequestBody, UnaryReservation};
+use super::request_body::BudgetedRequestBody;
 use crate::connections::Connections;
 use crate::settings::Settings;
 use crate::tracked_stream::ConnectedClient;
@@ -123,14 +123,19 @@ where
         };
         let path = request.uri().path();
         let is_stream = STREAMS.iter().any(|stream| path.ends_with(stream));
-        let kept = UnaryReservation::default();
+        let kept = MessageReservation::default();
         let (memory, most) = (
             self.admission.memory.clone(),
             self.admission.message_bytes_max,
         );
         let until_answered = (!is_stream).then(|| kept.clone());
-        let request = request
-            .map(|body| Body::new(BudgetedRequestBody::new(body, memory, most, until_answered)));
+        let mut request =
+            request.map(|body| BudgetedRequestBody::new(body, memory, most, until_answered));
+        if is_stream {
+            let reservation = request.body().last_reservation.clone();
+            request.extensions_mut().insert(reservation);
+        }
+        let request = request.map(Body::new);
         let response = self.service.call(request);
         Box::pin(async move {
             let response = response.await?;

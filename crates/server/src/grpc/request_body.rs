@@ -6,15 +6,13 @@
 
 use std::collections::VecDeque;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use broker::{RequestMemory, RequestMemoryPool};
+use broker::{MessageReservation, RequestMemory, RequestMemoryPool};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http_body::{Body as HttpBody, Frame};
-use parking_lot::Mutex;
 use rpc::framing::MessageBounds;
 use rpc::{Reason, v1};
 use tokio::time::{Instant, Sleep, sleep_until};
@@ -34,9 +32,6 @@ const GRACE: Duration = Duration::from_secs(30);
 /// While other calls wait for memory, the minimum rate applies to each such interval.
 const RATE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The reservation of a unary call's message, held until the response.
-pub(super) type UnaryReservation = Arc<Mutex<Option<RequestMemory>>>;
-
 pub(super) struct BudgetedRequestBody {
     body: Body,
     memory: RequestMemoryPool,
@@ -49,9 +44,9 @@ pub(super) struct BudgetedRequestBody {
     large: Option<LargeMessage>,
     /// Chunks to yield before parsing continues.
     ready: VecDeque<Bytes>,
-    /// The reservation of the last large message.
-    last_reservation: Option<RequestMemory>,
-    until_answered: Option<UnaryReservation>,
+    /// The reservation of a stream's last large message. A handler that pauses the stream releases it early.
+    pub(super) last_reservation: MessageReservation,
+    until_answered: Option<MessageReservation>,
 }
 
 /// A partly received large message.
@@ -75,7 +70,7 @@ impl BudgetedRequestBody {
         body: Body,
         memory: RequestMemoryPool,
         message_bytes_max: usize,
-        until_answered: Option<UnaryReservation>,
+        until_answered: Option<MessageReservation>,
     ) -> Self {
         Self {
             body,
@@ -86,7 +81,7 @@ impl BudgetedRequestBody {
             received_bytes: 0,
             large: None,
             ready: VecDeque::new(),
-            last_reservation: None,
+            last_reservation: MessageReservation::default(),
             until_answered,
         }
     }
@@ -158,10 +153,8 @@ impl BudgetedRequestBody {
                 large.gathered.into()
             };
             self.ready.extend([large.head, message]);
-            match &self.until_answered {
-                Some(kept) => *kept.lock() = large.arrival,
-                None => self.last_reservation = large.arrival,
-            }
+            let kept = self.until_answered.as_ref();
+            kept.unwrap_or(&self.last_reservation).set(large.arrival);
         }
         Poll::Ready(())
     }
@@ -232,7 +225,7 @@ impl HttpBody for BudgetedRequestBody {
             if let Some(part) = this.ready.pop_front() {
                 return Poll::Ready(Some(Ok(Frame::data(part))));
             }
-            this.last_reservation = None;
+            this.last_reservation.set(None);
             if !this.rest.is_empty() {
                 ready!(this.poll_gather(context));
                 continue;

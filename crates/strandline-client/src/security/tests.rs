@@ -52,6 +52,7 @@ impl Ca {
 
     /// Starts a server with a certificate for `name`. It accepts client certificates of this CA only.
     async fn serve(&self, name: &str) -> String {
+        #[allow(deprecated, reason = "ring has no post-quantum key exchange")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let read = |pem: String| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
         let mut roots = RootCertStore::empty();

@@ -194,6 +194,7 @@ impl PemTexts {
 
     fn config(&self) -> Result<Arc<ClientConfig>, ConnectError> {
         // The process may have another default provider, or none.
+        #[allow(deprecated, reason = "ring has no post-quantum key exchange")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let verifier = self.verifier(provider.clone())?;
         let builder = ClientConfig::builder_with_provider(provider)

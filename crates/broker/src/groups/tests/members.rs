@@ -29,20 +29,20 @@ fn a_partition_moves_only_after_its_release_and_other_members_do_not_pause() {
     let second = stage.join("b", settings(&["t"])).unwrap();
     assert_eq!(
         partitions(&second),
-        [],
+        [0_u32; 0],
         "the first one processes them still"
     );
     let assignment = stage.beat("a", &first).unwrap();
     assert_eq!(partitions(&assignment), [0, 1]);
     assert_eq!(assignment.epoch, first.epoch, "it was given nothing");
-    assert_eq!(partitions(&stage.beat("b", &second).unwrap()), []);
+    assert_eq!(partitions(&stage.beat("b", &second).unwrap()), [0_u32; 0]);
     // It still holds them while it finishes.
     let busy = Told {
         partitions: first.partitions.clone(),
         epoch: assignment.epoch,
     };
     stage.beat("a", &busy).unwrap();
-    assert_eq!(partitions(&stage.beat("b", &second).unwrap()), []);
+    assert_eq!(partitions(&stage.beat("b", &second).unwrap()), [0_u32; 0]);
     assert_eq!(stage.group().unwrap().state(), GroupState::Reconciling);
     stage.beat("a", &assignment).unwrap();
     let given = stage.beat("b", &second).unwrap();
@@ -65,7 +65,7 @@ fn a_heartbeat_that_comes_late_gives_up_nothing_that_was_given_since() {
     let other = stage.beat("b", &late).unwrap();
     assert_eq!(
         partitions(&other),
-        [],
+        [0_u32; 0],
         "a processes it, whatever it said long ago"
     );
     let assignment = stage.beat("a", &joined).unwrap();
@@ -132,7 +132,10 @@ fn who_is_silent_loses_everything_and_has_to_join_again() {
     stage.pass(Duration::from_secs(1));
     assert!(is_unknown(stage.beat("a", &first)));
     assert_eq!(partitions(&stage.beat("b", &second).unwrap()), [0, 1]);
-    assert_eq!(partitions(&stage.join("a", settings(&["t"])).unwrap()), []);
+    assert_eq!(
+        partitions(&stage.join("a", settings(&["t"])).unwrap()),
+        [0_u32; 0]
+    );
 }
 
 #[test]

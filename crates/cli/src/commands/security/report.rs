@@ -1,7 +1,5 @@
 //! `strand security report`: the brokers' findings, merged.
 
-mod recheck;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::SystemTime;
@@ -53,14 +51,8 @@ pub(super) async fn run(session: &CliSession) -> Result<(), CliError> {
     }))
 }
 
-/// A closed cluster's report is a history. An open one's is a forecast, without what the rules allow by now.
 pub(super) async fn fetch(session: &CliSession) -> Result<AccessReport, CliError> {
-    let admin = session.admin();
-    let mut report = answered(admin.get_report()).await?;
-    if !report.is_closed {
-        recheck::drop_allowed(&mut report, &admin).await;
-    }
-    Ok(report)
+    Ok(answered(session.admin().get_report()).await?)
 }
 
 pub(super) fn text(report: &AccessReport) -> String {

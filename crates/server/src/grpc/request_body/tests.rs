@@ -125,7 +125,7 @@ async fn a_message_waits_while_half_received_ones_hold_the_memory() {
 
 #[tokio::test]
 async fn a_call_keeps_its_memory_until_it_is_answered() {
-    let (room, kept) = (room(), UnaryReservation::default());
+    let (room, kept) = (room(), MessageReservation::default());
     let body = body([message(LARGE)], true);
     let mut arriving = BudgetedRequestBody::new(body, room.clone(), LARGE, Some(kept.clone()));
     assert_eq!(ready(&mut arriving), 5 + LARGE);
