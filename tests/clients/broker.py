@@ -82,10 +82,14 @@ class Cluster:
 
 
 def start(home, *flags):
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("STRAND")}
-    settings = ["--http", "127.0.0.1:0", "--log-level", "error", "--data", os.path.join(home, "data")]
+    settings = ["--http", "127.0.0.1:0", "--log-level", "error,audit=off", "--data", os.path.join(home, "data")]
     command = [os.environ["STRAND"], "broker", *settings, *flags]
-    return subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environment)
+    return subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=without_settings())
+
+
+def without_settings():
+    """The environment without the variables that `strand` reads."""
+    return {name: value for name, value in os.environ.items() if not name.startswith("STRAND")}
 
 
 def wait_until_ready(process):

@@ -5,6 +5,10 @@ name in `do`, and answers each with a line on stdout; an error is `{"error": {"c
 the client cannot do has code `NOT_IN_CLIENT`. A driver has at most one producer and one consumer at a time.
 
     about                                         version, codecs, protocols (of groups), lacks (see `records.py`)
+    secure         ca certificate key mechanism user secret
+                                                  TLS for what is opened afterwards. Three paths of PEM files, then the SASL
+                                                  login with a password or token; all but `ca` may be null
+    use_file       path                           instead: a client file of `strand security`; only kcat and kafkajs
     open_producer  acks codec idempotent          acks: "0", "1", "all"
     send           topic records                  offsets, once all are acknowledged; null where the client reports none
     close_producer
@@ -13,6 +17,7 @@ the client cannot do has code `NOT_IN_CLIENT`. A driver has at most one producer
     commit                                        what was polled; the answer comes once it is done
     assignment                                    partitions; only drivers of clients with both group protocols
     close_consumer
+    producer_throttle, consumer_throttle          max_ms: the longest throttle time; only kafka-clients and confluent-kafka
     create_topic   topic partitions configs
     describe_topic topic                          partitions: how many
     describe_partitions  topic                    leaders, in_sync: how many replicas; only the reference is asked
@@ -27,10 +32,12 @@ the client cannot do has code `NOT_IN_CLIENT`. A driver has at most one producer
     delete_group   group
     list_offsets   topic partition at             offset; at: "earliest", "latest" or milliseconds since 1970
     delete_records topic partition before
+    authorized_operations  topic group            by topic, group and cluster; only kafka-clients and confluent-kafka
 
 A record is `partition`, `timestamp` (null: now), `key`, `value` and `headers`, a list of pairs; consumed, it has an `offset`,
 too. Bytes are text of one character a byte (Latin-1), null is null."""
 
+import contextlib
 import json
 import queue
 import subprocess
@@ -60,7 +67,7 @@ class Driver:
     def __init__(self, name, command, bootstrap):
         self.name = name
         self.lock = threading.Lock()
-        self.log = tempfile.TemporaryFile("w+")
+        self.log = tempfile.TemporaryFile("w+")  # noqa: SIM115 (`close` closes it)
         self.process = subprocess.Popen(
             [*command, bootstrap], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log, text=True
         )
@@ -104,7 +111,8 @@ class Driver:
         self.process.wait()
         self.reading.join()
         self.process.stdout.close()
-        self.process.stdin.close()
+        with contextlib.suppress(BrokenPipeError):
+            self.process.stdin.close()
         self.log.close()
 
     def __enter__(self):

@@ -48,5 +48,4 @@ class History:
 
     def save(self, path):
         with open(path, "w") as file:
-            for event in sorted(self.events, key=lambda event: event["t"]):
-                file.write(json.dumps(event) + "\n")
+            file.writelines(json.dumps(event) + "\n" for event in sorted(self.events, key=lambda event: event["t"]))

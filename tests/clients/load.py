@@ -69,8 +69,8 @@ class Load:
         answer = self.consumer.do("poll", max_wait_ms=POLL_MS)
         self.errors += [str(error) for error in answer["errors"]]
         found = collections.defaultdict(list)
-        for record in answer["records"]:
-            found[record["partition"]].append((record["offset"], int(record["value"])))
+        for one in answer["records"]:
+            found[one["partition"]].append((one["offset"], int(one["value"])))
         for partition, records in found.items():
             if records[0][0] < self.history.next_offsets.get(readers[partition], 0):
                 # Some clients rewind after a broken connection. `verdict` reports those that must not.

@@ -1,8 +1,8 @@
-"""Records the scenarios' results and writes them into a README as a table.
+"""Records the scenarios' results and writes them into a README as tables.
 
     python results.py RESULTS README
 
-The table goes between two comments, `<!-- kafka clients -->` and `<!-- end of kafka clients -->`."""
+A table goes between two comments, such as `<!-- kafka clients -->` and `<!-- end of kafka clients -->`."""
 
 import json
 import os
@@ -22,34 +22,61 @@ COLUMNS = {
     "producer forgotten": "an idempotent producer continues after the partition has dropped its state",
     "leaders killed": "three brokers are killed in turn; every acknowledged record is read once and in order",
 }
-PLACE = re.compile(r"(<!-- kafka clients -->\n).*?(<!-- end of kafka clients -->)", re.DOTALL)
+SECURITY_COLUMNS = [
+    "TLS",
+    "mTLS",
+    "PLAIN",
+    "SCRAM-SHA-256",
+    "SCRAM-SHA-512",
+    "OAUTHBEARER",
+    "sessions renewed",
+    "certificates replaced",
+]
+FAILED = "**failed**"
 
 
 def note(client, version, column, outcome):
     """Appends a result to the file named in the environment, if any."""
-    assert column in COLUMNS, column
+    assert column in COLUMNS or column in SECURITY_COLUMNS, column
     path = os.environ.get("STRAND_TEST_RESULTS")
     if path:
         with open(path, "a") as file:
             file.write(json.dumps([client, version, column, outcome]) + "\n")
 
 
-def table(lines):
+def clients_table(noted):
     """One row per client, in order of appearance, followed by a legend."""
     rows = {}
-    for client, version, column, outcome in map(json.loads, lines):
-        rows.setdefault((client, version), {})[column] = outcome
-    head = ["client", "version", *COLUMNS]
+    for client, version, column, outcome in noted:
+        if column in COLUMNS:
+            rows.setdefault((client, version), {})[column] = outcome
     body = [[f"`{client}`", version, *(found.get(name, "–") for name in COLUMNS)] for (client, version), found in rows.items()]
     legend = "".join(f"- {name}: {what}\n" for name, what in COLUMNS.items())
-    return "".join(f"| {' | '.join(row)} |\n" for row in [head, ["---"] * len(head), *body]) + "\n" + legend
+    return table(["client", "version", *COLUMNS], body) + "\n" + legend
+
+
+def security_table(noted):
+    """Several tests may share a cell; a failure prevails."""
+    rows = {}
+    for client, _, column, outcome in noted:
+        if column in SECURITY_COLUMNS and rows.setdefault(client, {}).get(column) != FAILED:
+            rows[client][column] = outcome
+    body = [[f"`{client}`", *(rows[client].get(name, "–") for name in SECURITY_COLUMNS)] for client in sorted(rows)]
+    return table(["client", *SECURITY_COLUMNS], body)
+
+
+def table(head, body):
+    return "".join(f"| {' | '.join(row)} |\n" for row in [head, ["---"] * len(head), *body])
 
 
 def write(results, readme):
-    found = table(pathlib.Path(results).read_text().splitlines())
-    text, places = PLACE.subn(lambda place: place[1] + found + place[2], pathlib.Path(readme).read_text())
-    if places != 1:
-        sys.exit(f"{readme} has {places} places for the table")
+    noted = [json.loads(line) for line in pathlib.Path(results).read_text().splitlines()]
+    text = pathlib.Path(readme).read_text()
+    for name, found in {"kafka clients": clients_table(noted), "security": security_table(noted)}.items():
+        parts = re.split(f"(<!-- {name} -->\n).*?(<!-- end of {name} -->)", text, flags=re.DOTALL)
+        if len(parts) != 4:
+            sys.exit(f"{readme} needs exactly one place for the table `{name}`")
+        text = "".join([*parts[:2], found, *parts[2:]])
     pathlib.Path(readme).write_text(text)
 
 

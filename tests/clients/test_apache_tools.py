@@ -155,6 +155,5 @@ class KafkaTools(unittest.TestCase):
         self.tools.succeed("kafka-consumer-perf-test --topic measured --num-records 500 --timeout 120000", ", 500, ")
 
     def test_tools_for_what_is_not_there_fail_and_say_so(self):
-        self.tools.fail("kafka-acls --list", "does not support DESCRIBE_ACLS")
         self.tools.fail("kafka-transactions list", "(?i)list_?transactions")
         self.tools.fail("kafka-metadata-quorum describe --status", "does not support DESCRIBE_QUORUM")

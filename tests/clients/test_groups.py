@@ -21,7 +21,7 @@ class MemberProcess:
     """Runs `group_member.py` as a subprocess."""
 
     def __init__(self, *arguments):
-        self.output = tempfile.NamedTemporaryFile("w+")
+        self.output = tempfile.NamedTemporaryFile("w+")  # noqa: SIM115
         self.process = subprocess.Popen([sys.executable, PROGRAM, *arguments], stdout=self.output)
 
     def printed(self):

@@ -3,8 +3,15 @@
 import unittest
 
 import grpc
-from strandline.v1 import common_pb2, consumer_pb2, consumer_pb2_grpc, group_pb2, group_pb2_grpc
-from strandline.v1 import producer_pb2, producer_pb2_grpc
+from strandline.v1 import (
+    common_pb2,
+    consumer_pb2,
+    consumer_pb2_grpc,
+    group_pb2,
+    group_pb2_grpc,
+    producer_pb2,
+    producer_pb2_grpc,
+)
 
 from driver import NotInClient
 from records import awkward_records, essence

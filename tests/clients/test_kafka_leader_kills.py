@@ -69,7 +69,7 @@ class LeaderKills(unittest.TestCase):
             paths = [os.path.join(home, f"{name}.jsonl") for name in self.loads]
             for load, path in zip(self.loads.values(), paths):
                 load.history.save(path)
-            judged = subprocess.run([os.environ["STRAND_TEST_CHECKER"], *paths], capture_output=True, text=True)
+            judged = subprocess.run([os.environ["STRAND_TEST_CHECKER"], *paths], capture_output=True, text=True, check=False)
         self.assertEqual(judged.returncode, 0, judged.stdout[:WORDS_MAX] + judged.stderr)
 
     def describe(self, topic):
@@ -82,7 +82,7 @@ class LeaderKills(unittest.TestCase):
         """Each client gets something acknowledged, and reads something, in each partition."""
         before = {name: load.progress() for name, load in self.loads.items()}
         for name, load in self.loads.items():
-            goes_on = lambda: all(now > then for now, then in zip(load.progress(), before[name]))
+            goes_on = lambda load=load, name=name: all(now > then for now, then in zip(load.progress(), before[name]))
             self.wait_until(f"{name} goes on", goes_on, load.last_words)
 
     def wait_until(self, what, condition, last_words=str):

@@ -10,8 +10,17 @@ from google.rpc import error_details_pb2
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
 from grpc_status import rpc_status
-from strandline.v1 import cluster_pb2, cluster_pb2_grpc, common_pb2, consumer_pb2, consumer_pb2_grpc
-from strandline.v1 import producer_pb2, producer_pb2_grpc, topic_pb2, topic_pb2_grpc
+from strandline.v1 import (
+    cluster_pb2,
+    cluster_pb2_grpc,
+    common_pb2,
+    consumer_pb2,
+    consumer_pb2_grpc,
+    producer_pb2,
+    producer_pb2_grpc,
+    topic_pb2,
+    topic_pb2_grpc,
+)
 
 from broker import Broker
 
@@ -237,7 +246,7 @@ class PlainGrpc(unittest.TestCase):
         self.assertTrue(programs, "proto/README.md shows a Python program")
         for program in programs:
             program = program.replace("127.0.0.1:7700", self.broker.grpc)
-            exec(compile(program, str(README), "exec"), {"__name__": "__main__"})
+            exec(compile(program, str(README), "exec"), {"__name__": "__main__"})  # noqa: S102
 
 
 if __name__ == "__main__":

@@ -25,12 +25,9 @@ KNOWN: dict[str, dict[str, str]] = {
         **absent_apis("*Txn*", "*Transactions"),
     },
     "no compaction": {"delete records of a compacted topic": "starts at 1"},
-    "no SASL, TLS or ACLs": {
-        "acls: *": UNSUPPORTED,
-        "credentials: *": UNSUPPORTED,
-        **absent_apis("*Acls", "Sasl*", "*ScramCredentials", "*DelegationToken"),
-    },
-    "no quotas": {"quotas: *": UNSUPPORTED, **absent_apis("*ClientQuotas")},
+    "no GSSAPI (Kerberos) or delegation tokens": {"describe delegation tokens": UNSUPPORTED, **absent_apis("*DelegationToken")},
+    "no `ip` quotas": {"quotas: set one of an address": INVALID_REQUEST},
+    "principals are `User:NAME` or `Role:NAME`": {"acls: create for another type of principal": INVALID_REQUEST},
     "no share groups or streams groups": {
         "describe share group": UNSUPPORTED,
         "describe streams group": UNSUPPORTED,
@@ -59,6 +56,7 @@ KNOWN: dict[str, dict[str, str]] = {
         "api versions/ListOffsets": "1 to 10",
         "offset earliest pending upload*": UNSUPPORTED,
     },
+    "ACL requests of version 0": {"api versions/*Acls": "0 to 3"},
     "`min.insync.replicas` is the quorum": {
         "set min.insync.replicas=2": INVALID_CONFIG,
         # Kafka's controller sets a default for the cluster by itself (KIP-966).

@@ -9,7 +9,8 @@ from collections.abc import Iterator
 from apache.jvm import Jvm
 from broker import free_addresses
 
-# Kafka's defaults, except those that need several brokers or only slow the test down.
+# Kafka's defaults, except those that need several brokers or only slow the test down. As in an open cluster, it stores
+# rules and refuses nothing.
 SETTINGS = """\
 process.roles=broker,controller
 node.id=1
@@ -28,6 +29,8 @@ group.consumer.heartbeat.interval.ms=200
 group.consumer.min.heartbeat.interval.ms=200
 broker.session.timeout.ms=120000
 log.cleaner.dedupe.buffer.size=2097152
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:ANONYMOUS
 """
 
 

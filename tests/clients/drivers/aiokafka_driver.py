@@ -7,17 +7,27 @@ import threading
 
 import aiokafka
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
+from aiokafka.abc import AbstractTokenProvider
 from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic, RecordsToDelete
 from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
 from aiokafka.errors import KafkaError, for_code
 from line_loop import error_of, record_of, serve, to_bytes
+from security_settings import for_pure_python, raise_logged_failures
 
 SOURCE_OF_SET = 1
 
 
+class Token(AbstractTokenProvider):
+    def __init__(self, value):
+        self.value = value
+
+    async def token(self):
+        return self.value
+
+
 class AioKafka:
     def __init__(self, bootstrap):
-        self.bootstrap = {"bootstrap_servers": bootstrap}
+        self.connection = self.plain = {"bootstrap_servers": bootstrap}
         self.lazy_admin = None
 
     async def about(self):
@@ -28,9 +38,12 @@ class AioKafka:
             "lacks": ["records without key and value"],
         }
 
+    async def secure(self, **security):
+        self.connection = self.plain | for_pure_python(Token, **security)
+
     async def open_producer(self, acks, codec, idempotent):
         self.producer = AIOKafkaProducer(
-            **self.bootstrap,
+            **self.connection,
             acks=acks if acks == "all" else int(acks),
             compression_type=None if codec == "none" else codec,
             enable_idempotence=idempotent,
@@ -57,7 +70,7 @@ class AioKafka:
 
     async def open_consumer(self, topic, group, reset, protocol):
         self.consumer = AIOKafkaConsumer(
-            **self.bootstrap,
+            **self.connection,
             group_id=group,
             auto_offset_reset=reset,
             enable_auto_commit=False,
@@ -97,7 +110,7 @@ class AioKafka:
 
     async def admin(self):
         if not self.lazy_admin:
-            self.lazy_admin = AIOKafkaAdminClient(**self.bootstrap)
+            self.lazy_admin = AIOKafkaAdminClient(**self.connection)
             await self.lazy_admin.start()
         return self.lazy_admin
 
@@ -151,7 +164,7 @@ class AioKafka:
     async def list_offsets(self, topic, partition, at):
         """Uses a consumer, because aiokafka's admin client cannot list offsets."""
         place = TopicPartition(topic, partition)
-        async with AIOKafkaConsumer(**self.bootstrap) as consumer:
+        async with AIOKafkaConsumer(**self.connection) as consumer:
             if at == "earliest":
                 return {"offset": (await consumer.beginning_offsets([place]))[place]}
             if at == "latest":
@@ -182,4 +195,5 @@ def expect_ok(code, message=None):
 
 
 logging.basicConfig(stream=sys.stderr, level=logging.WARNING)
+raise_logged_failures("aiokafka")
 serve(OnLoop(AioKafka(sys.argv[1])))

@@ -1,19 +1,52 @@
 """Drives confluent-kafka, which is librdkafka for Python."""
 
+import functools
 import sys
+import time
 
 import confluent_kafka
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaException, Producer, TopicPartition, admin
+from confluent_kafka import (
+    Consumer,
+    ConsumerGroupTopicPartitions,
+    KafkaError,
+    KafkaException,
+    Producer,
+    TopicPartition,
+    admin,
+)
 from line_loop import error_of, record_of, serve, to_bytes
+from security_settings import for_librdkafka
 
 TIMEOUT_S = 30
+# When librdkafka should ask for a token again. The broker goes by the token's own expiry.
+TOKEN_LIFETIME_S = 3_600
 SOURCE_OF_SET = admin.ConfigSource.DYNAMIC_TOPIC_CONFIG.value
+
+
+class Events:
+    """What librdkafka reports about one producer or consumer through callbacks."""
+
+    def __init__(self):
+        self.failed_logins = []
+        self.throttle_max_s = 0
+        self.callbacks = {"error_cb": self.on_error, "throttle_cb": self.on_throttle}
+
+    def on_error(self, error):
+        print(error, file=sys.stderr)
+        if error.code() in (KafkaError._AUTHENTICATION, KafkaError._SSL):
+            self.failed_logins.append(error)
+
+    def on_throttle(self, event):
+        self.throttle_max_s = max(self.throttle_max_s, event.throttle_time)
 
 
 class ConfluentKafka:
     def __init__(self, bootstrap):
-        self.bootstrap = {"bootstrap.servers": bootstrap}
-        self.admin = admin.AdminClient(self.bootstrap)
+        self.connection = self.plain = {"bootstrap.servers": bootstrap}
+
+    @functools.cached_property
+    def admin(self):
+        return admin.AdminClient(self.connection)
 
     def about(self):
         return {
@@ -22,9 +55,15 @@ class ConfluentKafka:
             "protocols": ["classic", "consumer"],
         }
 
+    def secure(self, **security):
+        self.connection = self.plain | for_librdkafka(**security)
+        if security["mechanism"] == "OAUTHBEARER":
+            self.connection["oauth_cb"] = lambda _: (security["secret"], time.time() + TOKEN_LIFETIME_S)
+
     def open_producer(self, acks, codec, idempotent):
         settings = {"acks": acks, "compression.type": codec, "enable.idempotence": idempotent}
-        self.producer = Producer({**self.bootstrap, **settings})
+        self.producer_events = Events()
+        self.producer = Producer(self.connection | self.producer_events.callbacks | settings)
 
     def send(self, topic, records):
         reports = [None] * len(records)
@@ -42,11 +81,18 @@ class ConfluentKafka:
                 timestamp=record["timestamp"] or 0,
                 on_delivery=reporter(place),
             )
-        self.producer.flush()
+        while self.producer.flush(0.1):
+            # librdkafka itself retries until the records time out.
+            if self.producer_events.failed_logins:
+                self.producer.purge()
+                raise KafkaException(self.producer_events.failed_logins[0])
         for error, _ in reports:
             if error:
                 raise KafkaException(error)
         return {"offsets": [None if offset is None or offset < 0 else offset for _, offset in reports]}
+
+    def producer_throttle(self):
+        return {"max_ms": self.producer_events.throttle_max_s * 1000}
 
     def close_producer(self):
         self.producer.flush()
@@ -59,7 +105,8 @@ class ConfluentKafka:
             settings["group.protocol"] = "consumer"
         else:
             settings |= {"session.timeout.ms": 6_000, "heartbeat.interval.ms": 500}
-        self.consumer = Consumer({**self.bootstrap, **settings})
+        self.consumer_events = Events()
+        self.consumer = Consumer(self.connection | self.consumer_events.callbacks | settings)
         if group:
             self.consumer.subscribe([topic])
         else:
@@ -70,14 +117,18 @@ class ConfluentKafka:
         first = self.consumer.poll(max_wait_ms / 1000)
         # A message without a value counts as false.
         messages = [] if first is None else [first, *self.consumer.consume(1_000, 0)]
+        errors = [message.error() for message in messages if message.error()] + self.consumer_events.failed_logins
         return {
             "records": [
                 record_of(m.partition(), m.offset(), m.timestamp()[1], m.key(), m.value(), m.headers())
                 for m in messages
                 if not m.error()
             ],
-            "errors": [error_of(m.error().name(), m.error().str())["error"] for m in messages if m.error()],
+            "errors": [error_of(error.name(), error.str())["error"] for error in errors],
         }
+
+    def consumer_throttle(self):
+        return {"max_ms": self.consumer_events.throttle_max_s * 1000}
 
     def assignment(self):
         return {"partitions": [place.partition for place in self.consumer.assignment()]}
@@ -147,6 +198,15 @@ class ConfluentKafka:
 
     def delete_records(self, topic, partition, before):
         self.wait(self.admin.delete_records([TopicPartition(topic, partition, before)]))
+
+    def authorized_operations(self, topic, group):
+        asked = {"include_authorized_operations": True}
+        found = {
+            "topic": self.wait(self.admin.describe_topics(confluent_kafka.TopicCollection([topic]), **asked)),
+            "group": self.wait(self.admin.describe_consumer_groups([group], **asked)),
+            "cluster": self.admin.describe_cluster(**asked).result(TIMEOUT_S),
+        }
+        return {resource: [allowed.name for allowed in one.authorized_operations] for resource, one in found.items()}
 
     def wait(self, futures):
         """Returns the result of a batch call with a single item."""

@@ -7,15 +7,25 @@ import kafka
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import ConfigResource
 from kafka.errors import KafkaError, for_code
+from kafka.net.sasl.oauth import AbstractTokenProvider
 from line_loop import error_of, record_of, serve, to_bytes
+from security_settings import for_pure_python, raise_logged_failures
 
 TIMEOUT_S = 120
 OFFSETS = {"earliest": -2, "latest": -1}
 
 
+class Token(AbstractTokenProvider):
+    def __init__(self, value):
+        self.value = value
+
+    def token(self):
+        return self.value
+
+
 class KafkaPython:
     def __init__(self, bootstrap):
-        self.bootstrap = {"bootstrap_servers": bootstrap.split(",")}
+        self.connection = self.plain = {"bootstrap_servers": bootstrap.split(",")}
         self.lazy_admin = None
 
     def about(self):
@@ -26,10 +36,13 @@ class KafkaPython:
             "lacks": ["null headers", "records without key and value"],
         }
 
+    def secure(self, **security):
+        self.connection = self.plain | for_pure_python(Token, **security)
+
     def open_producer(self, acks, codec, idempotent):
         self.is_told_offsets = acks != "0"  # With acks=0, kafka-python invents offsets.
         self.producer = KafkaProducer(
-            **self.bootstrap,
+            **self.connection,
             acks=acks if acks == "all" else int(acks),
             compression_type=None if codec == "none" else codec,
             enable_idempotence=idempotent,
@@ -55,7 +68,7 @@ class KafkaPython:
 
     def open_consumer(self, topic, group, reset, protocol):
         self.consumer = KafkaConsumer(
-            **self.bootstrap,
+            **self.connection,
             group_id=group,
             auto_offset_reset=reset,
             enable_auto_commit=False,
@@ -91,7 +104,7 @@ class KafkaPython:
 
     @property
     def admin(self):
-        self.lazy_admin = self.lazy_admin or KafkaAdminClient(**self.bootstrap)
+        self.lazy_admin = self.lazy_admin or KafkaAdminClient(**self.connection)
         return self.lazy_admin
 
     def create_topic(self, topic, partitions, configs):
@@ -149,4 +162,5 @@ class KafkaPython:
 
 
 logging.basicConfig(stream=sys.stderr, level=logging.WARNING)
+raise_logged_failures("kafka.net.manager")
 serve(KafkaPython(sys.argv[1]))

@@ -9,6 +9,7 @@ import sys
 import threading
 
 from line_loop import serve, to_bytes
+from security_settings import for_librdkafka
 
 TIMEOUT_S = 60
 # They occur in no record.
@@ -18,7 +19,7 @@ OFFSETS = {"earliest": -2, "latest": -1}
 
 class Kcat:
     def __init__(self, bootstrap):
-        self.kcat = ["kcat", "-b", bootstrap]
+        self.kcat = self.plain = ["kcat", "-b", bootstrap]
 
     def about(self):
         text = self.run("-V")
@@ -30,8 +31,17 @@ class Kcat:
             "lacks": ["own timestamps", "binary headers"],
         }
 
+    def secure(self, **security):
+        if security["mechanism"] == "OAUTHBEARER":
+            raise NotImplementedError("it cannot be given a signed token")
+        settings = [f"{name}={value}" for name, value in for_librdkafka(**security).items()]
+        self.kcat = [*self.plain, *flags("-X", settings)]
+
+    def use_file(self, path):
+        self.kcat = ["kcat", "-F", path]
+
     def run(self, *arguments, data=None):
-        done = subprocess.run([*self.kcat, *arguments], input=data, capture_output=True, timeout=TIMEOUT_S)
+        done = subprocess.run([*self.kcat, *arguments], input=data, capture_output=True, timeout=TIMEOUT_S, check=False)
         said = done.stderr.decode("latin-1")
         if done.returncode:
             raise RuntimeError(said)

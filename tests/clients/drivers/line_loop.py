@@ -17,7 +17,9 @@ def answer(driver, name, arguments, code_of):
         return error_of("NOT_IN_CLIENT", f"it has no {name}")
     try:
         return method(**arguments) or {}
-    except Exception as error:  # The scenario decides whether it is a failure.
+    except NotImplementedError as lack:
+        return error_of("NOT_IN_CLIENT", str(lack))
+    except Exception as error:  # noqa: BLE001 (the scenario decides whether it is a failure)
         return error_of(code_of(error), str(error))
 
 

@@ -32,6 +32,7 @@ public final class Answers {
             new RecordCalls(interview).make();
             new GroupCalls(interview).make();
             new ClusterCalls(interview).make();
+            new SecurityCalls(interview).make();
             return interview.answers;
         }
     }

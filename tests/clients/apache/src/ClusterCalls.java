@@ -13,21 +13,10 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.TopicPartitionReplica;
-import org.apache.kafka.common.acl.AccessControlEntry;
-import org.apache.kafka.common.acl.AclBinding;
-import org.apache.kafka.common.acl.AclBindingFilter;
-import org.apache.kafka.common.acl.AclOperation;
-import org.apache.kafka.common.acl.AclPermissionType;
-import org.apache.kafka.common.quota.ClientQuotaAlteration;
-import org.apache.kafka.common.quota.ClientQuotaEntity;
-import org.apache.kafka.common.quota.ClientQuotaFilter;
-import org.apache.kafka.common.resource.PatternType;
-import org.apache.kafka.common.resource.ResourcePattern;
-import org.apache.kafka.common.resource.ResourceType;
 
 /**
  * The calls of kafka-cluster, -features, -metadata-quorum, -broker-api-versions, -log-dirs, -reassign-partitions,
- * -leader-election, -acls and -transactions, and of a console's pages of brokers.
+ * -leader-election and -transactions, and of a console's pages of brokers.
  */
 final class ClusterCalls {
     private static final TopicPartition PARTITION = new TopicPartition("placed", 0);
@@ -51,7 +40,6 @@ final class ClusterCalls {
         logDirectories();
         reassign();
         elect();
-        security();
         transactions();
     }
 
@@ -128,23 +116,6 @@ final class ClusterCalls {
         interview.ask("elect preferred leaders", () -> admin.electLeaders(ElectionType.PREFERRED, partitions).partitions());
         interview.ask("elect all preferred leaders", () -> admin.electLeaders(ElectionType.PREFERRED, null).partitions());
         interview.ask("elect unclean leader", () -> admin.electLeaders(ElectionType.UNCLEAN, Set.of(PARTITION)).partitions());
-    }
-
-    private void security() {
-        var acl = new AclBinding(
-            new ResourcePattern(ResourceType.TOPIC, PARTITION.topic(), PatternType.LITERAL),
-            new AccessControlEntry("User:ada", "*", AclOperation.READ, AclPermissionType.ALLOW));
-        interview.ask("acls: describe", () -> admin.describeAcls(AclBindingFilter.ANY).values());
-        interview.ask("acls: create", () -> admin.createAcls(List.of(acl)).all());
-        interview.ask("acls: delete", () -> admin.deleteAcls(List.of(acl.toFilter())).all());
-        interview.ask("credentials: describe users", () -> admin.describeUserScramCredentials().all());
-        interview.ask("credentials: describe tokens", () -> admin.describeDelegationToken().delegationTokens());
-        interview.ask("quotas: describe", () -> admin.describeClientQuotas(ClientQuotaFilter.all()).entities());
-        interview.ask("quotas: set", () -> {
-            var client = new ClientQuotaEntity(Map.of(ClientQuotaEntity.CLIENT_ID, "greedy"));
-            var rate = new ClientQuotaAlteration.Op("producer_byte_rate", 1e6);
-            return admin.alterClientQuotas(List.of(new ClientQuotaAlteration(client, List.of(rate)))).all();
-        });
     }
 
     private void transactions() {

@@ -23,7 +23,12 @@ var franzCodecs = map[string]kgo.CompressionCodec{
 
 var franzAcks = map[string]kgo.Acks{"0": kgo.NoAck(), "1": kgo.LeaderAck(), "all": kgo.AllISRAcks()}
 
-type franz struct{ bootstrap []string }
+type franz struct {
+	bootstrap []string
+	security  security
+}
+
+func (f franz) with(s security) client { return franz{f.bootstrap, s} }
 
 func (franz) about() object {
 	return object{
@@ -35,6 +40,7 @@ func (franz) about() object {
 
 func (f franz) connect(options ...kgo.Opt) (*kgo.Client, error) {
 	logger := kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, nil)
+	options = append(options, f.security.franzOptions()...)
 	return kgo.NewClient(append(options, kgo.SeedBrokers(f.bootstrap...), kgo.WithLogger(logger))...)
 }
 
@@ -55,6 +61,13 @@ func (f franz) openProducer(c command) (_ producer, err error) {
 	}
 	if p.client, err = f.connect(options...); err != nil {
 		return nil, err
+	}
+	if f.security.tls != nil {
+		// A produce call would retry a failed login or handshake for ever.
+		if err := p.client.Ping(context.Background()); err != nil {
+			p.client.Close()
+			return nil, err
+		}
 	}
 	return p, nil
 }

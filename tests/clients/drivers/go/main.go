@@ -53,10 +53,13 @@ type command struct {
 	At         any
 	Before     int64
 	ValueBytes int `json:"value_bytes"`
+
+	CA, Certificate, Key, Mechanism, User, Secret string
 }
 
 type client interface {
 	about() object
+	with(s security) client
 	openProducer(c command) (producer, error)
 	openConsumer(c command) (consumer, error)
 	// Connects for each command, so that no answer comes from the client's cache of metadata.
@@ -89,7 +92,7 @@ func main() {
 		log.Fatal("usage: go-driver franz-go|sarama BOOTSTRAP")
 	}
 	bootstrap := strings.Split(os.Args[2], ",")
-	d := driver{client: map[string]client{"franz-go": franz{bootstrap}, "sarama": newSarama(bootstrap)}[os.Args[1]]}
+	d := driver{client: map[string]client{"franz-go": franz{bootstrap: bootstrap}, "sarama": newSarama(bootstrap)}[os.Args[1]]}
 	if d.client == nil {
 		log.Fatalf("unknown client %q", os.Args[1])
 	}
@@ -117,6 +120,10 @@ func (d *driver) carryOut(c command) (answer object, err error) {
 	switch c.Do {
 	case "about":
 		return d.client.about(), nil
+	case "secure":
+		var s security
+		s, err = loadSecurity(c)
+		d.client = d.client.with(s)
 	case "open_producer":
 		if d.producer != nil {
 			// `send` has reported its failure. Close it so that it does not keep retrying alongside the new producer.

@@ -13,12 +13,17 @@ const saramaIdempotentRetries = 300
 
 var saramaAcks = map[string]sarama.RequiredAcks{"0": sarama.NoResponse, "1": sarama.WaitForLocal, "all": sarama.WaitForAll}
 
-type saramaClient struct{ bootstrap []string }
+type saramaClient struct {
+	bootstrap []string
+	security  security
+}
 
 func newSarama(bootstrap []string) saramaClient {
 	sarama.Logger = log.Default()
-	return saramaClient{bootstrap}
+	return saramaClient{bootstrap: bootstrap}
 }
+
+func (s saramaClient) with(other security) client { return saramaClient{s.bootstrap, other} }
 
 func (saramaClient) about() object {
 	return object{
@@ -34,7 +39,7 @@ type saramaProducer struct {
 }
 
 func (s saramaClient) openProducer(c command) (producer, error) {
-	config := sarama.NewConfig()
+	config := s.security.saramaConfig()
 	config.Producer.Partitioner = sarama.NewManualPartitioner
 	config.Producer.Return.Successes = true
 	if c.Acks != "" {

@@ -8,7 +8,7 @@ import (
 )
 
 func (s saramaClient) administer(c command) (object, error) {
-	admin, err := sarama.NewClusterAdmin(s.bootstrap, sarama.NewConfig())
+	admin, err := sarama.NewClusterAdmin(s.bootstrap, s.security.saramaConfig())
 	if err != nil {
 		return nil, err
 	}

@@ -32,7 +32,7 @@ type delivery struct {
 }
 
 func (s saramaClient) openConsumer(c command) (consumer, error) {
-	config := sarama.NewConfig()
+	config := s.security.saramaConfig()
 	config.Consumer.Return.Errors = true
 	config.Consumer.Offsets.AutoCommit.Enable = false
 	config.Consumer.Group.Session.Timeout = sessionTimeout

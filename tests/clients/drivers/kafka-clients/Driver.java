@@ -18,6 +18,9 @@ import java.util.concurrent.Future;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.ConfigEntry;
+import org.apache.kafka.clients.admin.DescribeClusterOptions;
+import org.apache.kafka.clients.admin.DescribeConsumerGroupsOptions;
+import org.apache.kafka.clients.admin.DescribeTopicsOptions;
 import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.OffsetSpec;
@@ -27,6 +30,8 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.Metric;
+import org.apache.kafka.common.MetricName;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
@@ -37,13 +42,13 @@ public final class Driver {
     private static final ObjectMapper JSON = new ObjectMapper();
 
     private final String bootstrap;
-    private final Admin admin;
+    private Map<String, Object> security = Map.of();
+    private Admin lazyAdmin;
     private KafkaProducer<byte[], byte[]> producer;
     private KafkaConsumer<byte[], byte[]> consumer;
 
     private Driver(String bootstrap) {
         this.bootstrap = bootstrap;
-        this.admin = Admin.create(settings());
     }
 
     public static void main(String[] arguments) throws Exception {
@@ -79,8 +84,11 @@ public final class Driver {
                 answer.set("codecs", JSON.valueToTree(List.of("none", "gzip", "snappy", "lz4", "zstd")));
                 answer.set("protocols", JSON.valueToTree(List.of("classic", "consumer")));
             }
+            case "secure" -> security = Security.settingsOf(command);
             case "open_producer" -> openProducer(command);
             case "send" -> send(topic, command.get("records"), answer.putArray("offsets"));
+            case "producer_throttle" -> answer.put("max_ms", metric(producer.metrics(), "produce-throttle-time-max"));
+            case "consumer_throttle" -> answer.put("max_ms", metric(consumer.metrics(), "fetch-throttle-time-max"));
             case "close_producer" -> producer.close();
             case "open_consumer" -> openConsumer(topic, command);
             case "poll" -> poll(command.get("max_wait_ms").asLong(), answer);
@@ -94,43 +102,58 @@ public final class Driver {
                 Map<String, String> configs = new HashMap<>();
                 command.get("configs").properties().forEach(config -> configs.put(config.getKey(), config.getValue().asText()));
                 NewTopic created = new NewTopic(topic, command.get("partitions").asInt(), (short) -1).configs(configs);
-                admin.createTopics(List.of(created)).all().get();
+                admin().createTopics(List.of(created)).all().get();
             }
             case "describe_topic" -> answer.put("partitions",
-                    admin.describeTopics(List.of(topic)).allTopicNames().get().get(topic).partitions().size());
-            case "delete_topic" -> admin.deleteTopics(List.of(topic)).all().get();
+                    admin().describeTopics(List.of(topic)).allTopicNames().get().get(topic).partitions().size());
+            case "delete_topic" -> admin().deleteTopics(List.of(topic)).all().get();
             case "add_partitions" ->
-                admin.createPartitions(Map.of(topic, NewPartitions.increaseTo(command.get("total").asInt()))).all().get();
+                admin().createPartitions(Map.of(topic, NewPartitions.increaseTo(command.get("total").asInt()))).all().get();
             case "describe_configs" -> describeConfigs(topic, answer);
             case "set_config" -> alterConfig(topic, command, command.get("value").asText(), AlterConfigOp.OpType.SET);
             case "delete_config" -> alterConfig(topic, command, null, AlterConfigOp.OpType.DELETE);
             case "list_groups" -> {
                 ArrayNode groups = answer.putArray("groups");
-                admin.listGroups().all().get().forEach(found -> groups.add(found.groupId()));
+                admin().listGroups().all().get().forEach(found -> groups.add(found.groupId()));
             }
             case "describe_group" -> {
-                var found = admin.describeConsumerGroups(List.of(group)).all().get().get(group);
+                var found = admin().describeConsumerGroups(List.of(group)).all().get().get(group);
                 answer.put("state", found.groupState().toString()).put("members", found.members().size());
             }
             case "committed" -> {
                 ObjectNode offsets = answer.putObject("offsets");
-                admin.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata().get().forEach((partition, committed) -> {
+                admin().listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata().get().forEach((partition, committed) -> {
                     if (partition.topic().equals(topic)) {
                         offsets.put(String.valueOf(partition.partition()), committed.offset());
                     }
                 });
             }
-            case "delete_group" -> admin.deleteConsumerGroups(List.of(group)).all().get();
+            case "delete_group" -> admin().deleteConsumerGroups(List.of(group)).all().get();
             case "list_offsets" ->
-                answer.put("offset", admin.listOffsets(Map.of(place, specOf(command.get("at")))).all().get().get(place).offset());
+                answer.put("offset", admin().listOffsets(Map.of(place, specOf(command.get("at")))).all().get().get(place).offset());
             case "delete_records" ->
-                admin.deleteRecords(Map.of(place, RecordsToDelete.beforeOffset(command.get("before").asLong()))).all().get();
+                admin().deleteRecords(Map.of(place, RecordsToDelete.beforeOffset(command.get("before").asLong()))).all().get();
+            case "authorized_operations" -> authorizedOperations(topic, group, answer);
             default -> answer.putObject("error").put("code", "NOT_IN_CLIENT").put("message", "it has no " + command.get("do"));
         }
     }
 
     private Map<String, Object> settings() {
-        return new HashMap<>(Map.of("bootstrap.servers", bootstrap));
+        Map<String, Object> settings = new HashMap<>(security);
+        settings.put("bootstrap.servers", bootstrap);
+        return settings;
+    }
+
+    private Admin admin() {
+        if (lazyAdmin == null) {
+            lazyAdmin = Admin.create(settings());
+        }
+        return lazyAdmin;
+    }
+
+    private static long metric(Map<MetricName, ? extends Metric> metrics, String name) {
+        var found = metrics.values().stream().filter(metric -> metric.metricName().name().equals(name)).findAny().orElseThrow();
+        return ((Number) found.metricValue()).longValue();
     }
 
     private void openProducer(JsonNode command) {
@@ -206,7 +229,7 @@ public final class Driver {
 
     private void describeConfigs(String topic, ObjectNode answer) throws Exception {
         ConfigResource resource = new ConfigResource(ConfigResource.Type.TOPIC, topic);
-        for (ConfigEntry entry : admin.describeConfigs(List.of(resource)).all().get().get(resource).entries()) {
+        for (ConfigEntry entry : admin().describeConfigs(List.of(resource)).all().get().get(resource).entries()) {
             boolean isSet = entry.source() == ConfigEntry.ConfigSource.DYNAMIC_TOPIC_CONFIG;
             answer.putObject(entry.name()).put("value", entry.value()).put("is_set", isSet);
         }
@@ -215,7 +238,17 @@ public final class Driver {
     private void alterConfig(String topic, JsonNode command, String value, AlterConfigOp.OpType type) throws Exception {
         AlterConfigOp change = new AlterConfigOp(new ConfigEntry(command.get("name").asText(), value), type);
         ConfigResource resource = new ConfigResource(ConfigResource.Type.TOPIC, topic);
-        admin.incrementalAlterConfigs(Map.of(resource, List.of(change))).all().get();
+        admin().incrementalAlterConfigs(Map.of(resource, List.of(change))).all().get();
+    }
+
+    private void authorizedOperations(String topic, String group, ObjectNode answer) throws Exception {
+        var topics = admin().describeTopics(List.of(topic), new DescribeTopicsOptions().includeAuthorizedOperations(true));
+        answer.set("topic", JSON.valueToTree(topics.allTopicNames().get().get(topic).authorizedOperations()));
+        var groupOptions = new DescribeConsumerGroupsOptions().includeAuthorizedOperations(true);
+        var groups = admin().describeConsumerGroups(List.of(group), groupOptions);
+        answer.set("group", JSON.valueToTree(groups.all().get().get(group).authorizedOperations()));
+        var cluster = admin().describeCluster(new DescribeClusterOptions().includeAuthorizedOperations(true));
+        answer.set("cluster", JSON.valueToTree(cluster.authorizedOperations().get()));
     }
 
     private static OffsetSpec specOf(JsonNode at) {

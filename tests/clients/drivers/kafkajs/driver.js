@@ -3,6 +3,7 @@
 // It has no consumers without a group, and none that stop at an offset out of range: such a consumer here has a group of its own,
 // and what kafkajs logs before it resets the offset counts as an error.
 
+const fs = require('node:fs')
 const readline = require('node:readline')
 const { randomUUID } = require('node:crypto')
 const { Kafka, CompressionTypes, CompressionCodecs, ConfigResourceTypes, logLevel } = require('kafkajs')
@@ -27,18 +28,18 @@ const SOURCE_OF_SET = 1
 let errors = []
 const logCreator = () => entry => {
   if (/out of range/i.test(entry.log.message)) errors.push({ code: 'OFFSET_OUT_OF_RANGE', message: entry.log.message })
+  // The consumer itself reports only that it found no coordinator.
+  if (/group authorization/i.test(entry.log.error)) errors.push({ code: 'GROUP_AUTHORIZATION_FAILED', message: entry.log.error })
   console.error(entry.log.timestamp, entry.label, entry.log.message, entry.log.error ?? '')
 }
-const kafka = new Kafka({
-  brokers: process.argv[2].split(','),
-  logLevel: logLevel.WARN,
-  logCreator,
-  // A crashed consumer restarts after its last retry delay, which by default reaches 30 s.
-  retry: { maxRetryTime: 1000 },
-})
+const brokers = process.argv[2].split(',')
+// A crashed consumer restarts after its last retry delay, which by default reaches 30 s.
+const newKafka = options => new Kafka({ logLevel: logLevel.WARN, logCreator, retry: { maxRetryTime: 1000 }, ...options })
+let kafka = newKafka({ brokers })
 // kafkajs leaves its group before a restart, and does not catch the error from a stale coordinator.
 process.on('unhandledRejection', error => console.error('unhandled', error))
 
+const errorOf = error => ({ code: error.type ?? error.name, message: error.message })
 const toBuffer = text => (text === null ? null : Buffer.from(text, 'latin1'))
 const toText = buffer => (buffer === null ? null : buffer.toString('latin1'))
 
@@ -71,6 +72,17 @@ const commands = {
     protocols: ['classic'],
     lacks: ['null headers', 'consumers without a group'],
   }),
+
+  secure({ ca, certificate, key, mechanism, user, secret }) {
+    const read = path => (path === null ? undefined : fs.readFileSync(path, 'utf8'))
+    const login = { username: user, password: secret, oauthBearerProvider: async () => ({ value: secret }) }
+    const sasl = mechanism === null ? undefined : { mechanism: mechanism.toLowerCase(), ...login }
+    kafka = newKafka({ brokers, ssl: { ca: read(ca), cert: read(certificate), key: read(key) }, sasl })
+  },
+
+  use_file({ path }) {
+    kafka = newKafka(JSON.parse(fs.readFileSync(path, 'utf8')))
+  },
 
   async open_producer({ acks, codec, idempotent }) {
     settings = { acks: ACKS[acks], compression: CompressionTypes[CODECS[codec]] }
@@ -107,6 +119,9 @@ const commands = {
       allowAutoTopicCreation: false,
       // The consumer stops only after its last fetch returns.
       maxWaitTimeInMs: 500,
+    })
+    consumer.on(consumer.events.CRASH, ({ payload: { error, restart } }) => {
+      if (!restart) errors.push(errorOf(error.cause ?? error))
     })
     topicRead = topic
     records = []
@@ -224,7 +239,7 @@ async function answer({ do: name, ...args }) {
   try {
     return (await commands[name](args)) || {}
   } catch (error) {
-    return { error: { code: error.type ?? error.name, message: error.message } }
+    return { error: errorOf(error) }
   }
 }
 

@@ -10,12 +10,13 @@ use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 use serde_json::{Value, json};
 
 use crate::record::Record;
+use crate::security::Callbacks;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const RECORDS_MAX: usize = 1_000;
 
 pub struct Reader {
-    consumer: BaseConsumer,
+    consumer: BaseConsumer<Callbacks>,
 }
 
 impl Reader {
@@ -42,7 +43,7 @@ impl Reader {
                 .set("session.timeout.ms", "6000")
                 .set("heartbeat.interval.ms", "500");
         }
-        let consumer: BaseConsumer = config.create()?;
+        let consumer: BaseConsumer<_> = config.create_with_context(Callbacks::default())?;
         if group.is_some() {
             consumer.subscribe(&[topic])?;
         } else {

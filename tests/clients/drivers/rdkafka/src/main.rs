@@ -4,6 +4,7 @@ mod admin;
 mod consumer;
 mod producer;
 mod record;
+mod security;
 
 use std::io;
 
@@ -18,11 +19,13 @@ use crate::admin::{Admin, AdminCommand};
 use crate::consumer::Reader;
 use crate::producer::Sender;
 use crate::record::Record;
+use crate::security::Security;
 
 #[derive(Deserialize)]
 #[serde(tag = "do", rename_all = "snake_case")]
 enum Command {
     About,
+    Secure(Security),
     OpenProducer {
         acks: String,
         codec: String,
@@ -49,8 +52,11 @@ enum Command {
 }
 
 struct Driver {
+    /// Only the bootstrap address.
+    plain: ClientConfig,
     config: ClientConfig,
-    admin: Admin,
+    /// Connects at the first admin call.
+    admin: Option<Admin>,
     sender: Option<Sender>,
     reader: Option<Reader>,
 }
@@ -60,8 +66,9 @@ fn main() -> Result<()> {
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", bootstrap);
     let mut driver = Driver {
-        admin: Admin::new(&config)?,
+        plain: config.clone(),
         config,
+        admin: None,
         sender: None,
         reader: None,
     };
@@ -84,6 +91,11 @@ impl Driver {
                 "codecs": ["none", "gzip", "snappy", "lz4", "zstd"],
                 "protocols": ["classic", "consumer"],
             })),
+            Command::Secure(security) => {
+                self.config = self.plain.clone();
+                security.apply(&mut self.config);
+                Ok(Value::Null)
+            }
             Command::OpenProducer {
                 acks,
                 codec,
@@ -114,7 +126,12 @@ impl Driver {
                 self.reader = None;
                 Ok(Value::Null)
             }
-            Command::Admin(command) => self.admin.carry_out(command),
+            Command::Admin(command) => {
+                if self.admin.is_none() {
+                    self.admin = Some(Admin::new(&self.config)?);
+                }
+                opened(&mut self.admin)?.carry_out(command)
+            }
         }
     }
 }

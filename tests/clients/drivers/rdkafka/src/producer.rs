@@ -1,16 +1,21 @@
 //! The producer.
 
+use std::thread;
+use std::time::Duration;
+
 use anyhow::Result;
 use futures_executor::block_on;
 use rdkafka::ClientConfig;
 use rdkafka::message::{Header, OwnedHeaders};
-use rdkafka::producer::{DeliveryFuture, FutureProducer, FutureRecord};
+use rdkafka::producer::{DeliveryFuture, FutureProducer, FutureRecord, Producer};
 use serde_json::{Value, json};
 
 use crate::record::{Record, to_bytes};
+use crate::security::Callbacks;
 
 pub struct Sender {
-    producer: FutureProducer,
+    producer: FutureProducer<Callbacks>,
+    callbacks: Callbacks,
 }
 
 impl Sender {
@@ -18,8 +23,12 @@ impl Sender {
         let mut config = config.clone();
         config.set("acks", acks).set("compression.type", codec);
         config.set("enable.idempotence", idempotent.to_string());
-        let producer = config.create()?;
-        Ok(Self { producer })
+        let callbacks = Callbacks::default();
+        let producer = config.create_with_context(callbacks.clone())?;
+        Ok(Self {
+            producer,
+            callbacks,
+        })
     }
 
     /// Sends all, then waits for all.
@@ -28,6 +37,10 @@ impl Sender {
             .iter()
             .map(|record| self.send_one(topic, record))
             .collect::<Result<_>>()?;
+        while self.producer.in_flight_count() > 0 {
+            self.callbacks.check_login()?;
+            thread::sleep(Duration::from_millis(2));
+        }
         let mut offsets = Vec::new();
         for delivery in sent {
             let delivery = block_on(delivery)?.map_err(|(error, _)| error)?;
