@@ -12,6 +12,7 @@ pub(crate) mod produce;
 pub(crate) mod security;
 pub(crate) mod topic;
 
+use strandline_client::Operation;
 use tokio::runtime::Builder;
 
 use crate::arguments::{Cli, CliCommand, GlobalArgs};
@@ -59,8 +60,11 @@ fn with_session(global: &GlobalArgs, command: CliCommand) -> Result<(), CliError
         let session = CliSession::open(profile, global.format()).await?;
         match command {
             CliCommand::Topic(command) => topic::run(command, &session).await,
-            CliCommand::Produce(args) => produce::run(args, &session).await,
-            CliCommand::Consume(args) => consume::run(args, &session).await,
+            CliCommand::Produce(args) => (produce::run(args, &session).await)
+                .map_err(|error| error.needing(Operation::Write)),
+            CliCommand::Consume(args) => {
+                (consume::run(args, &session).await).map_err(|error| error.needing(Operation::Read))
+            }
             CliCommand::Group(command) => group::run(command, &session).await,
             CliCommand::Cluster(command) => cluster::run(command, &session).await,
             CliCommand::Security(command) => security::run(command, &session).await,

@@ -7,6 +7,7 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 
 use serde::Serialize;
+use strandline_client::Operation;
 
 use crate::arguments::OutputFormat;
 
@@ -74,6 +75,23 @@ impl CliError {
     #[must_use]
     pub(crate) fn followed_by(mut self, words: &str) -> Self {
         self.message = format!("{}; {words}", self.message);
+        self
+    }
+
+    /// Makes a refusal to describe a topic name `operation` instead. A command looks its topic up first, but the user
+    /// should ask for the right that the whole command needs, which implies Describe.
+    #[must_use]
+    pub(crate) fn needing(mut self, operation: Operation) -> Self {
+        const LOOKUP: &str = " describe topic ";
+        let is_missing_grant = |remedy: &String| {
+            remedy.starts_with("strand security allow ") && remedy.contains(LOOKUP)
+        };
+        if self.facts.get("remedy").is_some_and(is_missing_grant) {
+            let needed = format!(" {operation} topic ");
+            let texts = self.facts.values_mut().chain([&mut self.message]);
+            texts.for_each(|text| *text = text.replace(LOOKUP, &needed));
+            self = self.with("operation", operation);
+        }
         self
     }
 
