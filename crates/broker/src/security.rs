@@ -106,6 +106,11 @@ impl Broker {
         self.security.applied.stamp().is_closed()
     }
 
+    /// Sets whether another broker reports a closed cluster. That counts like `assume_closed`, until registration.
+    pub fn set_reported_closed(&self, is_closed: bool) {
+        self.security.applied.set_reported_closed(is_closed);
+    }
+
     /// Waits until [`Broker::is_closed`] differs from `from`, and returns the new value. Cancel safe.
     pub async fn closed_changed(&self, from: bool) -> bool {
         self.security.applied.wait_for_closed(!from).await;

@@ -3,4 +3,5 @@
 mod change;
 mod machine;
 
+pub(crate) use change::{LEADER_RETRY, LEADER_WAIT_MAX};
 pub(crate) use machine::ClusterMachine;

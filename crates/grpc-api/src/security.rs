@@ -3,6 +3,7 @@
 mod quotas;
 mod report;
 mod rules;
+mod spread;
 mod tokens;
 mod users;
 
@@ -49,7 +50,9 @@ impl SecurityService {
         change: AccessChange,
     ) -> Result<AccessChanged, v1::Error> {
         let changed = self.broker.change_access(caller, change).await;
-        changed.map_err(not_changed)
+        let changed = changed.map_err(not_changed)?;
+        self.spread().await;
+        Ok(changed)
     }
 }
 

@@ -121,7 +121,7 @@ impl PeerContext {
     }
 }
 
-/// Removes unknown brokers that stay disconnected, until the network stops.
+/// Removes unknown brokers that stay disconnected, and old reports of a closed cluster, until the network stops.
 pub(crate) async fn remove_disconnected(shared: Arc<PeerContext>) {
     let forget_after = shared.settings.limits.forget_after;
     let mut stopped = shared.stop.subscribe();
@@ -131,6 +131,7 @@ pub(crate) async fn remove_disconnected(shared: Arc<PeerContext>) {
             () = sleep(forget_after / 4) => {}
             _ = stopped.wait_for(|stop| *stop) => return,
         }
+        shared.closed_reports.expire(&shared.settings);
         let now = Instant::now();
         let known = shared.known_brokers();
         let is_gone =

@@ -38,6 +38,8 @@ pub struct Hello {
     pub advertised_peer: String,
     /// `host:port` for clients.
     pub advertised_grpc: String,
+    /// Whether the broker is registered and its applied state is closed; never from an assumption.
+    pub is_closed: bool,
 }
 
 /// Checks peers against the cluster's metadata, for example for an older copy of a disk or a replaced disk. Called for
@@ -62,6 +64,7 @@ impl Hello {
             initial_brokers: settings.initial_brokers,
             advertised_peer: settings.advertised_peer.clone(),
             advertised_grpc: settings.advertised_grpc.clone(),
+            is_closed: false,
         }
     }
 
@@ -145,6 +148,7 @@ mod tests {
             initial_brokers: 3,
             advertised_peer: format!("host-{broker}:7701"),
             advertised_grpc: String::new(),
+            is_closed: false,
         }
     }
 

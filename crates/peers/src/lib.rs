@@ -20,6 +20,7 @@ mod address_book;
 mod admission;
 mod authentication;
 mod call_error;
+mod closed;
 #[doc(hidden)]
 pub mod conformance;
 mod dial;

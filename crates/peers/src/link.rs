@@ -15,6 +15,7 @@ use tonic::body::Body;
 
 use crate::Hello;
 use crate::authentication::until_tls_works;
+use crate::closed::ClosedExchange;
 use crate::dial::{self, Dialled, Jitter, PeerDialError};
 use crate::network::PeerContext;
 use crate::outbox::Outbox;
@@ -200,6 +201,7 @@ impl PeerLink {
             channel,
             is_encrypted,
         } = dialled;
+        let closed = ClosedExchange::begin(shared, is_encrypted, &hello);
         self.is_encrypted.store(is_encrypted, Ordering::Release);
         self.counters.connections.fetch_add(1, Ordering::Relaxed);
         (shared.last_refused.lock()).take_if(|(refuser, _)| *refuser == self.broker);
@@ -223,7 +225,7 @@ impl PeerLink {
         };
         let may_upgrade = !is_encrypted && shared.settings.tls.has_cluster_key();
         let ended = tokio::select! {
-            ended = self.read(shared, &hello, incoming) => ended,
+            ended = self.read(shared, &hello, incoming, closed) => ended,
             () = telling => LinkEnd::Stopped,
             () = until_tls_works(&shared.settings, self.broker, address), if may_upgrade => {
                 LinkEnd::Failed("it now accepts the cluster key, reconnecting with TLS".to_owned())
@@ -233,14 +235,20 @@ impl PeerLink {
         ended
     }
 
-    async fn read(&self, shared: &PeerContext, hello: &Hello, mut incoming: Incoming) -> LinkEnd {
+    async fn read(
+        &self,
+        shared: &PeerContext,
+        hello: &Hello,
+        mut incoming: Incoming,
+        mut closed: ClosedExchange,
+    ) -> LinkEnd {
         let mut recheck = shared.recheck.subscribe();
         loop {
             tokio::select! {
                 message = incoming.next() => match message {
                     Ok(message) => {
                         self.counters.received(incoming.frame_bytes as u64);
-                        if let Err(ended) = self.take(message) {
+                        if let Err(ended) = self.take(message, &mut closed) {
                             return ended;
                         }
                     }
@@ -249,6 +257,7 @@ impl PeerLink {
                     }
                     Err(error) => return LinkEnd::Failed(error.to_string()),
                 },
+                me = closed.next_hello() => self.outbox.send_control(PeerFrame::Hello(me)),
                 _ = recheck.changed() => {
                     let known = shared.roster.hello_of(self.broker);
                     if let Err(reason) = shared.check_peer(known.as_ref().unwrap_or(hello)) {
@@ -259,7 +268,7 @@ impl PeerLink {
         }
     }
 
-    fn take(&self, message: PeerFrame) -> Result<(), LinkEnd> {
+    fn take(&self, message: PeerFrame, closed: &mut ClosedExchange) -> Result<(), LinkEnd> {
         match message {
             PeerFrame::Reply(number, answer) => self.outbox.answered(number, answer),
             PeerFrame::HeartbeatReplies(replies) => {
@@ -267,6 +276,7 @@ impl PeerLink {
                     self.outbox.answered(number, answer);
                 }
             }
+            PeerFrame::Hello(hello) if closed.is_encrypted() => closed.record(hello.is_closed),
             PeerFrame::Refusal { reason } => return Err(LinkEnd::Refused(reason)),
             other => {
                 return Err(LinkEnd::Failed(format!(

@@ -26,6 +26,7 @@ use tokio::time::timeout;
 use crate::accept::{self, StreamFences};
 use crate::admission::{self, DuplicateBrokers};
 use crate::authentication::KeyRefusalLog;
+use crate::closed::ClosedReports;
 use crate::discovery;
 use crate::forming::{BootstrapEvent, PromiseRound};
 use crate::inboxes::Inboxes;
@@ -74,6 +75,7 @@ pub(crate) struct PeerContext {
     pub(crate) inboxes: Arc<Inboxes>,
     pub(crate) fences: StreamFences,
     pub(crate) duplicates: DuplicateBrokers,
+    pub(crate) closed_reports: ClosedReports,
     /// The last discovery error of each seed address.
     pub(crate) seed_errors: Mutex<BTreeMap<String, String>>,
     /// The last logged refusal of each broker.
@@ -126,6 +128,7 @@ impl PeerNetwork {
             inboxes: Arc::default(),
             fences: StreamFences::default(),
             duplicates: DuplicateBrokers::default(),
+            closed_reports: ClosedReports::default(),
             seed_errors: Mutex::default(),
             refusals: Mutex::default(),
             key_refusals: KeyRefusalLog::default(),
@@ -167,6 +170,11 @@ impl PeerNetwork {
     /// Every known peer, connected or not.
     pub fn peers(&self) -> Vec<KnownPeer> {
         self.shared.roster.all()
+    }
+
+    /// A peer's last `Hello`, connected or not.
+    pub fn hello_of(&self, broker: BrokerId) -> Option<Hello> {
+        self.shared.roster.hello_of(broker)
     }
 
     /// Whether a peer is connected and every stream with it, in either direction, uses the cluster key.
@@ -274,7 +282,10 @@ impl Drop for PeerNetwork {
 impl PeerContext {
     /// This broker's current `Hello`.
     pub(crate) fn me(&self) -> Hello {
-        self.me.lock().clone()
+        let known = *self.settings.tls.closed_knowledge().borrow();
+        let mut me = self.me.lock().clone();
+        me.is_closed = known.applied == Some(true);
+        me
     }
 
     pub(crate) fn standing(&self) -> MembershipStatus {

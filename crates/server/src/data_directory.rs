@@ -40,6 +40,7 @@ pub(crate) struct DataDirectory {
     stored: Arc<StoredIdentity>,
     closed: Arc<ClosedFile>,
     stopped_cleanly_before: bool,
+    previous_start_registered: bool,
     // Declared last: the fields above must drop before another process can take the lock.
     _lock: DirectoryLock,
 }
@@ -80,6 +81,9 @@ impl DataDirectory {
             });
         }
         let stopped_cleanly_before = stored.as_ref().is_none_or(|stored| stored.stopped_cleanly);
+        let previous_start_registered = stored
+            .as_ref()
+            .is_some_and(|stored| stored.epoch.is_registered);
         let identity = stored.unwrap_or_else(|| Identity {
             disk: DiskId::from_bytes(*uuid::Uuid::new_v4().as_bytes()),
             broker,
@@ -99,6 +103,7 @@ impl DataDirectory {
             stored: Arc::new(stored),
             closed: Arc::new(closed),
             stopped_cleanly_before,
+            previous_start_registered,
             _lock: lock,
         })
     }
@@ -160,6 +165,16 @@ impl DataDirectory {
     /// The epoch that this start registers with the cluster.
     pub(crate) fn epoch(&self) -> DiskEpoch {
         self.stored.read().epoch.presented
+    }
+
+    /// Whether the previous process recorded its registration.
+    pub(crate) fn previous_start_registered(&self) -> bool {
+        self.previous_start_registered
+    }
+
+    /// Whether any earlier process recorded its registration.
+    pub(crate) fn was_ever_registered(&self) -> bool {
+        self.epoch().number > 1
     }
 
     /// Whether the previous process recorded a clean shutdown.

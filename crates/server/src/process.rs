@@ -146,7 +146,7 @@ impl BrokerProcess {
                 return Err(refusal);
             }
         };
-        tls.set_closed(assume_closed);
+        tls.set_assumed_closed(assume_closed);
         let admin_socket = AdminSocket::open(&settings, assume_closed).await?;
         let process = Self {
             settings,

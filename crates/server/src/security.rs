@@ -7,7 +7,7 @@ mod exposure;
 mod jwt_keys;
 mod tls_files;
 
-pub(crate) use closed::{enforce_closed, record_closed, record_closed_changes};
+pub(crate) use closed::{enforce_closed, record_closed, record_closed_changes, share_assumptions};
 pub use exposure::ExposureError;
 pub(crate) use exposure::{ExposedListener, check_start, log_state};
 pub(crate) use jwt_keys::JwtKeyFile;

@@ -9,7 +9,7 @@ mod offsets;
 mod topics;
 mod users;
 
-pub use access::{AccessReport, AccessVerdict, RulesChanged, SecurityStatus};
+pub use access::{AccessReport, AccessVerdict, ClosedChanged, RulesChanged, SecurityStatus};
 pub use cluster::{BrokerDescription, BrokerState, ClusterDescription};
 pub use description::{
     ConfigDescription, DoubtState, PartitionDescription, ReplicaDoubt, TopicDescription,

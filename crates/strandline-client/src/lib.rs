@@ -41,11 +41,11 @@ mod wire;
 
 pub use admin::{
     AcceptedLoss, AccessReport, AccessVerdict, Admin, BrokerDescription, BrokerState,
-    ClusterDescription, ConfigDescription, CreatedTopic, DoubtState, GroupDescription,
-    GroupListing, GroupListings, GroupMember, GroupPartition, LeaderMove, LogStart, Move,
-    MoveState, NewTopic, OffsetPosition, OffsetsError, PartitionDescription, Reassigned,
-    Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RulesChanged, SecurityStatus,
-    TokenDescription, TopicChange, TopicDescription, UserDescription, UserUpdate,
+    ClosedChanged, ClusterDescription, ConfigDescription, CreatedTopic, DoubtState,
+    GroupDescription, GroupListing, GroupListings, GroupMember, GroupPartition, LeaderMove,
+    LogStart, Move, MoveState, NewTopic, OffsetPosition, OffsetsError, PartitionDescription,
+    Reassigned, Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RulesChanged,
+    SecurityStatus, TokenDescription, TopicChange, TopicDescription, UserDescription, UserUpdate,
 };
 pub use admin_socket::admin_socket_path;
 pub use batch_consumer::{

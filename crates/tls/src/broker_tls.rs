@@ -11,13 +11,14 @@ use model::access::{Secret, UserName};
 use parking_lot::{Mutex, RwLock};
 use rustls::{AlertDescription, CertificateError};
 use tokio::net::{TcpStream, ToSocketAddrs};
+use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::configs::TlsConfigs;
 use crate::files::TlsFiles;
 use crate::handshake::{self, HandshakeThreads, TlsHandshakeError, TlsPort};
 use crate::plain_sockets::PlainSockets;
-use crate::{Socket, TlsError, TlsSettings};
+use crate::{ClosedKnowledge, Socket, TlsError, TlsSettings};
 
 /// The first byte of a TLS connection. It begins no HTTP request, and as a Kafka length it would mean 369 MB.
 const HANDSHAKE_RECORD: u8 = 0x16;
@@ -28,6 +29,9 @@ const BROKER_THREADS: usize = 2;
 const DIAL_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 const SAME_KEY: &str = "give all brokers the same `cluster_key` file";
+const ONLY_ASSUMED: &str = "this broker assumes a closed cluster until it has joined; if the cluster is open, start \
+                            it with --insecure, or, if it has joined before, delete any file `closed` in its data \
+                            directory and restart it";
 
 /// Shared by all listeners and diallers of a broker. The default has no TLS.
 ///
@@ -121,9 +125,24 @@ impl BrokerTls {
     }
 
     /// While the cluster is closed, [`Self::dial_broker`] and [`Self::accept_peer`] return no plain socket. Closing
-    /// cuts those that they have returned.
+    /// cuts those that they have returned. Only for a registered broker's applied state: other brokers are told of it.
     pub fn set_closed(&self, is_closed: bool) {
-        self.0.plain.set_closed(is_closed);
+        self.0.plain.update(|known| known.applied = Some(is_closed));
+    }
+
+    /// Sets [`ClosedKnowledge::is_assumed`], which counts as closed until the first [`Self::set_closed`].
+    pub fn set_assumed_closed(&self, is_closed: bool) {
+        self.0.plain.update(|known| known.is_assumed = is_closed);
+    }
+
+    /// Sets [`ClosedKnowledge::is_reported`], which counts as closed until the first [`Self::set_closed`].
+    pub fn set_reported_closed(&self, is_closed: bool) {
+        self.0.plain.update(|known| known.is_reported = is_closed);
+    }
+
+    /// Follows what the three setters above have set.
+    pub fn closed_knowledge(&self) -> watch::Receiver<ClosedKnowledge> {
+        self.0.plain.subscribe()
     }
 
     /// Accepts TLS or plaintext on a client port; a client certificate is optional, but must verify. Returns at once
@@ -142,8 +161,8 @@ impl BrokerTls {
         let from = stream.peer_addr()?.ip().to_canonical();
         if !begins_tls(&stream).await? {
             if self.0.plain.is_closed() {
-                return Err(denied(format!(
-                    "the broker at {from} has no cluster key or another one, and the cluster is closed; {SAME_KEY}"
+                return Err(self.no_plaintext(&format!(
+                    "the broker at {from} has no cluster key or another one; {SAME_KEY}"
                 )));
             }
             return self.tracked(stream);
@@ -166,18 +185,18 @@ impl BrokerTls {
     pub async fn dial_broker(&self, address: &str) -> io::Result<Socket> {
         if !self.has_cluster_key() {
             if self.0.plain.is_closed() {
-                return Err(denied(format!(
-                    "the cluster is closed and this broker has no cluster key; {SAME_KEY}"
-                )));
+                let problem = format!("this broker has no cluster key; {SAME_KEY}");
+                return Err(self.no_plaintext(&problem));
             }
             return self.tracked(connect(address).await?);
         }
         let stream = connect(address).await?;
         let resolved = stream.peer_addr()?;
         match self.dial_tls(stream, address).await {
-            Err(error)
-                if error.kind() == ErrorKind::PermissionDenied && !self.0.plain.is_closed() =>
-            {
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                if self.0.plain.is_closed() {
+                    return Err(self.no_plaintext(&error.to_string()));
+                }
                 tracing::debug!(%error, "connecting to a broker without TLS");
                 self.tracked(connect(resolved).await?)
             }
@@ -243,6 +262,15 @@ impl BrokerTls {
             }
             between_brokers(address, error)
         })
+    }
+
+    /// Adds to a problem with the cluster key why plaintext is not used instead.
+    fn no_plaintext(&self, problem: &str) -> io::Error {
+        let cause = match self.0.plain.is_only_assumed_closed() {
+            true => ONLY_ASSUMED,
+            false => "the cluster is closed",
+        };
+        denied(format!("{problem}. Plaintext is refused because {cause}"))
     }
 
     fn tracked(&self, stream: TcpStream) -> io::Result<Socket> {

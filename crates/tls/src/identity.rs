@@ -6,8 +6,8 @@
 //! | cluster key | user | common name, and URI `strandline:user:SERIAL` |
 //! | operator's CA | user | common name |
 
-use model::BrokerId;
 use model::access::{ClientCertificate, UserName};
+use model::{BrokerId, Timestamp};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 
@@ -30,13 +30,24 @@ pub(crate) fn of_cluster_key(der: &[u8]) -> Option<ClientCertificate> {
     Some(ClientCertificate::User {
         name: common_name(&certificate)?,
         serial: Some(uri.strip_prefix(USER_URI)?.parse().ok()?),
+        expires: expiry(&certificate),
     })
 }
 
 /// The owner of a certificate that the operator's CA has signed. Its URIs mean nothing.
 pub(crate) fn of_client_ca(der: &[u8]) -> Option<ClientCertificate> {
-    let name = common_name(&parse(der).ok()?)?;
-    Some(ClientCertificate::User { name, serial: None })
+    let certificate = parse(der).ok()?;
+    Some(ClientCertificate::User {
+        name: common_name(&certificate)?,
+        serial: None,
+        expires: expiry(&certificate),
+    })
+}
+
+/// A certificate is valid throughout its last second (RFC 5280 §4.1.2.5).
+fn expiry(certificate: &X509Certificate<'_>) -> Timestamp {
+    let last_second = certificate.validity().not_after.timestamp();
+    Timestamp::from_millis(last_second.saturating_add(1).saturating_mul(1000))
 }
 
 pub(crate) fn parse(der: &[u8]) -> Result<X509Certificate<'_>, TlsError> {

@@ -23,4 +23,5 @@ pub use broker_tls::BrokerTls;
 pub use cluster_key::{BROKER_NAME, ClusterKey};
 pub use error::TlsError;
 pub use files::TlsSettings;
+pub use plain_sockets::ClosedKnowledge;
 pub use socket::{DetachedSocket, Socket};

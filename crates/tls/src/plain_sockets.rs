@@ -8,11 +8,29 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
+use tokio::sync::watch;
+
+/// What a broker knows about whether its cluster is closed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClosedKnowledge {
+    /// The applied state, once the broker is registered. It overrides the other two.
+    pub applied: Option<bool>,
+    /// Whether the data directory suggests a closed cluster.
+    pub is_assumed: bool,
+    /// Whether a registered, authenticated broker reports a closed cluster.
+    pub is_reported: bool,
+}
+
+impl ClosedKnowledge {
+    fn is_closed(self) -> bool {
+        self.applied.unwrap_or(self.is_assumed || self.is_reported)
+    }
+}
 
 #[derive(Default)]
 pub(crate) struct PlainSockets {
     /// Changes only under the lock of `open`, so that no socket is added after the others were cut.
-    is_closed: AtomicBool,
+    knowledge: watch::Sender<ClosedKnowledge>,
     open: Mutex<Vec<Weak<SocketCutoff>>>,
 }
 
@@ -26,13 +44,26 @@ pub(crate) struct SocketCutoff {
 
 impl PlainSockets {
     pub(crate) fn is_closed(&self) -> bool {
-        self.is_closed.load(Ordering::Acquire)
+        self.knowledge.borrow().is_closed()
     }
 
-    pub(crate) fn set_closed(&self, is_closed: bool) {
+    pub(crate) fn is_only_assumed_closed(&self) -> bool {
+        let known = *self.knowledge.borrow();
+        known.is_assumed && known.applied.is_none() && !known.is_reported
+    }
+
+    pub(crate) fn subscribe(&self) -> watch::Receiver<ClosedKnowledge> {
+        self.knowledge.subscribe()
+    }
+
+    pub(crate) fn update(&self, change: impl FnOnce(&mut ClosedKnowledge)) {
         let mut open = self.open.lock();
-        self.is_closed.store(is_closed, Ordering::Release);
-        if is_closed {
+        self.knowledge.send_if_modified(|known| {
+            let before = *known;
+            change(known);
+            *known != before
+        });
+        if self.is_closed() {
             for cutoff in open.drain(..).filter_map(|cutoff| cutoff.upgrade()) {
                 cutoff.is_cut.store(true, Ordering::Release);
                 // This fails only if the connection has already ended.

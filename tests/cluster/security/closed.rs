@@ -108,6 +108,18 @@ fn only_a_broker_with_the_key_gets_in_also_at_a_member_that_has_just_restarted()
     assert_eq!(cluster.readiness(with_other_key).unwrap().status, 503);
 }
 
+#[test]
+fn closing_names_the_broker_that_has_not_confirmed() {
+    let mut closed = ClosedCluster::start();
+    let cluster = &mut closed.cluster;
+    assert_eq!(cluster.terminate(2).code, Some(0));
+    eventually("a closing that broker 2 alone has not confirmed", || {
+        let ran = cluster.admin_at(0, &["security", "close", "--yes", "--json"]);
+        let error = ran.exits(5).json_error().to_string();
+        error.contains("from broker 2, which").then_some(())
+    });
+}
+
 /// Writes one record over a new connection. The error is the refusal's reason.
 fn write(login: &Login, address: &str, topic: &str) -> Result<(), String> {
     let batch = batch_of(topic, 0, ["record"]);

@@ -82,9 +82,7 @@ fn close_and_open(mut cluster: Cluster, mut load: Load) {
 
     admin(&cluster, "security close --yes");
     for id in cluster.ids() {
-        eventually("a closed broker", || {
-            refuses_anonymous(&cluster, id).then_some(())
-        });
+        assert!(refuses_anonymous(&cluster, id), "broker {id}");
     }
     load.await_progress();
     assert_app_was_never_refused(&cluster);

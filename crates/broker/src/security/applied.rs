@@ -53,12 +53,14 @@ pub(super) struct AccessView {
     pub(super) stamp: AccessStamp,
     has_state: bool,
     is_registered: bool,
+    is_reported_closed: bool,
     settings: SecuritySettings,
 }
 
 impl AccessView {
     fn next_stamp(&self) -> AccessStamp {
-        let is_assumed = self.settings.assume_closed && !self.is_registered;
+        let is_assumed =
+            (self.settings.assume_closed || self.is_reported_closed) && !self.is_registered;
         let is_closed = self.state.is_closed() || is_assumed;
         let is_in_use = is_closed || self.has_state || self.settings.has_cluster_key;
         let flag = |is_set: bool, flag: u64| if is_set { flag } else { 0 };
@@ -104,6 +106,10 @@ impl AppliedAccess {
         self.update(|view| view.settings = settings.clone());
     }
 
+    pub(super) fn set_reported_closed(&self, is_closed: bool) {
+        self.update(|view| view.is_reported_closed = is_closed);
+    }
+
     /// Declares the state current, which ends `assume_closed`.
     pub(crate) fn set_registered(&self) {
         self.update(|view| view.is_registered = true);
@@ -146,6 +152,15 @@ mod tests {
         assert!(applied.stamp().awaits_registration() && applied.stamp().is_in_use());
         applied.set_registered();
         assert!(!applied.stamp().is_closed() && !applied.stamp().is_in_use());
+    }
+
+    #[test]
+    fn another_brokers_report_counts_only_until_the_broker_is_registered() {
+        let applied = AppliedAccess::default();
+        applied.set_reported_closed(true);
+        assert!(applied.stamp().awaits_registration());
+        applied.set_registered();
+        assert!(!applied.stamp().is_closed());
     }
 
     #[test]

@@ -5,14 +5,16 @@ use std::time::Duration;
 
 use credentials::{scram, token};
 use metadata::{
-    AccessChange, AccessRefusal, Command, CommandReply, MetadataRefusal, TokenRecord, UserChange,
-    UserExpectation,
+    AccessChange, AccessRefusal, ClusterState, Command, CommandReply, MetadataRefusal, TokenRecord,
+    UserChange, UserExpectation,
 };
 use model::access::{QuotaChange, ScramCredential, ScramMechanism, Secret, UserName};
 use thiserror::Error;
+use tokio::time::{Instant, sleep};
 
 use super::Caller;
-use crate::{Broker, ChangeError};
+use crate::state::{LEADER_RETRY, LEADER_WAIT_MAX};
+use crate::{Broker, ChangeError, Formation};
 
 const PASSWORD_BYTES_MAX: usize = 1024;
 
@@ -81,19 +83,31 @@ impl Broker {
     }
 
     async fn propose_access(&self, command: Command) -> Result<AccessChanged, ChangeError> {
-        // Older brokers cannot read any access command in the log, so the first one is sent only if it has an effect.
-        let has_leader = self.metadata.status().serves || self.metadata.hears_leader();
-        let is_current = self.is_registered() && has_leader;
-        let unused = self.state(|state| state.access().is_none().then(|| state.clone()));
-        if let Some(mut trial) = unused.filter(|_| is_current)
-            && trial.apply(&command)?.effects.is_empty()
+        // Older brokers cannot read any access command in the log, so the first one is sent only if it counts a change.
+        if let Some(mut trial) = self.state_without_access().await?
+            && counts(&trial.apply(&command)?.answer)? == AccessChanged::default()
         {
             return Ok(AccessChanged::default());
         }
-        match self.change(command).await? {
-            CommandReply::AccessChanged { added, removed } => Ok(AccessChanged { added, removed }),
-            _ => Err(ChangeError::OutcomeUnknown),
+        counts(&self.change(command).await?)
+    }
+
+    /// A copy of the state if it has no access part. Waits for a leader, without which that may be stale.
+    async fn state_without_access(&self) -> Result<Option<ClusterState>, ChangeError> {
+        let deadline = Instant::now() + LEADER_WAIT_MAX;
+        let is_unused = |state: &ClusterState| state.access().is_none();
+        while self.state(is_unused) {
+            let has_leader = self.metadata.status().serves || self.metadata.hears_leader();
+            if self.is_registered() && has_leader {
+                self.refresh_metadata().await;
+                return Ok(self.state(|state| is_unused(state).then(|| state.clone())));
+            }
+            if Instant::now() >= deadline {
+                return Err(ChangeError::NoQuorum);
+            }
+            sleep(LEADER_RETRY).await;
         }
+        Ok(None)
     }
 
     /// Creates a token for an existing user. The cluster keeps only the digest of the secret.
@@ -152,15 +166,15 @@ impl Broker {
             )];
         }
         let has_key = self.settings.security.has_cluster_key;
-        let others = self.other_brokers();
         let mut obstacles = Vec::new();
-        if !has_key && !others.is_empty() {
+        // Even without other brokers: with peers configured, a closed broker does not start again without the key.
+        if !has_key && self.settings.formation != Formation::Alone {
             obstacles.push(format!(
                 "broker {here} has no cluster key; create one with `strand security key`, and restart every broker \
                  with it as `cluster_key`"
             ));
         }
-        for broker in others {
+        for broker in self.other_brokers() {
             if !self.gossip.is_reachable(broker) {
                 obstacles.push(format!(
                     "broker {broker} is down; start it with the cluster key, or decommission it"
@@ -173,6 +187,13 @@ impl Broker {
             }
         }
         obstacles
+    }
+}
+
+fn counts(answer: &CommandReply) -> Result<AccessChanged, ChangeError> {
+    match *answer {
+        CommandReply::AccessChanged { added, removed } => Ok(AccessChanged { added, removed }),
+        _ => Err(ChangeError::OutcomeUnknown),
     }
 }
 

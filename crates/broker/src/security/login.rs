@@ -60,11 +60,13 @@ impl UserLogin {
 }
 
 impl BrokerSecurity {
-    /// `None` unless the client's certificate names an existing user.
+    /// `None` unless the client's certificate names an existing user and has not expired.
     pub(super) fn certificate_login(&self, origin: &ClientOrigin) -> Option<UserLogin> {
-        let (name, serial) = origin.certified_user()?;
-        let login = self.issued_login(name)?;
-        (serial.is_none_or(|serial| serial == login.serial)).then_some(login)
+        let (name, serial, expires) = origin.certified_user()?;
+        let mut login = self.issued_login(name)?;
+        login.expires = Some(expires);
+        let is_same_user = serial.is_none_or(|serial| serial == login.serial);
+        (is_same_user && self.clock.now() < expires).then_some(login)
     }
 
     fn issued_login(&self, name: &UserName) -> Option<UserLogin> {
@@ -125,8 +127,16 @@ impl Broker {
         let principal = match &origin.certificate {
             None => Principal::Anonymous,
             Some(ClientCertificate::Broker(broker)) => Principal::Broker(*broker),
-            Some(ClientCertificate::User { name, serial }) => {
+            Some(ClientCertificate::User {
+                name,
+                serial,
+                expires,
+            }) => {
                 let failure = match serial {
+                    _ if *expires <= security.clock.now() => LoginFailure::failed(
+                        None,
+                        format_args!("that of user `{name}` has expired"),
+                    ),
                     None => LoginFailure::missing_user(name.as_str()),
                     Some(_) => {
                         LoginFailure::failed(None, format_args!("user `{name}` was deleted"))

@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
+use model::Timestamp;
 use model::access::{ClientCertificate, UserName};
 
 /// What a listener knows about a connection before any login.
@@ -18,10 +19,14 @@ pub struct ClientOrigin {
 }
 
 impl ClientOrigin {
-    /// The user that the certificate names, and its serial number if the certificate has one.
-    pub(super) fn certified_user(&self) -> Option<(&UserName, Option<u64>)> {
+    /// The user that the certificate names, its serial number if the certificate has one, and the expiry.
+    pub(super) fn certified_user(&self) -> Option<(&UserName, Option<u64>, Timestamp)> {
         match self.certificate.as_ref()? {
-            ClientCertificate::User { name, serial } => Some((name, *serial)),
+            ClientCertificate::User {
+                name,
+                serial,
+                expires,
+            } => Some((name, *serial, *expires)),
             ClientCertificate::Broker(_) => None,
         }
     }

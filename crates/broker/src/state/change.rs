@@ -13,9 +13,9 @@ use tokio::time::{Instant, timeout};
 use crate::{Broker, ChangeError};
 
 /// How long a change waits for a metadata leader.
-const LEADER_WAIT_MAX: Duration = Duration::from_secs(5);
+pub(crate) const LEADER_WAIT_MAX: Duration = Duration::from_secs(5);
 
-const LEADER_RETRY: Duration = Duration::from_millis(50);
+pub(crate) const LEADER_RETRY: Duration = Duration::from_millis(50);
 
 /// How long to wait for a committed change to be applied locally.
 const APPLIED_WAIT_MAX: Duration = Duration::from_secs(5);

@@ -12,6 +12,7 @@ use broker::{
     AccessChange, AccessChanged, Broker, Caller, ClientOrigin, LoginError, SaslStep,
     SecuritySettings, UserChange, UserExpectation,
 };
+use model::Timestamp;
 use model::access::{
     AccessRule, ClientCertificate, FindingKind, Operation, PatternType, Permission, ResourceType,
     Secret, UserName,
@@ -50,9 +51,17 @@ pub(crate) fn origin(is_encrypted: bool) -> ClientOrigin {
 
 /// A client with a certificate of the operator's CA.
 pub(crate) fn certified(name: &str) -> ClientOrigin {
+    certified_until(name, Timestamp::from_millis(i64::MAX))
+}
+
+fn certified_until(name: &str, expires: Timestamp) -> ClientOrigin {
     let (name, serial) = (user(name), None);
     ClientOrigin {
-        certificate: Some(ClientCertificate::User { name, serial }),
+        certificate: Some(ClientCertificate::User {
+            name,
+            serial,
+            expires,
+        }),
         ..origin(true)
     }
 }

@@ -8,7 +8,7 @@ use model::BrokerId;
 use rpc::v1;
 use tokio::time::timeout;
 
-use super::{SecurityService, count};
+use super::{SecurityService, count, not_changed};
 use crate::forward::Forwarder;
 use crate::topic::describe::broker_id;
 
@@ -39,8 +39,13 @@ impl SecurityService {
         request: v1::SetClosedRequest,
     ) -> Result<v1::SetClosedResponse, v1::Error> {
         let change = AccessChange::SetClosed(request.closed);
-        let changed = self.change(caller, change).await?.added > 0;
-        Ok(v1::SetClosedResponse { changed })
+        let changed = self.broker.change_access(caller, change).await;
+        let changed = changed.map_err(not_changed)?.added > 0;
+        let pending = self.spread_closed(request.closed).await;
+        Ok(v1::SetClosedResponse {
+            changed,
+            pending_brokers: pending.into_iter().map(broker_id).collect(),
+        })
     }
 
     /// This broker's findings and, unless the request was forwarded, those of the others.
@@ -74,7 +79,7 @@ impl SecurityService {
         report
     }
 
-    fn members(&self) -> impl Iterator<Item = BrokerOverview> + use<> {
+    pub(super) fn members(&self) -> impl Iterator<Item = BrokerOverview> + use<> {
         let brokers = self.broker.describe_cluster().brokers.into_iter();
         brokers.filter(|broker| broker.state != BrokerAdminState::Decommissioned)
     }

@@ -17,6 +17,7 @@ impl SecurityService {
         let lifetime = lifetime(request.lifetime_ms)?;
         let created = self.broker.create_token(caller, user, lifetime).await;
         let (record, secret) = created.map_err(not_changed)?;
+        self.spread().await;
         Ok(v1::CreateTokenResponse {
             token: Some(token(&record)),
             secret: secret.expose().to_owned(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
-use crate::BrokerId;
+use crate::{BrokerId, Timestamp};
 
 /// The longest name of a user or role, in bytes.
 pub const PRINCIPAL_NAME_BYTES_MAX: usize = 256;
@@ -173,5 +173,7 @@ pub enum ClientCertificate {
         /// The user's serial number, in certificates of the cluster key: a recreated user has another. `None` in those
         /// of the operator's CA.
         serial: Option<u64>,
+        /// The first moment at which the certificate is no longer valid.
+        expires: Timestamp,
     },
 }

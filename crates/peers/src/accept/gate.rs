@@ -1,12 +1,13 @@
 //! Limits the number and age of connections without a `Hello`.
 //!
 //! Anything that reaches the port can connect and stay silent, or speak TLS or HTTP/2 and never send a `Hello`. Such a
-//! connection is closed if that takes too long, or once [`HANDSHAKES_MAX`] newer ones are pending: refusing the newest
-//! instead would let silent connections keep brokers out. A connection carries one stream and is closed when that
-//! stream ends.
+//! connection is closed if that takes too long. Beyond [`HANDSHAKES_MAX`], the host with the most pending connections
+//! loses its oldest, so that a flood displaces only its own: refusing the newest instead would let silent connections
+//! keep brokers out. A connection carries one stream and is closed when that stream ends.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 use std::io;
+use std::net::{IpAddr, Ipv6Addr};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -31,7 +32,7 @@ const CLOSE_GRACE: Duration = Duration::from_secs(1);
 /// Admits new connections.
 pub(super) struct HandshakeLimiter {
     /// Oldest first. Connections that have since ended or completed their handshake are removed by the next `enter`.
-    pending: VecDeque<Weak<ConnectionDeadline>>,
+    pending: VecDeque<(IpAddr, Weak<ConnectionDeadline>)>,
     handshake_timeout: Duration,
 }
 
@@ -44,22 +45,41 @@ impl HandshakeLimiter {
         }
     }
 
-    /// Admits a connection, and closes the oldest pending one if there are too many.
-    pub(super) fn enter(&mut self) -> Arc<ConnectionDeadline> {
+    /// Admits a connection, and closes a pending one if there are too many.
+    pub(super) fn enter(&mut self, from: IpAddr) -> Arc<ConnectionDeadline> {
         let is_pending = |gate: Arc<ConnectionDeadline>| !gate.is_open.load(Ordering::Acquire);
-        (self.pending).retain(|gate| gate.upgrade().is_some_and(is_pending));
+        (self.pending).retain(|(_, gate)| gate.upgrade().is_some_and(is_pending));
         if self.pending.len() >= HANDSHAKES_MAX
-            && let Some(oldest) = self.pending.pop_front().and_then(|gate| gate.upgrade())
+            && let Some(oldest) = self.remove_oldest_of_busiest_host()
         {
-            tracing::debug!("too many peer handshakes are pending, closing the oldest");
+            tracing::debug!("too many peer handshakes are pending, closing one");
             oldest.evict();
         }
         let gate = Arc::new(ConnectionDeadline {
             is_open: AtomicBool::new(false),
             ends: watch::Sender::new(Some(Instant::now() + self.handshake_timeout)),
         });
-        self.pending.push_back(Arc::downgrade(&gate));
+        self.pending
+            .push_back((host_of(from), Arc::downgrade(&gate)));
         gate
+    }
+
+    fn remove_oldest_of_busiest_host(&mut self) -> Option<Arc<ConnectionDeadline>> {
+        let mut counts: HashMap<IpAddr, usize> = HashMap::new();
+        for (host, _) in &self.pending {
+            *counts.entry(*host).or_default() += 1;
+        }
+        let most = counts.values().max();
+        let oldest = (self.pending.iter()).position(|(host, _)| counts.get(host) == most)?;
+        self.pending.remove(oldest)?.1.upgrade()
+    }
+}
+
+/// An IPv6 host may own a whole /64.
+fn host_of(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64)).into(),
+        address @ IpAddr::V4(_) => address,
     }
 }
 
@@ -191,5 +211,22 @@ impl AsyncWrite for DeadlineStream {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_from_one_host_displaces_only_its_own_connections() {
+        let mut limiter = HandshakeLimiter::new(Duration::from_secs(600));
+        let broker = limiter.enter(IpAddr::from([192, 0, 2, 1]));
+        let flooder = |at: usize| IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, at as u16]);
+        let flood: Vec<_> = (0..HANDSHAKES_MAX)
+            .map(|at| limiter.enter(flooder(at)))
+            .collect();
+        let is_evicted = |gate: &ConnectionDeadline| *gate.ends.borrow() <= Some(Instant::now());
+        assert!(is_evicted(&flood[0]) && !is_evicted(&flood[1]) && !is_evicted(&broker));
     }
 }

@@ -9,6 +9,7 @@ use tokio::time::timeout;
 use super::StreamFence;
 use super::gate::PeerConnectInfo;
 use crate::authentication::check_certified;
+use crate::closed::ClosedExchange;
 use crate::link::PeerLink;
 use crate::network::PeerContext;
 use crate::replies::Replies;
@@ -26,6 +27,7 @@ struct Inbound {
     /// Set by the first frame after the `Hello`.
     turn: Option<StreamFence>,
     is_plain: bool,
+    closed: ClosedExchange,
 }
 
 /// Why a stream ends.
@@ -75,12 +77,13 @@ async fn serve(
         shared.log_refusal(hello.broker, &reason);
         return replies.send_control(PeerFrame::Refusal { reason });
     }
+    let is_plain = connection.certified.is_none();
+    let closed = ClosedExchange::begin(shared, !is_plain, &hello);
     replies.send_control(PeerFrame::Hello(me));
     connection.gate.open();
     let link = shared.record_hello(hello.clone());
     replies.count(link.counters.clone());
     link.inbound.fetch_add(1, Ordering::AcqRel);
-    let is_plain = connection.certified.is_none();
     if is_plain {
         link.plain_inbound.fetch_add(1, Ordering::AcqRel);
     }
@@ -91,6 +94,7 @@ async fn serve(
         hello,
         turn: None,
         is_plain,
+        closed,
     };
     match inbound.read(incoming).await {
         InboundEnd::Refused(reason) => {
@@ -130,6 +134,10 @@ impl Inbound {
                     }
                     Err(error) => return wrong(&error),
                 },
+                me = self.closed.next_hello() => {
+                    replies.send_control(PeerFrame::Hello(me));
+                    Ok(())
+                }
                 _ = recheck.changed() => self.judge(),
             };
             if let Err(end) = taken {
@@ -139,6 +147,12 @@ impl Inbound {
     }
 
     fn take(&mut self, message: PeerFrame) -> Result<(), InboundEnd> {
+        if let PeerFrame::Hello(hello) = &message
+            && self.closed.is_encrypted()
+        {
+            self.closed.record(hello.is_closed);
+            return Ok(());
+        }
         let broker = self.hello.broker;
         let shared = self.shared.clone();
         let turn = self.turn.get_or_insert_with(|| shared.fences.begin(broker));

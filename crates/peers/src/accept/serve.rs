@@ -123,8 +123,8 @@ async fn next(
     limiter: &mut HandshakeLimiter,
 ) -> PeerConnection {
     loop {
-        let stream = match listener.accept().await {
-            Ok((stream, _)) => stream,
+        let (stream, from) = match listener.accept().await {
+            Ok(accepted) => accepted,
             Err(error) => {
                 tracing::debug!(%error, "cannot accept a peer connection, retrying");
                 sleep(PAUSE).await;
@@ -133,7 +133,7 @@ async fn next(
         };
         // Detach the socket so that it can move to its core's runtime. This fails only for a closed socket.
         if let Ok(stream) = stream.set_nodelay(true).and_then(|()| stream.into_std()) {
-            return (stream, limiter.enter());
+            return (stream, limiter.enter(from.ip()));
         }
     }
 }

@@ -170,6 +170,7 @@ fn of_hello(hello: wire::Hello) -> Result<Hello, Malformed> {
         initial_brokers: hello.initial_brokers,
         advertised_peer: hello.advertised_peer,
         advertised_grpc: hello.advertised_grpc,
+        is_closed: hello.closed,
     })
 }
 

@@ -152,6 +152,7 @@ fn to_hello(hello: Hello) -> wire::Hello {
         initial_brokers: hello.initial_brokers,
         advertised_peer: hello.advertised_peer,
         advertised_grpc: hello.advertised_grpc,
+        closed: hello.is_closed,
     }
 }
 

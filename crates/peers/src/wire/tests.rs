@@ -57,6 +57,7 @@ fn messages() -> Vec<PeerFrame> {
         initial_brokers: 3,
         advertised_peer: "a:1".to_owned(),
         advertised_grpc: "b:2".to_owned(),
+        is_closed: false,
     };
     let reply = PeerReply {
         head: Bytes::from_static(b"head"),

@@ -111,6 +111,30 @@ async fn a_broker_without_the_key_is_connected_only_while_the_cluster_is_open() 
 }
 
 #[tokio::test]
+async fn an_unregistered_broker_refuses_plaintext_while_a_peer_reports_a_closed_cluster() {
+    let mut brokers = members(3);
+    give(&new_key(), &mut brokers[..2]);
+    brokers[1].settings.limits.forget_after = Duration::from_millis(200);
+    let [registered, unregistered] = [0, 1].map(|at: usize| brokers[at].settings.tls.clone());
+    let is_reported = |tls: &BrokerTls| tls.closed_knowledge().borrow().is_reported;
+    registered.set_closed(true);
+    let (first, second) = (brokers[0].start(), brokers[1].start());
+    authenticated(&first, &second).await;
+    assert!(is_reported(&unregistered));
+    let keyless = brokers[2].start();
+    reports(&second, "the cluster is closed").await;
+    assert!(!is_connected(&second, 2) && !is_reported(&registered));
+
+    registered.set_closed(false);
+    connected(&[&first, &second, &keyless]).await;
+    registered.set_closed(true);
+    until("plaintext is cut", || !is_connected(&second, 2)).await;
+    first.stop().await;
+    until("the report has ended", || is_connected(&second, 2)).await;
+    join_all([second.stop(), keyless.stop()]).await;
+}
+
+#[tokio::test]
 async fn plain_streams_are_replaced_once_a_wrong_key_is_corrected() {
     let mut brokers = members(2);
     let (key, wrong) = (new_key(), new_key());

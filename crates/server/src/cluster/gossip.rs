@@ -82,9 +82,10 @@ impl ClusterGossip for PeerGossip {
     }
 
     fn was_of_first_release(&self, broker: BrokerId) -> bool {
-        let is_old = |hello| metadata_format(hello) == metadata::format::FORMAT_VERSION_RELEASED;
-        let peers = self.network.peers();
-        (peers.iter()).any(|peer| peer.hello.broker == broker && is_old(&peer.hello))
+        let hello = self.network.hello_of(broker);
+        hello.is_some_and(|hello| {
+            metadata_format(&hello) == metadata::format::FORMAT_VERSION_RELEASED
+        })
     }
 
     fn is_authenticated(&self, broker: BrokerId) -> bool {

@@ -39,10 +39,12 @@ fn an_epoch_is_presented_again_until_the_cluster_registers_it() {
     drop(first);
     let again = open(temporary.path()).unwrap();
     assert_eq!(again.epoch(), epoch, "the cluster may know it or not");
+    assert!(!again.previous_start_registered() && !again.was_ever_registered());
     again.stored().record_registered().unwrap();
     drop(again);
     let second = open(temporary.path()).unwrap();
     assert_eq!(second.epoch().number, 2);
+    assert!(second.previous_start_registered() && second.was_ever_registered());
     assert_ne!(second.epoch().nonce, epoch.nonce);
     // After a clean shutdown the file belongs to the next process.
     let stored = second.stored().clone();

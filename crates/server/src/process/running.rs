@@ -194,6 +194,7 @@ async fn start_broker(
 fn follow_security(process: &BrokerProcess, broker: &Arc<Broker>) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     let (tls, file) = (process.tls.clone(), process.directory.closed_file().clone());
+    security::share_assumptions(broker, &tls, process.directory.previous_start_registered());
     tasks.spawn(security::enforce_closed(broker.clone(), tls));
     tasks.spawn(security::record_closed_changes(broker.clone(), file));
     if let Some(keys) = process.jwt_keys.clone() {

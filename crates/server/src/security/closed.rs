@@ -1,6 +1,9 @@
 //! Follows the cluster between open and closed, on the peer network and in the data directory.
 //!
 //! These are two tasks, so that a slow disk does not delay the end of plaintext peer connections.
+//!
+//! Both follow the applied state only from registration on. A broker that catches up may pass through a closed state
+//! that has since ended, and following it would cut the connections that the broker needs to learn of the end.
 
 use std::io;
 use std::sync::Arc;
@@ -14,9 +17,24 @@ use crate::data_directory::ClosedFile;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Aligns what the broker and `tls` assume before registration. Call it before clients are served.
+///
+/// If the previous start was registered, a closed state on disk was current then, and is no replay: the process may
+/// have ended before it wrote the `closed` file.
+pub(crate) fn share_assumptions(broker: &Broker, tls: &BrokerTls, was_registered: bool) {
+    if was_registered && tls.has_cluster_key() && broker.is_closed() {
+        tls.set_assumed_closed(true);
+    }
+    let known = *tls.closed_knowledge().borrow();
+    broker.set_reported_closed(known.is_reported);
+}
+
 /// Tells `tls` whether plaintext between brokers is allowed. Never returns.
 pub(crate) async fn enforce_closed(broker: Arc<Broker>, tls: BrokerTls) {
-    wait_until_followable(&broker).await;
+    tokio::select! {
+        () = broker.registered() => {}
+        () = follow_assumptions(&broker, &tls) => {}
+    }
     let mut is_closed = broker.is_closed();
     loop {
         tls.set_closed(is_closed);
@@ -26,7 +44,7 @@ pub(crate) async fn enforce_closed(broker: Arc<Broker>, tls: BrokerTls) {
 
 /// Keeps the `closed` file current, and retries while the disk fails. Never returns.
 pub(crate) async fn record_closed_changes(broker: Arc<Broker>, file: Arc<ClosedFile>) {
-    wait_until_followable(&broker).await;
+    broker.registered().await;
     let mut is_failing = false;
     loop {
         let is_closed = broker.is_closed();
@@ -55,10 +73,20 @@ pub(crate) async fn record_closed(file: Arc<ClosedFile>, is_closed: bool) -> io:
     recorded.map_err(io::Error::other).flatten()
 }
 
-/// A broker that catches up may pass through a closed state that has since ended. Without a cluster key, following
-/// that state would cut the connections that it needs to learn of the end.
-async fn wait_until_followable(broker: &Broker) {
-    if !broker.settings().security.has_cluster_key {
-        broker.registered().await;
-    }
+/// Passes other brokers' reports on to the broker, and ends an assumption that its state contradicts. Never returns.
+async fn follow_assumptions(broker: &Broker, tls: &BrokerTls) {
+    let reports = async {
+        let mut knowledge = tls.closed_knowledge();
+        knowledge.mark_changed();
+        // Cannot fail: `tls` owns the sender.
+        while knowledge.changed().await.is_ok() {
+            let known = *knowledge.borrow_and_update();
+            broker.set_reported_closed(known.is_reported);
+        }
+    };
+    let opening = async {
+        broker.closed_changed(true).await;
+        tls.set_assumed_closed(false);
+    };
+    tokio::join!(reports, opening);
 }

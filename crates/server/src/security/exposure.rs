@@ -33,8 +33,9 @@ pub enum ExposureError {
     },
     /// The other brokers of a closed cluster would refuse this one.
     #[error(
-        "the data directory belongs to a closed cluster, whose brokers accept only those with the cluster key; start \
-         with --cluster-key. If the cluster has been opened since, delete {}",
+        "the data directory assumes a closed cluster, whose brokers accept only those with the cluster key; start \
+         with --cluster-key. If the cluster is open, start with --insecure, or, if this broker has joined before, \
+         delete {}",
         file.display()
     )]
     ClosedWithoutKey { file: PathBuf },
@@ -57,6 +58,9 @@ pub(crate) fn check_start(
             return Err(ExposureError::Unprotected { setting, address }.into());
         }
         directory.record_closed(has_key && !insecure)?;
+    } else if insecure && !directory.was_ever_registered() {
+        // The file holds only the assumption of an earlier start.
+        directory.record_closed(false)?;
     }
     let assume_closed = directory.closed_file().exists();
     if assume_closed && !has_key && !settings.is_standalone() {
@@ -91,7 +95,14 @@ pub(crate) fn log_state(
                  connects can read and delete everything; see `strand security close --help`"
             );
         }
-    } else if broker.is_registered() && broker.users().is_empty() {
+    } else if !broker.is_registered() {
+        tracing::info!(
+            tls,
+            admin_socket,
+            "this broker assumes a closed cluster until it has joined; to join an open cluster whose brokers have no \
+             cluster key, start a new broker with --insecure"
+        );
+    } else if broker.users().is_empty() {
         tracing::info!(
             tls,
             admin_socket,
@@ -100,5 +111,44 @@ pub(crate) fn log_state(
         );
     } else {
         tracing::info!(tls, admin_socket, "the cluster is closed");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{ClusterId, SystemClock};
+    use tempfile::TempDir;
+
+    use super::*;
+    use crate::BrokerArgs;
+    use crate::data_directory::ClusterBinding;
+
+    #[test]
+    fn insecure_removes_the_closed_file_only_if_the_directory_was_never_registered() {
+        let flags = [("insecure".to_owned(), std::ffi::OsString::from("true"))];
+        let args = BrokerArgs {
+            flags: flags.into(),
+            print_config: false,
+        };
+        let settings = Settings::of(&args, &|_| None).unwrap();
+        for was_registered in [false, true] {
+            let temporary = TempDir::new().unwrap();
+            let open = || DataDirectory::open(temporary.path(), 0, &SystemClock).unwrap();
+            let first = open();
+            let promised = ClusterBinding::Promised {
+                cluster: ClusterId::from_bytes([7; 16]),
+                initial_brokers: 3,
+            };
+            first.join(promised).unwrap();
+            first.record_closed(true).unwrap();
+            if was_registered {
+                first.stored().record_registered().unwrap();
+            }
+            drop(first);
+            assert_eq!(
+                check_start(&settings, &open(), &[]).unwrap(),
+                was_registered
+            );
+        }
     }
 }

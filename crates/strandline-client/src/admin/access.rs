@@ -59,6 +59,16 @@ pub struct AccessVerdict {
     pub is_closed: bool,
 }
 
+/// The effect of [`Admin::set_closed`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClosedChanged {
+    /// False if the cluster was in this state already.
+    pub is_changed: bool,
+    /// The brokers that have not confirmed the state, and may still serve clients as before.
+    pub pending_brokers: Vec<BrokerId>,
+}
+
 /// The effect of [`Admin::update_rules`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RulesChanged {
@@ -87,14 +97,17 @@ impl Admin {
         })
     }
 
-    /// Closes or opens the cluster. Returns whether that changed its state.
-    pub async fn set_closed(&self, closed: bool) -> Result<bool, CallError> {
+    /// Closes or opens the cluster. Repeat the call to check pending brokers again.
+    pub async fn set_closed(&self, closed: bool) -> Result<ClosedChanged, CallError> {
         let request = v1::SetClosedRequest { closed };
         let answer = self
             .client
             .call(RetryPolicy::IfNotDone, request, SecurityApi::set_closed)
             .await?;
-        Ok(answer.changed)
+        Ok(ClosedChanged {
+            is_changed: answer.changed,
+            pending_brokers: self.checked(wire::brokers(answer.pending_brokers))?,
+        })
     }
 
     /// Lists anonymous and plaintext clients, failed logins, and requests that the rules do not allow.

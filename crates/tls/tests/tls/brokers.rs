@@ -113,6 +113,20 @@ async fn brokers_whose_keys_do_not_fit_use_plaintext_only_while_open() {
 }
 
 #[tokio::test]
+async fn a_refusal_says_whether_the_cluster_is_closed_or_only_assumed_to_be() {
+    let (keyed, keyless) = (Files::new().broker(0, &new_key()), BrokerTls::default());
+    keyed.set_assumed_closed(true);
+    let refusal = dial(&keyed, &keyless).await.unwrap_err().to_string();
+    assert!(refusal.contains("--insecure"), "{refusal}");
+    keyed.set_closed(true);
+    let refusal = dial(&keyed, &keyless).await.unwrap_err().to_string();
+    assert!(refusal.ends_with("the cluster is closed"), "{refusal}");
+    keyed.set_reported_closed(true);
+    keyed.set_closed(false);
+    assert!(!is_encrypted(&keyed, &keyless).await);
+}
+
+#[tokio::test]
 async fn an_answer_in_another_protocol_leads_to_plaintext() {
     let tls = Files::new().broker(0, &new_key());
     let (listener, address) = listen().await;

@@ -103,9 +103,11 @@ async fn a_client_certificate_names_a_user_or_fails_the_handshake() {
     let tls = BrokerTls::load(settings, now()).unwrap();
     let expired = user_identity(&tls, now().minus(2 * DAY), Some(DAY));
     let foreign = user_identity(&files.broker(1, &new_key()), now(), None);
+    let issued = now();
+    let current = user_identity(&tls, issued, Some(DAY));
     for (identity, owner) in [
-        (user_identity(&tls, now(), None), Some(app(Some(5)))),
-        (ca.forged_broker(), Some(app(None))),
+        (current, Some(app(Some(5), issued.plus(DAY)))),
+        (ca.forged_broker(), Some(app(None, YEAR_4096))),
         (expired, None),
         (foreign, None),
     ] {

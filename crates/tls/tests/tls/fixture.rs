@@ -19,6 +19,9 @@ use tokio_rustls::client::TlsStream;
 
 pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
+/// The end of what the operator's CA signs: rcgen's default.
+pub(crate) const YEAR_4096: Timestamp = Timestamp::from_millis(67_090_118_400_000);
+
 pub(crate) fn now() -> Timestamp {
     Timestamp::from_system_time(SystemTime::now())
 }
@@ -108,9 +111,14 @@ pub(crate) fn user_identity(
     certificate + key.expose()
 }
 
-pub(crate) fn app(serial: Option<u64>) -> ClientCertificate {
+pub(crate) fn app(serial: Option<u64>, not_after: Timestamp) -> ClientCertificate {
     let name = UserName::new("app").unwrap();
-    ClientCertificate::User { name, serial }
+    let expires = Timestamp::from_millis((not_after.as_millis() / 1000 + 1) * 1000);
+    ClientCertificate::User {
+        name,
+        serial,
+        expires,
+    }
 }
 
 /// A client that trusts the certificates in `ca`, and shows the certificate and key in `identity`.

@@ -1,4 +1,4 @@
-use broker::{AccessChange, AccessChangeError, LoginError};
+use broker::{AccessChange, AccessChangeError, AccessChanged, LoginError};
 use model::BrokerId;
 
 use super::stage::Stage;
@@ -85,4 +85,29 @@ async fn a_broker_that_assumes_closed_serves_only_the_admin_until_it_is_register
     for broker in stage.running() {
         stage.stop(broker).await;
     }
+}
+
+#[tokio::test]
+async fn a_first_change_that_changes_nothing_keeps_the_metadata_format() {
+    let mut stage = Stage::of(1).await;
+    let broker = stage.broker(0).clone();
+    let version = broker.metadata_version();
+    for nothing in [
+        AccessChange::SetClosed(false),
+        AccessChange::UpdateQuotas(Vec::new()),
+    ] {
+        assert_eq!(change(&broker, nothing).await, AccessChanged::default());
+        assert_eq!(broker.metadata_version(), version);
+    }
+    put_user(&broker, "app", None).await;
+    assert!(broker.metadata_version() > version);
+    stage.stop(0).await;
+}
+
+#[tokio::test]
+async fn the_only_broker_of_a_cluster_with_peers_needs_the_key_to_close() {
+    let mut stage = Stage::of(1).await;
+    let obstacles = stage.broker(0).obstacles_to_closing();
+    assert!(obstacles[0].starts_with("broker 0 has no cluster key"));
+    stage.stop(0).await;
 }

@@ -12,7 +12,8 @@ use ring::signature::{Ed25519KeyPair, KeyPair};
 use ring::{digest, hmac, pbkdf2};
 
 use super::{
-    basic, certified, change, findings, origin, plain, put_user, sasl, start, user, with_key,
+    basic, certified, certified_until, change, findings, origin, plain, put_user, sasl, start,
+    user, with_key,
 };
 use crate::harness::START;
 
@@ -170,12 +171,30 @@ async fn a_certificate_counts_once_its_user_exists_and_not_for_a_later_namesake(
     own.certificate = Some(ClientCertificate::User {
         name: user("app"),
         serial: broker.user(&user("app")).map(|record| record.serial),
+        expires: START.plus(MINUTE),
     });
     assert_eq!(*broker.caller(&own).principal(), app());
     change(broker, AccessChange::DeleteUser(user("app"))).await;
     put_user(broker, "app", None).await;
     let stale = broker.caller(&own).for_request("Fetch").unwrap();
     assert_eq!(*stale.principal(), Principal::Anonymous);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_session_ends_when_its_certificate_expires() {
+    let node = start(with_key(true)).await;
+    let broker = &node.broker;
+    put_user(broker, "app", None).await;
+    let from = certified_until("app", START.plus(MINUTE));
+    let (session, logins) = (broker.caller(&from), HeaderLogins::new(from));
+    let call = logins.caller(broker, None, "Fetch").await.unwrap();
+    assert_eq!(*call.principal(), app());
+    assert!(!has_ended(&session));
+    node.clock.advance(MINUTE);
+    assert!(has_ended(&session));
+    let call = logins.caller(broker, None, "Fetch").await.unwrap();
+    assert_eq!(*call.principal(), Principal::Anonymous);
     node.stop().await;
 }
 

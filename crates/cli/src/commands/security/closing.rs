@@ -7,6 +7,7 @@ use serde_json::json;
 use strandline_client::{AccessReport, FindingKind, Operation, Principal, Reason, Resource};
 
 use super::report;
+use super::words::listed;
 use crate::confirm::is_confirmed;
 use crate::failure::{CliError, ExitKind};
 use crate::output::{notice, write_json, write_line};
@@ -19,7 +20,8 @@ Examples:
   strand security close --yes
 
 It takes effect at once, on every port. All brokers must be running and have the cluster key. The admin socket keeps
-working, so `strand security open` on a broker's machine always undoes it.";
+working, so `strand security open` on a broker's machine always undoes it. It exits with 5 if a broker has not
+confirmed that it is closed.";
 
 pub(super) const OPEN_HELP: &str = "\
 Examples:
@@ -66,16 +68,42 @@ pub(super) async fn open(args: ConfirmationArgs, session: &CliSession) -> Result
 }
 
 async fn set_closed(closed: bool, session: &CliSession) -> Result<(), CliError> {
-    let changed = answered(session.admin().set_closed(closed)).await?;
+    let outcome = answered(session.admin().set_closed(closed)).await?;
+    let pending: Vec<_> = outcome.pending_brokers.iter().map(|id| id.get()).collect();
+    let changed = outcome.is_changed;
     if session.json() {
-        return write_json(&json!({"closed": closed, "changed": changed}));
+        write_json(&json!({"closed": closed, "changed": changed, "pending_brokers": pending}))?;
+    } else {
+        write_line(outcome_text(closed, changed))?;
     }
-    write_line(match (closed, changed) {
+    if pending.is_empty() {
+        return Ok(());
+    }
+    let brokers = listed(pending);
+    if closed {
+        let message = format!(
+            "no confirmation from broker {brokers}, which may still serve every client; run `strand security close` \
+             again to check, or stop it"
+        );
+        return Err(CliError::new(
+            ExitKind::Unavailable,
+            "BROKERS_PENDING",
+            message,
+        ));
+    }
+    notice(&format!(
+        "warning: no confirmation from broker {brokers}, which may refuse clients until it has caught up"
+    ));
+    Ok(())
+}
+
+fn outcome_text(closed: bool, changed: bool) -> &'static str {
+    match (closed, changed) {
         (true, true) => "the cluster is now closed: it refuses what no rule allows",
         (true, false) => "the cluster is already closed",
         (false, true) => "the cluster is now open: every client may do everything",
         (false, false) => "the cluster is already open",
-    })
+    }
 }
 
 fn refuses_clients(found: &AccessReport) -> bool {

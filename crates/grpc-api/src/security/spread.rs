@@ -1,0 +1,65 @@
+//! Brings a change into force on the other brokers before its call returns: each catches up before it answers `WhoAmI`.
+
+use std::time::Duration;
+
+use broker::BrokerOverview;
+use futures_util::future::join_all;
+use model::BrokerId;
+use rpc::v1;
+use tokio::time::{sleep, timeout};
+use tonic::Code;
+
+use super::SecurityService;
+
+/// How long a change waits for the other brokers.
+const SPREAD_WAIT_MAX: Duration = Duration::from_secs(2);
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+impl SecurityService {
+    /// Has each reachable broker catch up once. The change stands whatever they answer.
+    pub(super) async fn spread(&self) {
+        let others = self.others().into_iter();
+        let reachable = others.filter(|member| member.is_reachable);
+        let asked = join_all(reachable.map(|member| self.is_closed_at(member.id)));
+        let _ = timeout(SPREAD_WAIT_MAX, asked).await;
+    }
+
+    /// Waits until each broker reports this state, and returns those that have not. One that is cut off from its
+    /// peers may still serve clients, so all are asked.
+    pub(super) async fn spread_closed(&self, closed: bool) -> Vec<BrokerId> {
+        let others = self.others();
+        let confirmed =
+            join_all(others.iter().map(|member| self.confirms(member.id, closed))).await;
+        let pending = others
+            .iter()
+            .zip(confirmed)
+            .filter(|(_, is_confirmed)| !is_confirmed);
+        pending.map(|(member, _)| member.id).collect()
+    }
+
+    fn others(&self) -> Vec<BrokerOverview> {
+        let here = self.broker.settings().identity.broker;
+        self.members().filter(|member| member.id != here).collect()
+    }
+
+    async fn confirms(&self, broker: BrokerId, closed: bool) -> bool {
+        let confirmed = async {
+            while self.is_closed_at(broker).await != Some(closed) {
+                sleep(RETRY_INTERVAL).await;
+            }
+        };
+        timeout(SPREAD_WAIT_MAX, confirmed).await.is_ok()
+    }
+
+    /// Asks with this broker's own rights. `None` without an answer.
+    async fn is_closed_at(&self, broker: BrokerId) -> Option<bool> {
+        let forward = self.forward.for_broker();
+        let mut client = forward.security(&forward.broker(broker)?).ok()?;
+        let request = forward.request(v1::WhoAmIRequest {}, None);
+        match client.who_am_i(request).await {
+            Ok(answer) => Some(answer.into_inner().closed),
+            // A version without this service is always open.
+            Err(status) => (status.code() == Code::Unimplemented).then_some(false),
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Tells a broker that is not registered yet that its cluster is closed.
+//!
+//! A broker on a new or restored disk would otherwise accept plaintext peers and relay their requests over its own
+//! authenticated streams. Each TLS stream repeats the `Hello` when [`Hello::is_closed`] may have changed; versions that
+//! would reject a second `Hello` have no TLS. A report ends `forget_after` later than the last stream that made it, so
+//! one from just before an opening does not keep a broker from peers without the cluster key.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tls::ClosedKnowledge;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::network::PeerContext;
+use crate::{Hello, PeerSettings};
+
+/// The reports of all streams. The lock also orders the calls of `set_reported_closed`.
+#[derive(Default)]
+pub(crate) struct ClosedReports(Mutex<ClosedReportsState>);
+
+#[derive(Default)]
+struct ClosedReportsState {
+    /// How many streams report a closed cluster.
+    streams: usize,
+    /// When a stream last stopped doing so.
+    withdrawn: Option<Instant>,
+}
+
+impl ClosedReports {
+    /// Ends a report that no stream has upheld for `forget_after`.
+    pub(crate) fn expire(&self, settings: &PeerSettings) {
+        let state = self.0.lock();
+        let is_old = |at: Instant| at.elapsed() >= settings.limits.forget_after;
+        if state.streams == 0 && state.withdrawn.is_some_and(is_old) {
+            settings.tls.set_reported_closed(false);
+        }
+    }
+}
+
+/// One stream's exchange of [`Hello::is_closed`]. It does nothing in plaintext.
+pub(crate) struct ClosedExchange {
+    shared: Arc<PeerContext>,
+    is_encrypted: bool,
+    is_reported: bool,
+    own: watch::Receiver<ClosedKnowledge>,
+}
+
+impl ClosedExchange {
+    /// Call this with an accepted peer's `Hello`, before the stream carries any request.
+    pub(crate) fn begin(shared: &Arc<PeerContext>, is_encrypted: bool, peer: &Hello) -> Self {
+        let mut own = shared.settings.tls.closed_knowledge();
+        // It may have changed since this broker's `Hello` was written.
+        own.mark_changed();
+        let mut exchange = Self {
+            shared: shared.clone(),
+            is_encrypted,
+            is_reported: false,
+            own,
+        };
+        exchange.record(is_encrypted && peer.is_closed);
+        exchange
+    }
+
+    /// Whether the peer may repeat its `Hello`.
+    pub(crate) fn is_encrypted(&self) -> bool {
+        self.is_encrypted
+    }
+
+    /// Records what an authenticated peer says now.
+    pub(crate) fn record(&mut self, is_closed: bool) {
+        if std::mem::replace(&mut self.is_reported, is_closed) == is_closed {
+            return;
+        }
+        let mut reports = self.shared.closed_reports.0.lock();
+        if is_closed {
+            reports.streams += 1;
+            self.shared.settings.tls.set_reported_closed(true);
+        } else {
+            reports.streams -= 1;
+            reports.withdrawn = Some(Instant::now());
+        }
+    }
+
+    /// Waits until this broker's `Hello` must be sent again, and returns it. Cancel safe.
+    pub(crate) async fn next_hello(&mut self) -> Hello {
+        if !self.is_encrypted || self.own.changed().await.is_err() {
+            std::future::pending::<()>().await;
+        }
+        self.shared.me()
+    }
+}
+
+impl Drop for ClosedExchange {
+    fn drop(&mut self) {
+        self.record(false);
+    }
+}
