@@ -38,10 +38,11 @@ pub(crate) fn caller<T>(request: &tonic::Request<T>) -> Result<Caller, Status> {
     GrpcCaller::of(request).map(|caller| caller.identity)
 }
 
-/// Maps a refusal to `NOT_PROVEN` or `NOT_ALLOWED`.
+/// Maps a refusal to `NOT_PROVEN`, `NOT_READY` or `NOT_ALLOWED`.
 pub(crate) fn denied(denied: &AccessDenied) -> v1::Error {
     let reason = match denied.is_unauthenticated() {
         true => Reason::NotProven,
+        false if denied.is_temporary() => Reason::NotReady,
         false => Reason::NotAllowed,
     };
     let error = v1::Error::new(reason, denied.to_string());

@@ -115,6 +115,7 @@ impl ClusterService {
             found
                 .topics
                 .retain(|topic| caller.may_describe(topic.name.as_str()));
+            caller.check_still_admitted()?;
         }
         Ok(v1::DescribePartitionsResponse {
             topics: found.topics.into_iter().map(describe::topic).collect(),

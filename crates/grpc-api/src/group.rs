@@ -188,6 +188,7 @@ impl GroupService {
         let mut found = self.fetch_unchecked(call).boxed().await?;
         if names_none {
             found.offsets.retain(|one| caller.may_describe(&one.topic));
+            caller.check_still_admitted()?;
         }
         Ok(found)
     }
@@ -232,7 +233,9 @@ impl GroupService {
         let found = self.at_coordinator(&group, call, here, |mut api, request| async move {
             api.describe_group(request).await
         });
-        Ok(rights::visible(&caller, found.await?))
+        let found = rights::visible(&caller, found.await?);
+        caller.check_still_admitted()?;
+        Ok(found)
     }
 
     async fn delete(

@@ -152,7 +152,12 @@ impl ProducerService {
         R: Stream<Item = Result<v1::ProduceStreamRequest, Status>> + Send + Unpin + 'static,
     {
         let passer = self.leader_streams(&caller);
-        let (submitter, answers) = open(&self.broker, &self.preparer, passer, caller.clone());
+        let (submitter, answers) = open(
+            &self.broker,
+            &self.preparer,
+            passer,
+            caller.clone().for_stream(),
+        );
         tokio::spawn(stream::read(requests, submitter, caller, self.stop.clone()));
         stream::responses(answers, self.meters.produce_stream.open())
     }

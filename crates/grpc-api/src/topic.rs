@@ -75,8 +75,12 @@ impl TopicService {
         let partitions = wanted
             .partitions
             .unwrap_or(self.broker.settings().default_partitions);
+        // Applications often create their topics at every start.
+        if !wanted.validate_only && self.broker.partition_count(&wanted.name).is_none() {
+            caller.charge_topic_change(partitions)?;
+        }
         let change = caller.begin_change(format!("created topic `{}`", wanted.name));
-        let change = change.charging(partitions).unless(wanted.validate_only);
+        let change = change.unless(wanted.validate_only);
         let created = self.broker.create_topic(wanted).await;
         let created = change.finish_with(created.map_err(|error| failure::change(&error)))?;
         Ok(v1::CreateTopicResponse {
@@ -98,9 +102,9 @@ impl TopicService {
             .broker
             .topic(&name)
             .map_err(|error| failure::change(&error))?;
-        Ok(v1::GetTopicResponse {
-            topic: Some(visible(caller, topic)),
-        })
+        let topic = Some(visible(caller, topic));
+        caller.check_still_admitted()?;
+        Ok(v1::GetTopicResponse { topic })
     }
 
     async fn list(
@@ -122,6 +126,7 @@ impl TopicService {
             (after, limit) = (found.next_after, SCAN_TOPICS);
             tokio::task::yield_now().await;
         }
+        caller.check_still_admitted()?;
         let has_more = topics.len() > size;
         topics.truncate(size);
         let last = topics.last().filter(|_| has_more);
@@ -162,8 +167,8 @@ impl TopicService {
         request: v1::DeleteTopicRequest,
     ) -> Result<v1::DeleteTopicResponse, v1::Error> {
         let name = requests::allowed_name(caller, Operation::Delete, &request.name).await?;
+        caller.charge_topic_change(self.broker.partition_count(&name).unwrap_or(0))?;
         let change = caller.begin_change(format!("deleted topic `{name}`"));
-        let change = change.charging(self.broker.partition_count(&name).unwrap_or(0));
         let deleted = self.broker.delete_topic(&name).await;
         let deleted = deleted.map_err(|error| failure::change(&error).in_topic(name.as_str()));
         let id = change.finish_with(deleted)?;
@@ -178,8 +183,8 @@ impl TopicService {
         let name = requests::allowed_name(caller, Operation::Alter, &request.name).await?;
         let total = requests::count("total", request.total)?;
         let before = self.broker.partition_count(&name).unwrap_or(total);
+        caller.charge_topic_change(total.saturating_sub(before))?;
         let change = caller.begin_change(format!("grew topic `{name}` to {total} partitions"));
-        let change = change.charging(total.saturating_sub(before));
         let grown = self.broker.create_partitions(&name, total, None).await;
         let grown = grown.map_err(|error| failure::change(&error).in_topic(name.as_str()));
         Ok(v1::CreatePartitionsResponse {

@@ -12,7 +12,9 @@ use model::{TopicId, TopicName};
 use crate::numbers;
 use crate::settings::KafkaListenerSettings;
 
-#[derive(Clone)]
+/// The most error messages in one response, so that a small request cannot cause a huge one.
+const MESSAGES_MAX: u32 = 1_000;
+
 pub(crate) struct KafkaRequestContext {
     pub(crate) broker: Arc<Broker>,
     pub(crate) settings: Arc<KafkaListenerSettings>,
@@ -31,7 +33,11 @@ pub(crate) struct KafkaRequestContext {
     /// Whether the connection can use `sendfile`. Otherwise batches must be paged in before they are sent.
     pub(crate) can_send_files: bool,
     /// The request's longest throttle time.
-    pub(crate) throttled_ms: Arc<AtomicU32>,
+    pub(crate) throttled_ms: AtomicU32,
+    /// The count of [`Caller::check_counted`].
+    pub(crate) refusals: AtomicU32,
+    /// The count of [`KafkaRequestContext::message`].
+    pub(crate) messages: AtomicU32,
 }
 
 impl KafkaRequestContext {
@@ -54,6 +60,12 @@ impl KafkaRequestContext {
     /// The same, for the response.
     pub(crate) fn throttle_time_ms(&self) -> i32 {
         i32::try_from(self.throttled_ms.load(Ordering::Relaxed)).unwrap_or(i32::MAX)
+    }
+
+    /// The error message for one entry of the response; `None` if it is empty, or the response has too many.
+    pub(crate) fn message(&self, reason: Option<String>) -> Option<String> {
+        let has_room = || self.messages.fetch_add(1, Ordering::Relaxed) < MESSAGES_MAX;
+        reason.filter(|reason| !reason.is_empty() && has_room())
     }
 
     /// Resolves a request's topic: by id from version `ids_since` on, by name before.

@@ -4,6 +4,7 @@ mod responses;
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use broker::{ByteShare, Caller, ProduceResults};
@@ -197,8 +198,11 @@ impl ConnectionIo<'_> {
             state.handlers.login.check_not_failed()?;
             if !throttle_time.is_zero() {
                 // KIP-219: the response is sent meanwhile. The idle timeout starts afterwards.
+                let has_more = state.frames.has_begun();
                 tokio::select! {
                     () = sleep(throttle_time) => self.note_activity(state),
+                    // Not an error: a client that has only stopped sending still gets its responses.
+                    _ = self.wait_for_close(), if !has_more => return Ok(None),
                     () = &mut stopped => return Ok(None),
                 }
             }
@@ -294,7 +298,7 @@ impl ConnectionIo<'_> {
         KafkaRequestContext {
             broker: self.listener.broker.clone(),
             settings: self.listener.settings.clone(),
-            caller,
+            caller: caller.ignoring_expiry(),
             version: asked.header.version,
             may_wait: asked.may_wait,
             oversized: asked.oversized,
@@ -302,7 +306,9 @@ impl ConnectionIo<'_> {
             client_host: self.client.host.clone(),
             listener: self.client.listener.clone(),
             can_send_files: CAN_SEND && !self.stream.is_encrypted(),
-            throttled_ms: Arc::default(),
+            throttled_ms: AtomicU32::new(0),
+            refusals: AtomicU32::new(0),
+            messages: AtomicU32::new(0),
         }
     }
 

@@ -13,6 +13,8 @@ use broker::{
 use kafka_wire::ErrorCode;
 use model::batch::{BatchError, HeaderError, InvalidBatch};
 
+pub(crate) use metadata_refusal::access;
+
 /// Unless the partition does not exist, these codes make clients refresh their metadata and retry.
 pub(crate) const fn partition(error: &PartitionError) -> ErrorCode {
     match error {

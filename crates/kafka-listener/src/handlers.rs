@@ -95,6 +95,11 @@ pub(crate) async fn answer(
         reply.is_err() || !rights::rule(api).needs_check() || call.caller.was_asked(),
         "the handler of {api:?} responded without checking the caller's rights"
     );
+    // A user who changes its own password ends its session, and must learn that the change is made.
+    if !precedes_login(api) && api != Api::AlterUserScramCredentials {
+        let session = call.caller.check_session();
+        session.map_err(KafkaCloseReason::NoSession)?;
+    }
     reply
 }
 

@@ -86,8 +86,8 @@ pub(crate) struct KafkaRefusal {
 }
 
 impl KafkaRefusal {
-    /// A missing right on a resource of this type.
-    pub(crate) fn denied(kind: ResourceType, denied: &AccessDenied) -> Self {
+    /// A missing right on a resource of this type. Without `denied`, there is only the code.
+    pub(crate) fn denied(kind: ResourceType, denied: Option<&AccessDenied>) -> Self {
         let code = match kind {
             ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
             ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
@@ -96,7 +96,7 @@ impl KafkaRefusal {
                 ErrorCode::ClusterAuthorizationFailed
             }
         };
-        let reason = Some(denied.to_string());
+        let reason = denied.map(AccessDenied::to_string);
         Self { code, reason }
     }
 }
@@ -125,20 +125,24 @@ impl From<KafkaRefusal> for (ErrorCode, String) {
     }
 }
 
-/// Checks one right. A refusal is audited.
+/// Checks one right. A request's first refusals are audited and have a message.
 pub(crate) fn check(
     call: &KafkaRequestContext,
     operation: Operation,
     resource: Resource<'_>,
 ) -> Result<(), KafkaRefusal> {
-    let checked = call.caller.check(operation, resource);
-    checked.map_err(|denied| KafkaRefusal::denied(resource.kind, &denied))
+    let checked = call
+        .caller
+        .check_counted(operation, resource, &call.refusals);
+    checked.map_err(|denied| KafkaRefusal::denied(resource.kind, denied.as_ref()))
 }
 
 /// Checks that the caller may create a topic.
 pub(crate) fn check_create(call: &KafkaRequestContext, topic: &str) -> Result<(), KafkaRefusal> {
-    let checked = call.caller.check_create_topic(topic);
-    checked.map_err(|denied| KafkaRefusal::denied(ResourceType::Topic, &denied))
+    let checked = call
+        .caller
+        .check_create_topic_counted(topic, &call.refusals);
+    checked.map_err(|denied| KafkaRefusal::denied(ResourceType::Topic, denied.as_ref()))
 }
 
 /// Parses a topic's name and checks a right on it.

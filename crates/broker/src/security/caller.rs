@@ -3,15 +3,19 @@
 use std::fmt::{self, Display};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use model::access::{Operation, Principal, QuotaKey, Resource, ResourceType, RoleName};
 
 use super::audit::log_change;
 use super::question::{AccessQuestion, AccessQuestionKind};
+use super::quota;
 use super::session::ClientSession;
 use super::{AccessDenied, LoginError};
+
+/// The most refusals of one request that are explained, audited and reported.
+const EXPLAINED_REFUSALS_MAX: u32 = 100;
 
 /// A view of a client's session for one request. Clones are cheap and share the session.
 #[derive(Clone)]
@@ -21,16 +25,25 @@ pub struct Caller {
     api: &'static str,
     /// Whether an open cluster keeps findings about it.
     is_reported: bool,
+    /// Whether an open cluster applies quotas to it.
+    is_charged: bool,
+    /// Whether verdicts change once the session has expired.
+    checks_expiry: bool,
     /// `None` in release builds, where a request must not allocate for it.
     was_asked: Option<Arc<AtomicBool>>,
 }
 
 impl Caller {
+    /// The longest time that [`Caller::charge`] returns. The debt may be larger.
+    pub const THROTTLE_MAX: Duration = quota::THROTTLE_MAX;
+
     pub(super) fn new(session: ClientSession) -> Self {
         Self {
             session: Arc::new(session),
             api: "",
             is_reported: true,
+            is_charged: true,
+            checks_expiry: true,
             was_asked: cfg!(debug_assertions).then(Arc::default),
         }
     }
@@ -47,8 +60,26 @@ impl Caller {
             session: session.clone(),
             api,
             is_reported: self.is_reported,
+            is_charged: self.is_charged,
+            checks_expiry: true,
             was_asked: cfg!(debug_assertions).then(Arc::default),
         })
+    }
+
+    /// A view for a request that has begun in time, and may finish after its session has expired.
+    #[must_use]
+    pub fn ignoring_expiry(mut self) -> Self {
+        self.checks_expiry = false;
+        self
+    }
+
+    /// Checks that the verdicts so far came from the rules. Once a session has ended, a closed cluster allows it
+    /// nothing, so a response would have false refusals and incomplete lists.
+    pub fn check_session(&self) -> Result<(), LoginError> {
+        match self.session.stamp().is_closed() {
+            true => self.session.check_holds(self.checks_expiry),
+            false => Ok(()),
+        }
     }
 
     /// The client that a broker forwards for; `None` unless this caller is a broker. The forwarding broker has checked
@@ -68,6 +99,13 @@ impl Caller {
             is_reported: false,
             ..self.clone()
         }
+    }
+
+    /// A view without quotas while the cluster is open: for requests that another broker has charged.
+    #[must_use]
+    pub fn uncharged(mut self) -> Self {
+        self.is_charged = false;
+        self
     }
 
     /// Who sends the request.
@@ -104,7 +142,8 @@ impl Caller {
     /// Whether the cluster is open, the client is authenticated, or some rule allows anonymous clients something.
     /// Leaves no finding, and does not count as asked.
     pub fn is_admitted(&self) -> bool {
-        self.session.may(AccessQuestion::ADMISSION)
+        self.session
+            .may(AccessQuestion::ADMISSION, self.checks_expiry)
     }
 
     /// [`Caller::is_admitted`] as a check.
@@ -118,16 +157,38 @@ impl Caller {
         self.ask(AccessQuestion::of(operation, resource))
     }
 
+    /// [`Caller::check`] for one of many names in a request. `refusals` counts what the rules have not allowed in that
+    /// request. After 100, a refusal is `Err(None)`, and is neither audited nor reported.
+    pub fn check_counted(
+        &self,
+        operation: Operation,
+        resource: Resource<'_>,
+        refusals: &AtomicU32,
+    ) -> Result<(), Option<AccessDenied>> {
+        self.ask_counted(AccessQuestion::of(operation, resource), refusals)
+    }
+
     /// The verdict of [`Caller::check`] without audit or report: for lists, and for the first of two alternatives.
     pub fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
         self.mark_asked();
-        self.session.may(AccessQuestion::of(operation, resource))
+        self.session
+            .may(AccessQuestion::of(operation, resource), self.checks_expiry)
     }
 
     /// Checks for Create on the cluster or on the topic.
     pub fn check_create_topic(&self, topic: &str) -> Result<(), AccessDenied> {
         let kind = AccessQuestionKind::CreateTopic;
         self.ask(AccessQuestion { kind, name: topic })
+    }
+
+    /// [`Caller::check_create_topic`], limited like [`Caller::check_counted`].
+    pub fn check_create_topic_counted(
+        &self,
+        topic: &str,
+        refusals: &AtomicU32,
+    ) -> Result<(), Option<AccessDenied>> {
+        let kind = AccessQuestionKind::CreateTopic;
+        self.ask_counted(AccessQuestion { kind, name: topic }, refusals)
     }
 
     /// Checks for Write on any topic, or IdempotentWrite on the cluster (KIP-679).
@@ -172,20 +233,27 @@ impl Caller {
     }
 
     /// Records usage and returns how long to throttle the client, at most 30 s. `amount` is in bytes, nanoseconds or
-    /// partitions, by `key`; 0 only asks.
+    /// partitions, by `key`; 0 only asks. A client that is not admitted is not charged: it could use up the quota of
+    /// any client id.
     pub fn charge(&self, client_id: &str, key: QuotaKey, amount: u64) -> Duration {
-        self.session.charge(client_id, key, amount)
+        match self.has_quotas() && self.is_admitted() {
+            true => self.session.charge(client_id, key, amount),
+            false => Duration::ZERO,
+        }
     }
 
     /// The most that one fetch should return, so that the pause after it is about ten seconds at most.
     pub fn fetch_bytes_max(&self, client_id: &str) -> u64 {
+        if !self.has_quotas() {
+            return u64::MAX;
+        }
         let rate = self.session.rate(client_id, QuotaKey::FetchBytes);
         rate.map_or(u64::MAX, |rate| (rate.get() * 10.0).ceil() as u64)
     }
 
     /// Whether a quota may apply. If not, usage need not be measured.
     pub fn has_quotas(&self) -> bool {
-        self.session.has_quotas()
+        self.session.has_quotas() && (self.is_charged || self.session.stamp().is_closed())
     }
 
     pub(super) fn audit_always(&self, change: &str) {
@@ -193,11 +261,35 @@ impl Caller {
     }
 
     fn ask(&self, question: AccessQuestion<'_>) -> Result<(), AccessDenied> {
+        self.ask_and_report(question).map(drop)
+    }
+
+    fn ask_counted(
+        &self,
+        question: AccessQuestion<'_>,
+        refusals: &AtomicU32,
+    ) -> Result<(), Option<AccessDenied>> {
+        if refusals.load(Ordering::Relaxed) >= EXPLAINED_REFUSALS_MAX {
+            self.mark_asked();
+            return match self.session.may(question, self.checks_expiry) {
+                true => Ok(()),
+                false => Err(None),
+            };
+        }
+        let verdict = self.ask_and_report(question);
+        if !matches!(verdict, Ok(false)) {
+            refusals.fetch_add(1, Ordering::Relaxed);
+        }
+        verdict.map(drop).map_err(Some)
+    }
+
+    /// `Ok(true)`: reported, but not refused.
+    fn ask_and_report(&self, question: AccessQuestion<'_>) -> Result<bool, AccessDenied> {
         self.mark_asked();
         if !self.is_reported && !self.session.stamp().is_closed() {
-            return Ok(());
+            return Ok(false);
         }
-        self.session.check(question, self.api)
+        self.session.check(question, self.api, self.checks_expiry)
     }
 
     fn mark_asked(&self) {

@@ -31,12 +31,18 @@ struct DenialFacts {
     remedy: String,
     message: String,
     is_unauthenticated: bool,
+    is_temporary: bool,
 }
 
 impl AccessDenied {
     /// Whether the client must log in, because it is not admitted or its session has ended.
     pub fn is_unauthenticated(&self) -> bool {
         self.facts.is_unauthenticated
+    }
+
+    /// Whether this broker cannot decide yet, so that the client should retry.
+    pub fn is_temporary(&self) -> bool {
+        self.facts.is_temporary
     }
 
     /// `principal`, `operation`, `resource` and, if there is one, `remedy`.
@@ -82,6 +88,7 @@ impl AccessDenied {
             remedy,
             message,
             is_unauthenticated,
+            is_temporary: false,
         });
         Self { facts }
     }
@@ -99,6 +106,7 @@ impl AccessDenied {
             remedy: String::new(),
             message: error.to_string(),
             is_unauthenticated: *error != LoginError::NotJoined,
+            is_temporary: *error == LoginError::NotJoined,
         });
         Self { facts }
     }

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// The longest that one request is throttled.
-const THROTTLE_MAX: Duration = Duration::from_secs(30);
+pub(super) const THROTTLE_MAX: Duration = Duration::from_secs(30);
 
 /// Usage that would take longer to pay off is forgiven.
 const DEBT_MAX: Duration = Duration::from_secs(5 * 60);

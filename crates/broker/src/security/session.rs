@@ -121,8 +121,13 @@ impl ClientSession {
 
     /// Checks that the session may begin a request.
     pub(super) fn check_alive(&self) -> Result<(), LoginError> {
+        self.check_holds(true)
+    }
+
+    /// Checks that the session may go on with a request.
+    pub(super) fn check_holds(&self, checks_expiry: bool) -> Result<(), LoginError> {
         if self.login.is_some() {
-            return self.check_alive_in(&self.cache());
+            return self.check_alive_in(&self.cache(), checks_expiry);
         }
         match self.stamp().awaits_registration() && self.is_restricted() {
             true => Err(LoginError::NotJoined),
@@ -131,12 +136,12 @@ impl ClientSession {
     }
 
     /// The verdict, without audit or report.
-    pub(super) fn may(&self, question: AccessQuestion<'_>) -> bool {
+    pub(super) fn may(&self, question: AccessQuestion<'_>, checks_expiry: bool) -> bool {
         if !self.stamp().is_closed() || !self.is_restricted() {
             return true;
         }
         let mut cache = self.cache();
-        if self.check_alive_in(&cache).is_err() {
+        if self.check_alive_in(&cache, checks_expiry).is_err() {
             return false;
         }
         if let Some(verdict) = cache.verdicts.get(question) {
@@ -152,36 +157,38 @@ impl ClientSession {
     }
 
     /// The verdict. What the rules do not allow is reported, and in a closed cluster audited and refused.
+    /// `Ok(true)`: reported, but not refused.
     pub(super) fn check(
         &self,
         question: AccessQuestion<'_>,
         api: &str,
-    ) -> Result<(), AccessDenied> {
+        checks_expiry: bool,
+    ) -> Result<bool, AccessDenied> {
         if !self.stamp().is_in_use() || !self.is_restricted() {
-            return Ok(());
+            return Ok(false);
         }
         let mut cache = self.cache();
         let stamp = cache.stamp.unwrap_or_default();
         if !std::mem::replace(&mut cache.is_connection_reported, true) {
             self.report_connection();
         }
-        match self.check_alive_in(&cache) {
+        match self.check_alive_in(&cache, checks_expiry) {
             Err(error) if stamp.is_closed() => {
                 return Err(AccessDenied::by_session(&self.principal, question, &error));
             }
             // Stale rules would give false findings.
             Ok(()) if stamp.is_registered() => {}
-            _ => return Ok(()),
+            _ => return Ok(false),
         }
         let Some((denied, finding)) = self.refusal(&mut cache.verdicts, question) else {
-            return Ok(());
+            return Ok(false);
         };
         drop(cache);
         let (security, now) = (&self.security, self.security.clock.now());
         finding.count(now);
         if !stamp.is_closed() {
             security.meters.would_refuse.increment(1);
-            return Ok(());
+            return Ok(true);
         }
         security.meters.refused.increment(1);
         security.audit.finding(&finding, api, now);
@@ -253,11 +260,16 @@ impl ClientSession {
         self.login.as_ref()?.revoked(state)
     }
 
-    fn check_alive_in(&self, cache: &ClientSessionCache) -> Result<(), LoginError> {
+    fn check_alive_in(
+        &self,
+        cache: &ClientSessionCache,
+        checks_expiry: bool,
+    ) -> Result<(), LoginError> {
         if cache.stamp.is_some_and(AccessStamp::awaits_registration) {
             return Err(LoginError::NotJoined);
         }
-        let has_passed = |expires: &Timestamp| *expires <= self.security.clock.now();
+        let has_passed =
+            |expires: &Timestamp| checks_expiry && *expires <= self.security.clock.now();
         let expired = self.expires().filter(has_passed).map(|_| "it has expired");
         match cache.revoked.or(expired) {
             Some(reason) => Err(LoginError::SessionEnded { reason }),

@@ -1,6 +1,6 @@
 //! Audits a change of the cluster, also if the call is cancelled while the change is under way.
 
-use model::access::{Principal, QuotaKey};
+use model::access::Principal;
 use rpc::{Retry, v1};
 
 use super::caller::{CallRoute, GrpcCaller};
@@ -11,8 +11,6 @@ pub(crate) struct PendingChange<'a> {
     caller: &'a GrpcCaller,
     /// `None` if there is nothing to record.
     description: Option<String>,
-    /// Partitions that it creates or deletes.
-    partitions: u32,
     has_succeeded: bool,
 }
 
@@ -22,14 +20,13 @@ impl GrpcCaller {
         PendingChange {
             caller: self,
             description: Some(description),
-            partitions: 0,
             has_succeeded: false,
         }
     }
 
-    /// Whether the broker where the client is connected audits this call. An open cluster without a cluster key cannot
-    /// tell brokers from clients, and believes the header as it believes its peer port.
-    fn is_audited_elsewhere(&self) -> bool {
+    /// Whether the broker where the client is connected audits and charges this call. An open cluster without a cluster
+    /// key cannot tell brokers from clients, and believes the header as it believes its peer port.
+    pub(super) fn is_accounted_elsewhere(&self) -> bool {
         match self.route {
             CallRoute::Direct => false,
             CallRoute::FromBroker => true,
@@ -43,17 +40,11 @@ impl GrpcCaller {
 }
 
 impl PendingChange<'_> {
-    /// A dry run is neither audited nor charged.
+    /// A dry run is not audited.
     pub(crate) fn unless(mut self, is_dry_run: bool) -> Self {
         if is_dry_run {
             self.description = None;
         }
-        self
-    }
-
-    /// Also charges these created or deleted partitions to the quota of topic changes.
-    pub(crate) fn charging(mut self, partitions: u32) -> Self {
-        self.partitions = partitions;
         self
     }
 
@@ -89,11 +80,8 @@ impl Drop for PendingChange<'_> {
         let Some(description) = &self.description else {
             return;
         };
-        let (caller, partitions) = (self.caller, self.partitions as usize);
-        if partitions > 0 {
-            caller.charge(QuotaKey::TopicChanges, || partitions);
-        }
-        if !caller.is_audited_elsewhere() {
+        let caller = self.caller;
+        if !caller.is_accounted_elsewhere() {
             let doubt = if self.has_succeeded {
                 ""
             } else {

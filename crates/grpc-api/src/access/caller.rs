@@ -1,6 +1,7 @@
 //! The caller of one call or stream: checks its rights and charges its quotas.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use broker::{AccessDenied, Caller, MessageReservation, with_busy_time};
@@ -12,9 +13,6 @@ use tonic::{Extensions, Request, Status};
 use super::{GrpcAccess, denied};
 use crate::failure;
 use crate::stop::shutting_down;
-
-/// The broker reports no longer debt than this, and forgives much longer ones.
-const DEBT_MAX: Duration = Duration::from_secs(30);
 
 /// How a call reached this broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +33,8 @@ pub(crate) struct GrpcCaller {
     pub(super) client_id: Option<Arc<str>>,
     /// The memory of a stream's last message.
     pub(super) reservation: Option<MessageReservation>,
+    /// The count of [`Caller::check_counted`]. `None` for a stream, which may be refused any number of times.
+    pub(super) refusals: Option<Arc<AtomicU32>>,
     pub(super) access: Arc<GrpcAccess>,
 }
 
@@ -49,6 +49,12 @@ impl GrpcCaller {
             let message = "the call was not authenticated; this is a bug in the broker";
             v1::Error::new(Reason::Internal, message).into()
         })
+    }
+
+    /// The caller of a stream whose every message is a request of its own.
+    pub(crate) fn for_stream(mut self) -> Self {
+        self.refusals = None;
+        self
     }
 
     /// Whether the call must not be forwarded again. Any client can cause that, so it proves nothing.
@@ -85,6 +91,15 @@ impl GrpcCaller {
         checked.map_err(|refusal| denied(&refusal))
     }
 
+    /// Call it after leaving things out of a response: if the session has ended meanwhile, too much is left out.
+    pub(crate) fn check_still_admitted(&self) -> Result<(), v1::Error> {
+        match self.identity.is_admitted() {
+            true => Ok(()),
+            false if self.route == CallRoute::FromUnverifiedBroker => Err(unverified_broker()),
+            false => self.check_admitted(),
+        }
+    }
+
     /// Checks a right. The broker that forwarded the call has allowed it and may know newer rules, so this one catches
     /// up before it refuses.
     pub(crate) async fn check(
@@ -104,11 +119,31 @@ impl GrpcCaller {
         operation: Operation,
         resource: Resource<'_>,
     ) -> Result<(), v1::Error> {
-        let checked = self.identity.check(operation, resource);
-        checked.map_err(|refusal| match resource.kind {
-            ResourceType::Topic => self.refusal(&refusal).with("topic", resource.name),
-            ResourceType::Group => self.refusal(&refusal).with("group", resource.name),
-            _ => self.refusal(&refusal),
+        let uncounted = AtomicU32::new(0);
+        let refusals = self.refusals.as_deref().unwrap_or(&uncounted);
+        self.check_counted(operation, resource, refusals)
+    }
+
+    /// Like [`Caller::check_counted`]: only the first refusals of a request are explained.
+    pub(super) fn check_counted(
+        &self,
+        operation: Operation,
+        resource: Resource<'_>,
+        refusals: &AtomicU32,
+    ) -> Result<(), v1::Error> {
+        let error = match self.identity.check_counted(operation, resource, refusals) {
+            Ok(()) => return Ok(()),
+            Err(Some(refusal)) => self.refusal(&refusal),
+            Err(None) if self.route == CallRoute::FromUnverifiedBroker => unverified_broker(),
+            Err(None) => self
+                .check_still_admitted()
+                .err()
+                .unwrap_or_else(unexplained),
+        };
+        Err(match resource.kind {
+            ResourceType::Topic => error.with("topic", resource.name),
+            ResourceType::Group => error.with("group", resource.name),
+            _ => error,
         })
     }
 
@@ -132,12 +167,8 @@ impl GrpcCaller {
         if self.route == CallRoute::FromUnverifiedBroker {
             return unverified_broker();
         }
-        if !self.identity.is_admitted()
-            && let Err(error) = self.check_admitted()
-        {
-            return error;
-        }
-        denied(refusal)
+        let ended = self.check_still_admitted().err();
+        ended.unwrap_or_else(|| denied(refusal))
     }
 
     /// How many partitions a topic has. A missing one is created first, if the broker's settings and the caller's
@@ -153,6 +184,18 @@ impl GrpcCaller {
         if self.identity.has_quotas() {
             self.identity.charge(self.client_id(), key, amount() as u64);
         }
+    }
+
+    /// Charges created or deleted partitions. Call it before the change, so that concurrent calls see the debt.
+    pub(crate) fn charge_topic_change(&self, partitions: u32) -> Result<(), v1::Error> {
+        self.check_debt(QuotaKey::TopicChanges)?;
+        self.charge(QuotaKey::TopicChanges, || partitions as usize);
+        Ok(())
+    }
+
+    /// The most bytes that one read should return under the caller's quota.
+    pub(crate) fn fetch_bytes_max(&self) -> u64 {
+        self.identity.fetch_bytes_max(self.client_id()).max(1)
     }
 
     /// Runs `work` and charges the time spent polling it.
@@ -178,6 +221,7 @@ impl GrpcCaller {
     /// Calls that passed the layer together are charged only later. This refuses those beyond the largest debt, which
     /// would otherwise be free; waiting here would hold their memory.
     pub(crate) fn check_debt(&self, quota: QuotaKey) -> Result<(), v1::Error> {
+        const DEBT_MAX: Duration = Caller::THROTTLE_MAX;
         if self.debt(Some(quota)) < DEBT_MAX {
             return Ok(());
         }
@@ -208,6 +252,14 @@ impl GrpcCaller {
             }
         }
     }
+}
+
+/// A refusal after the many that a request has had explained.
+pub(super) fn unexplained() -> v1::Error {
+    v1::Error::new(
+        Reason::NotAllowed,
+        "not allowed; the first refusals of this request say why",
+    )
 }
 
 /// The forwarding broker turns this into an error that its client retries. A refusal by the rules for anonymous

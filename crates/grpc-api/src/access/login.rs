@@ -39,7 +39,7 @@ pub(super) async fn log_in(
     let sender = sender.map_err(|error| login_failure(&error))?;
     let (identity, route) = match sender.principal() {
         _ if !headers.contains_key(FORWARDED_HEADER) => (sender, CallRoute::Direct),
-        Principal::Broker(_) => (client_of(sender, headers)?, CallRoute::FromBroker),
+        Principal::Broker(_) => (client_of(sender, api, headers)?, CallRoute::FromBroker),
         Principal::Anonymous if headers.contains_key(FOR_HEADER) => {
             (sender.unreported(), CallRoute::FromUnverifiedBroker)
         }
@@ -50,13 +50,18 @@ pub(super) async fn log_in(
         let id = id.get(..CLIENT_ID_BYTES_MAX).unwrap_or(id);
         Arc::<str>::from(String::from_utf8_lossy(id))
     });
-    Ok(GrpcCaller {
+    let mut caller = GrpcCaller {
         identity,
         route,
         client_id,
         reservation: extensions.get().cloned(),
+        refusals: Some(Arc::default()),
         access,
-    })
+    };
+    if caller.is_accounted_elsewhere() {
+        caller.identity = caller.identity.uncharged();
+    }
+    Ok(caller)
 }
 
 /// The other end of the connection.
@@ -92,7 +97,11 @@ fn plaintext_origin(extensions: &Extensions) -> ClientOrigin {
 }
 
 /// The client that an authenticated broker forwards for, or that broker if it acts for itself.
-fn client_of(sender: Caller, headers: &MetadataMap) -> Result<Caller, v1::Error> {
+fn client_of(
+    sender: Caller,
+    api: &'static str,
+    headers: &MetadataMap,
+) -> Result<Caller, v1::Error> {
     let Some(value) = headers.get_bin(FOR_HEADER) else {
         return Ok(sender);
     };
@@ -101,10 +110,13 @@ fn client_of(sender: Caller, headers: &MetadataMap) -> Result<Caller, v1::Error>
         Some((principal, host)) => sender.on_behalf_of(principal, host),
         None => None,
     };
-    client.ok_or_else(|| {
+    let client = client.ok_or_else(|| {
         let message = format!("the header `{FOR_HEADER}` must hold a principal and a host");
         v1::Error::new(Reason::InvalidField, message).with("field", FOR_HEADER)
-    })
+    })?;
+    client
+        .for_request(api)
+        .map_err(|error| login_failure(&error))
 }
 
 fn login_failure(error: &LoginError) -> v1::Error {

@@ -1,17 +1,21 @@
 //! Checks requests that have one result per partition: refused parts are taken out, and their errors merged back in.
 
 use std::mem;
+use std::sync::atomic::AtomicU32;
 
 use model::TopicName;
 use model::access::{Operation, Resource};
 use model::name::TOPIC_NAME_BYTES_MAX;
-use rpc::v1;
+use rpc::{Reason, v1};
 
-use super::caller::{CallRoute, GrpcCaller};
+use super::caller::{CallRoute, GrpcCaller, unexplained};
 use super::ends_call;
 
 /// A request with more refused parts fails as a whole: each error takes far more memory than its part.
 const REFUSALS_MAX: usize = 10_000;
+
+/// From this many refused parts on, only the first part of a run gets the whole error.
+const REPEATED_ERRORS_MAX: usize = 100;
 
 /// The refused parts of a request, each with its index in the request.
 pub(crate) struct RefusedParts<T> {
@@ -58,19 +62,28 @@ impl GrpcCaller {
         topic: fn(&T) -> &str,
     ) -> Result<Vec<(usize, v1::Error)>, v1::Error> {
         let (mut errors, mut start) = (Vec::<(usize, v1::Error)>::new(), 0);
+        let refusals = AtomicU32::new(0);
         for run in parts.chunk_by(|left, right| topic(left) == topic(right)) {
             let name = run.first().map_or("", topic);
             if name.len() > TOPIC_NAME_BYTES_MAX {
                 // A refusal would repeat the whole name.
                 TopicName::new(name)?;
             }
-            match self.check_now(operation, Resource::topic(name)) {
+            match self.check_counted(operation, Resource::topic(name), &refusals) {
                 Ok(()) => {}
                 Err(error) if ends_call(&error) || errors.len() + run.len() > REFUSALS_MAX => {
                     return Err(error);
                 }
                 Err(error) => {
-                    errors.extend((start..start + run.len()).map(|at| (at, error.clone())))
+                    let is_refusal = error.known_reason() == Some(Reason::NotAllowed);
+                    for at in start..start + run.len() {
+                        let copy =
+                            match is_refusal && at > start && errors.len() >= REPEATED_ERRORS_MAX {
+                                true => unexplained().with("topic", name),
+                                false => error.clone(),
+                            };
+                        errors.push((at, copy));
+                    }
                 }
             }
             start += run.len();

@@ -27,6 +27,12 @@ impl ConsumerService {
         if !refused.is_empty() {
             request.max_wait_ms = request.max_wait_ms.min(0);
         }
+        if let Ok(within_quota) = i32::try_from(caller.fetch_bytes_max()) {
+            request.max_bytes = match request.max_bytes {
+                0 => within_quota.min(request::BYTES_MAX_DEFAULT as i32),
+                asked => within_quota.min(asked),
+            };
+        }
         let (mut results, held) = if refused.is_everything() {
             (Vec::new(), ResponsePermit::default())
         } else {

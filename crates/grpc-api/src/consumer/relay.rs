@@ -78,12 +78,14 @@ impl SubscriptionTask {
         if groups.iter().all(|group| group.target.is_none()) {
             return None;
         }
-        let hands_credit_through = groups.len() == 1;
+        // Leaders do not know the client's quota: only their credit limits their messages.
+        let within_quota = i64::try_from(self.caller.fetch_bytes_max()).unwrap_or(i64::MAX);
+        let hands_credit_through = groups.len() == 1 && within_quota >= LANE_CREDIT_MAX;
         let count = i64::try_from(groups.len()).unwrap_or(i64::MAX);
         let credit = if hands_credit_through {
             reading.credit
         } else {
-            (reading.credit / (2 * count)).clamp(1, LANE_CREDIT_MAX)
+            (reading.credit / (2 * count)).clamp(1, LANE_CREDIT_MAX.min(within_quota))
         };
         let lanes = groups.into_iter().map(|group| {
             let start = v1::SubscribeStart {

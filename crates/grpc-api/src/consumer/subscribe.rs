@@ -214,11 +214,9 @@ impl SubscriptionTask {
         requests: &mut SubscribeRequests,
         sender: &mpsc::Sender<SubscriptionMessage>,
     ) -> Result<Option<(v1::SubscribeResponse, Option<FetchPermit>)>, SubscriptionEnd> {
-        let bytes_max = bytes_max(
-            reading.read_bytes(),
-            reading.partitions.len(),
-            self.message_bytes_max,
-        )?;
+        let within_quota = self.caller.fetch_bytes_max();
+        let wanted = reading.read_bytes().min(within_quota);
+        let bytes_max = bytes_max(wanted, reading.partitions.len(), self.message_bytes_max)?;
         let request = FetchParams {
             partitions: mem::take(&mut reading.partitions),
             wait_max: self.heartbeat_interval,
@@ -244,6 +242,7 @@ impl SubscriptionTask {
         }
         let asked = reading.asked();
         let plain_bytes = BYTES_MAX_DEFAULT.min(self.message_bytes_max as u64);
+        let plain_bytes = plain_bytes.min(within_quota);
         let read = self
             .responder
             .respond(answer, &asked, reading.format, plain_bytes)

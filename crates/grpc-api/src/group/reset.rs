@@ -30,6 +30,7 @@ impl GroupService {
         })?;
         let committed = self.committed(&group, &call).await?;
         let places = self.places(caller, &call.message.partitions, &committed)?;
+        caller.check_still_admitted()?;
         let mut places = Vec::from_iter(places);
         let refused = caller.take_refused(Operation::Read, &mut places, |place| place.0.as_str());
         let refused = refused.await?;

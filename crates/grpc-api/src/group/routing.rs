@@ -136,6 +136,7 @@ impl GroupService {
         listed
             .groups
             .retain(|one| caller.may(Operation::Describe, Resource::group(&one.group)));
+        call.caller.check_still_admitted()?;
         Ok(listed)
     }
 

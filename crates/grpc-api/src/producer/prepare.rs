@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use model::access::{Operation, Resource};
+use model::access::{Operation, QuotaKey, Resource};
 use model::batch::{Batch, Codec, InvalidBatch, ProducerStamp};
 use model::{Clock, Offset, PartitionIndex, TopicName};
 use prost::Message as _;
@@ -48,6 +48,8 @@ impl Preparer {
         caller
             .check(Operation::Write, Resource::topic(topic.as_str()))
             .await?;
+        // Only now: a client that may not write must not use up the quota of a client id that it shares with others.
+        caller.charge(QuotaKey::ProduceBytes, || batch.encoded_len());
         let in_topic = |error: InvalidField| v1::Error::from(error).in_topic(topic.as_str());
         let partition = batch
             .partition

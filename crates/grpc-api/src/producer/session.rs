@@ -7,9 +7,7 @@ use std::iter::repeat_n;
 use std::sync::Arc;
 
 use broker::{Broker, Destination, ProduceResults, ProduceSession};
-use model::access::QuotaKey;
 use model::{Acks, PartitionIndex, TopicName};
-use prost::Message as _;
 use rpc::v1;
 use tonic::Status;
 
@@ -61,8 +59,6 @@ impl Submitter {
         batch: v1::ProduceBatch,
         acks: Acks,
     ) -> Result<(), v1::Error> {
-        self.caller
-            .charge(QuotaKey::ProduceBytes, || batch.encoded_len());
         let asked = blank_result(position, &batch);
         let Prepared {
             topic,

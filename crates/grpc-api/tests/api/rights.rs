@@ -4,6 +4,7 @@ mod calls;
 mod every_method;
 mod forwarded;
 mod hidden;
+mod limits;
 mod quotas;
 mod streams;
 

@@ -57,7 +57,7 @@ pub(super) const fn of(refusal: &MetadataRefusal) -> ErrorCode {
     }
 }
 
-const fn access(refusal: &AccessRefusal) -> ErrorCode {
+pub(crate) const fn access(refusal: &AccessRefusal) -> ErrorCode {
     match refusal {
         AccessRefusal::UnknownUser(_) | AccessRefusal::UnknownToken(_) => {
             ErrorCode::ResourceNotFound

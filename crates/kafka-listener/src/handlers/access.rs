@@ -42,15 +42,7 @@ impl AccessRejection {
 
 impl From<AccessRefusal> for AccessRejection {
     fn from(refusal: AccessRefusal) -> Self {
-        let code = match refusal {
-            AccessRefusal::UnknownUser(_) | AccessRefusal::UnknownToken(_) => {
-                ErrorCode::ResourceNotFound
-            }
-            AccessRefusal::UserExists(_) => ErrorCode::DuplicateResource,
-            AccessRefusal::TooMany { .. } => ErrorCode::PolicyViolation,
-            AccessRefusal::Invalid { .. } => ErrorCode::InvalidRequest,
-        };
-        Self::new(code, refusal)
+        Self::new(failure::access(&refusal), refusal)
     }
 }
 

@@ -21,7 +21,7 @@ impl KafkaHandler for AlterConfigsRequest {
             let (code, reason) = error_fields(alter(&resource, self.validate_only, call).await);
             responses.push(AlterConfigsResourceResponse {
                 error_code: code.into(),
-                error_message: reason,
+                error_message: call.message(reason),
                 resource_type: resource.resource_type,
                 resource_name: resource.resource_name,
             });

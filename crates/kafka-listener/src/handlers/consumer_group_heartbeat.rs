@@ -111,7 +111,7 @@ fn check_subscription(
         None | Some("") => Ok(()),
         Some(pattern) => {
             let checked = call.caller.check_pattern(pattern);
-            checked.map_err(|denied| KafkaRefusal::denied(ResourceType::Topic, &denied))
+            checked.map_err(|denied| KafkaRefusal::denied(ResourceType::Topic, Some(&denied)))
         }
     }
 }

@@ -26,7 +26,7 @@ impl KafkaHandler for CreatePartitionsRequest {
             results.push(CreatePartitionsTopicResult {
                 name: wanted.name,
                 error_code: code.into(),
-                error_message: reason,
+                error_message: call.message(reason),
             });
         }
         CreatePartitionsResponse {

@@ -47,7 +47,7 @@ impl KafkaHandler for CreateTopicsRequest {
                 Err((code, reason)) => CreatableTopicResult {
                     name: wanted.name.clone(),
                     error_code: code.into(),
-                    error_message: reason,
+                    error_message: call.message(reason),
                     ..CreatableTopicResult::default()
                 },
             });

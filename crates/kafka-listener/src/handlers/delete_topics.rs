@@ -58,7 +58,7 @@ async fn delete(wanted: DeleteTopicState, call: &KafkaRequestContext) -> Deletab
     };
     if let Err(refusal) = deleted {
         answer.error_code = refusal.code.into();
-        answer.error_message = refusal.reason;
+        answer.error_message = call.message(refusal.reason);
     }
     answer
 }

@@ -48,7 +48,7 @@ impl KafkaHandler for DescribeConfigsRequest {
             }
             DescribeConfigsResult {
                 error_code: code.into(),
-                error_message: reason,
+                error_message: call.message(reason),
                 resource_type: resource.resource_type,
                 resource_name: resource.resource_name,
                 configs,

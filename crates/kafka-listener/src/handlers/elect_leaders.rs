@@ -30,7 +30,7 @@ type ElectionPartition = (TopicName, PartitionIndex);
 impl KafkaHandler for ElectLeadersRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ElectLeadersResponse {
         if let Err(refusal) = check_right(call) {
-            return denied(self.topic_partitions.unwrap_or_default(), &refusal);
+            return denied(self.topic_partitions.unwrap_or_default(), &refusal, call);
         }
         if ![PREFERRED, UNCLEAN].contains(&self.election_type) {
             return ElectLeadersResponse {
@@ -98,7 +98,7 @@ fn check_right(call: &KafkaRequestContext) -> Result<(), KafkaRefusal> {
     }
     let forwarder = call.caller.unreported();
     let checked = forwarder.check(Operation::Alter, Resource::CLUSTER);
-    checked.map_err(|denied| KafkaRefusal::denied(ResourceType::Cluster, &denied))
+    checked.map_err(|denied| KafkaRefusal::denied(ResourceType::Cluster, Some(&denied)))
 }
 
 /// Repeats the code for each partition, since version 0 has none for the whole request. Each topic's first partition
@@ -106,9 +106,10 @@ fn check_right(call: &KafkaRequestContext) -> Result<(), KafkaRefusal> {
 fn denied(
     wanted: Vec<ElectLeadersTopicPartitions>,
     refusal: &KafkaRefusal,
+    call: &KafkaRequestContext,
 ) -> ElectLeadersResponse {
     let topics = wanted.into_iter().map(|topic| {
-        let mut reason = refusal.reason.clone();
+        let mut reason = call.message(refusal.reason.clone());
         let result = |partition_id| PartitionResult {
             partition_id,
             error_code: refusal.code.into(),

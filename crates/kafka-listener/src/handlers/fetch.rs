@@ -10,8 +10,8 @@ use kafka_wire::messages::fetch::{
     PartitionData,
 };
 use kafka_wire::{Api, ChunkedBytes, ErrorCode, Wire, WireWriter};
-use model::access::{Operation, QuotaKey};
-use model::{BrokerId, Term, TopicId};
+use model::access::{Operation, QuotaKey, Resource};
+use model::{BrokerId, Term, TopicId, TopicName};
 
 use crate::call::KafkaRequestContext;
 use crate::closed::KafkaCloseReason;
@@ -126,7 +126,10 @@ async fn respond(
         let partitions = topic.partitions.iter().zip(wanted);
         let partitions = partitions.map(|(asked, wanted)| {
             let outcome = match &wanted {
-                Ok(_) => match read.next() {
+                Ok(wanted) => match read.next() {
+                    Some(Ok(read)) if read.bytes > 0 => {
+                        check_again(&topic, &wanted.topic, call).map(|()| read)
+                    }
                     Some(Ok(read)) => Ok(read),
                     Some(Err(error)) => Err(code(&error.error, topic.topic_id, call.version)),
                     None => Err(ErrorCode::UnknownServerError),
@@ -156,6 +159,23 @@ async fn respond(
         ..FetchResponse::default()
     };
     (response, files, fetched.permit)
+}
+
+/// Checks the right after a read, which may have waited for records since before the rules changed.
+fn check_again(
+    topic: &FetchTopic,
+    name: &TopicName,
+    call: &KafkaRequestContext,
+) -> Result<(), ErrorCode> {
+    if call
+        .caller
+        .may(Operation::Read, Resource::topic(name.as_str()))
+    {
+        return Ok(());
+    }
+    let named = (topic.topic.as_str(), topic.topic_id);
+    rights::topic_by_version(call, Operation::Read, named, IDS_SINCE)?;
+    Ok(())
 }
 
 /// The request to the broker: the valid partitions, and how long to wait for them.

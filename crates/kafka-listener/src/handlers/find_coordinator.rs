@@ -67,7 +67,7 @@ fn find(key: &str, key_type: i8, call: &KafkaRequestContext) -> Coordinator {
             node_id: -1,
             port: -1,
             error_code: code.into(),
-            error_message: Some(reason),
+            error_message: call.message(Some(reason)),
             ..Coordinator::default()
         },
     }

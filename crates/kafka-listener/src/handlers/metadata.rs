@@ -2,19 +2,19 @@
 
 use std::collections::HashSet;
 
-use broker::{MissingTopicError, PartitionDetails, TopicDetails};
+use broker::{PartitionDetails, TopicDetails};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
     MetadataResponsePartition, MetadataResponseTopic,
 };
-use model::access::{Operation, QuotaKey, Resource};
+use model::access::{Operation, Resource};
 use model::{BrokerId, Term, TopicName};
 
 use super::KafkaHandler;
 use super::operations::if_asked;
 use crate::call::KafkaRequestContext;
-use crate::{failure, nodes, numbers, rights};
+use crate::{nodes, numbers, rights};
 
 /// Maximum topics created per request. The rest are reported as unknown, and the client retries.
 const CREATIONS_MAX: usize = 16;
@@ -114,32 +114,14 @@ async fn find(
     if *creations > 0 && call.broker.partition_count(name).is_none() {
         rights::check_create(call, name.as_str())?;
         *creations -= 1;
-        create(name, call).await;
+        // The check above has left its finding.
+        let creator = call.caller.unreported();
+        // On failure or over quota the topic is reported as unknown, and the client retries. The connection is not
+        // throttled, because it may also carry records for other topics.
+        let created = (call.broker).partitions_for_producer(name, &creator, &call.client_id);
+        let _ = created.await;
     }
     describe(name, call).ok_or(ErrorCode::UnknownTopicOrPartition)
-}
-
-/// On failure or over quota the topic is reported as unknown, and the client retries. The connection is not throttled,
-/// because it may also carry records for other topics.
-async fn create(name: &TopicName, call: &KafkaRequestContext) {
-    let charge =
-        |partitions: u64| (call.caller).charge(&call.client_id, QuotaKey::TopicChanges, partitions);
-    if !charge(0).is_zero() {
-        return;
-    }
-    let code = match call.broker.partitions_to_produce_to(name).await {
-        Ok(partitions) => {
-            charge(partitions.into());
-            ErrorCode::None
-        }
-        Err(MissingTopicError::NotCreated { reason, .. }) => failure::change(&reason),
-        Err(_) => return,
-    };
-    rights::audit(
-        call,
-        code,
-        format_args!("created topic `{name}` automatically"),
-    );
 }
 
 fn describe(name: &TopicName, call: &KafkaRequestContext) -> Option<TopicDetails> {

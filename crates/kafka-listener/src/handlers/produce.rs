@@ -60,13 +60,9 @@ pub(super) async fn submit(
 ) -> Result<KafkaReply, KafkaCloseReason> {
     let bytes = body.left();
     let request: ProduceRequest = super::read(body, call.version)?;
-    let received = call.oversized.unwrap_or(bytes);
-    call.throttle(QuotaKey::ProduceBytes, received as u64);
+    let names = check_topics(&request, call);
+    charge(&request, &names, call.oversized.unwrap_or(bytes), call);
     session.set_caller(call.caller.clone(), &call.client_id);
-    rights::allow_empty(call, &request.topic_data);
-    let transaction = request.transactional_id.as_deref().map_or(Ok(()), |id| {
-        rights::check(call, Operation::Write, Resource::transactional_id(id))
-    });
     let is_valid = (-1..=1).contains(&request.acks);
     let timeout = Duration::from_millis(numbers::non_negative(request.timeout_ms).into());
     let mut produced = PendingProduceResponse {
@@ -77,16 +73,13 @@ pub(super) async fn submit(
         is_silent: request.acks == 0,
         listener: call.listener.clone(),
     };
-    for topic in request.topic_data {
+    for (topic, mut name) in request.topic_data.into_iter().zip(names) {
         let id = Some(TopicId::from_bytes(topic.topic_id)).filter(|_| call.version >= IDS_SINCE);
-        let named = (topic.name.as_str(), topic.topic_id);
-        let name = (transaction.clone())
-            .and_then(|()| rights::topic_by_version(call, Operation::Write, named, IDS_SINCE));
         let mut answers = Vec::with_capacity(topic.partition_data.len());
         for data in topic.partition_data {
             let mut answer = blank(data.index);
-            let checked = match &name {
-                Err(refusal) => Err(refusal.clone()),
+            let checked = match &mut name {
+                Err(refusal) => Err(take_message(refusal)),
                 Ok(_) if !is_valid => Err(ErrorCode::InvalidRequiredAcks.into()),
                 Ok(_) if call.oversized.is_some() => Err(oversized(call)),
                 // Too many pending results. This code makes the client resend the rest.
@@ -119,6 +112,55 @@ pub(super) async fn submit(
     }
     produced.response.throttle_time_ms = call.throttle_time_ms();
     Ok(KafkaReply::Produced(Box::new(produced)))
+}
+
+/// Each topic's name, if the caller may write to it.
+fn check_topics(
+    request: &ProduceRequest,
+    call: &KafkaRequestContext,
+) -> Vec<Result<TopicName, KafkaRefusal>> {
+    rights::allow_empty(call, &request.topic_data);
+    let mut transaction = request.transactional_id.as_deref().map_or(Ok(()), |id| {
+        rights::check(call, Operation::Write, Resource::transactional_id(id))
+    });
+    let names = request.topic_data.iter().map(|topic| {
+        let named = (topic.name.as_str(), topic.topic_id);
+        match &mut transaction {
+            Ok(()) => rights::topic_by_version(call, Operation::Write, named, IDS_SINCE),
+            Err(refusal) => Err(take_message(refusal)),
+        }
+    });
+    names.collect()
+}
+
+/// Copies a refusal that many entries share. Only the first copy has the message.
+fn take_message(refusal: &mut KafkaRefusal) -> KafkaRefusal {
+    KafkaRefusal {
+        code: refusal.code,
+        reason: refusal.reason.take(),
+    }
+}
+
+/// Charges the request's bytes, without those of refused topics: a client that may not write must not use up the quota
+/// of a client id that it shares with others.
+fn charge(
+    request: &ProduceRequest,
+    names: &[Result<TopicName, KafkaRefusal>],
+    received: usize,
+    call: &KafkaRequestContext,
+) {
+    if !call.caller.has_quotas() || names.iter().all(Result::is_err) {
+        return;
+    }
+    let refused: usize = (request.topic_data.iter().zip(names))
+        .filter(|(_, name)| name.is_err())
+        .flat_map(|(topic, _)| &topic.partition_data)
+        .map(|data| data.records.as_ref().map_or(0, Bytes::len))
+        .sum();
+    call.throttle(
+        QuotaKey::ProduceBytes,
+        received.saturating_sub(refused) as u64,
+    );
 }
 
 fn oversized(call: &KafkaRequestContext) -> KafkaRefusal {

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use broker::Caller;
 use kafka_wire::ErrorCode;
 use model::access::QuotaKey;
 
@@ -24,7 +25,7 @@ pub(crate) fn audit(call: &KafkaRequestContext, code: ErrorCode, change: impl Di
 #[derive(Clone, Copy)]
 pub(crate) struct TopicChangeQuota<'a> {
     call: &'a KafkaRequestContext,
-    /// Whether the client knows `ThrottlingQuotaExceeded`. Older clients are only throttled.
+    /// Whether the client knows `ThrottlingQuotaExceeded`.
     is_strict: bool,
 }
 
@@ -35,14 +36,18 @@ impl<'a> TopicChangeQuota<'a> {
         Self { call, is_strict }
     }
 
-    /// Refuses a change while the caller is in debt. The response's throttle time says when to retry.
+    /// Refuses a change while the caller is in debt. The response's throttle time says when to retry. Older clients
+    /// are refused only at the longest throttle time, beyond which their changes would be free.
     pub(crate) fn admit(self) -> Result<(), KafkaRefusal> {
-        if !self.is_strict || self.call.throttle(QuotaKey::TopicChanges, 0).is_zero() {
-            return Ok(());
-        }
+        let debt = self.call.throttle(QuotaKey::TopicChanges, 0);
+        let code = match self.is_strict {
+            true if !debt.is_zero() => ErrorCode::ThrottlingQuotaExceeded,
+            false if debt >= Caller::THROTTLE_MAX => ErrorCode::PolicyViolation,
+            _ => return Ok(()),
+        };
         let reason = "the quota controller_mutation_rate is used up; retry after the throttle time";
         Err(KafkaRefusal {
-            code: ErrorCode::ThrottlingQuotaExceeded,
+            code,
             reason: Some(reason.to_owned()),
         })
     }

@@ -1,10 +1,12 @@
 //! What an anonymous client may do in a closed cluster, with and without rules.
 
 mod cases;
+mod limits;
 mod lists;
 mod quotas;
 mod requests;
 mod special;
+mod waiting;
 
 use std::collections::BTreeMap;
 

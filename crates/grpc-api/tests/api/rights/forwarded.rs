@@ -1,13 +1,15 @@
 //! The headers of forwarded calls count only from a broker.
 
-use model::BrokerId;
+use broker::Formation;
 use model::access::Operation::{Describe, Read};
 use model::access::ResourceType::{Group, Topic};
 use model::access::{AccessRule, ClientCertificate, Grantee};
+use model::{BrokerId, ClusterId};
 use rpc::v1;
 use tonic::metadata::BinaryMetadataValue;
 
 use super::{Client, FOUND, closed_stage, rule, set_rules};
+use crate::stage::Stage;
 
 /// Asks for a topic on behalf of `whom`. Returns the reason of the error; empty if there is none.
 async fn get_for(client: &Client, whom: &str) -> String {
@@ -62,6 +64,20 @@ async fn a_broker_gets_the_rights_of_the_client_that_it_names() {
     ] {
         assert_eq!(get_for(&broker, whom).await, expected, "{whom}");
     }
+}
+
+#[tokio::test]
+async fn a_broker_that_is_not_registered_lets_a_forwarded_call_be_retried() {
+    let alone = |settings: &mut broker::BrokerSettings| {
+        settings.security.assume_closed = true;
+        settings.formation = Formation::Founded {
+            cluster: ClusterId::from_bytes([3; 16]),
+            initial_brokers: 3,
+        };
+    };
+    let stage = Stage::open_with(alone, |_| {}).await;
+    let broker = Client::with(&stage, Some(ClientCertificate::Broker(BrokerId::new(1))));
+    assert_eq!(get_for(&broker, "User:app 10.0.0.1").await, "NOT_READY");
 }
 
 #[tokio::test]

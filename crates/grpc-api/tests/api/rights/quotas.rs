@@ -54,10 +54,9 @@ async fn a_produce_stream_over_its_quota_is_not_read_until_the_quota_goes() {
 async fn a_subscription_over_its_quota_delivers_nothing_and_ends_at_shutdown() {
     let stage = open_stage(&[]).await;
     let admin = Client::admin(&stage);
-    admin.produce(vec![plain(FOUND, 0, &[&large()])]).await;
-    set_quota(&stage, user(), QuotaKey::FetchBytes, Some(1.0)).await;
+    set_quota(&stage, user(), QuotaKey::FetchBytes, Some(0.1)).await;
     let mut messages = subscribe(&Client::app(&stage), &[FOUND]).await;
-    assert_eq!(next(&mut messages).await.unwrap().next_offset, 2);
+    assert_eq!(next(&mut messages).await.unwrap().next_offset, 1);
     admin.produce(vec![plain(FOUND, 0, &["later"])]).await;
     assert!(timeout(THROTTLED, next(&mut messages)).await.is_err());
     stage.stop.stop();

@@ -47,7 +47,7 @@ async fn a_fetch_gets_its_records_and_the_next_one_nothing_while_in_debt() {
 }
 
 #[tokio::test]
-async fn topic_changes_over_quota_are_refused_for_new_clients_and_throttled_for_old_ones() {
+async fn topic_changes_over_quota_are_refused() {
     let stage = limited(QuotaKey::TopicChanges).await;
     let names = existing(&stage).await;
     let mut create = MISSING.create_topics();
@@ -68,13 +68,4 @@ async fn topic_changes_over_quota_are_refused_for_new_clients_and_throttled_for_
     assert_eq!(refused.results[0].error_code, EXCEEDED);
     let refused = stage.client().await.ask(&names.delete_topics(), 5).await;
     assert_eq!(refused.responses[0].error_code, EXCEEDED);
-
-    let extended = stage
-        .client()
-        .await
-        .ask(&names.create_partitions(), 2)
-        .await;
-    assert!(extended.results[0].error_code == 0 && extended.throttle_time_ms > 0);
-    let deleted = stage.client().await.ask(&names.delete_topics(), 4).await;
-    assert!(deleted.responses[0].error_code == 0 && deleted.throttle_time_ms > 0);
 }

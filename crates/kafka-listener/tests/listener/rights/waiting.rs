@@ -1,0 +1,103 @@
+//! Connections that wait, for records or for a quota, while something changes.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use broker::AccessChange;
+use kafka_wire::ErrorCode;
+use kafka_wire::messages::fetch::FetchRequest;
+use model::access::{
+    Operation, QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate, Resource,
+};
+use tokio::io::AsyncWriteExt;
+use tokio::time::timeout;
+
+use super::{allow, change, create};
+use crate::fetching::fetch_request;
+use crate::stage::{Client, PATIENCE, Stage, batch};
+use crate::users::{add_user, log_in_scram};
+
+/// Sends a fetch for the empty topic `t`, and returns its correlation id once it waits.
+async fn begin_fetch(stage: &Stage, client: &mut Client) -> i32 {
+    let before = stage.activity.load(Ordering::Relaxed);
+    let asked = client.send(&fetch_request(0, 1 << 20), 12).await;
+    // The listener runs on this thread, and checks the right before it yields.
+    let begun = async {
+        while stage.activity.load(Ordering::Relaxed) == before {
+            tokio::task::yield_now().await;
+        }
+    };
+    timeout(PATIENCE, begun).await.unwrap();
+    asked
+}
+
+/// Writes a record to `t` as an anonymous client.
+async fn write(stage: &Stage) {
+    allow(stage, Operation::Write, Resource::topic("t")).await;
+    let mut client = stage.client().await;
+    let written = client.produce("t", batch(&["a"]).to_bytes()).await;
+    assert_eq!(written.error_code, 0);
+}
+
+#[tokio::test]
+async fn a_waiting_fetch_gets_no_records_once_the_cluster_is_closed() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of("t", 1).await;
+    let asked = begin_fetch(&stage, &mut client).await;
+    change(&stage, AccessChange::SetClosed(true)).await;
+    write(&stage).await;
+    let response = client.answer::<FetchRequest>(12, asked).await;
+    assert_eq!(
+        response.responses[0].partitions[0].error_code,
+        i16::from(ErrorCode::TopicAuthorizationFailed)
+    );
+}
+
+#[tokio::test]
+async fn a_session_that_is_revoked_during_a_request_gets_no_response() {
+    let stage = Stage::closed().await;
+    create(&stage, "t").await;
+    let app = add_user(&stage, "app").await;
+    let mut client = stage.client().await;
+    assert_eq!(log_in_scram(&mut client, "app", 2).await.error_code, 0);
+    begin_fetch(&stage, &mut client).await;
+    change(&stage, AccessChange::DeleteUser(app)).await;
+    write(&stage).await;
+    assert_eq!(client.next().await, None);
+}
+
+#[tokio::test]
+async fn a_session_that_expires_during_a_request_gets_its_response() {
+    let stage = Stage::closed_with(Some(Duration::from_secs(2))).await;
+    create(&stage, "t").await;
+    write(&stage).await;
+    add_user(&stage, "app").await;
+    let mut client = stage.client().await;
+    assert_eq!(log_in_scram(&mut client, "app", 2).await.error_code, 0);
+    let outlasting = FetchRequest {
+        min_bytes: 100_000,
+        max_wait_ms: 2_100,
+        ..fetch_request(0, 1 << 20)
+    };
+    let response = client.ask(&outlasting, 12).await;
+    assert_eq!(response.responses[0].partitions[0].error_code, 0);
+}
+
+#[tokio::test]
+async fn a_throttled_connection_ends_when_its_client_closes_it() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of("t", 1).await;
+    let quota = QuotaChange {
+        entity: QuotaEntity {
+            user: None,
+            client_id: Some(QuotaName::Default),
+        },
+        key: QuotaKey::ProduceBytes,
+        rate: QuotaRate::new(0.001),
+    };
+    change(&stage, AccessChange::UpdateQuotas(vec![quota])).await;
+    // The pause is longer than a test waits for the end of the connection.
+    client.produce("t", batch(&["a"]).to_bytes()).await;
+    client.stream.shutdown().await.unwrap();
+    assert_eq!(client.next().await, None);
+}
