@@ -43,8 +43,7 @@ class SecurityTools(unittest.TestCase):
         tools, acls = self.tools, f"kafka-acls {self.as_admin}"
         as_ada = self.client_file("user add ada")
         self.broker.run("topic create orders-1")
-        # The tool looks the name up in the list of all topics, which leaves out hidden ones.
-        tools.fail(f"kafka-topics {as_ada} --describe --topic orders-1", "does not exist")
+        tools.succeed(f"kafka-topics {as_ada} --list", r"\A\s*\Z")
         tools.fail(f"kafka-acls {as_ada} --list", "ClusterAuthorizationException")
 
         prefixed = "--topic orders- --resource-pattern-type prefixed"
@@ -52,7 +51,7 @@ class SecurityTools(unittest.TestCase):
         tools.succeed(f"{acls} --add --deny-principal User:ada --operation Write --topic orders-2")
         allowed = {("allow", operation, "orders-") for operation in ["write", "describe", "create"]}
         self.assertEqual(self.rules("ada"), allowed | {("deny", "write", "orders-2")})
-        tools.succeed(f"kafka-topics {as_ada} --describe --topic orders-1", "Topic: orders-1")
+        tools.succeed(f"kafka-topics {as_ada} --list", "^orders-1$")
 
         self.broker.run("security allow role:billing read group invoices --host 127.0.0.2")
         shown = r"principal=Role:billing, host=127\.0\.0\.2, operation=READ, permissionType=ALLOW"
@@ -60,7 +59,7 @@ class SecurityTools(unittest.TestCase):
 
         tools.succeed(f"{acls} --remove --force --allow-principal User:ada --producer {prefixed}")
         self.assertEqual(self.rules("ada"), {("deny", "write", "orders-2")})
-        tools.fail(f"kafka-topics {as_ada} --describe --topic orders-1", "does not exist")
+        tools.succeed(f"kafka-topics {as_ada} --list", r"\A\s*\Z")
 
     def test_a_user_of_kafka_configs_logs_in_and_is_shown_by_strand(self):
         tools, configs = self.tools, f"kafka-configs {self.as_admin} --entity-type users"

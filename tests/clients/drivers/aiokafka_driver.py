@@ -195,5 +195,5 @@ def expect_ok(code, message=None):
 
 
 logging.basicConfig(stream=sys.stderr, level=logging.WARNING)
-raise_logged_failures("aiokafka")
+raise_logged_failures("aiokafka", "Unable connect to")
 serve(OnLoop(AioKafka(sys.argv[1])))

@@ -162,5 +162,5 @@ class KafkaPython:
 
 
 logging.basicConfig(stream=sys.stderr, level=logging.WARNING)
-raise_logged_failures("kafka.net.manager")
+raise_logged_failures("kafka.net.manager", "Bootstrap connection to")
 serve(KafkaPython(sys.argv[1]))

@@ -33,11 +33,13 @@ def for_pure_python(token_provider, ca, certificate, key, mechanism, user, secre
     return settings | {"sasl_plain_username": user, "sasl_plain_password": secret}
 
 
-def raise_logged_failures(logger):
-    """kafka-python and aiokafka only log a failed login or handshake. This raises it from the call that logs it."""
+def raise_logged_failures(logger, beginning):
+    """kafka-python and aiokafka only log a failed login or handshake. This raises it from the call that logs it.
+
+    `beginning` selects the log message of the bootstrap, whose exceptions reach the application."""
 
     def check(entry):
-        for error in entry.args:
+        for error in entry.args if str(entry.msg).startswith(beginning) else []:
             if isinstance(error, Exception) and any(sign in str(error) for sign in FAILURE_SIGNS):
                 raise error
         return True
