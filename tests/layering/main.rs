@@ -43,7 +43,10 @@ const ARROWS: [(&str, &[&str]); 16] = [
     ),
     ("strandline-client", &["rpc"]),
     ("client", &["strandline-client"]),
-    ("cli", &["strandline-client", "server", "segment-log", "tls"]),
+    (
+        "cli",
+        &["strandline-client", "server", "segment-log", "tls"],
+    ),
 ];
 const ONLY_UNSAFE_FILE: &str = "crates/segment-log/src/disk/mapping.rs";
 /// The one of the tests: it takes the place of a function of the C library, so that simulations repeat themselves.
