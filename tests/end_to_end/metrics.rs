@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use strandline_tests::harness::{Broker, eventually, get};
+use strandline_tests::harness::{Broker, SecuredBroker, eventually, get};
 
 /// A file of the repository.
 fn file(path: &str) -> String {
@@ -38,7 +38,10 @@ fn value(page: &str, series: &str) -> Option<f64> {
 
 #[test]
 fn alert_rules_use_only_existing_metrics() {
-    let broker = Broker::start();
+    let SecuredBroker {
+        broker,
+        files: _key,
+    } = SecuredBroker::with(&["--insecure"]);
     let page = page(&broker, "/metrics");
     let there = metrics(&page);
     let rules = file("deploy/kubernetes/components/monitoring/alert-rules.yaml");
@@ -52,7 +55,10 @@ fn alert_rules_use_only_existing_metrics() {
 
 #[test]
 fn every_metric_is_documented_and_every_documented_one_is_there() {
-    let broker = Broker::start();
+    let SecuredBroker {
+        broker,
+        files: _key,
+    } = SecuredBroker::with(&["--insecure"]);
     broker.strand_in(&["produce", "seen"], b"one\n").ok();
     let (whole, single) = (
         page(&broker, "/metrics"),

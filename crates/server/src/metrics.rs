@@ -93,6 +93,9 @@ fn install() -> Result<Metrics, String> {
     metrics::counter!("strandline_connections_refused_total").increment(0);
     metrics::counter!("strandline_connections_evicted_total").increment(0);
     metrics::counter!("strandline_calls_refused_total").increment(0);
+    for outcome in ["ok", "failed"] {
+        metrics::counter!("strandline_tls_handshakes_total", "outcome" => outcome).increment(0);
+    }
     metrics::gauge!("strandline_jwt_keys_invalid").set(0.0);
     Ok(metrics)
 }

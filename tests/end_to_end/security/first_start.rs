@@ -17,6 +17,8 @@ fn a_new_broker_with_a_key_is_closed_and_its_socket_is_admin_also_after_a_kill()
     let mut secured = SecuredBroker::with(&[]);
     let key = fs::metadata(secured.files.path("cluster.pem")).unwrap();
     assert_eq!(key.permissions().mode() & 0o777, 0o600);
+    let data = fs::metadata(secured.broker.data()).unwrap();
+    assert_eq!(data.permissions().mode() & 0o007, 0);
     assert_closed(&secured);
     (secured.broker.admin_in(&["produce", "orders"], b"one\n")).ok();
     secured.add_user("app");

@@ -19,20 +19,8 @@ pub(super) struct TopicCreator<'a> {
 }
 
 impl Broker {
-    /// How many partitions a topic has that is about to be produced to; it is created where it is missing and that is
-    /// allowed. The listener checks the client's right and quota.
-    ///
-    /// # Errors
-    /// [`MissingTopicError`]: there is none, and none was created.
-    pub async fn partitions_to_produce_to(
-        &self,
-        topic: &TopicName,
-    ) -> Result<u32, MissingTopicError> {
-        self.count_or_create(topic, None).await
-    }
-
-    /// Like [`Broker::partitions_to_produce_to`], but creates the topic only if the caller may and is within its quota,
-    /// and audits that.
+    /// How many partitions a topic has that is about to be produced to. A missing one is created if the settings, the
+    /// caller's rights and its quota allow that.
     ///
     /// # Errors
     /// [`MissingTopicError`]: there is none, and none was created.
@@ -42,15 +30,7 @@ impl Broker {
         caller: &Caller,
         client_id: &str,
     ) -> Result<u32, MissingTopicError> {
-        let creator = TopicCreator { caller, client_id };
-        self.count_or_create(topic, Some(creator)).await
-    }
-
-    async fn count_or_create(
-        &self,
-        topic: &TopicName,
-        creator: Option<TopicCreator<'_>>,
-    ) -> Result<u32, MissingTopicError> {
+        let creator = Some(TopicCreator { caller, client_id });
         if let Some(partitions) = self.partition_count(topic) {
             return Ok(partitions);
         }
@@ -120,7 +100,7 @@ impl Broker {
         charge(wanted.partitions);
         let proposed = self.propose_topic(&wanted, deadline).await;
         if let (Some(by), Ok(_) | Err(ChangeError::OutcomeUnknown)) = (creator, &proposed) {
-            let change = format!("created topic `{name}` by producing to it");
+            let change = format!("created topic `{name}` automatically");
             by.caller.audit(change);
         }
         match proposed {

@@ -61,11 +61,13 @@ impl AccessDenied {
     pub(super) fn by_rules(rights: ClientRights<'_>, question: AccessQuestion<'_>) -> Self {
         let principal = (rights.user.cloned()).map_or(Principal::Anonymous, Principal::User);
         let (operation, resource) = (question.right().0, resource_of(question));
-        let remedy = remedy(rights, question).unwrap_or_default();
         let is_unauthenticated = question.kind == AccessQuestionKind::Admission;
+        // An anonymous client needs a user, not a rule that would admit every client.
+        let remedy = remedy(rights, question).filter(|_| !is_unauthenticated);
+        let remedy = remedy.unwrap_or_default();
         let message = if is_unauthenticated {
-            "the cluster is closed and the client has no credentials; log in with a password, token or certificate \
-             (`strand security user add NAME` creates a user)"
+            "the cluster is closed and the client has no credentials of an existing user; log in with a password, \
+             token or certificate (`strand security user add NAME` creates a user)"
                 .to_owned()
         } else {
             let log_in = rights.user.map_or("log in, or ", |_| "");

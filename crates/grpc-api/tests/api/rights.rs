@@ -47,7 +47,14 @@ impl Client {
 
     fn app(stage: &Stage) -> Self {
         let (name, serial) = (app(), None);
-        Self::with(stage, Some(ClientCertificate::User { name, serial }))
+        Self::with(
+            stage,
+            Some(ClientCertificate::User {
+                expires: model::Timestamp::from_millis(i64::MAX),
+                name,
+                serial,
+            }),
+        )
     }
 
     fn with(stage: &Stage, certificate: Option<ClientCertificate>) -> Self {

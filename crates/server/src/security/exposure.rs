@@ -1,6 +1,9 @@
 //! Refuses a start that would expose a new cluster by accident, and logs how a started broker is protected.
 
+use std::fs::{self, Permissions};
+use std::io;
 use std::net::SocketAddr;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use broker::Broker;
@@ -58,6 +61,10 @@ pub(crate) fn check_start(
             return Err(ExposureError::Unprotected { setting, address }.into());
         }
         directory.record_closed(has_key && !insecure)?;
+        // It fails for a volume that belongs to another user, who decides its mode.
+        if has_key && let Err(error) = hide_from_other_users(&settings.data) {
+            tracing::debug!(%error, "cannot change the mode of the data directory");
+        }
     } else if insecure && !directory.was_ever_registered() {
         // The file holds only the assumption of an earlier start.
         directory.record_closed(false)?;
@@ -68,6 +75,12 @@ pub(crate) fn check_start(
         return Err(ExposureError::ClosedWithoutKey { file }.into());
     }
     Ok(assume_closed)
+}
+
+/// Records and password verifiers are stored in the clear. The group keeps its access, for backups.
+fn hide_from_other_users(directory: &Path) -> io::Result<()> {
+    let mode = fs::metadata(directory)?.permissions().mode();
+    fs::set_permissions(directory, Permissions::from_mode(mode & !0o007))
 }
 
 /// Logs whether the cluster is closed, what to do first if it has no users, and what an open one exposes.
@@ -107,7 +120,7 @@ pub(crate) fn log_state(
             tls,
             admin_socket,
             "the cluster is closed and has no users; on this machine, run \
-             `strand security user add admin --admin --server {admin_socket}`"
+             `strand security user add admin --admin --profile-to admin.toml --server {admin_socket}`"
         );
     } else {
         tracing::info!(tls, admin_socket, "the cluster is closed");

@@ -188,7 +188,7 @@ fn row(quota: &QuotaChange) -> [String; 3] {
         QuotaKey::TopicChanges => "topic-changes",
     };
     let limit = match (quota.key, quota.rate.map(QuotaRate::get)) {
-        (_, None) => "removed".to_owned(),
+        (_, None) => "none".to_owned(),
         (QuotaKey::RequestTime, Some(rate)) => format!("{rate} % of a processor"),
         (QuotaKey::TopicChanges, Some(rate)) => format!("{rate} partitions/s"),
         (_, Some(rate)) => format!("{}/s", BinaryBytes(rate as u64)),
