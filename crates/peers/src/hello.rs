@@ -164,6 +164,21 @@ mod tests {
     }
 
     #[test]
+    fn a_late_handshake_does_not_take_back_a_membership_but_a_new_disk_does() {
+        let roster = crate::roster::Roster::default();
+        let known = || roster.hello_of(BrokerId::new(1)).unwrap();
+        roster.record_hello(member(1, 1, 1));
+        roster.record_hello(hello(1));
+        assert_eq!(known(), member(1, 1, 1));
+        let replaced = Hello {
+            disk: DiskId::from_bytes([9; 16]),
+            ..hello(1)
+        };
+        roster.record_hello(replaced.clone());
+        assert_eq!(known(), replaced);
+    }
+
+    #[test]
     fn members_of_one_cluster_and_joining_brokers_are_compatible() {
         assert_eq!(hello(0).check_compatible(&hello(1)), Ok(()));
         assert_eq!(member(0, 1, 0).check_compatible(&hello(1)), Ok(()));

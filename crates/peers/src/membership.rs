@@ -47,6 +47,15 @@ impl MembershipStatus {
         }
     }
 
+    /// Whether a directory can only have had this status before `other`.
+    pub(crate) fn precedes(&self, other: &Self) -> bool {
+        matches!(
+            (self, other),
+            (Self::Empty, Self::Promised(_) | Self::Member(_))
+                | (Self::Promised(_), Self::Member(_))
+        )
+    }
+
     /// The membership, if there is one.
     pub fn member(&self) -> Option<ClusterMembership> {
         match self {

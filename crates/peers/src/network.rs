@@ -323,11 +323,11 @@ impl PeerContext {
 
     /// Records the `Hello` of an accepted peer and returns its link.
     pub(crate) fn record_hello(self: &Arc<Self>, hello: Hello) -> Arc<PeerLink> {
-        let (broker, standing) = (hello.broker, hello.standing);
+        let broker = hello.broker;
         self.book.set_advertised(broker, &hello.advertised_peer);
         let has_changed = self.roster.record_hello(hello);
         let link = self.ensure_link(broker);
-        self.update_replica_index(&link, standing);
+        self.update_replica_index(&link);
         if has_changed || !link.outbox.is_up() {
             link.wake.notify_one();
         }
@@ -339,7 +339,7 @@ impl PeerContext {
         self.roster.record_status(hello, round);
         let link = self.links.read().by_broker.get(&hello.broker).cloned();
         if let Some(link) = link {
-            self.update_replica_index(&link, hello.standing);
+            self.update_replica_index(&link);
         }
     }
 
@@ -418,9 +418,11 @@ impl PeerContext {
         }
     }
 
-    fn update_replica_index(&self, link: &Arc<PeerLink>, standing: MembershipStatus) {
-        let replica = standing.member().map(|member| member.replica);
+    /// Reads the roster under the lock, so that of two concurrent updates the later one leaves the newer status.
+    fn update_replica_index(&self, link: &Arc<PeerLink>) {
         let mut links = self.links.write();
+        let hello = self.roster.hello_of(link.broker);
+        let replica = hello.and_then(|hello| Some(hello.standing.member()?.replica));
         let old = std::mem::replace(&mut *link.replica.lock(), replica);
         if old == replica {
             return;

@@ -151,10 +151,14 @@ impl Roster {
 
 impl Peer {
     /// Stores a `Hello`. Discards the answers and requests of an earlier process or another disk.
-    fn update_hello(&mut self, hello: Hello) {
+    ///
+    /// One process's status only advances. Its streams are not ordered, so a slow handshake may deliver an older one.
+    fn update_hello(&mut self, mut hello: Hello) {
         if !self.hello.is_same_process(&hello) {
             self.answered = None;
             self.asked = None;
+        } else if hello.standing.precedes(&self.hello.standing) {
+            hello.standing = self.hello.standing;
         }
         self.hello = hello;
     }
