@@ -139,6 +139,8 @@ impl KafkaConnection {
 /// Closes after the client has. Closing with unread requests would reset the connection and could lose the responses.
 async fn linger(mut stream: Socket) {
     let closed = async {
+        // kafka-python discards a response if it reads the end of the stream with it.
+        let _ = timeout(LINGER_MAX / 4, copy(&mut stream, &mut sink())).await;
         stream.shutdown().await?;
         copy(&mut stream, &mut sink()).await
     };

@@ -19,7 +19,7 @@ const CHANGES: &[(&str, &str)] = &[
         "implicit",
     ),
     (
-        "group reset billing --topic orders --to-earliest",
+        "group reset-offsets billing --topic orders --to-earliest",
         "billing",
     ),
     ("group delete billing --yes", "billing"),

@@ -25,7 +25,7 @@ impl Authority {
     pub(super) fn new(name: &str) -> Self {
         let mut params = named(name, &[]);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let pem = params.self_signed(&key).unwrap().pem();
         let issuer = Issuer::new(params, key);
         Self { pem, issuer }
@@ -47,7 +47,7 @@ impl Authority {
     }
 
     fn sign(&self, params: &CertificateParams) -> String {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         params.signed_by(&key, &self.issuer).unwrap().pem() + &key.serialize_pem()
     }
 }
@@ -65,7 +65,7 @@ pub(super) struct IdentityProvider(KeyPair);
 
 impl IdentityProvider {
     pub(super) fn new() -> Self {
-        Self(KeyPair::generate().unwrap())
+        Self(KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
     }
 
     pub(super) fn public_key(&self) -> String {
