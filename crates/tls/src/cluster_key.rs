@@ -10,7 +10,8 @@ use model::Timestamp;
 use model::access::{Secret, UserName};
 use rcgen::{
     BasicConstraints, Certificate, CertificateParams, DistinguishedName, DnType,
-    ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, SanType,
+    ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256,
+    SanType,
 };
 use ring::rand::{SecureRandom, SystemRandom};
 use rustls::pki_types::{CertificateDer, DnsName};
@@ -56,7 +57,7 @@ impl ClusterKey {
         let mut params = params(&name, now, now.plus(AUTHORITY_LIFETIME))?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         let certificate = params.self_signed(&key)?;
         Ok(Secret::new(certificate.pem() + &key.serialize_pem()))
     }
@@ -149,7 +150,7 @@ impl ClusterKey {
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = usages;
         params.use_authority_key_identifier_extension = true;
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         Ok(IssuedCertificate {
             certificate: params.signed_by(&key, &self.issuer)?,
             key,
@@ -187,4 +188,24 @@ fn host_name(name: &str) -> Option<SanType> {
     let name = name.trim_end_matches('.').to_ascii_lowercase();
     DnsName::try_from(name.strip_prefix("*.").unwrap_or(&name)).ok()?;
     Some(SanType::DnsName(name.try_into().ok()?))
+}
+
+/// P-256, because ring has optimized code for it. rcgen's default, P-384, makes a handshake several times as costly.
+fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_cluster_key_is_on_the_curve_p256() {
+        let pem = ClusterKey::generate().unwrap();
+        let key = &pem.expose()[pem.expose().find("-----BEGIN PRIVATE KEY").unwrap()..];
+        assert_eq!(
+            KeyPair::from_pem(key).unwrap().algorithm(),
+            &PKCS_ECDSA_P256_SHA256
+        );
+    }
 }
