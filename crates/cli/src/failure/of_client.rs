@@ -4,12 +4,13 @@ use std::io::ErrorKind;
 
 use strandline_client::{
     CallError, ConnectError, ConsumeError, DamagedError, ExitClass, OffsetsError, ProduceError,
-    ProfileError, Refusal,
+    ProfileError, Refusal, admin_socket_path,
 };
 
 use super::{CliError, ExitKind};
 
 const START_ONE: &str = "start one with `strand broker` or name another with --server";
+const STILL_STARTING: &str = "it may still be starting or waiting for its cluster: see its log";
 
 impl From<ExitClass> for ExitKind {
     fn from(class: ExitClass) -> Self {
@@ -66,6 +67,10 @@ impl From<CallError> for CliError {
                 Self::new(ExitKind::Unavailable, "UNREACHABLE", message).with("address", address)
             }
             CallError::Disconnected { address, .. } => {
+                let message = match admin_socket_path(&address) {
+                    Some(_) => format!("{message}; {STILL_STARTING}"),
+                    None => message,
+                };
                 Self::new(ExitKind::Unavailable, "DISCONNECTED", message).with("address", address)
             }
             CallError::TimedOut { address, .. } => {
