@@ -49,7 +49,7 @@ class Logins(SecureScenarios):
         self.check_method("OAUTHBEARER", of_other_provider, FAILED_LOGIN)
 
     def test_a_reader_cannot_write_and_a_writer_cannot_read(self):
-        """Both may describe the topic, so Produce and Fetch themselves are refused."""
+        # Both may describe the topic, so Produce and Fetch themselves are refused.
         topic = self.create_topic("private-one-way")
         self.broker.add_user("member", f"write topic {topic}", "read group private-*")
 

@@ -16,7 +16,8 @@ from secure_scenario import SecureScenarios, commit, consumer, producer, read, s
 
 REPLACEMENTS = 100
 # Each client completes a round with new connections at least once in this many replacements.
-REPLACEMENTS_PER_ROUND = 20
+REPLACEMENTS_PER_ROUND = 34
+SENDS_PER_ROUND = 5
 RELOAD = ["--key-reload-interval", "10ms"]
 PAUSE_S = 0.2
 RIGHTS = ["read,write topic *", "read group *"]
@@ -46,18 +47,19 @@ class Rotation(SecureScenarios):
 
     def load(self, client, security):
         """The consumer keeps its connections; each round has a new producer."""
+        numbers = map(str, itertools.count())
         try:
             topic = group = self.create_topic(client.name)
             client.do("secure", **security)
             with consumer(client, topic, group):
-                for value in map(str, itertools.count()):
+                while not self.is_over.is_set():
                     with producer(client):
-                        send(client, topic, [value])
-                    self.assertEqual(read(client, 1), [value])
+                        for value in itertools.islice(numbers, SENDS_PER_ROUND):
+                            send(client, topic, [value])
+                            self.assertEqual(read(client, 1), [value])
+                            self.is_over.wait(PAUSE_S)
                     commit(client)
                     self.rounds[client] += 1
-                    if self.is_over.wait(PAUSE_S):
-                        break
         finally:
             self.rounds[client] = None
 

@@ -60,6 +60,10 @@ func (s security) franzOptions() (options []kgo.Opt) {
 func (s security) saramaConfig() *sarama.Config {
 	config := sarama.NewConfig()
 	config.Net.TLS.Enable, config.Net.TLS.Config = s.tls != nil, s.tls
+	if s.tls != nil {
+		// By default it retries a forbidden group for 15 s before it reports the error.
+		config.Consumer.Group.Rebalance.Retry.Backoff = saramaRejoinBackoff
+	}
 	if s.mechanism == "" {
 		return config
 	}
