@@ -80,6 +80,20 @@ class Logins(SecureScenarios):
 
         self.with_each_client(None, check)
 
+    def test_a_pattern_subscription_needs_describe_on_its_prefix(self):
+        self.broker.run(f"produce {self.create_topic('private-matched')}", stdin="one\n")
+
+        def check(client):
+            # librdkafka takes a topic that begins with `^` for a pattern.
+            if client.name == "confluent-kafka":
+                client.do("secure", **self.broker.security("SCRAM-SHA-256", "reader"))
+                with consumer(client, "^private-match.*", "private-narrow", "consumer"):
+                    self.assertEqual(read(client, 1), ["one"])
+                with self.refused(TOPIC_REFUSED), consumer(client, "^.*-matched", "private-wide", "consumer"):
+                    read(client, 1)
+
+        self.with_each_client(None, check)
+
     def test_authorized_operations_are_those_of_the_rules(self):
         topic = group = self.create_topic("audited")
         self.broker.run(f"produce {topic}", stdin="one\n")
