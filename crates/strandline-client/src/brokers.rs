@@ -94,9 +94,12 @@ impl BrokerPool {
         &self.connector
     }
 
-    /// Whether the application named this address, as opposed to a broker advertising it.
-    pub(crate) fn is_bootstrap(&self, address: &str) -> bool {
-        self.first.iter().any(|first| first == address)
+    /// Marks the address unreachable, and returns whether another broker may serve instead. If TLS fails at all
+    /// bootstrap addresses, the client's settings are at fault.
+    pub(crate) fn avoid_after_tls_failure(&self, address: &str) -> bool {
+        self.detours.mark(address);
+        !self.first.iter().any(|first| first == address)
+            || !self.first.iter().all(|first| self.detours.contains(first))
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -231,6 +234,15 @@ mod tests {
         brokers.unreachable_addresses().mark("c:1");
         brokers.fail_over_from("b:1");
         assert_eq!(brokers.current().0, "a:1", "the other one is unreachable");
+    }
+
+    #[tokio::test]
+    async fn a_tls_failure_is_final_only_at_the_last_bootstrap_address() {
+        let given = ["a:1", "b:1"].map(str::to_owned);
+        let brokers = pool(&given).unwrap();
+        let others_may_serve =
+            ["a:1", "c:1", "b:1"].map(|one| brokers.avoid_after_tls_failure(one));
+        assert_eq!(others_may_serve, [true, true, false]);
     }
 
     #[tokio::test]

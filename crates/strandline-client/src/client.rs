@@ -173,9 +173,13 @@ impl Client {
     pub(crate) fn is_private(&self) -> bool {
         let address = self.address();
         let is_loopback = |address: SocketAddr| address.ip().to_canonical().is_loopback();
-        !matches!(self.brokers.connector().transport(), ClientTransport::Plain)
+        !self.is_plaintext()
             || address.starts_with("localhost:")
             || address.parse().is_ok_and(is_loopback)
+    }
+
+    pub(crate) fn is_plaintext(&self) -> bool {
+        matches!(self.brokers.connector().transport(), ClientTransport::Plain)
     }
 
     pub(crate) fn brokers_known(&self) -> usize {
@@ -203,9 +207,9 @@ impl Client {
     /// Classifies a status received from `address`.
     pub(crate) fn call_error_at(&self, status: &Status, address: &str) -> CallError {
         match CallError::of(status, address, self.settings.request_timeout) {
-            // The broker that advertised this address can still forward to it.
             CallError::Refused(refusal)
-                if refusal.reason == TLS_FAILED && !self.brokers.is_bootstrap(address) =>
+                if refusal.reason == TLS_FAILED
+                    && self.brokers.avoid_after_tls_failure(address) =>
             {
                 CallError::Unreachable {
                     address: address.to_owned(),

@@ -66,8 +66,8 @@ impl ClientSecurity {
         self
     }
 
-    /// Like [`token`](Self::token), from a file that is read for each call. A stream that the broker ends because its
-    /// token expired is reopened if the file has a new one.
+    /// Like [`token`](Self::token), from a file that is read for each call. Streams are reopened with a new
+    /// token. Renew the file before the old one expires: a producer that is not idempotent cannot retry its batches.
     pub fn token_file(mut self, path: impl Into<PathBuf>) -> Self {
         self.login = Some((None, SecretSource::File(path.into())));
         self

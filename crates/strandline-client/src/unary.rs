@@ -28,6 +28,8 @@ pub(crate) enum RetryPolicy {
     Always,
     /// Only if it certainly had no effect.
     IfNotDone,
+    /// Never: the request must not reach another broker.
+    Never,
 }
 
 /// A generated gRPC client on a connection to one broker.
@@ -88,6 +90,7 @@ impl Client {
             let may_repeat = match repeat {
                 RetryPolicy::Always => error.should_fail_over() || error.outcome_is_unknown(),
                 RetryPolicy::IfNotDone => error.should_fail_over() && error.certainly_not_done(),
+                RetryPolicy::Never => false,
             };
             out_of_reach = if error.is_no_answer() {
                 out_of_reach + 1

@@ -64,9 +64,10 @@ impl Admin {
             password: self.sendable(password)?,
             roles: names(roles),
         };
+        let repeat = self.retry_with(password, RetryPolicy::IfNotDone);
         let answer = self
             .client
-            .call(RetryPolicy::IfNotDone, request, SecurityApi::create_user)
+            .call(repeat, request, SecurityApi::create_user)
             .await;
         answer.map(drop)
     }
@@ -80,9 +81,10 @@ impl Admin {
             add_roles: names(&update.add_roles),
             remove_roles: names(&update.remove_roles),
         };
+        let repeat = self.retry_with(update.password.as_ref(), RetryPolicy::Always);
         let answer = self
             .client
-            .call(RetryPolicy::Always, request, SecurityApi::update_user)
+            .call(repeat, request, SecurityApi::update_user)
             .await;
         answer.map(drop)
     }
@@ -185,6 +187,14 @@ impl Admin {
             created: Timestamp::from_millis(token.created_ms),
             expires: token.expires_ms.map(Timestamp::from_millis),
         })
+    }
+
+    /// A plaintext client must not fail over with a password: the next broker may be beyond loopback.
+    fn retry_with(&self, password: Option<&Secret>, usual: RetryPolicy) -> RetryPolicy {
+        match password.is_some() && self.client.is_plaintext() {
+            true => RetryPolicy::Never,
+            false => usual,
+        }
     }
 
     /// The broker refuses a password in plaintext too, but only after it has crossed the network.

@@ -35,7 +35,7 @@ pub(super) struct NonIdempotentDriver {
 
 /// How a stream ended.
 enum ProduceStreamEnd {
-    /// Every batch was sent and has its result.
+    /// Every batch that it took was sent and has its result.
     Finished,
     Broken(CallError),
 }
@@ -63,7 +63,7 @@ impl NonIdempotentDriver {
             let mut ledger = InFlightLedger::default();
             self.send(first, &stream, &mut ledger);
             let cause = match self.run_stream(&mut stream, &mut ledger).await {
-                ProduceStreamEnd::Finished => break,
+                ProduceStreamEnd::Finished => continue,
                 ProduceStreamEnd::Broken(cause) => cause,
             };
             let (sent, unsent) = stream.abandon();
@@ -128,6 +128,11 @@ impl NonIdempotentDriver {
                     None => return ProduceStreamEnd::Broken(self.ended_by_broker()),
                 },
                 next = self.next(), if !queue_ended && !ledger.must_pause() => match next {
+                    // This stream ends as if the queue had, and the next one takes the batch.
+                    Some(in_flight) if stream.is_outdated() => {
+                        self.again.push_front(in_flight);
+                        queue_ended = true;
+                    }
                     Some(in_flight) => self.send(in_flight, stream, ledger),
                     None => queue_ended = true,
                 },

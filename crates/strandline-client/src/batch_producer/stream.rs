@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::future::ready;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, TryFutureExt};
 use model::Acks;
@@ -19,6 +20,9 @@ use super::in_flight::InFlight;
 use crate::brokers::ConnectionPurpose;
 use crate::client::Client;
 use crate::close_guard::ConnectionCloseGuard;
+use crate::security::TokenInUse;
+
+const TOKEN_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 type ProduceResponseStream =
     Pin<Box<dyn Stream<Item = Result<v1::ProduceStreamResponse, Status>> + Send>>;
@@ -29,6 +33,9 @@ pub(super) struct ProduceStream {
     outbound: Option<mpsc::UnboundedSender<v1::ProduceStreamRequest>>,
     exit: Arc<StreamOutlet>,
     responses: ProduceResponseStream,
+    token: TokenInUse,
+    /// When the token's file was last found unchanged.
+    token_checked: Instant,
     _severing: ConnectionCloseGuard,
 }
 
@@ -58,6 +65,7 @@ impl ProduceStream {
             }
             opened.map(Response::into_inner)
         };
+        let in_use = token.clone();
         let check = move |response: Result<v1::ProduceStreamResponse, Status>| {
             let response = response.map_err(|status| token.explain(status))?;
             let checked = token.check(response.results.iter().map(|result| &result.error));
@@ -67,8 +75,23 @@ impl ProduceStream {
             outbound: Some(outbound),
             exit,
             responses: Box::pin(call.try_flatten_stream().map(check)),
+            token: in_use,
+            token_checked: Instant::now(),
             _severing: severing,
         }
+    }
+
+    /// Whether the stream's token has been replaced in its file. The stream should then end before the token does,
+    /// since batches in flight at that moment cannot be retried.
+    pub(super) fn is_outdated(&mut self) -> bool {
+        if self.token_checked.elapsed() < TOKEN_CHECK_INTERVAL {
+            return false;
+        }
+        let is_renewed = self.token.is_renewed();
+        if !is_renewed {
+            self.token_checked = Instant::now();
+        }
+        is_renewed
     }
 
     /// Sends a batch, and returns it if it awaits an acknowledgement.

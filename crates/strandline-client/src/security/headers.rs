@@ -100,9 +100,14 @@ pub(crate) struct TokenInUse(Option<(Arc<HeaderCredentials>, Secret)>);
 impl TokenInUse {
     /// Whether the broker rejected the credentials and the file now has others.
     pub(crate) fn is_renewed_after(&self, code: Code) -> bool {
+        code == Code::Unauthenticated && self.is_renewed()
+    }
+
+    /// Whether the file now has other credentials. Reads it.
+    pub(crate) fn is_renewed(&self) -> bool {
         let is_changed =
             |(login, used): &(Arc<HeaderCredentials>, Secret)| login.secret.current() != *used;
-        code == Code::Unauthenticated && self.0.as_ref().is_some_and(is_changed)
+        self.0.as_ref().is_some_and(is_changed)
     }
 
     /// Turns the rejection of credentials that have been renewed into a disconnect, after which the stream is reopened.
