@@ -8,8 +8,8 @@ from closed_broker import ClosedBroker
 from driver import NotInClient
 from secure_scenario import SecureScenarios, commit, consumer, producer, read, send
 
-SESSION_S = int(os.environ.get("STRAND_TEST_SESSION_SECONDS", "4"))
-SESSIONS = 3
+SESSION_S = int(os.environ.get("STRAND_TEST_SESSION_SECONDS", "10"))
+SESSIONS = 2
 PAUSE_S = 0.1
 BATCH = 5
 # librdkafka has it since 2.2.

@@ -40,9 +40,7 @@ pub(crate) fn run(cli: Cli) -> Result<(), CliError> {
 fn with_session(global: &GlobalArgs, command: CliCommand) -> Result<(), CliError> {
     let socket_use = match &command {
         CliCommand::Security(_) => AdminSocketUse::AfterDefaultProfile,
-        CliCommand::Cluster(command) if command.is_about_itself() => {
-            AdminSocketUse::BeforeDefaultProfile
-        }
+        CliCommand::Cluster(command) if command.is_about_itself() => AdminSocketUse::BeforeProfile,
         _ => AdminSocketUse::Never,
     };
     let profile = target::choose(global, socket_use)?;

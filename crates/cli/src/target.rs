@@ -8,33 +8,37 @@ use std::path::PathBuf;
 use strandline_client::{DEFAULT_SERVER, Profile};
 
 use crate::arguments::GlobalArgs;
-use crate::failure::CliError;
+use crate::failure::{CliError, ExitKind};
 use crate::output::notice;
 
 /// The admin socket of a broker that runs under `deploy/systemd/strand.service`.
 const SERVICE_SOCKET: &str = "/var/lib/strandline/admin.sock";
 
-/// When a command without `--server` and `--profile` uses the admin socket of a broker on this machine.
+/// When a command without `--server` uses the admin socket of a broker on this machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AdminSocketUse {
     Never,
-    /// Unless the user has a default profile.
+    /// Unless the user has a profile, by default or by `--profile`.
     AfterDefaultProfile,
-    /// The command concerns the local broker, and a default profile may name any other.
-    BeforeDefaultProfile,
+    /// The command concerns the local broker, and a profile may name any other.
+    BeforeProfile,
 }
 
 /// Returns the profile to connect with. Its `server` is never empty.
 pub(crate) fn choose(global: &GlobalArgs, socket_use: AdminSocketUse) -> Result<Profile, CliError> {
     let name = global.profile.as_deref().filter(|name| !name.is_empty());
     let server = global.server.as_ref().map(|server| server.0.as_slice());
-    let socket_use = name.map_or(socket_use, |_| AdminSocketUse::Never);
-    Ok(combine(
-        server,
-        Profile::find(name)?,
-        socket_use,
-        local_socket,
-    ))
+    let socket_use = match (socket_use, name) {
+        (AdminSocketUse::AfterDefaultProfile, Some(_)) => AdminSocketUse::Never,
+        _ => socket_use,
+    };
+    let profile = combine(server, Profile::find(name)?, socket_use, local_socket);
+    if socket_use == AdminSocketUse::BeforeProfile && server.is_none() && profile.server.len() > 1 {
+        let message = "the profile names several brokers, and none has its admin socket here; name the one that \
+                       --self means with --server";
+        return Err(CliError::new(ExitKind::Usage, "USAGE", message));
+    }
+    Ok(profile)
 }
 
 fn combine(
@@ -46,7 +50,7 @@ fn combine(
     let wants_socket = match socket_use {
         AdminSocketUse::Never => false,
         AdminSocketUse::AfterDefaultProfile => profile == Profile::default(),
-        AdminSocketUse::BeforeDefaultProfile => true,
+        AdminSocketUse::BeforeProfile => true,
     };
     if let Some(server) = server {
         profile.server = server.to_vec();
@@ -90,16 +94,16 @@ fn local_socket() -> Option<PathBuf> {
 
 #[cfg(test)]
 mod tests {
-    use super::AdminSocketUse::{AfterDefaultProfile, BeforeDefaultProfile, Never};
+    use super::AdminSocketUse::{AfterDefaultProfile, BeforeProfile, Never};
     use super::*;
 
     #[test]
     fn the_flag_comes_first_then_the_profile_the_socket_and_the_default() {
         for (flag, in_profile, socket_use, has_socket, expected) in [
-            (true, true, BeforeDefaultProfile, true, "flag:1"),
+            (true, true, BeforeProfile, true, "flag:1"),
             (false, true, AfterDefaultProfile, true, "profile:1"),
-            (false, true, BeforeDefaultProfile, true, "/admin.sock"),
-            (false, true, BeforeDefaultProfile, false, "profile:1"),
+            (false, true, BeforeProfile, true, "/admin.sock"),
+            (false, true, BeforeProfile, false, "profile:1"),
             (false, false, AfterDefaultProfile, true, "/admin.sock"),
             (false, false, AfterDefaultProfile, false, DEFAULT_SERVER),
             (false, false, Never, true, DEFAULT_SERVER),

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Write;
 use std::process::Stdio;
 
-use strandline_tests::harness::{Running, SecuredBroker, TIMEOUT, eventually, kafka};
+use strandline_tests::harness::{Running, SecuredBroker, TIMEOUT, eventually, kafka, strand};
 use tempfile::NamedTempFile;
 
 fn start() -> (SecuredBroker, String) {
@@ -57,6 +57,46 @@ fn revoking_a_token_ends_its_streams_and_leaves_the_password_valid() {
     let id = created.json()["id"].as_str().unwrap().to_owned();
     assert_streams_end(&secured, "token", &format!("security token revoke {id}"));
     secured.strand_as("app", "produce orders", b"more\n").ok();
+}
+
+#[test]
+fn a_producer_without_acknowledgements_loses_nothing_when_its_token_is_replaced_in_time() {
+    let (secured, _) = start();
+    let renew = || {
+        let created = secured.admin("security token create app --json").json();
+        (secured.files).write("token", created["token"].as_str().unwrap());
+        created["id"].as_str().unwrap().to_owned()
+    };
+    let first = renew();
+    (secured.files).write("ca.pem", &secured.admin("security ca").text());
+    let profile = "ca_file = 'ca.pem'\ntoken_file = 'token'\n";
+    secured.files.write("renewed.toml", profile);
+    let mut produce = secured.command_as("renewed", "produce orders --acks none");
+    produce.stdin(Stdio::piped()).stdout(Stdio::null());
+    let (mut producer, pipes) = Running::spawn(&mut produce);
+    let mut input = pipes.stdin.unwrap();
+    let await_stored = |expected: &str| {
+        let stored = || secured.admin("consume orders --from-beginning --until-end");
+        eventually(expected, || (stored().text() == expected).then_some(()));
+    };
+    input.write_all(b"before\n").unwrap();
+    await_stored("before\n");
+
+    renew();
+    secured.admin(&format!("security token revoke {first}"));
+    input.write_all(b"after\n").unwrap();
+    drop(input);
+    assert!(producer.wait(TIMEOUT).expect("the producer ends").success());
+    await_stored("before\nafter\n");
+}
+
+#[test]
+fn self_is_never_taken_from_a_profile_of_several_brokers() {
+    let secured = SecuredBroker::with(&[]);
+    let profile = format!("server = ['{}', '127.0.0.1:1']", secured.broker.grpc());
+    let profile = secured.files.write("several.toml", &profile);
+    let refused = strand(&["cluster", "drain", "--self", "--profile", &profile], b"");
+    assert!(refused.exits(2).stderr.contains("several brokers"));
 }
 
 #[test]

@@ -13,6 +13,8 @@ use super::SecurityService;
 
 /// How long a change waits for the other brokers.
 const SPREAD_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How long closing and opening wait for their confirmations.
+const CONFIRM_WAIT_MAX: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 impl SecurityService {
@@ -48,7 +50,7 @@ impl SecurityService {
                 sleep(RETRY_INTERVAL).await;
             }
         };
-        timeout(SPREAD_WAIT_MAX, confirmed).await.is_ok()
+        timeout(CONFIRM_WAIT_MAX, confirmed).await.is_ok()
     }
 
     /// Asks with this broker's own rights. `None` without an answer.
