@@ -211,8 +211,9 @@ pub(crate) fn root_store(
 #[allow(deprecated)]
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(CryptoProvider {
-        // rustls puts P-384 first, which makes a handshake several times as costly.
-        kx_groups: vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1],
+        // Without P-384: a rustls server picks it whenever the client lists it, at 3 ms and one more round trip per
+        // handshake. Every client has P-256 (RFC 8446 §9.1).
+        kx_groups: vec![kx_group::X25519, kx_group::SECP256R1],
         ..rustls::crypto::ring::default_provider()
     })
 }

@@ -21,6 +21,8 @@ async fn one_port_serves_plaintext_and_both_versions_of_tls() {
         let config = client_of(&[version], &ca, None);
         let (mut server, mut client) = connect(&tls, config).await.unwrap();
         assert!(server.is_encrypted() && server.certificate().is_none());
+        let group = client.get_ref().1.negotiated_key_exchange_group().unwrap();
+        assert_ne!(group.name(), rustls::NamedGroup::secp384r1, "it is slow");
         client.write_u8(8).await.unwrap();
         client.flush().await.unwrap();
         assert_eq!(server.read_u8().await.unwrap(), 8);
