@@ -135,7 +135,7 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> ResponseFuture {
-        // A method without a rule is served to nobody.
+        // A method without a rule is refused for every caller.
         let Some(method) = rules::of(request.uri().path()) else {
             let refused: Response<Body> = Status::unimplemented("").into_http();
             return Box::pin(std::future::ready(Ok(refused)));

@@ -23,7 +23,7 @@ use crate::closed::KafkaCloseReason;
 /// The longest name of a SASL mechanism (RFC 4422 §3.1). Logs show no more of an unknown one.
 const MECHANISM_CHARS_MAX: usize = 20;
 
-/// The longest lifetime that clients are told: Java's overflows when it converts a far longer one to nanoseconds.
+/// The longest lifetime reported to clients: Java's overflows when it converts a far longer one to nanoseconds.
 const LIFETIME_MS_MAX: i64 = i32::MAX as i64;
 
 pub(crate) struct KafkaLogin {

@@ -125,7 +125,7 @@ impl BrokerTls {
     }
 
     /// While the cluster is closed, [`Self::dial_broker`] and [`Self::accept_peer`] return no plain socket. Closing
-    /// cuts those that they have returned. Only for a registered broker's applied state: other brokers are told of it.
+    /// cuts those that they have returned. Only for a registered broker's applied state: peers receive it in `Hello`.
     pub fn set_closed(&self, is_closed: bool) {
         self.0.plain.update(|known| known.applied = Some(is_closed));
     }

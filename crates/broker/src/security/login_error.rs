@@ -1,4 +1,4 @@
-//! Failed logins: what the client is told, and what the operator is told.
+//! Failed logins: the error for the client, and the finding for the operator.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub enum LoginError {
 }
 
 impl LoginError {
-    /// Waits before the client is told that its credentials are bad.
+    /// Delays the response to a failed login.
     pub(super) async fn delay(&self) {
         if matches!(self, Self::Failed | Self::Rejected { .. } | Self::NeedsTls) {
             tokio::time::sleep(FAILED_LOGIN_DELAY).await;

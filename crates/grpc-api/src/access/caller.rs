@@ -20,7 +20,7 @@ pub(super) enum CallRoute {
     Direct,
     /// Forwarded by a broker that has authenticated with the cluster key.
     FromBroker,
-    /// An anonymous sender claims to forward for somebody, as brokers without the cluster key do.
+    /// An anonymous sender claims to forward for a client, as brokers without the cluster key do.
     FromUnverifiedBroker,
     /// Any other sender set the forwarded header: a broker of the first release, or a client.
     MarkedForwarded,

@@ -1,4 +1,4 @@
-//! What each gRPC method needs. A method that is missing here is served to nobody.
+//! What each gRPC method needs. A method that is missing here is refused for every caller.
 
 use model::access::Operation::{self, Alter, AlterConfigs, Describe, DescribeConfigs};
 use model::access::QuotaKey::{self, FetchBytes, ProduceBytes, TopicChanges};

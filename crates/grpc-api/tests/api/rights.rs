@@ -30,7 +30,7 @@ use crate::stage::{Stage, plain};
 /// A topic with one record, and a group with an offset in it.
 const FOUND: &str = "found";
 
-/// Somebody who calls.
+/// A test client and its identity.
 #[derive(Clone)]
 struct Client {
     routes: Routes,
