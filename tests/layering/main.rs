@@ -12,7 +12,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The arrows of the picture in `crates/README.md`: each crate and what it may name, besides `model`.
-const ARROWS: [(&str, &[&str]); 16] = [
+const ARROWS: [(&str, &[&str]); 20] = [
     ("model", &[]),
     ("segment-log", &[]),
     ("metadata", &[]),
@@ -22,8 +22,21 @@ const ARROWS: [(&str, &[&str]); 16] = [
     ("tls", &[]),
     ("peers", &["rpc", "tls"]),
     ("replication", &["segment-log", "peers"]),
-    ("broker", &["replication", "metadata", "credentials"]),
-    ("grpc-api", &["broker", "rpc", "tls"]),
+    ("amqp-wire", &[]),
+    ("queues", &[]),
+    ("topology", &["queues", "amqp-wire"]),
+    (
+        "broker",
+        &[
+            "replication",
+            "metadata",
+            "credentials",
+            "queues",
+            "topology",
+        ],
+    ),
+    ("grpc-api", &["broker", "rpc", "tls", "amqp-wire"]),
+    ("amqp-listener", &["broker", "amqp-wire", "tls"]),
     ("kafka-listener", &["broker", "kafka-wire", "tls"]),
     (
         "server",
@@ -39,6 +52,7 @@ const ARROWS: [(&str, &[&str]); 16] = [
             "broker",
             "grpc-api",
             "kafka-listener",
+            "amqp-listener",
         ],
     ),
     ("strandline-client", &["rpc"]),

@@ -1,0 +1,59 @@
+//! What can be read from the engine without changing it.
+
+use std::time::Duration;
+
+use model::Offset;
+use serde::{Deserialize, Serialize};
+
+use crate::{DeathReason, MessageRun};
+
+/// A queue's counts in one log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueueCounts {
+    /// Messages that can be handed out.
+    pub ready: u64,
+    /// Messages that wait for a delay or a backoff.
+    pub delayed: u64,
+    /// Messages under a lease.
+    pub held: u64,
+    /// Dead messages that are kept, or not yet forwarded.
+    pub dead: u64,
+    /// The bodies' bytes of ready and delayed messages; 0 for a window.
+    pub bytes: u64,
+    /// Attached consumers.
+    pub consumers: u32,
+    /// Deliveries since the queue was created.
+    pub delivered_total: u64,
+    /// Those that were not the message's first.
+    pub redelivered_total: u64,
+    /// Messages that were accepted.
+    pub accepted_total: u64,
+    /// Messages that died.
+    pub dead_total: u64,
+    /// The age of a list's oldest ready or held message. A window does not know its records' times.
+    pub oldest_age: Option<Duration>,
+    /// The first offset of a window that is neither accepted nor dead.
+    pub window_start: Option<Offset>,
+}
+
+/// Messages and where their records are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LocatedRun {
+    /// The messages.
+    pub messages: MessageRun,
+    /// The first one's record; the others follow it.
+    pub offset: Offset,
+}
+
+/// Messages that died together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeadRun {
+    /// The messages and their records.
+    pub located: LocatedRun,
+    /// Why they died.
+    pub reason: DeathReason,
+    /// Their failed deliveries.
+    pub failures: u32,
+    /// When they died, in the engine's time.
+    pub died_at: model::Timestamp,
+}

@@ -1,0 +1,1 @@
+//! Virtual hosts, exchanges, queues, bindings and policies, and the router.
