@@ -30,6 +30,7 @@ mod movement;
 mod partitions;
 mod produce;
 mod producer_ids;
+mod queues;
 mod readiness;
 mod retention;
 mod scrub;
@@ -53,6 +54,13 @@ pub use metadata::{
     UserRecord,
 };
 
+pub use ::queues::{
+    ConsumerTerms, DeadLetterPolicy, DeathReason, HandedRun, LeaseClaim, LeaseFault, LeaseRun,
+    LeaseTerm, MessageId, MessageRun, OwnerTag, PRIORITY_MAX, QueueCounts, QueueNumber,
+    QueueOverflow, QueueSettings, Settlement,
+};
+pub use topology::*;
+
 pub use replication::{ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd};
 
 pub use arrival::{MessageReservation, RequestMemory, RequestMemoryPool};
@@ -65,7 +73,7 @@ pub use cluster_gossip::{BrokerAddress, BrokerLoad, ClusterGossip, LeaderView, N
 pub use error::{
     At, ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, Explain, FetchError,
     GroupError, InitProducerError, ListOffsetsError, MissingTopicError, NotJoined, PartitionError,
-    ProduceBatchError, RegistrationError, StartError, TransferLeadershipError,
+    ProduceBatchError, QueueError, RegistrationError, StartError, TransferLeadershipError,
 };
 pub use fetch::{
     FetchOutput, FetchParams, FetchPermit, FetchedPartition, PartitionFetch, PartitionReader,
@@ -82,6 +90,11 @@ pub use groups::{
 pub use list_offsets::{FoundOffset, OffsetAt, OffsetQuery};
 pub use produce::{
     CommittedBatch, Destination, OwnSlot, ProduceResult, ProduceResults, ProduceSession,
+};
+pub use queues::{
+    DeadLetter, MESSAGE_BYTES_MAX, MessageLease, PublishTicket, QueueConnection,
+    QueueConnectionDetails, QueueConnectionEvent, QueueDelivery, QueueFigures, QueueStatus,
+    QueueSubscription, SettleTicket, StreamCursor, StreamStart, TakeMessages, TakenMessages,
 };
 pub use readiness::{NotReady, NotReadyReason, Readiness};
 pub use security::{
