@@ -5,7 +5,7 @@ use std::{env, fs};
 
 use protox::prost::Message as _;
 
-const FILES: [&str; 7] = [
+const FILES: [&str; 10] = [
     "strandline/v1/common.proto",
     "strandline/v1/producer.proto",
     "strandline/v1/consumer.proto",
@@ -13,6 +13,9 @@ const FILES: [&str; 7] = [
     "strandline/v1/topic.proto",
     "strandline/v1/cluster.proto",
     "strandline/v1/security.proto",
+    "strandline/v1/amqp.proto",
+    "strandline/v1/queue.proto",
+    "strandline/v1/exchange.proto",
 ];
 
 /// Broker-to-broker protocol: messages only, without reflection descriptors or generated services.

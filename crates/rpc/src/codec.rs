@@ -170,6 +170,22 @@ mod tests {
     }
 
     #[test]
+    fn values_deep_inside_a_field_table_are_counted_too() {
+        let array = |values| v1::AmqpValue {
+            kind: Some(v1::amqp_value::Kind::Array(v1::AmqpArray { values })),
+        };
+        let wide = array(vec![v1::AmqpValue::default(); ELEMENTS_MAX]);
+        let deep = (0..40).fold(wide, |inner, _| array(vec![inner]));
+        let request = v1::CreateQueueRequest {
+            arguments: [("x".to_owned(), deep)].into(),
+            ..v1::CreateQueueRequest::default()
+        };
+        let decoder = BoundedDecoder::<v1::CreateQueueRequest>::default();
+        let refused = decoder.read(&request.encode_to_vec()[..]).unwrap_err();
+        assert_eq!(v1::Error::from_status(&refused).reason, "MESSAGE_TOO_LARGE");
+    }
+
+    #[test]
     fn malformed_bytes_are_refused_and_truncation_never_panics() {
         assert_eq!(reason(b"\xff\xff\xff"), "MALFORMED_MESSAGE");
         let record = v1::Record {

@@ -252,6 +252,41 @@ reasons! {
     Overloaded = "OVERLOADED": ResourceExhausted, OverLimit, Safe;
     /// An unexpected internal error.
     Internal = "INTERNAL": Internal, Failed, OnlyIfIdempotent;
+
+    /// No vhost has this name.
+    UnknownVhost = "UNKNOWN_VHOST": NotFound, NotFound, Never;
+    /// The vhost has no queue of this name, or the queue was deleted during the call.
+    UnknownQueue = "UNKNOWN_QUEUE": NotFound, NotFound, Never;
+    /// The vhost has no exchange of this name.
+    UnknownExchange = "UNKNOWN_EXCHANGE": NotFound, NotFound, Never;
+    /// The vhost has no policy of this name.
+    UnknownPolicy = "UNKNOWN_POLICY": NotFound, NotFound, Never;
+    /// The broker has no AMQP connection with this id.
+    UnknownConnection = "UNKNOWN_CONNECTION": NotFound, NotFound, Never;
+    /// The lease's message is gone, as after an acknowledgement, or the lease is of another or a deleted queue.
+    UnknownLease = "UNKNOWN_LEASE": NotFound, NotFound, Never;
+    /// The lease has ended, and its message is still in the queue.
+    LeaseExpired = "LEASE_EXPIRED": FailedPrecondition, Refused, Never;
+    /// The queue is at its length limit and refuses new messages.
+    QueueFull = "QUEUE_FULL": ResourceExhausted, OverLimit, Safe;
+    /// The queue belongs to an AMQP connection, or has an exclusive consumer.
+    QueueLocked = "QUEUE_LOCKED": FailedPrecondition, Refused, Never;
+    /// This kind of queue cannot do that: a stream has no leases, and a window no delays.
+    UnsupportedByQueue = "UNSUPPORTED_BY_QUEUE": FailedPrecondition, Refused, Never;
+    /// The topic of a window or stream refused the message, for example for lacking a key.
+    RefusedByTopic = "REFUSED_BY_TOPIC": InvalidArgument, Refused, Never;
+    /// An argument of a queue, exchange, binding, policy or message is invalid, or an exchange type is unknown.
+    InvalidAmqpArgument = "INVALID_AMQP_ARGUMENT": InvalidArgument, Refused, Never;
+    /// The queue or exchange exists with other settings.
+    DeclaredDifferently = "DECLARED_DIFFERENTLY": AlreadyExists, Refused, Never;
+    /// The name is in use by another kind of thing, such as a share group's queue.
+    NameInUse = "NAME_IN_USE": AlreadyExists, Refused, Never;
+    /// The name is reserved, or the exchange is built in or internal.
+    ReservedName = "RESERVED_NAME": InvalidArgument, Refused, Never;
+    /// A conditional deletion found consumers, messages or bindings.
+    StillInUse = "STILL_IN_USE": FailedPrecondition, Refused, Never;
+    /// The cluster has reached its limit of vhosts, queues, exchanges, bindings or policies.
+    TopologyLimit = "TOPOLOGY_LIMIT": ResourceExhausted, OverLimit, Never;
 }
 
 impl Reason {

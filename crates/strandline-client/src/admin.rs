@@ -1,18 +1,26 @@
-//! Admin API for topics, consumer groups, the cluster and its security.
+//! Admin API for topics, consumer groups, queues, exchanges, the cluster and its security.
 
 mod access;
 mod cluster;
 mod description;
+mod exchanges;
 mod groups;
 mod moves;
 mod offsets;
+mod queue_description;
+mod queues;
 mod topics;
 mod users;
+mod vhosts;
 
 pub use access::{AccessReport, AccessVerdict, ClosedChanged, RulesChanged, SecurityStatus};
 pub use cluster::{BrokerDescription, BrokerState, ClusterDescription};
 pub use description::{
     ConfigDescription, DoubtState, PartitionDescription, ReplicaDoubt, TopicDescription,
+};
+pub use exchanges::{
+    BindingDescription, BindingDestination, ExchangeDescription, ExchangeMessage, RouteHop,
+    RoutedMessage,
 };
 pub use groups::{
     GroupDescription, GroupListing, GroupListings, GroupMember, GroupPartition, ResetOffset,
@@ -20,13 +28,19 @@ pub use groups::{
 };
 pub use moves::{LeaderMove, Move, MoveState, Reassigned, Reassignment, Rebalance};
 pub use offsets::{OffsetPosition, OffsetsError};
+pub use queue_description::{
+    DeadLetterAction, MessageCounts, OverflowAction, QueueDescription, QueueOptions,
+    QueuePartitionDescription,
+};
+pub use queues::{CreatedQueue, NewQueue, QueueStart};
 pub use topics::{AcceptedLoss, CreatedTopic, LogStart, NewTopic, TopicChange};
 pub use users::{TokenDescription, UserDescription, UserUpdate};
+pub use vhosts::{ConnectionDescription, PolicyDescription};
 
 use crate::client::Client;
 
-/// Manages topics, consumer groups and the cluster. If a broker is unavailable, a call tries others until the request
-/// timeout. A non-idempotent change that may already have been applied is not retried.
+/// Manages topics, consumer groups, queues, exchanges and the cluster. If a broker is unavailable, a call tries others
+/// until the request timeout. A non-idempotent change that may already have been applied is not retried.
 ///
 /// ```no_run
 /// use strandline_client::{Client, NewTopic};
@@ -45,10 +59,20 @@ use crate::client::Client;
 #[derive(Clone, Debug)]
 pub struct Admin {
     client: Client,
+    /// Of queues, exchanges and policies. Empty is `/`.
+    vhost: String,
 }
 
 impl Admin {
     pub(crate) fn new(client: Client) -> Self {
-        Self { client }
+        let vhost = String::new();
+        Self { client, vhost }
+    }
+
+    /// Selects the vhost for queues, exchanges and policies. The default is `/`.
+    #[must_use]
+    pub fn in_vhost(self, vhost: &str) -> Self {
+        let vhost = vhost.to_owned();
+        Self { vhost, ..self }
     }
 }

@@ -15,10 +15,12 @@ use crate::call_error::CallError;
 use crate::close_guard::ConnectionCloseGuard;
 use crate::connector::{BrokerChannel, ClientTransport, Connector};
 use crate::profile::{DEFAULT_SERVER, Profile};
+use crate::queue::WorkQueue;
 use crate::security::{ClientSecurity, ConnectError, TLS_FAILED, TokenInUse};
 use crate::settings::ClientSettings;
-use crate::unary::{Clusters, Consumers, Producers, ServiceClient};
+use crate::unary::{Clusters, Consumers, Producers, Queues, ServiceClient};
 use crate::unreachable::UnreachableAddresses;
+use crate::wire::Problem;
 
 /// An invalid broker address.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -141,6 +143,12 @@ impl Client {
         Admin::new(self.clone())
     }
 
+    /// Returns a handle to a queue of the vhost `/`, without checking that it exists. For other vhosts, see
+    /// [`Admin::queue`].
+    pub fn queue(&self, name: &str) -> WorkQueue {
+        self.admin().queue(name)
+    }
+
     /// Opens a dedicated connection for producing. Under backpressure the broker stops reading the connection, which
     /// would also block consumers that shared it.
     pub(crate) fn producer_api_at(
@@ -153,6 +161,11 @@ impl Client {
             ServiceClient::over(channel, self.message_bytes_max()),
             severing,
         )
+    }
+
+    pub(crate) fn queue_api_at(&self, address: &str) -> Queues {
+        let channel = self.brokers.channel(address, ConnectionPurpose::Streams);
+        ServiceClient::over(channel, self.message_bytes_max())
     }
 
     pub(crate) fn consumer_api_at(&self, address: &str) -> Consumers {
@@ -218,6 +231,11 @@ impl Client {
             }
             error => error,
         }
+    }
+
+    /// Reports a failed conversion as a malformed response.
+    pub(crate) fn checked<T>(&self, converted: Result<T, Problem>) -> Result<T, CallError> {
+        converted.map_err(|problem| self.malformed(problem))
     }
 
     pub(crate) fn malformed(&self, problem: impl Into<String>) -> CallError {

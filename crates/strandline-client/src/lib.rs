@@ -5,6 +5,8 @@
 //! and [`BatchConsumer`] reads them by offset. The client encodes and decodes batches, so brokers pass the bytes
 //! through. This crate depends on the API and the batch format, not on broker internals.
 //!
+//! [`WorkQueue`] sends, takes and settles the messages of a queue, and [`QueueConsumer`] runs a handler for each.
+//!
 //! For TLS and credentials, see [`ClientSecurity`] and [`Profile`].
 //!
 //! ```no_run
@@ -21,6 +23,7 @@
 
 mod admin;
 mod admin_socket;
+mod amqp;
 mod batch_consumer;
 mod batch_producer;
 mod brokers;
@@ -31,6 +34,8 @@ mod connector;
 mod consumer;
 mod producer;
 mod profile;
+mod queue;
+mod queue_consumer;
 mod refusal;
 mod security;
 mod settings;
@@ -40,14 +45,19 @@ mod unreachable;
 mod wire;
 
 pub use admin::{
-    AcceptedLoss, AccessReport, AccessVerdict, Admin, BrokerDescription, BrokerState,
-    ClosedChanged, ClusterDescription, ConfigDescription, CreatedTopic, DoubtState,
-    GroupDescription, GroupListing, GroupListings, GroupMember, GroupPartition, LeaderMove,
-    LogStart, Move, MoveState, NewTopic, OffsetPosition, OffsetsError, PartitionDescription,
-    Reassigned, Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RulesChanged,
-    SecurityStatus, TokenDescription, TopicChange, TopicDescription, UserDescription, UserUpdate,
+    AcceptedLoss, AccessReport, AccessVerdict, Admin, BindingDescription, BindingDestination,
+    BrokerDescription, BrokerState, ClosedChanged, ClusterDescription, ConfigDescription,
+    ConnectionDescription, CreatedQueue, CreatedTopic, DeadLetterAction, DoubtState,
+    ExchangeDescription, ExchangeMessage, GroupDescription, GroupListing, GroupListings,
+    GroupMember, GroupPartition, LeaderMove, LogStart, MessageCounts, Move, MoveState, NewQueue,
+    NewTopic, OffsetPosition, OffsetsError, OverflowAction, PartitionDescription,
+    PolicyDescription, QueueDescription, QueueOptions, QueuePartitionDescription, QueueStart,
+    Reassigned, Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RouteHop,
+    RoutedMessage, RulesChanged, SecurityStatus, TokenDescription, TopicChange, TopicDescription,
+    UserDescription, UserUpdate,
 };
 pub use admin_socket::admin_socket_path;
+pub use amqp::{AmqpEnvelope, AmqpProperties, AmqpTable, AmqpValue};
 pub use batch_consumer::{
     BatchConsumer, BatchConsumerSettings, Chunk, ConsumeError, Damage, DamagedError, Trouble,
 };
@@ -67,6 +77,11 @@ pub use model::batch::{Codec, RecordHeader};
 pub use model::{Acks, BrokerId, Durability, Offset, PartitionIndex, Timestamp, TopicName};
 pub use producer::{Delivery, OutgoingRecord, Producer, ProducerSettings, RecordMetadata};
 pub use profile::{DEFAULT_SERVER, Profile, ProfileError};
+pub use queue::{
+    DeadMessage, DeadMessagePage, EntryOutcomes, LeasedMessage, OutgoingMessage, QueueMessage,
+    TakeOptions, WorkQueue,
+};
+pub use queue_consumer::{HandlerError, QueueConsumer, QueueConsumerSettings};
 pub use refusal::Refusal;
 pub use rpc::{ExitClass, Reason, Retry};
 pub use security::{ClientSecurity, ConnectError, SecretSource};

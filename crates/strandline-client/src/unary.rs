@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::consumer_client::ConsumerClient;
+use rpc::v1::exchange_client::ExchangeClient;
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::producer_client::ProducerClient;
+use rpc::v1::queue_client::QueueClient;
 use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
 use tokio::time::{Instant, sleep};
@@ -53,8 +55,10 @@ macro_rules! apis {
 apis! {
     Clusters = ClusterClient
     Consumers = ConsumerClient
+    Exchanges = ExchangeClient
     Groups = GroupClient
     Producers = ProducerClient
+    Queues = QueueClient
     SecurityApi = SecurityClient
     Topics = TopicClient
 }
@@ -105,6 +109,28 @@ impl Client {
                 sleep(backoff).await;
                 backoff = (backoff * 2).min(BACKOFF_MAX);
             }
+        }
+    }
+
+    /// Calls `page` with each page's token, and joins the items.
+    pub(crate) async fn all_pages<T, F>(
+        &self,
+        page: impl Fn(String) -> F,
+    ) -> Result<Vec<T>, CallError>
+    where
+        F: Future<Output = Result<(Vec<T>, String), CallError>>,
+    {
+        let (mut all, mut token) = (Vec::new(), String::new());
+        loop {
+            let (items, next) = page(token.clone()).await?;
+            all.extend(items);
+            if next.is_empty() {
+                return Ok(all);
+            }
+            if next == token {
+                return Err(self.malformed("the next page token repeats the current one"));
+            }
+            token = next;
         }
     }
 

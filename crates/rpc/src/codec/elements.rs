@@ -14,32 +14,39 @@ use crate::FILE_DESCRIPTOR_SET;
 /// Maximum elements per request. Each takes up to 150 bytes of memory.
 pub(super) const ELEMENTS_MAX: usize = 250_000;
 
-/// Requests nest five messages deep; no descriptor of ours is recursive.
-const DEPTH_MAX: usize = 16;
+/// Field tables are recursive. prost refuses messages that nest deeper than this, so counting may stop there.
+const DEPTH_MAX: usize = 100;
 
 /// Which fields of a message hold elements.
 #[derive(Debug, Default)]
 pub(super) struct Elements {
-    fields: Vec<(u64, Option<&'static Elements>)>,
+    /// Each field's number and, for a message, its type's index in [`MessageElements::all`].
+    fields: Vec<(u64, Option<usize>)>,
 }
 
-static REQUESTS: LazyLock<HashMap<String, &'static Elements>> = LazyLock::new(read_descriptors);
+struct MessageElements {
+    all: Vec<Elements>,
+    /// The index of each request by its name.
+    requests: HashMap<String, usize>,
+}
+
+static MESSAGES: LazyLock<MessageElements> = LazyLock::new(read_descriptors);
 
 impl Elements {
     /// Returns `None` for responses, whose senders are trusted.
     pub(super) fn of_request(name: &str) -> Option<&'static Self> {
-        REQUESTS.get(name).copied()
+        MESSAGES.all.get(*MESSAGES.requests.get(name)?)
     }
 
     /// Whether a message reaches [`ELEMENTS_MAX`] elements. Counting stops at malformed bytes, which the decoder
     /// reports.
     pub(super) fn are_too_many(&self, message: &[u8]) -> bool {
         let mut left = ELEMENTS_MAX;
-        self.count(message, &mut left);
+        self.count(&MESSAGES.all, message, DEPTH_MAX, &mut left);
         left == 0
     }
 
-    fn count(&self, mut message: &[u8], left: &mut usize) {
+    fn count(&self, all: &[Self], mut message: &[u8], depth: usize, left: &mut usize) {
         while *left > 0 && !message.is_empty() {
             let Some((tag, content)) = next_field(&mut message) else {
                 return;
@@ -47,8 +54,10 @@ impl Elements {
             let held = self.fields.iter().find(|(held, _)| *held == tag);
             if let (Some((_, nested)), Some(content)) = (held, content) {
                 *left -= 1;
-                if let Some(nested) = nested {
-                    nested.count(content, left);
+                if let Some(nested) = nested.and_then(|index| all.get(index))
+                    && depth > 0
+                {
+                    nested.count(all, content, depth - 1, left);
                 }
             }
         }
@@ -89,8 +98,7 @@ fn next_field<'a>(message: &mut &'a [u8]) -> Option<(u64, Option<&'a [u8]>)> {
     Some((key >> 3, content))
 }
 
-/// Built once, kept for the life of the process.
-fn read_descriptors() -> HashMap<String, &'static Elements> {
+fn read_descriptors() -> MessageElements {
     let files = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).unwrap_or_default();
     let messages = files.file.into_iter().flat_map(|file| {
         let package = file.package().to_owned();
@@ -98,16 +106,14 @@ fn read_descriptors() -> HashMap<String, &'static Elements> {
             .into_iter()
             .flat_map(move |message| with_nested(&package, message))
     });
-    let messages: HashMap<String, DescriptorProto> = messages.collect();
-    let requests = messages
-        .iter()
-        .filter(|(name, _)| name.ends_with("Request"));
-    requests
-        .map(|(name, message)| {
-            let short = name.rsplit('.').next().unwrap_or(name);
-            (short.to_owned(), build(message, &messages, DEPTH_MAX))
-        })
-        .collect()
+    let (names, messages): (Vec<_>, Vec<_>) = messages.unzip();
+    let indexes: HashMap<&str, usize> = names.iter().map(String::as_str).zip(0..).collect();
+    let requests = indexes.iter().filter(|(name, _)| name.ends_with("Request"));
+    let short = |name: &str| name.rsplit('.').next().unwrap_or(name).to_owned();
+    MessageElements {
+        all: messages.iter().map(|one| build(one, &indexes)).collect(),
+        requests: requests.map(|(name, at)| (short(name), *at)).collect(),
+    }
 }
 
 /// A message and those declared inside of it (the entries of maps), by their full names.
@@ -122,23 +128,18 @@ fn with_nested(scope: &str, message: DescriptorProto) -> Vec<(String, Descriptor
     all
 }
 
-fn build(
-    message: &DescriptorProto,
-    messages: &HashMap<String, DescriptorProto>,
-    depth: usize,
-) -> &'static Elements {
+fn build(message: &DescriptorProto, indexes: &HashMap<&str, usize>) -> Elements {
     let element = |field: &FieldDescriptorProto| {
         let tag = u64::try_from(field.number()).ok()?;
         match (field.r#type(), field.label()) {
             (Type::Message, _) => {
-                let nested = messages.get(field.type_name().trim_start_matches('.'));
-                let nested = nested.filter(|_| depth > 0);
-                Some((tag, nested.map(|nested| build(nested, messages, depth - 1))))
+                let nested = indexes.get(field.type_name().trim_start_matches('.'));
+                Some((tag, nested.copied()))
             }
             (Type::String | Type::Bytes, Label::Repeated) => Some((tag, None)),
             _ => None,
         }
     };
     let fields = message.field.iter().filter_map(element).collect();
-    Box::leak(Box::new(Elements { fields }))
+    Elements { fields }
 }

@@ -99,31 +99,20 @@ impl Admin {
 
     /// Lists the topics whose names start with `prefix`, sorted by name, without configs.
     pub async fn list_topics(&self, prefix: &str) -> Result<Vec<TopicDescription>, CallError> {
-        let mut topics = Vec::new();
-        let mut page_token = String::new();
-        loop {
+        let page = |page_token| async move {
             let request = v1::ListTopicsRequest {
                 page_size: 0,
-                page_token: page_token.clone(),
+                page_token,
                 prefix: prefix.to_owned(),
             };
             let page = self
                 .client
                 .call(RetryPolicy::Always, request, Topics::list_topics)
                 .await?;
-            for info in page.topics {
-                topics.push(self.topic(Some(info))?);
-            }
-            if page.next_page_token.is_empty() {
-                return Ok(topics);
-            }
-            if page.next_page_token == page_token {
-                return Err(self
-                    .client
-                    .malformed("the next page token repeats the current one"));
-            }
-            page_token = page.next_page_token;
-        }
+            Ok((page.topics, page.next_page_token))
+        };
+        let topics = self.client.all_pages(page).await?.into_iter();
+        topics.map(|info| self.topic(Some(info))).collect()
     }
 
     /// Sets configs and resets others to their defaults.

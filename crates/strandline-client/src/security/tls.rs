@@ -197,7 +197,7 @@ impl PemTexts {
         // The process may have another default provider, or none.
         #[allow(deprecated, reason = "ring has no post-quantum key exchange")]
         let provider = Arc::new(CryptoProvider {
-            // rustls puts P-384 first, which makes a handshake several times as costly.
+            // Brokers do not offer P-384, wherever it stands in this list. It is here for proxies that require it.
             kx_groups: vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1],
             ..rustls::crypto::ring::default_provider()
         });

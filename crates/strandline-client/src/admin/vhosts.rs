@@ -1,0 +1,162 @@
+//! Vhosts, their policies, and AMQP connections.
+
+use rpc::v1;
+
+use super::Admin;
+use crate::amqp::{AmqpTable, read_table, table_field};
+use crate::call_error::CallError;
+use crate::unary::{Exchanges, RetryPolicy};
+use crate::wire;
+
+/// Settings for all queues or exchanges whose names match, as in RabbitMQ.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct PolicyDescription {
+    /// Its name.
+    pub name: String,
+    /// A regular expression for the names.
+    pub pattern: String,
+    /// `queues`, `exchanges`, `all`, or a queue type such as `quorum_queues`. When setting, empty is `all`.
+    pub apply_to: String,
+    /// Of the matching policies only the one with the highest priority applies.
+    pub priority: i32,
+    /// The settings: arguments without their `x-`, such as `message-ttl`.
+    pub definition: AmqpTable,
+}
+
+/// An AMQP connection.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ConnectionDescription {
+    /// Its number at its broker.
+    pub id: u64,
+    /// Its name in the broker's log.
+    pub name: String,
+    /// The user who logged in.
+    pub user: String,
+    /// Its vhost.
+    pub vhost: String,
+    /// The client's address and port.
+    pub peer_address: String,
+    /// What the client says about itself, such as `product` and `connection_name`.
+    pub client_properties: AmqpTable,
+}
+
+impl Admin {
+    /// Creates a vhost. Returns false if it existed already.
+    pub async fn create_vhost(&self, name: &str) -> Result<bool, CallError> {
+        let name = name.to_owned();
+        let request = v1::CreateVhostRequest { name };
+        let call = self
+            .client
+            .call(RetryPolicy::Always, request, Exchanges::create_vhost);
+        Ok(call.await?.created)
+    }
+
+    /// Deletes a vhost with its queues, messages, exchanges and policies.
+    pub async fn delete_vhost(&self, name: &str) -> Result<(), CallError> {
+        let name = name.to_owned();
+        let request = v1::DeleteVhostRequest { name };
+        let call = self
+            .client
+            .call(RetryPolicy::IfNotDone, request, Exchanges::delete_vhost);
+        call.await.map(drop)
+    }
+
+    /// Lists the vhosts' names, sorted.
+    pub async fn list_vhosts(&self) -> Result<Vec<String>, CallError> {
+        let request = v1::ListVhostsRequest {};
+        let call = self
+            .client
+            .call(RetryPolicy::Always, request, Exchanges::list_vhosts);
+        Ok(call.await?.vhosts)
+    }
+
+    /// Creates or replaces a policy.
+    pub async fn set_policy(&self, policy: PolicyDescription) -> Result<(), CallError> {
+        let request = v1::SetPolicyRequest {
+            vhost: self.vhost.clone(),
+            policy: Some(v1::PolicyInfo {
+                name: policy.name,
+                pattern: policy.pattern,
+                apply_to: policy.apply_to,
+                priority: policy.priority,
+                definition: table_field(policy.definition),
+            }),
+        };
+        let call = self
+            .client
+            .call(RetryPolicy::Always, request, Exchanges::set_policy);
+        call.await.map(drop)
+    }
+
+    /// Deletes a policy.
+    pub async fn delete_policy(&self, name: &str) -> Result<(), CallError> {
+        let request = v1::DeletePolicyRequest {
+            vhost: self.vhost.clone(),
+            name: name.to_owned(),
+        };
+        let call = self
+            .client
+            .call(RetryPolicy::IfNotDone, request, Exchanges::delete_policy);
+        call.await.map(drop)
+    }
+
+    /// Lists the vhost's policies.
+    pub async fn list_policies(&self) -> Result<Vec<PolicyDescription>, CallError> {
+        let vhost = self.vhost.clone();
+        let request = v1::ListPoliciesRequest { vhost };
+        let call = self
+            .client
+            .call(RetryPolicy::Always, request, Exchanges::list_policies);
+        let read = |info: v1::PolicyInfo| PolicyDescription {
+            name: info.name,
+            pattern: info.pattern,
+            apply_to: info.apply_to,
+            priority: info.priority,
+            definition: read_table(info.definition),
+        };
+        Ok(call.await?.policies.into_iter().map(read).collect())
+    }
+
+    /// Lists the AMQP connections of the broker at [`Client::address`](crate::Client::address): of one vhost, or of all.
+    pub async fn list_connections(
+        &self,
+        vhost: Option<&str>,
+    ) -> Result<Vec<ConnectionDescription>, CallError> {
+        let page = |page_token| async move {
+            let request = v1::ListConnectionsRequest {
+                vhost: vhost.map(str::to_owned),
+                page_size: 0,
+                page_token,
+            };
+            let page = self
+                .client
+                .call(RetryPolicy::Never, request, Exchanges::list_connections)
+                .await?;
+            Ok((page.connections, page.next_page_token))
+        };
+        let all = self.client.all_pages(page).await?;
+        let read = |info: v1::ConnectionInfo| {
+            Ok(ConnectionDescription {
+                id: wire::count("id", info.id)?,
+                name: info.name,
+                user: info.user,
+                vhost: info.vhost,
+                peer_address: info.peer_address,
+                client_properties: read_table(info.client_properties),
+            })
+        };
+        self.client.checked(all.into_iter().map(read).collect())
+    }
+
+    /// Closes an AMQP connection of that broker. Its client gets `reason`.
+    pub async fn close_connection(&self, id: u64, reason: &str) -> Result<(), CallError> {
+        let request = v1::CloseConnectionRequest {
+            id: wire::number_field(id),
+            reason: reason.to_owned(),
+        };
+        let call = self
+            .client
+            .call(RetryPolicy::Never, request, Exchanges::close_connection);
+        call.await.map(drop)
+    }
+}
