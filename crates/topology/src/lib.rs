@@ -1,1 +1,41 @@
 //! Virtual hosts, exchanges, queues, bindings and policies, and the router.
+//!
+//! [`Topology`] is a state machine that every broker replicates: a [`TopologyChange`] goes in, a [`TopologyAnswer`]
+//! comes out. [`Topology::route`] turns an [`AmqpMessage`] into the records to write. The crate has no I/O and no
+//! clock, and knows nothing of connections, rights or the messages in a queue.
+//!
+//! Rules and error texts follow RabbitMQ 4, because its clients depend on them.
+
+#![cfg_attr(not(test), warn(clippy::indexing_slicing))]
+
+mod binding;
+mod change;
+mod equivalence;
+mod error;
+mod exchange;
+mod format;
+mod limits;
+mod message;
+mod path;
+mod policy;
+mod queue;
+mod route;
+mod selector;
+mod share_group;
+mod state;
+
+pub use amqp_wire::{BasicProperties, FieldTable, FieldValue};
+pub use binding::{BindingTarget, ExchangeBinding};
+pub use change::{TopologyAnswer, TopologyChange, TopologyOutcome};
+pub use error::{TopologyError, TopologyErrorKind};
+pub use exchange::{ExchangeDefinition, ExchangeKind};
+pub use format::{decode_topology_answer, encode_topology_answer};
+pub use message::AmqpMessage;
+pub use path::{DEFAULT_VHOST, ExchangePath, QueuePath};
+pub use policy::TopologyPolicy;
+pub use queue::storage::{QueueStorage, WantedStorage, WindowStart};
+pub use queue::{ConnectionOwner, DeadLetterTarget, QueueDeclaration, QueueDefinition};
+pub use route::RouteStep;
+pub use route::publication::Publication;
+pub use share_group::{SHARE_GROUP_CONFIGS, ShareGroupConfig, share_group_start};
+pub use state::Topology;

@@ -1,0 +1,135 @@
+//! An AMQP message as a record, and any record as an AMQP message.
+//!
+//! ```text
+//! key          the header x-partition-key, if the message has one
+//! value        the body
+//! header amqp  u8 length, exchange; u8 length, routing key; the property flags and list as they were received
+//! ```
+//! A record without a valid header `amqp` comes from Kafka or gRPC. Its headers become the message's, and its key
+//! becomes `x-partition-key`.
+
+use amqp_wire::SHORT_STRING_BYTES_MAX;
+use bytes::Bytes;
+use model::batch::{Record, RecordHeader};
+use serde::{Deserialize, Serialize};
+
+use crate::{BasicProperties, FieldTable, FieldValue};
+
+pub(crate) const ENVELOPE_HEADER: &[u8] = b"amqp";
+pub(crate) const PARTITION_KEY: &str = "x-partition-key";
+
+/// Flags that announce no property.
+const NO_PROPERTIES: &[u8] = &[0, 0];
+
+/// The most bytes of a Kafka record's headers that a message gets, so that they fit the usual frame of 128 KiB.
+const FOREIGN_HEADER_BYTES_MAX: usize = 120 << 10;
+/// The lengths and the type of a table's entry.
+const ENTRY_OVERHEAD_BYTES: usize = 6;
+
+/// A message as AMQP carries it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AmqpMessage {
+    /// The exchange that it was published to; UTF-8.
+    pub exchange: Bytes,
+    /// Its routing key; UTF-8.
+    pub routing_key: Bytes,
+    /// The property flags and list, as received. The router takes no bytes at all as no properties.
+    pub properties: Bytes,
+    /// The payload.
+    pub body: Bytes,
+}
+
+impl AmqpMessage {
+    /// The message in `record`. One from Kafka or gRPC appears as published to `queue` through the default exchange.
+    pub fn from_record(record: &Record, queue: &str) -> Self {
+        let mut message = Self::unpack(record).unwrap_or_else(|| {
+            let (name, _) = queue.split_at(queue.floor_char_boundary(SHORT_STRING_BYTES_MAX));
+            Self {
+                routing_key: Bytes::copy_from_slice(name.as_bytes()),
+                properties: foreign_properties(record),
+                ..Self::default()
+            }
+        });
+        message.body = record.value.clone().unwrap_or_default();
+        message
+    }
+
+    /// Whether `record` was published as an AMQP message.
+    pub fn is_in(record: &Record) -> bool {
+        Self::unpack(record).is_some()
+    }
+
+    /// All but the body. Any producer can write the header, and invalid bytes would break a consumer's decoder.
+    fn unpack(record: &Record) -> Option<Self> {
+        let mut rest = header_of(record, ENVELOPE_HEADER)?.clone();
+        let exchange = split_text(&mut rest)?;
+        let routing_key = split_text(&mut rest)?;
+        BasicProperties::decode(&rest).ok()?;
+        Some(Self {
+            exchange,
+            routing_key,
+            properties: rest,
+            body: Bytes::new(),
+        })
+    }
+}
+
+/// The header `amqp`. The exchange and the routing key must fit a short string.
+pub(crate) fn envelope(exchange: &[u8], routing_key: &[u8], properties: &[u8]) -> RecordHeader {
+    let properties = if properties.is_empty() {
+        NO_PROPERTIES
+    } else {
+        properties
+    };
+    let lengths = ([exchange.len() as u8], [routing_key.len() as u8]);
+    let value = [&lengths.0, exchange, &lengths.1, routing_key, properties].concat();
+    RecordHeader {
+        key: Bytes::from_static(ENVELOPE_HEADER),
+        value: Some(value.into()),
+    }
+}
+
+pub(crate) fn header_of<'a>(record: &'a Record, key: &[u8]) -> Option<&'a Bytes> {
+    let header = record.headers.iter().find(|header| header.key == key)?;
+    header.value.as_ref()
+}
+
+fn split_text(input: &mut Bytes) -> Option<Bytes> {
+    let (length, rest) = input.split_first()?;
+    let (text, rest) = rest.split_at_checked((*length).into())?;
+    str::from_utf8(text).ok()?;
+    let text = input.slice_ref(text);
+    *input = input.slice_ref(rest);
+    Some(text)
+}
+
+fn foreign_properties(record: &Record) -> Bytes {
+    let key = record
+        .key
+        .as_ref()
+        .filter(|_| header_of(record, PARTITION_KEY.as_bytes()).is_none());
+    let headers = record
+        .headers
+        .iter()
+        .map(|header| (&*header.key, header.value.as_ref()));
+    let mut bytes_left = FOREIGN_HEADER_BYTES_MAX;
+    let table: FieldTable = headers
+        .chain(key.map(|key| (PARTITION_KEY.as_bytes(), Some(key))))
+        .filter_map(|(name, value)| {
+            let bytes = name.len() + value.map_or(0, Bytes::len) + ENTRY_OVERHEAD_BYTES;
+            bytes_left = bytes_left.checked_sub(bytes)?;
+            Some((
+                name,
+                value.cloned().map_or(FieldValue::Void, FieldValue::Text),
+            ))
+        })
+        .collect();
+    if table.is_empty() {
+        return Bytes::from_static(NO_PROPERTIES);
+    }
+    let properties = BasicProperties {
+        headers: Some(table),
+        ..BasicProperties::default()
+    };
+    properties.encode()
+}

@@ -1,0 +1,210 @@
+//! Where a queue's messages are: what a declaration asks for, and what the broker made of it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use model::group::GROUP_NAME_BYTES_MAX;
+use model::{Offset, PartitionIndex, Timestamp, TopicId, TopicName};
+use serde::{Deserialize, Serialize};
+
+use super::arguments::{
+    QueueType, TOPIC, check_arguments, invalid_argument, parse_age, parse_start,
+};
+use crate::limits::{check_argument_bytes, check_name, check_name_within};
+use crate::{QueueDeclaration, QueuePath, TopologyError};
+
+/// The prefix of the broker's own topics. One of them holds the messages of all queues.
+const INTERNAL_TOPIC_PREFIX: &str = "__strandline";
+
+/// The bounds of a topic's `segment.bytes`.
+const SEGMENT_BYTES_MIN: i64 = 64 << 10;
+const SEGMENT_BYTES_MAX: i64 = i32::MAX as i64;
+
+/// The storage that a declaration asks for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WantedStorage {
+    /// A list in a queue log.
+    List,
+    /// An existing topic's records as a work queue.
+    Window {
+        /// The topic.
+        topic: TopicName,
+        /// The first record.
+        start: WindowStart,
+    },
+    /// A topic that consumers read by offset.
+    Stream {
+        /// The topic.
+        topic: TopicName,
+        /// Whether the topic is created and deleted with the queue.
+        is_own: bool,
+        /// The configs of an own topic.
+        configs: BTreeMap<String, String>,
+    },
+}
+
+/// Where a new window starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WindowStart {
+    /// At the log start.
+    Earliest,
+    /// At the high watermark.
+    Latest,
+    /// At the first record of this time or later.
+    Since(Timestamp),
+    /// At the first record of this age or younger.
+    Ago(Duration),
+}
+
+/// Where a queue's messages are.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QueueStorage {
+    /// A list in a queue log.
+    List {
+        /// The partition of the queue logs' topic.
+        log: PartitionIndex,
+    },
+    /// A topic's records as a work queue.
+    Window {
+        /// The topic.
+        topic: TopicName,
+        /// Its id at the declaration.
+        id: TopicId,
+        /// The first offset in each partition. Partitions that are added later start at 0.
+        starts: Vec<Offset>,
+    },
+    /// A topic that consumers read by offset.
+    Stream {
+        /// The topic.
+        topic: TopicName,
+        /// Its id at the declaration.
+        id: TopicId,
+        /// Whether the topic is deleted with the queue.
+        is_own: bool,
+    },
+}
+
+impl WantedStorage {
+    pub(crate) fn is_met_by(&self, storage: &QueueStorage) -> bool {
+        match (self, storage) {
+            (Self::List, QueueStorage::List { .. }) => true,
+            (Self::Window { topic: wanted, .. }, QueueStorage::Window { topic, .. })
+            | (Self::Stream { topic: wanted, .. }, QueueStorage::Stream { topic, .. }) => {
+                wanted == topic
+            }
+            _ => false,
+        }
+    }
+}
+
+impl QueueDeclaration {
+    /// Validates the name, the flags and all known arguments, and says what storage they ask for.
+    pub fn wanted_storage(&self) -> Result<WantedStorage, TopologyError> {
+        check_argument_bytes(&self.arguments)?;
+        let kind = QueueType::of(self)?;
+        check_arguments(self, kind)?;
+        if let Some(group) = &self.share_group {
+            return self.share_window(group);
+        }
+        check_name("queue name", &self.path.name)?;
+        if kind != QueueType::Classic {
+            self.check_permanent()?;
+        }
+        let named = self.arguments.get(TOPIC).map(|name| {
+            usable_topic(&name.to_string()).map_err(|fault| invalid_argument(self, TOPIC, &fault))
+        });
+        Ok(match (kind, named.transpose()?) {
+            (QueueType::Stream, None) => self.own_stream()?,
+            (QueueType::Stream, Some(topic)) => WantedStorage::Stream {
+                topic,
+                is_own: false,
+                configs: BTreeMap::new(),
+            },
+            (_, None) => WantedStorage::List,
+            (_, Some(topic)) => WantedStorage::Window {
+                topic,
+                start: self.start().unwrap_or(WindowStart::Earliest),
+            },
+        })
+    }
+
+    fn check_permanent(&self) -> Result<(), TopologyError> {
+        let property = match self {
+            Self {
+                is_auto_delete: true,
+                ..
+            } => "auto-delete",
+            Self { owner: Some(_), .. } => "exclusive-owner",
+            Self {
+                is_durable: false, ..
+            } => "non-durable",
+            _ => return Ok(()),
+        };
+        let text = format!("invalid property '{property}' for {}", self.path);
+        Err(TopologyError::invalid(text))
+    }
+
+    fn start(&self) -> Option<WindowStart> {
+        match self.arguments.get("x-strandline-start-ago") {
+            Some(millis) => Some(WindowStart::Ago(Duration::from_millis(
+                millis.as_i64()?.unsigned_abs(),
+            ))),
+            None => parse_start(&self.arguments.get("x-strandline-start")?),
+        }
+    }
+
+    fn share_window(&self, group: &str) -> Result<WantedStorage, TopologyError> {
+        check_name_within("share group name", group, GROUP_NAME_BYTES_MAX)?;
+        let topic = self.path.name.rsplit(':').next().unwrap_or_default();
+        let expected = QueuePath::of_share_group(group, topic);
+        if self.path != expected {
+            let text = format!(
+                "share group '{group}' cannot use {}; use {expected}",
+                self.path
+            );
+            return Err(TopologyError::invalid(text));
+        }
+        Ok(WantedStorage::Window {
+            topic: usable_topic(topic).map_err(TopologyError::invalid)?,
+            start: self.start().unwrap_or(WindowStart::Latest),
+        })
+    }
+
+    fn own_stream(&self) -> Result<WantedStorage, TopologyError> {
+        let topic = usable_topic(&self.path.name).map_err(|fault| {
+            TopologyError::invalid(format!(
+                "{} is a stream, so its name must be a topic's, or '{TOPIC}' must name an existing topic: {fault}",
+                self.path
+            ))
+        })?;
+        let number = |key| self.arguments.get(key)?.as_i64();
+        let age = self.arguments.get("x-max-age");
+        let age = age.and_then(|age| parse_age(age.as_str()?));
+        // Unlike a topic, a stream keeps its messages forever by default.
+        let retention = age.map_or(-1, |age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX));
+        let segment = number("x-stream-max-segment-size-bytes");
+        let segment = segment.map(|bytes| bytes.clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX));
+        let configs = [
+            ("retention.ms", Some(retention)),
+            ("retention.bytes", number("x-max-length-bytes")),
+            ("segment.bytes", segment),
+        ];
+        let configs = configs
+            .into_iter()
+            .filter_map(|(name, value)| Some((name.to_owned(), value?.to_string())));
+        Ok(WantedStorage::Stream {
+            topic,
+            is_own: true,
+            configs: configs.collect(),
+        })
+    }
+}
+
+fn usable_topic(name: &str) -> Result<TopicName, String> {
+    if name.starts_with(INTERNAL_TOPIC_PREFIX) {
+        return Err(format!(
+            "topic names that start with {INTERNAL_TOPIC_PREFIX} are reserved; use another topic"
+        ));
+    }
+    TopicName::new(name).map_err(|error| error.to_string())
+}

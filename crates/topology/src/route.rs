@@ -1,0 +1,227 @@
+//! The router: follows bindings from an exchange to queues.
+//!
+//! Each exchange is visited once, so loops end, and each queue gets the message once. An exchange passes a message to
+//! its alternate if none of its own bindings matches, wherever those would have led.
+
+mod dead;
+pub(crate) mod headers;
+mod parsed;
+pub(crate) mod publication;
+mod topic;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::binding::StoredBinding;
+use crate::state::{StoredExchange, VirtualHost};
+use crate::{
+    AmqpMessage, BindingTarget, ExchangeKind, Publication, QueueDefinition, Topology, TopologyError,
+};
+use parsed::ParsedMessage;
+
+/// One hop of a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RouteStep {
+    /// The exchange that it leaves.
+    pub exchange: Arc<str>,
+    /// Where it goes.
+    pub target: BindingTarget,
+    /// The key of the binding; empty for an alternate exchange.
+    pub key: Arc<str>,
+    /// Whether no binding matched, and the target is the alternate exchange.
+    pub is_alternate: bool,
+    /// How long a delayed exchange holds the message before this hop.
+    pub delay: Option<Duration>,
+}
+
+impl Topology {
+    /// The records to write for a client's message; none if it is unroutable.
+    ///
+    /// # Errors
+    /// The exchange is missing or internal, or the expiration, `CC`, `BCC` or `x-strandline-delay` is invalid.
+    pub fn route(
+        &self,
+        vhost: &str,
+        message: &AmqpMessage,
+    ) -> Result<Vec<Publication>, TopologyError> {
+        let (host, exchange) = self.entry_exchange(vhost, message)?;
+        let parsed = ParsedMessage::published(message)?;
+        let queues = RouteWalk::new(host, &parsed).queues_from(exchange);
+        Ok(parsed.publications(queues, None))
+    }
+
+    /// The hops that [`Self::route`] would take, including those after a delay.
+    pub fn explain_route(
+        &self,
+        vhost: &str,
+        message: &AmqpMessage,
+    ) -> Result<Vec<RouteStep>, TopologyError> {
+        let (host, exchange) = self.entry_exchange(vhost, message)?;
+        let parsed = ParsedMessage::published(message)?;
+        let mut walk = RouteWalk::new(host, &parsed);
+        walk.steps = Some(Vec::new());
+        walk.run(exchange);
+        Ok(walk.steps.unwrap_or_default())
+    }
+
+    fn entry_exchange(
+        &self,
+        vhost: &str,
+        message: &AmqpMessage,
+    ) -> Result<(&VirtualHost, &StoredExchange), TopologyError> {
+        let host = self.vhost(vhost)?;
+        let name = str::from_utf8(&message.exchange).map_err(|_| {
+            TopologyError::no_exchange(vhost, &String::from_utf8_lossy(&message.exchange))
+        })?;
+        let exchange = host.exchange(name)?;
+        if exchange.definition.is_internal {
+            let path = &exchange.definition.path;
+            return Err(TopologyError::reserved(format!(
+                "cannot publish to internal {path}"
+            )));
+        }
+        Ok((host, exchange))
+    }
+}
+
+/// One message's way through a virtual host. Only `queues` allocates unless it passes a second exchange.
+struct RouteWalk<'a> {
+    host: &'a VirtualHost,
+    message: &'a ParsedMessage<'a>,
+    queues: Vec<Arc<QueueDefinition>>,
+    /// The exchanges after the first, in the order of discovery.
+    reached: Vec<&'a StoredExchange>,
+    seen: BTreeSet<&'a str>,
+    /// Set when explaining.
+    steps: Option<Vec<RouteStep>>,
+}
+
+impl<'a> RouteWalk<'a> {
+    fn new(host: &'a VirtualHost, message: &'a ParsedMessage<'a>) -> Self {
+        Self {
+            host,
+            message,
+            queues: Vec::new(),
+            reached: Vec::new(),
+            seen: BTreeSet::new(),
+            steps: None,
+        }
+    }
+
+    /// The queues that the message reaches, each once, by number.
+    fn queues_from(mut self, first: &'a StoredExchange) -> Vec<Arc<QueueDefinition>> {
+        self.run(first);
+        self.queues.sort_unstable_by_key(|queue| queue.number);
+        self.queues.dedup_by_key(|queue| queue.number);
+        self.queues
+    }
+
+    fn run(&mut self, first: &'a StoredExchange) {
+        self.visit(first);
+        let mut next = 0;
+        while let Some(&exchange) = self.reached.get(next) {
+            next += 1;
+            if !std::ptr::eq(exchange, first) {
+                self.visit(exchange);
+            }
+        }
+    }
+
+    fn visit(&mut self, exchange: &'a StoredExchange) {
+        let (message, bindings) = (self.message, &exchange.bindings);
+        if exchange.definition.path.name.is_empty() {
+            return self.visit_default(exchange);
+        }
+        if let Some(hidden) = &exchange.delay_queue
+            && self.steps.is_none()
+            && message.exchange_delay().is_some()
+        {
+            return self.queues.push(hidden.clone());
+        }
+        let is_routed = match exchange.routing_kind {
+            ExchangeKind::Direct => self.follow(
+                exchange,
+                message.keys().flat_map(|key| bindings.with_key(key)),
+            ),
+            ExchangeKind::Topic => {
+                let patterns = topic::matching_patterns(bindings, message.keys());
+                self.follow(
+                    exchange,
+                    patterns.into_iter().flat_map(|key| bindings.with_key(key)),
+                )
+            }
+            _ => self.follow(
+                exchange,
+                bindings
+                    .iter()
+                    .filter(|binding| binding.accepts(&message.headers)),
+            ),
+        };
+        if !is_routed
+            && let Some(alternate) = &exchange.alternate
+            && self.host.exchanges.contains_key(alternate)
+        {
+            self.record(exchange, &BindingTarget::Exchange(alternate.clone()), None);
+            self.reach(alternate);
+        }
+    }
+
+    fn visit_default(&mut self, exchange: &StoredExchange) {
+        let host = self.host;
+        for queue in self.message.keys().filter_map(|key| host.queues.get(key)) {
+            if self.steps.is_some() {
+                let name = &queue.path().name;
+                self.record(exchange, &BindingTarget::Queue(name.clone()), Some(name));
+            }
+            self.queues.push(queue.clone());
+        }
+    }
+
+    /// Returns whether there was a binding.
+    fn follow(
+        &mut self,
+        exchange: &StoredExchange,
+        bindings: impl Iterator<Item = &'a Arc<StoredBinding>>,
+    ) -> bool {
+        let mut is_routed = false;
+        for binding in bindings {
+            is_routed = true;
+            self.record(exchange, &binding.target, Some(&binding.key));
+            match &binding.target {
+                BindingTarget::Queue(name) => {
+                    self.queues.extend(self.host.queues.get(name).cloned())
+                }
+                BindingTarget::Exchange(name) => self.reach(name),
+            }
+        }
+        is_routed
+    }
+
+    fn reach(&mut self, name: &'a str) {
+        if self.seen.insert(name) {
+            self.reached.extend(self.host.exchanges.get(name));
+        }
+    }
+
+    /// The hop to an alternate exchange has no key.
+    fn record(
+        &mut self,
+        exchange: &StoredExchange,
+        target: &BindingTarget,
+        key: Option<&Arc<str>>,
+    ) {
+        if let Some(steps) = &mut self.steps {
+            steps.push(RouteStep {
+                exchange: exchange.definition.path.name.clone(),
+                target: target.clone(),
+                key: key.cloned().unwrap_or_default(),
+                is_alternate: key.is_none(),
+                delay: exchange
+                    .delay_queue
+                    .as_ref()
+                    .and(self.message.exchange_delay()),
+            });
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! SQL's `LIKE`: `_` stands for one character and `%` for any number.
+
+/// Matching costs at most the pattern's length times the text's.
+const PATTERN_BYTES_MAX: usize = 1024;
+
+#[derive(Debug)]
+pub(crate) struct LikePattern(Vec<LikeToken>);
+
+#[derive(Clone, Copy, Debug)]
+enum LikeToken {
+    Exactly(char),
+    One,
+    Any,
+}
+
+impl LikePattern {
+    /// The character `escape` makes the next one literal.
+    pub(super) fn new(pattern: &[u8], escape: Option<&[u8]>) -> Result<Self, String> {
+        if pattern.len() > PATTERN_BYTES_MAX {
+            let bytes = pattern.len();
+            return Err(format!(
+                "a LIKE pattern has {bytes} bytes; use at most {PATTERN_BYTES_MAX}"
+            ));
+        }
+        let escape = escape.map(|text| String::from_utf8_lossy(text).parse::<char>());
+        let escape = escape
+            .transpose()
+            .map_err(|_| "an escape must be one character")?;
+        let pattern = String::from_utf8_lossy(pattern);
+        let mut characters = pattern.chars();
+        let mut tokens = Vec::new();
+        while let Some(character) = characters.next() {
+            tokens.push(match character {
+                _ if Some(character) == escape => {
+                    LikeToken::Exactly(characters.next().unwrap_or(character))
+                }
+                '_' => LikeToken::One,
+                '%' => LikeToken::Any,
+                _ => LikeToken::Exactly(character),
+            });
+        }
+        Ok(Self(tokens))
+    }
+
+    pub(super) fn matches(&self, text: &[u8]) -> bool {
+        let text = String::from_utf8_lossy(text);
+        let (mut tokens, mut characters) = (self.0.iter(), text.chars());
+        // Only the latest `%` needs to take more: it can take whatever an earlier one could.
+        let mut after_any = None;
+        loop {
+            let token = tokens.next();
+            if let Some(LikeToken::Any) = token {
+                after_any = Some((tokens.clone(), characters.clone()));
+                continue;
+            }
+            match (token, characters.next()) {
+                (None, None) => return true,
+                (Some(_), None) => return false,
+                (Some(LikeToken::One), Some(_)) => {}
+                (Some(LikeToken::Exactly(wanted)), Some(found)) if *wanted == found => {}
+                _ => {
+                    let Some((tokens_left, characters_left)) = &mut after_any else {
+                        return false;
+                    };
+                    characters_left.next();
+                    (tokens, characters) = (tokens_left.clone(), characters_left.clone());
+                }
+            }
+        }
+    }
+}

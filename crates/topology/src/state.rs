@@ -1,0 +1,305 @@
+//! The topology and the questions that it answers.
+//!
+//! A change has two steps: [`plan`] decides without touching anything, and [`edit`] performs the plan and cannot fail.
+//! Only a change of policies and the deletion of a virtual host visit more than the things that they change.
+
+mod edit;
+mod plan;
+mod snapshot;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+use std::sync::Arc;
+
+use queues::QueueNumber;
+
+use crate::binding::{BindingIndex, StoredBinding};
+use crate::policy::CompiledPolicy;
+use crate::{
+    BindingTarget, ConnectionOwner, DEFAULT_VHOST, ExchangeBinding, ExchangeDefinition,
+    ExchangeKind, ExchangePath, QueueDefinition, TopologyAnswer, TopologyChange, TopologyError,
+    TopologyOutcome, TopologyPolicy,
+};
+use plan::TopologyPlan;
+
+/// All virtual hosts with their exchanges, queues, bindings and policies, and the configs of share groups.
+///
+/// The default has the virtual host `/` with its predeclared exchanges.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Topology {
+    version: u64,
+    /// The numbers from 1 to this one have been issued.
+    last_queue: u64,
+    /// The count of queue logs that the latest list was declared with. It places hidden queues.
+    queue_logs: u32,
+    vhosts: BTreeMap<Arc<str>, VirtualHost>,
+    share_configs: BTreeMap<Arc<str>, BTreeMap<String, String>>,
+    /// All queues, hidden ones too.
+    by_number: BTreeMap<QueueNumber, Arc<QueueDefinition>>,
+    by_owner: BTreeMap<ConnectionOwner, BTreeSet<QueueNumber>>,
+    by_share_group: BTreeMap<Arc<str>, BTreeSet<QueueNumber>>,
+    on_topics: BTreeSet<QueueNumber>,
+    totals: TopologyTotals,
+}
+
+/// Sums over all virtual hosts, for the limits.
+#[derive(Clone, Debug, Default, PartialEq)]
+struct TopologyTotals {
+    exchanges: usize,
+    bindings: usize,
+    bytes: usize,
+}
+
+/// One namespace. Both ends of each binding exist.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct VirtualHost {
+    name: Arc<str>,
+    pub(crate) queues: BTreeMap<Arc<str>, Arc<QueueDefinition>>,
+    pub(crate) exchanges: BTreeMap<Arc<str>, StoredExchange>,
+    /// The bindings of all exchanges again, by target.
+    bindings: BTreeSet<Arc<StoredBinding>>,
+    policies: BTreeMap<Arc<str>, CompiledPolicy>,
+}
+
+/// An exchange, ready for routing.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct StoredExchange {
+    pub(crate) definition: ExchangeDefinition,
+    pub(crate) routing_kind: ExchangeKind,
+    pub(crate) alternate: Option<Arc<str>>,
+    pub(crate) delay_queue: Option<Arc<QueueDefinition>>,
+    pub(crate) bindings: BindingIndex,
+}
+
+impl Default for Topology {
+    fn default() -> Self {
+        let mut topology = Self::without_vhosts();
+        topology.perform(TopologyPlan::AddVhost(DEFAULT_VHOST.into()));
+        topology
+    }
+}
+
+impl Topology {
+    fn without_vhosts() -> Self {
+        Self {
+            version: 0,
+            last_queue: 0,
+            queue_logs: 1,
+            vhosts: BTreeMap::new(),
+            share_configs: BTreeMap::new(),
+            by_number: BTreeMap::new(),
+            by_owner: BTreeMap::new(),
+            by_share_group: BTreeMap::new(),
+            on_topics: BTreeSet::new(),
+            totals: TopologyTotals::default(),
+        }
+    }
+
+    /// Applies a change. A refused one changes nothing.
+    pub fn apply(&mut self, change: &TopologyChange) -> TopologyAnswer {
+        let plan = self.plan(change)?;
+        let queue = match &plan {
+            TopologyPlan::Nothing(queue) => return Ok(self.outcome(false, *queue)),
+            TopologyPlan::AddQueue { queue, .. } => Some(queue.number),
+            _ => None,
+        };
+        self.perform(plan);
+        self.version += 1;
+        Ok(self.outcome(true, queue))
+    }
+
+    /// What [`Self::apply`] would answer, if it would refuse or change nothing.
+    pub fn answer_without_change(&self, change: &TopologyChange) -> Option<TopologyAnswer> {
+        match self.plan(change) {
+            Ok(TopologyPlan::Nothing(queue)) => Some(Ok(self.outcome(false, queue))),
+            Ok(_) => None,
+            Err(error) => Some(Err(error)),
+        }
+    }
+
+    fn outcome(&self, is_changed: bool, queue: Option<QueueNumber>) -> TopologyOutcome {
+        let version = self.version;
+        TopologyOutcome {
+            version,
+            is_changed,
+            queue,
+        }
+    }
+
+    /// Counts the changes that had an effect.
+    pub fn version(&self) -> u64 {
+        self.version
+    }
+
+    /// Whether the virtual host exists.
+    pub fn has_vhost(&self, vhost: &str) -> bool {
+        self.vhosts.contains_key(vhost)
+    }
+
+    /// The virtual hosts, by name.
+    pub fn vhosts(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.vhosts.keys()
+    }
+
+    pub(crate) fn vhost(&self, vhost: &str) -> Result<&VirtualHost, TopologyError> {
+        self.vhosts
+            .get(vhost)
+            .ok_or_else(|| TopologyError::no_vhost(vhost))
+    }
+
+    /// The queue with this name. Hidden queues have none.
+    pub fn queue(&self, vhost: &str, name: &str) -> Result<&Arc<QueueDefinition>, TopologyError> {
+        self.vhost(vhost)?.queue(name)
+    }
+
+    /// The queue with this number, hidden or not.
+    pub fn queue_by_number(&self, number: QueueNumber) -> Option<&Arc<QueueDefinition>> {
+        self.by_number.get(&number)
+    }
+
+    /// Whether the number was issued and its queue deleted. False for a number that this replica has not seen yet.
+    pub fn was_deleted(&self, number: QueueNumber) -> bool {
+        (1..=self.last_queue).contains(&number.0) && !self.by_number.contains_key(&number)
+    }
+
+    /// The queues whose names follow `after`, by name, without hidden ones.
+    pub fn queues<'a>(
+        &'a self,
+        vhost: &str,
+        after: Option<&str>,
+    ) -> impl Iterator<Item = &'a Arc<QueueDefinition>> + use<'a> {
+        values_after(self.vhosts.get(vhost).map(|host| &host.queues), after)
+    }
+
+    /// The connections that have exclusive queues.
+    pub fn owners(&self) -> impl Iterator<Item = ConnectionOwner> {
+        self.by_owner.keys().copied()
+    }
+
+    /// A connection's exclusive queues.
+    pub fn owned_by(&self, owner: ConnectionOwner) -> Vec<QueueNumber> {
+        self.by_owner
+            .get(&owner)
+            .into_iter()
+            .flatten()
+            .copied()
+            .collect()
+    }
+
+    /// The windows and streams of all virtual hosts.
+    pub fn topic_queues(&self) -> impl Iterator<Item = &Arc<QueueDefinition>> {
+        self.on_topics
+            .iter()
+            .filter_map(|number| self.by_number.get(number))
+    }
+
+    /// A share group's queues, one for each topic, oldest first.
+    pub fn share_queues(&self, group: &str) -> Vec<Arc<QueueDefinition>> {
+        let numbers = self.by_share_group.get(group).into_iter().flatten();
+        numbers
+            .filter_map(|number| self.by_number.get(number).cloned())
+            .collect()
+    }
+
+    /// The share groups that have a queue, by name.
+    pub fn share_groups(&self) -> Vec<Arc<str>> {
+        self.by_share_group.keys().cloned().collect()
+    }
+
+    /// The configs that are set for a share group, without defaults.
+    pub fn share_group_configs(&self, group: &str) -> BTreeMap<String, String> {
+        self.share_configs.get(group).cloned().unwrap_or_default()
+    }
+
+    /// The exchange with this name.
+    pub fn exchange(&self, vhost: &str, name: &str) -> Result<&ExchangeDefinition, TopologyError> {
+        Ok(&self.vhost(vhost)?.exchange(name)?.definition)
+    }
+
+    /// The exchanges whose names follow `after`, by name.
+    pub fn exchanges<'a>(
+        &'a self,
+        vhost: &str,
+        after: Option<&str>,
+    ) -> impl Iterator<Item = &'a ExchangeDefinition> + use<'a> {
+        let exchanges = self.vhosts.get(vhost).map(|host| &host.exchanges);
+        values_after(exchanges, after).map(|exchange| &exchange.definition)
+    }
+
+    /// The bindings from an exchange, by key. Those of the default exchange are implicit and not listed.
+    pub fn bindings_from(&self, source: &ExchangePath) -> Vec<ExchangeBinding> {
+        let host = self.vhosts.get(&source.vhost);
+        let exchange = host.and_then(|host| host.exchanges.get(&source.name));
+        let bindings = exchange.into_iter().flat_map(|found| found.bindings.iter());
+        bindings
+            .map(|binding| binding.in_vhost(&source.vhost))
+            .collect()
+    }
+
+    /// The bindings to a queue or an exchange, by source.
+    pub fn bindings_to(&self, vhost: &str, target: &BindingTarget) -> Vec<ExchangeBinding> {
+        let Some(host) = self.vhosts.get(vhost) else {
+            return Vec::new();
+        };
+        host.bindings_to(target)
+            .map(|binding| binding.in_vhost(&host.name))
+            .collect()
+    }
+
+    /// A virtual host's policies, by name.
+    pub fn policies(&self, vhost: &str) -> Vec<TopologyPolicy> {
+        let policies = self.vhosts.get(vhost).map(|host| &host.policies);
+        values_after(policies, None)
+            .map(|compiled| compiled.policy.clone())
+            .collect()
+    }
+}
+
+impl VirtualHost {
+    fn queue(&self, name: &str) -> Result<&Arc<QueueDefinition>, TopologyError> {
+        self.queues
+            .get(name)
+            .ok_or_else(|| TopologyError::no_queue(&self.name, name))
+    }
+
+    pub(crate) fn exchange(&self, name: &str) -> Result<&StoredExchange, TopologyError> {
+        self.exchanges
+            .get(name)
+            .ok_or_else(|| TopologyError::no_exchange(&self.name, name))
+    }
+
+    fn bindings_to(&self, target: &BindingTarget) -> impl Iterator<Item = &Arc<StoredBinding>> {
+        let from = self.bindings.range(StoredBinding::first_to(target)..);
+        from.take_while(move |binding| binding.target == *target)
+    }
+
+    /// The matching policy with the highest priority.
+    fn policy(&self, matches: impl Fn(&CompiledPolicy) -> bool) -> Option<&TopologyPolicy> {
+        // `max_by_key` returns the last of equals.
+        let matching = self
+            .policies
+            .values()
+            .rev()
+            .filter(|policy| matches(policy));
+        matching
+            .map(|compiled| &compiled.policy)
+            .max_by_key(|policy| policy.priority)
+    }
+
+    fn alternate_of(&self, exchange: &ExchangeDefinition) -> Option<Arc<str>> {
+        let name = &exchange.path.name;
+        exchange.alternate(self.policy(|policy| !name.is_empty() && policy.matches_exchange(name)))
+    }
+}
+
+fn values_after<'a, T>(
+    map: Option<&'a BTreeMap<Arc<str>, T>>,
+    after: Option<&str>,
+) -> impl Iterator<Item = &'a T> + use<'a, T> {
+    let bounds = (
+        after.map_or(Bound::Unbounded, Bound::Excluded),
+        Bound::Unbounded,
+    );
+    let range = map.map(|map| map.range::<str, _>(bounds));
+    range.into_iter().flatten().map(|(_, value)| value)
+}
