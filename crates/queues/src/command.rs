@@ -78,11 +78,12 @@ pub enum QueueOperation {
         /// The settings.
         settings: Box<QueueSettings>,
     },
-    /// Deletes the queue and cancels its consumers. Replies `Count` of the messages that were not held.
+    /// Deletes the queue and cancels its consumers. Replies `Count` of the ready and delayed messages. With a condition,
+    /// an empty and unused queue remains, which only a `Delete` without one removes.
     Delete {
         /// Refuse if it has a consumer.
         if_unused: bool,
-        /// Refuse if it has a message that is not held.
+        /// Refuse if it has a ready or delayed message.
         if_empty: bool,
     },
     /// Counts as a use of the queue. Replies `Done`.

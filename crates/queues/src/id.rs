@@ -59,7 +59,7 @@ pub struct MessageRun {
 }
 
 /// Proof of holding a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum LeaseClaim {
     /// The message is held under the lease with this serial.
     Serial(u32),

@@ -1,0 +1,181 @@
+//! The engine's queries. They answer for the engine's time, which is that of the last command.
+
+use std::ops::Range;
+
+use model::{Offset, Timestamp};
+
+use super::QueueEngine;
+use crate::queue::EngineQueue;
+use crate::records::RecordShift;
+use crate::runs::{ALL_IDS, StateRun, ids_of, try_join};
+use crate::{
+    ConsumerNumber, DeadRun, LeaseRun, LocatedRun, MessageId, QueueCounts, QueueNumber,
+    QueueSessionId, SessionEvent,
+};
+
+impl QueueEngine {
+    /// The latest time of any command.
+    pub fn now(&self) -> Timestamp {
+        self.position.now
+    }
+
+    /// When a `Tick` would next change something. It can be in the past.
+    pub fn next_timer(&self) -> Option<Timestamp> {
+        self.indexes.timers.get_min().map(|(at, _)| *at)
+    }
+
+    /// The open sessions.
+    pub fn sessions(&self) -> Vec<QueueSessionId> {
+        let open = self.sessions.values().filter(|session| session.is_open);
+        open.map(|session| session.id).collect()
+    }
+
+    /// At most `most` events from number `after + 1` on, or `None` if the session is not open. The list is empty if the
+    /// session has already reported that event as seen.
+    pub fn events(
+        &self,
+        session: QueueSessionId,
+        after: u64,
+        most: usize,
+    ) -> Option<Vec<SessionEvent>> {
+        Some(self.session(session)?.events(after, most))
+    }
+
+    /// The records of those messages that are still held under the lease's claim, by ascending id.
+    pub fn locate(&self, queue: QueueNumber, lease: &LeaseRun) -> Vec<LocatedRun> {
+        let mut located: Vec<LocatedRun> = Vec::new();
+        let Some(queue) = self.queues.get(&queue) else {
+            return located;
+        };
+        let held = queue.claimed(ids_of(lease.messages), lease.claim, self.now());
+        for run in held.flat_map(|run| self.records_of(queue, run.ids())) {
+            let last = located.last_mut();
+            let last =
+                last.filter(|last| last.offset.plus(last.messages.count.into()) == run.offset);
+            if !last.is_some_and(|last| try_join(&mut last.messages, run.messages)) {
+                located.push(run);
+            }
+        }
+        located
+    }
+
+    /// When a message's timed lease ends. `None` if it is not held, or held until its session ends.
+    pub fn lease_end(&self, queue: QueueNumber, message: MessageId) -> Option<Timestamp> {
+        let ids = message.0..message.0.saturating_add(1);
+        let run = self.queues.get(&queue)?.held.within(ids).next()?;
+        run.state.until
+    }
+
+    /// How many messages a `Take` by this consumer, or by a request, would get. `None` if it would be refused.
+    pub fn takeable(
+        &self,
+        queue: QueueNumber,
+        by: Option<(QueueSessionId, ConsumerNumber)>,
+    ) -> Option<u64> {
+        let queue = self.queues.get(&queue).filter(|queue| !queue.is_unused)?;
+        let available = queue.available(self.position.high_watermark);
+        let Some(key) = by else {
+            return Some(available);
+        };
+        let consumer = queue.consumers.all().get(key)?;
+        Some(available.min(queue.consumers.credit_of(&consumer).into()))
+    }
+
+    /// The queue's counts, or `None` if it is not configured in this log.
+    pub fn counts(&self, queue: QueueNumber) -> Option<QueueCounts> {
+        let queue = self.queues.get(&queue)?;
+        Some(queue.counts(self.now(), self.position.high_watermark))
+    }
+
+    /// Each queue and the revision of its settings, ascending.
+    pub fn queues(&self) -> impl Iterator<Item = (QueueNumber, u64)> + '_ {
+        let queues = self.queues.iter();
+        queues.map(|(number, queue)| (*number, queue.revision))
+    }
+
+    /// At most `messages_max` dead messages with ids from `from` on, ascending.
+    pub fn dead(&self, queue: QueueNumber, from: MessageId, messages_max: u32) -> Vec<DeadRun> {
+        let mut found = Vec::new();
+        let Some(queue) = self.queues.get(&queue) else {
+            return found;
+        };
+        let runs = queue.dead.within(from.0..ALL_IDS.end);
+        for run in limited(runs, messages_max) {
+            found.extend(self.records_of(queue, run.ids()).map(|located| DeadRun {
+                located,
+                reason: run.state.reason,
+                failures: run.state.message.failures,
+                died_at: run.state.died_at,
+            }));
+        }
+        found
+    }
+
+    /// The queues that have dead messages and the policy `Forward`.
+    pub fn to_forward(&self) -> Vec<QueueNumber> {
+        self.indexes.forwarding.iter().copied().collect()
+    }
+
+    /// The queues that are unused and await their deletion.
+    pub fn unused(&self) -> Vec<QueueNumber> {
+        self.indexes.unused.iter().copied().collect()
+    }
+
+    /// The lowest record of any list's message, dead ones included.
+    pub fn list_floor(&self) -> Option<Offset> {
+        let first = self.records.live().first()?;
+        Some(Offset::new(first.first))
+    }
+
+    /// How many list messages have their records at these offsets. A record counts once for each of its queues.
+    pub fn live_estimate(&self, offsets: Range<Offset>) -> u64 {
+        let offsets = offsets.start.get()..offsets.end.get();
+        self.records.live().weight_within(offsets)
+    }
+
+    /// The first offset and the length of each run of live records at these offsets; at most `most` records in all.
+    pub fn live_records(&self, offsets: Range<Offset>, most: u32) -> Vec<(Offset, u32)> {
+        let offsets = offsets.start.get()..offsets.end.get();
+        let mut found: Vec<(Offset, u32)> = Vec::new();
+        for run in limited(self.records.live().within(offsets), most) {
+            match found.last_mut() {
+                Some((first, count)) if first.plus((*count).into()).get() == run.first => {
+                    *count += run.count;
+                }
+                _ => found.push((Offset::new(run.first), run.count)),
+            }
+        }
+        found
+    }
+
+    fn records_of(
+        &self,
+        queue: &EngineQueue,
+        mut ids: Range<u64>,
+    ) -> impl Iterator<Item = LocatedRun> {
+        let is_window = queue.window.is_some();
+        std::iter::from_fn(move || {
+            let mut run = self.records.locate(ids.clone())?;
+            if is_window {
+                run.state = RecordShift(0);
+            }
+            ids.start = run.end();
+            Some(LocatedRun {
+                messages: run.messages(),
+                offset: Offset::new(run.first + run.state.0),
+            })
+        })
+    }
+}
+
+/// The runs that hold the first `most` numbers.
+fn limited<S: Copy>(
+    runs: impl Iterator<Item = StateRun<S>>,
+    most: u32,
+) -> impl Iterator<Item = StateRun<S>> {
+    runs.scan(most, |left, run| {
+        let run = run.head((*left).into());
+        *left -= run.count;
+        (run.count > 0).then_some(run)
+    })
+}

@@ -1,0 +1,87 @@
+//! The bytes of commands, outcomes and snapshots.
+//!
+//! ```text
+//! ┌─────────────┬───────────────────────────────────────────┐
+//! │ version: u8 │ the value in postcard, to the last byte   │
+//! └─────────────┴───────────────────────────────────────────┘
+//! ```
+//!
+//! Postcard writes fields and variants by position, so the order of declarations in this crate is part of the format.
+//! `engine/snapshot.rs` lists the fields of a snapshot.
+
+use bytes::Bytes;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use thiserror::Error;
+
+use crate::{ActionOutcome, QueueCommand};
+
+const VERSION: u8 = 1;
+
+/// Why bytes are not a command or a snapshot.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum QueueFormatError {
+    /// A newer broker wrote them.
+    #[error("queue data has format {found}, but this broker reads only {VERSION}: upgrade it")]
+    UnknownVersion {
+        /// The first byte.
+        found: u8,
+    },
+    /// They are truncated or damaged.
+    #[error("malformed queue data: {0}")]
+    Malformed(postcard::Error),
+    /// They continue after the value.
+    #[error("malformed queue data: {count} bytes follow its end")]
+    TrailingBytes {
+        /// The number of extra bytes.
+        count: usize,
+    },
+    /// They describe a state that no commands can produce.
+    #[error("queue state breaks an invariant: {invariant}")]
+    Inconsistent {
+        /// What should hold.
+        invariant: &'static str,
+    },
+}
+
+impl QueueCommand {
+    /// The payload of a log entry.
+    pub fn encode(&self) -> Bytes {
+        encode(self)
+    }
+
+    /// Reads what [`Self::encode`] wrote.
+    pub fn decode(bytes: &[u8]) -> Result<Self, QueueFormatError> {
+        decode(bytes)
+    }
+}
+
+impl ActionOutcome {
+    /// The response to a proposal.
+    pub fn encode(self) -> Bytes {
+        encode(&self)
+    }
+
+    /// Reads what [`Self::encode`] wrote.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        decode(bytes).ok()
+    }
+}
+
+pub(crate) fn encode(value: &impl Serialize) -> Bytes {
+    // Postcard fails only on a full buffer or a list of unknown length. Neither occurs here, and no bytes never decode.
+    let bytes = postcard::to_extend(value, vec![VERSION]);
+    bytes.unwrap_or_default().into()
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, QueueFormatError> {
+    let truncated = QueueFormatError::Malformed(postcard::Error::DeserializeUnexpectedEnd);
+    let (&found, body) = bytes.split_first().ok_or(truncated)?;
+    if found != VERSION {
+        return Err(QueueFormatError::UnknownVersion { found });
+    }
+    match postcard::take_from_bytes(body).map_err(QueueFormatError::Malformed)? {
+        (value, []) => Ok(value),
+        (_, rest) => Err(QueueFormatError::TrailingBytes { count: rest.len() }),
+    }
+}

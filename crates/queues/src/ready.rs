@@ -1,0 +1,77 @@
+//! A queue's ready messages, in delivery order: highest priority first, then by id.
+
+use std::ops::Range;
+
+use model::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::PRIORITY_MAX;
+use crate::message::QueuedMessage;
+use crate::runs::{RunMap, StateRun};
+
+pub(crate) type ReadyRun = StateRun<QueuedMessage>;
+
+/// One map per priority, from 0 to the highest that has a message.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct ReadyLevels(Vec<RunMap<QueuedMessage>>);
+
+impl ReadyLevels {
+    pub(crate) fn levels(&self) -> impl Iterator<Item = &RunMap<QueuedMessage>> {
+        self.0.iter()
+    }
+
+    pub(crate) fn count(&self) -> u64 {
+        self.levels().map(RunMap::count).sum()
+    }
+
+    pub(crate) fn bytes(&self) -> u64 {
+        self.levels().map(RunMap::weight).fold(0, u64::wrapping_add)
+    }
+
+    /// The run to deliver next.
+    pub(crate) fn next(&self) -> Option<ReadyRun> {
+        self.0.last()?.first()
+    }
+
+    /// The lowest part of a run that lies in `ids`, whatever its priority.
+    pub(crate) fn first_within(&self, ids: Range<u64>) -> Option<ReadyRun> {
+        self.levels()
+            .filter_map(|level| level.within(ids.clone()).next())
+            .min_by_key(|run| run.first)
+    }
+
+    pub(crate) fn next_expiry(&self) -> Option<Timestamp> {
+        self.levels().filter_map(RunMap::first_key).min()
+    }
+
+    pub(crate) fn first_expired(&self, now: Timestamp) -> Option<ReadyRun> {
+        self.levels().find_map(|level| level.first_by_key(now))
+    }
+
+    pub(crate) fn insert(&mut self, run: ReadyRun) {
+        let priority = usize::from(run.state.priority);
+        if self.0.len() <= priority {
+            self.0.reserve_exact(priority + 1 - self.0.len());
+            self.0.resize_with(priority + 1, RunMap::default);
+        }
+        self.0[priority].insert(run);
+    }
+
+    /// Removes a run, or a part of one, that another method has returned.
+    pub(crate) fn remove(&mut self, run: ReadyRun) {
+        if let Some(level) = self.0.get_mut(usize::from(run.state.priority)) {
+            level.cut(run.ids());
+        }
+        while self.0.pop_if(|level| level.count() == 0).is_some() {}
+    }
+
+    pub(crate) fn is_consistent(&self) -> bool {
+        let is_level = |(level, priority): (&RunMap<QueuedMessage>, u8)| {
+            let fits = |run: ReadyRun| run.state.priority == priority && !run.state.is_immediate();
+            level.is_consistent() && level.iter().all(fits)
+        };
+        self.0.len() <= usize::from(PRIORITY_MAX) + 1
+            && self.0.last().is_none_or(|level| level.count() > 0)
+            && self.levels().zip(0..).all(is_level)
+    }
+}

@@ -1,0 +1,151 @@
+//! One change to one queue: an operation, its due timers, or the end of a session.
+
+mod enqueue;
+mod hand_out;
+mod membership;
+mod removal;
+mod settle;
+
+use std::ops::Range;
+
+use model::Timestamp;
+
+use crate::consumers::ConsumerKey;
+use crate::message::{LeaseEnding, PackedTtl, QueuedMessage};
+use crate::queue::EngineQueue;
+use crate::records::RecordTable;
+use crate::runs::{ALL_IDS, ids_of};
+use crate::session::{ConsumerNotice, ConsumerNotices};
+use crate::{
+    DeathReason, MessageRun, OperationRefusal, OperationReply, QueueNumber, QueueOperation,
+    QueueSessionId, QueueSettings, Settlement,
+};
+
+/// A queue and the parts of the engine that changing it affects.
+pub(crate) struct QueueStep<'a> {
+    pub(crate) number: QueueNumber,
+    pub(crate) queue: &'a mut EngineQueue,
+    pub(crate) records: &'a mut RecordTable,
+    pub(crate) notices: &'a mut ConsumerNotices,
+    pub(crate) now: Timestamp,
+    pub(crate) log_start: u64,
+    pub(crate) high_watermark: u64,
+}
+
+type OperationResult = Result<OperationReply, OperationRefusal>;
+
+impl QueueStep<'_> {
+    /// `batch` holds the offsets of the round's records. After a `Delete` without conditions, the caller removes the queue.
+    pub(crate) fn operate(
+        &mut self,
+        session: QueueSessionId,
+        operation: &QueueOperation,
+        batch: &Range<u64>,
+    ) -> OperationResult {
+        use QueueOperation as Op;
+        match operation {
+            Op::Skip => Ok(OperationReply::Skipped),
+            Op::Delete {
+                if_unused,
+                if_empty,
+            } => self.delete(*if_unused, *if_empty),
+            // The leader forwards the dead letters of an unused queue until it is deleted.
+            Op::RemoveDead(which) if !self.queue.is_unused || self.queue.dead.count() > 0 => {
+                Ok(for_dead(which.as_deref(), |ids| self.drop_dead(ids)))
+            }
+            Op::RemoveDead(_) => Err(OperationRefusal::UnknownQueue),
+            _ if self.queue.is_unused => Err(OperationRefusal::UnknownQueue),
+            Op::Configure {
+                revision, settings, ..
+            } => Ok(self.configure(*revision, settings)),
+            Op::Settle(leases, how) => Ok(OperationReply::Settled(self.settle(leases, *how))),
+            Op::ReleaseOwner(owner) => {
+                let failed = self.fail_all(LeaseEnding::Owner(*owner));
+                Ok(OperationReply::Count(failed))
+            }
+            Op::Touch => {
+                self.queue.used_at = self.now;
+                Ok(OperationReply::Done)
+            }
+            Op::Enqueue(run) => self.enqueue(run, batch),
+            Op::Attach(number, terms) => self.attach((session, *number), *terms),
+            Op::SetLimit(number, limit) => self.set_limit((session, *number), *limit),
+            Op::Detach(number) => self.detach((session, *number)),
+            Op::Take { count, taker } => self.take(session, *count, *taker),
+            Op::Purge => Ok(OperationReply::Count(self.purge())),
+            Op::Redrive(which) => Ok(for_dead(which.as_deref(), |ids| self.redrive(ids))),
+            Op::ResetWindow(to) => self.reset_window(*to),
+        }
+    }
+
+    /// Ends leases, delays and times to live that are due, one run per unit of `budget`.
+    pub(crate) fn run_timers(&mut self, budget: &mut u32) {
+        while *budget > 0
+            && let Some(run) = self.queue.held.first_by_key(LeaseEnding::Time(self.now))
+        {
+            *budget -= 1;
+            self.end_lease(run, Settlement::Fail(None));
+        }
+        while *budget > 0
+            && let Some(run) = self.queue.delayed.first_by_key(self.now)
+        {
+            *budget -= 1;
+            self.queue.delayed.cut(run.ids());
+            self.make_ready(run.with(run.state.message));
+        }
+        while *budget > 0
+            && let Some(run) = self.queue.ready.first_expired(self.now)
+        {
+            *budget -= 1;
+            self.queue.ready.remove(run);
+            self.kill(run, DeathReason::Expired);
+        }
+        self.queue.is_unused |= self.queue.unused_at().is_some_and(|at| at <= self.now);
+    }
+
+    fn configure(&mut self, revision: u64, settings: &QueueSettings) -> OperationReply {
+        if revision > self.queue.revision {
+            if settings.unused_after != self.queue.settings.unused_after {
+                self.queue.used_at = self.now;
+            }
+            self.queue.revision = revision;
+            self.queue.settings = settings.clone();
+            self.queue.consumers.line_up(settings.is_single_active);
+            self.dispatch();
+            self.drop_head();
+        }
+        OperationReply::Done
+    }
+
+    fn redrive(&mut self, ids: Range<u64>) -> u64 {
+        let mut count = 0;
+        while let Some(run) = self.queue.dead.cut(ids.clone()) {
+            count += u64::from(run.count);
+            self.queue.ready.insert(run.with(QueuedMessage {
+                failures: 0,
+                ttl: PackedTtl::default(),
+                ..run.state.message
+            }));
+        }
+        count
+    }
+
+    fn notice(&mut self, consumer: ConsumerKey) -> &mut ConsumerNotice {
+        self.notices.entry((consumer, self.number)).or_default()
+    }
+}
+
+/// Applies `action` to the named ids, or to all, and replies with the sum of its counts.
+fn for_dead(
+    which: Option<&[MessageRun]>,
+    mut action: impl FnMut(Range<u64>) -> u64,
+) -> OperationReply {
+    OperationReply::Count(match which {
+        Some(runs) => runs.iter().map(|run| action(ids_of(*run))).sum(),
+        None => action(ALL_IDS),
+    })
+}
+
+fn add_to(total: &mut u64, count: u32) {
+    *total = total.saturating_add(count.into());
+}

@@ -1,0 +1,117 @@
+//! The ways in which messages leave a queue without being accepted.
+
+use std::ops::Range;
+
+use model::Offset;
+
+use super::{OperationResult, QueueStep, add_to};
+use crate::message::DeadMessage;
+use crate::queue::WINDOW_DEAD_MAX;
+use crate::ready::ReadyRun;
+use crate::runs::ALL_IDS;
+use crate::{DeadLetterPolicy, DeathReason, OperationRefusal, OperationReply};
+
+impl QueueStep<'_> {
+    /// Drops a window's messages below the log start.
+    pub(crate) fn follow_log_start(&mut self) {
+        if let Some(window) = &mut self.queue.window {
+            window.next = window.next.max(self.log_start);
+            self.drop_living(0..self.log_start);
+            self.drop_dead(0..self.log_start);
+        }
+    }
+
+    /// Makes a dead letter of messages that were removed from their state.
+    pub(super) fn kill(&mut self, run: ReadyRun, reason: DeathReason) {
+        add_to(&mut self.queue.totals.dead, run.count);
+        if self.queue.settings.dead_letters == DeadLetterPolicy::Discard {
+            return self.forget(run.ids());
+        }
+        let dead = &mut self.queue.dead;
+        dead.insert(run.with(DeadMessage {
+            message: run.state,
+            reason,
+            died_at: self.now,
+        }));
+        while self.queue.window.is_some()
+            && dead.count() > WINDOW_DEAD_MAX
+            && let Some(oldest) = dead.first()
+        {
+            dead.cut(oldest.head(dead.count() - WINDOW_DEAD_MAX).ids());
+        }
+    }
+
+    /// Releases the records of messages that were removed from their state.
+    pub(super) fn forget(&mut self, ids: Range<u64>) {
+        if self.queue.window.is_none() {
+            self.records.release(ids);
+        }
+    }
+
+    pub(super) fn purge(&mut self) -> u64 {
+        let count = self.queue.length(self.high_watermark);
+        self.drop_waiting(ALL_IDS);
+        if let Some(window) = &mut self.queue.window {
+            window.next = self.high_watermark;
+        }
+        count
+    }
+
+    /// Empties the queue and marks it unused, so that it accepts no message before the topology has deleted it too.
+    pub(super) fn delete(&mut self, if_unused: bool, if_empty: bool) -> OperationResult {
+        let count = self.queue.length(self.high_watermark);
+        if if_unused && !self.queue.consumers.all().is_empty() {
+            return Err(OperationRefusal::InUse);
+        }
+        if if_empty && count > 0 {
+            return Err(OperationRefusal::NotEmpty);
+        }
+        let consumers = std::mem::take(&mut self.queue.consumers);
+        for consumer in consumers.all().iter() {
+            self.notice(consumer.key).is_cancelled = true;
+        }
+        self.purge();
+        self.drop_living(ALL_IDS);
+        self.drop_dead(ALL_IDS);
+        self.queue.is_unused = true;
+        Ok(OperationReply::Count(count))
+    }
+
+    /// Dead messages below the new start stay; the others become unread.
+    pub(super) fn reset_window(&mut self, to: Option<Offset>) -> OperationResult {
+        let window = self.queue.window.as_mut();
+        let window = window.ok_or(OperationRefusal::Invalid)?;
+        let to = to.map_or(u64::MAX, Offset::get);
+        let to = to.min(self.high_watermark).max(self.log_start);
+        window.replay_end = window.replay_end.max(window.next);
+        window.replay_serial = window.serial_max;
+        window.next = to;
+        self.drop_living(ALL_IDS);
+        self.drop_dead(to..ALL_IDS.end);
+        Ok(OperationReply::Done)
+    }
+
+    /// Returns the number of messages dropped.
+    pub(super) fn drop_dead(&mut self, ids: Range<u64>) -> u64 {
+        let mut count = 0;
+        while let Some(run) = self.queue.dead.cut(ids.clone()) {
+            count += u64::from(run.count);
+            self.forget(run.ids());
+        }
+        count
+    }
+
+    fn drop_living(&mut self, ids: Range<u64>) {
+        self.drop_waiting(ids.clone());
+        while let Some(run) = self.queue.held.cut(ids.clone()) {
+            self.free_holder(run);
+            self.forget(run.ids());
+        }
+    }
+
+    fn drop_waiting(&mut self, ids: Range<u64>) {
+        while let Some(run) = self.queue.cut_waiting(ids.clone(), |_| u64::MAX) {
+            self.forget(run.ids());
+        }
+    }
+}
