@@ -17,6 +17,7 @@ use crate::groups::CoordinatorShards;
 use crate::meters::BrokerMeters;
 use crate::partitions::PartitionTable;
 use crate::producer_ids::ProducerIds;
+use crate::queues::{QueueClients, QueueLogs, TopologyGroup};
 use crate::security::BrokerSecurity;
 use crate::state::ClusterMachine;
 use crate::topics::PendingPlacements;
@@ -39,6 +40,9 @@ pub struct Broker {
     pub(crate) auto_creation: tokio::sync::Mutex<()>,
     pub(crate) placing: PendingPlacements,
     pub(crate) coordinators: CoordinatorShards,
+    pub(crate) topology: TopologyGroup,
+    pub(crate) queue_logs: QueueLogs,
+    pub(crate) queue_clients: QueueClients,
     pub(crate) meters: Arc<BrokerMeters>,
     pub(crate) security: Arc<BrokerSecurity>,
     pub(crate) background: Mutex<Vec<JoinHandle<()>>>,

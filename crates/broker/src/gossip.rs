@@ -70,12 +70,14 @@ fn leaderships(broker: &Broker) -> Vec<(GroupId, LeaderView)> {
             }
         }
     }
-    for coordinator in broker.coordinators.iter() {
-        let status = coordinator.group().map(|group| group.status());
-        if let Some(status) = status.filter(|status| status.leader == Some(here))
+    // Every broker knows the metadata's leader from its own replica.
+    let state_groups = broker.state_groups().into_iter();
+    for open in state_groups.filter(|open| open.id != GroupId::METADATA) {
+        let status = open.group.status();
+        if status.leader == Some(here)
             && let Some(view) = leaders::of_status(&status)
         {
-            leads.push((coordinator.group_id(), view));
+            leads.push((open.id, view));
         }
     }
     leads

@@ -12,11 +12,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use model::{PartitionIndex, ReplicaId, TopicId};
+use replication::GroupHandle;
 use replication::process::random_u64;
-use replication::{StateGroup, StateMachine};
 use tokio::time::Instant;
 
 use crate::Broker;
@@ -95,18 +95,18 @@ impl Broker {
         wanted - failed + self.transfer_state_groups().await
     }
 
-    /// Transfers the metadata group and the coordinators concurrently, since a failed transfer takes an election
-    /// timeout. Returns how many succeeded.
+    /// Transfers the state groups concurrently, since a failed transfer takes an election timeout. Returns how many
+    /// succeeded.
     async fn transfer_state_groups(&self) -> usize {
-        let coordinators = self.coordinators.iter().filter_map(|one| one.group());
-        let coordinators = join_all(coordinators.map(|group| self.transfer_state_group(group)));
-        let (metadata, coordinators) =
-            join(self.transfer_state_group(&self.metadata), coordinators).await;
-        let handed = coordinators.into_iter().chain([metadata]);
+        let mut transfers = Vec::new();
+        for open in self.state_groups() {
+            transfers.push(self.transfer_state_group(open.group));
+        }
+        let handed = join_all(transfers).await.into_iter();
         handed.filter(|is_handed| *is_handed).count()
     }
 
-    async fn transfer_state_group<M: StateMachine>(&self, group: &StateGroup<M>) -> bool {
+    async fn transfer_state_group(&self, group: &GroupHandle) -> bool {
         let status = group.status();
         if !status.serves {
             return false;

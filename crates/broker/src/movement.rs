@@ -10,7 +10,7 @@ use futures_util::{StreamExt, stream};
 use metadata::command::{CompleteMoves, CompletedMove};
 use metadata::{Command, Topic};
 use model::{PartitionIndex, ReplicaId};
-use replication::{Members, ReconfigureError, Reconfigured, StateGroup, StateMachine};
+use replication::{GroupHandle, Members, ReconfigureError, Reconfigured};
 
 use crate::partitions::LocalPartition;
 use crate::{Broker, gossip};
@@ -75,22 +75,27 @@ async fn pass(broker: &Broker) -> bool {
     state || departures || moves
 }
 
-/// Reconfigures the state groups led here (metadata and coordinators) to their reachable target members.
+/// Reconfigures the state groups led here to their reachable target members.
 async fn reconfigure_state_groups(broker: &Broker) -> bool {
-    let mut is_busy = reconfigure(broker, &broker.metadata, "metadata").await;
-    for coordinator in broker.coordinators.iter() {
-        if let Some(group) = coordinator.group() {
-            is_busy |= reconfigure(broker, group, coordinator.name()).await;
-        }
+    let mut is_busy = may_soon_lead_topology(broker);
+    for open in broker.state_groups() {
+        is_busy |= reconfigure(broker, open.group, open.name).await;
     }
     is_busy
 }
 
-async fn reconfigure<M: StateMachine>(
-    broker: &Broker,
-    group: &StateGroup<M>,
-    name: &'static str,
-) -> bool {
+/// Whether the topology is being opened or elects a leader. The first use of queues on a broker that is no founder
+/// waits until that leader has added it.
+fn may_soon_lead_topology(broker: &Broker) -> bool {
+    let Some(group) = broker.topology_group() else {
+        return broker.queues_enabled() && broker.topology.problem().is_none();
+    };
+    let (status, here) = (group.status(), broker.replica());
+    let is_undecided = !status.serves && status.leader.is_none_or(|leader| leader == here);
+    is_undecided && status.stopped.is_none()
+}
+
+async fn reconfigure(broker: &Broker, group: &GroupHandle, name: &'static str) -> bool {
     if !group.serves() {
         return false;
     }

@@ -166,6 +166,19 @@ impl Broker {
                 let mut coordinators = self.coordinators.iter();
                 coordinators.find_map(|coordinator| self.coordinator_problem(coordinator))
             })
+            .or_else(|| self.topology_problem())
+    }
+
+    fn topology_problem(&self) -> Option<String> {
+        let what = "the topology of queues";
+        match self.topology_group() {
+            Some(group) => self.state_group_problem(group, what),
+            None if self.queues_enabled() => {
+                let problem = self.topology.problem();
+                Some(problem.unwrap_or_else(|| format!("{what} is being opened")))
+            }
+            None => None,
+        }
     }
 
     fn coordinator_problem(&self, coordinator: &CoordinatorShard) -> Option<String> {

@@ -67,6 +67,10 @@ impl Broker {
         if !status.serves || status.stopped.is_some() || !self.is_registered() {
             return Ok(status.log_start);
         }
+        // The queue engine trims its own logs, whatever their configs say.
+        if self.state(|state| state.is_internal(topic)) {
+            return Ok(status.log_start);
+        }
         let mut decision = self.decide_now(partition, topic);
         if decision.is_some_and(|decision| decision.roll) {
             self.roll(partition).await;

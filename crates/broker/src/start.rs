@@ -9,7 +9,9 @@ mod metadata;
 mod state_group;
 
 pub use join::{registered_replica, registration};
-pub(crate) use state_group::{StateGroupId, open as open_state_group};
+pub(crate) use state_group::{
+    StateGroupId, open as open_state_group, open_as as open_state_group_as,
+};
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -28,6 +30,7 @@ use crate::groups::{self, CoordinatorShards};
 use crate::meters::BrokerMeters;
 use crate::partitions::{PartitionTable, Reconciler, free_memory, heal};
 use crate::producer_ids::ProducerIds;
+use crate::queues::{QueueClients, QueueLogs, QueueMachine, TopologyGroup};
 use crate::security::BrokerSecurity;
 use crate::state::ClusterMachine;
 use crate::topics::PendingPlacements;
@@ -70,6 +73,7 @@ impl Broker {
         settings: BrokerSettings,
     ) -> Result<Arc<Self>, StartError> {
         let formation = settings.formation;
+        replication.attach::<QueueMachine>();
         let metadata = metadata::open(&replication, &gossip, formation).await?;
         let access = metadata.read(ClusterMachine::access);
         let security = BrokerSecurity::new(access, clock.clone(), &settings.security);
@@ -82,6 +86,9 @@ impl Broker {
             auto_creation: tokio::sync::Mutex::default(),
             placing: PendingPlacements::default(),
             coordinators: CoordinatorShards::default(),
+            topology: TopologyGroup::default(),
+            queue_logs: QueueLogs::default(),
+            queue_clients: QueueClients::default(),
             meters: Arc::new(BrokerMeters::new()),
             security: Arc::new(security),
             background: Mutex::default(),
@@ -98,10 +105,7 @@ impl Broker {
             replication,
             metadata,
         });
-        for number in 0..CoordinatorShards::COUNT {
-            let coordinating = spawn(groups::run(broker.clone(), number));
-            broker.background.lock().push(coordinating);
-        }
+        broker.spawn_state_groups();
         let is_joined = broker.try_initial_join().await?;
         let mut reconciler = Reconciler::new(&broker).await?;
         reconciler.pass(&broker).await;
@@ -109,19 +113,34 @@ impl Broker {
             let joining = spawn(join::run(broker.clone()));
             broker.background.lock().push(joining);
         }
-        broker.background.lock().extend([
-            spawn(reconciler.run(broker.clone())),
-            spawn(movement::run(broker.clone())),
-            spawn(leadership::run(broker.clone())),
-            spawn(gossip::run(broker.clone())),
-            spawn(retention::run(broker.clone())),
-            spawn(scrub::run(broker.clone())),
-            spawn(heal::run(broker.clone())),
-            spawn(listeners::run(broker.clone())),
-            spawn(throttles::run(broker.clone())),
-            spawn(free_memory::run(broker.clone())),
-        ]);
+        broker.spawn_background(reconciler);
         Ok(broker)
+    }
+
+    /// Opens the state groups other than the metadata, in the background.
+    fn spawn_state_groups(self: &Arc<Self>) {
+        let mut background = self.background.lock();
+        for number in 0..CoordinatorShards::COUNT {
+            background.push(spawn(groups::run(self.clone(), number)));
+        }
+        background.push(spawn(self.clone().open_topology()));
+    }
+
+    fn spawn_background(self: &Arc<Self>, reconciler: Reconciler) {
+        self.background.lock().extend([
+            spawn(reconciler.run(self.clone())),
+            spawn(movement::run(self.clone())),
+            spawn(leadership::run(self.clone())),
+            spawn(gossip::run(self.clone())),
+            spawn(retention::run(self.clone())),
+            spawn(scrub::run(self.clone())),
+            spawn(heal::run(self.clone())),
+            spawn(listeners::run(self.clone())),
+            spawn(throttles::run(self.clone())),
+            spawn(free_memory::run(self.clone())),
+            spawn(crate::queues::run_logs(self.clone())),
+            spawn(crate::queues::run_topology(self.clone())),
+        ]);
     }
 
     /// Joins within `JOIN_WAIT_MAX`, or returns false. A standalone broker waits until it has joined.

@@ -10,6 +10,7 @@ mod confirm_removed;
 mod create_topic;
 mod delete_topic;
 mod doubts;
+mod enable_queues;
 mod form_cluster;
 mod reassign_partitions;
 mod register_broker;
@@ -46,6 +47,7 @@ impl ClusterState {
             Command::UpdateBrokerConfigs(command) => self.update_broker_configs(command),
             Command::FormClosedCluster(command) => self.form_closed_cluster(command),
             Command::ChangeAccess(change) => self.change_access(change),
+            Command::EnableQueues(command) => self.enable_queues(command),
         };
         debug_assert_eq!(self.broken_after_command(), None, "after {command:?}");
         result

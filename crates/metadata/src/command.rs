@@ -48,6 +48,17 @@ pub enum Command {
     FormClosedCluster(FormCluster),
     /// Changes users, tokens, rules or quotas, or closes or opens the cluster.
     ChangeAccess(AccessChange),
+    /// Enables queues permanently, and creates the topic of their logs.
+    EnableQueues(EnableQueues),
+}
+
+/// See [`Command::EnableQueues`]. Once queues are enabled it changes nothing, whatever it holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EnableQueues {
+    /// The topic, named [`model::name::QUEUE_LOGS_TOPIC`].
+    pub logs: CreateTopicCommand,
+    /// The first voters of the topology's state group.
+    pub topology_founders: Vec<ReplicaId>,
 }
 
 /// See [`Command::UpdateBrokerConfigs`]. Idempotent. The proposer validates names and values, so a new config needs no

@@ -2,6 +2,7 @@
 //! refuses most errors early. The state may change before the command is applied, so `apply` validates again.
 
 mod accept_loss;
+mod queues;
 mod reassignment;
 mod rebalance;
 
@@ -79,6 +80,19 @@ impl ClusterState {
         id: TopicId,
         wanted: &TopicSpec,
     ) -> Result<TopicPlan, MetadataRefusal> {
+        let command = self.plan_creation(known, id, wanted)?;
+        Ok(TopicPlan {
+            warning: TopicWarning::of_replicas(usize::from(command.replication_factor.get())),
+            command: Command::CreateTopic(command),
+        })
+    }
+
+    fn plan_creation(
+        &self,
+        known: &PlacementHints,
+        id: TopicId,
+        wanted: &TopicSpec,
+    ) -> Result<CreateTopicCommand, MetadataRefusal> {
         let formed = self.formed()?;
         let placement = wanted.placement.as_deref();
         let partitions = placement.map_or(wanted.partitions.into(), |by_hand| by_hand.len() as u64);
@@ -87,7 +101,7 @@ impl ClusterState {
         let replicas = replicas.or(wanted.replication_factor);
         let replication_factor = self.resolve_replication_factor(replicas)?;
         TopicConfig::from_overrides(&wanted.configs)?.check_quorum(replication_factor)?;
-        let command = CreateTopicCommand {
+        Ok(CreateTopicCommand {
             id,
             name: wanted.name.clone(),
             replication_factor,
@@ -96,10 +110,6 @@ impl ClusterState {
                 None => self.place_all(known, id, wanted.partitions, replication_factor)?,
             },
             configs: wanted.configs.clone(),
-        };
-        Ok(TopicPlan {
-            command: Command::CreateTopic(command),
-            warning: TopicWarning::of_replicas(usize::from(replication_factor.get())),
         })
     }
 
@@ -143,7 +153,9 @@ impl ClusterState {
 
     /// Builds the command that deletes the current topic of this name.
     pub fn plan_deletion(&self, name: &TopicName) -> Result<Command, MetadataRefusal> {
-        Ok(Command::DeleteTopic(self.require_topic(name)?.id()))
+        let id = self.require_topic(name)?.id();
+        self.check_deletable(id)?;
+        Ok(Command::DeleteTopic(id))
     }
 
     /// Validates the replication factor or picks the default. Initial brokers count before they register, because a

@@ -62,6 +62,22 @@ impl ClusterState {
             .ok_or_else(|| MetadataRefusal::UnknownTopic { name: name.clone() })
     }
 
+    /// The topic of the queue logs; `None` while queues are not enabled.
+    pub fn queue_logs(&self) -> Option<&Arc<Topic>> {
+        self.topics.get(&self.queues.as_ref()?.logs)
+    }
+
+    /// The first voters of the topology's state group; empty while queues are not enabled.
+    pub fn topology_founders(&self) -> &[ReplicaId] {
+        let queues = self.queues.as_ref();
+        queues.map_or(&[], |queues| &queues.topology_founders)
+    }
+
+    /// Whether the brokers alone write, trim and keep this topic.
+    pub fn is_internal(&self, id: TopicId) -> bool {
+        self.queues.as_ref().is_some_and(|queues| queues.logs == id)
+    }
+
     /// All topics, sorted by name.
     pub fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
         self.topics_by_name

@@ -204,6 +204,18 @@ pub enum MetadataRefusal {
     },
     #[error(transparent)]
     Access(#[from] AccessRefusal),
+    #[error(
+        "queues need the topic name `{name}`, which an ordinary topic has; copy its records to another topic and delete it"
+    )]
+    QueueLogsNameTaken { name: TopicName },
+    #[error(
+        "topic `{name}` holds the messages of queues and cannot be deleted; delete or purge the queues instead"
+    )]
+    InternalTopic { name: TopicName },
+    #[error(
+        "the command that enables queues names another topic or no valid voters; try again when the brokers are reachable"
+    )]
+    QueuesMisplanned,
 }
 
 fn place(topic: &TopicName, partition: Option<u32>) -> String {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use model::name::QUEUE_LOGS_TOPIC;
 use model::{BrokerId, ClusterId, DiskId, ReplicaId, TopicId, TopicName};
 
 use crate::access::AccessState;
@@ -21,6 +22,13 @@ pub struct FormedCluster {
     /// N: brokers 0..N-1 formed the cluster; their first disks have the replica ids 0..N-1.
     pub initial_brokers: u32,
     pub limits: ClusterLimits,
+}
+
+/// What [`Command::EnableQueues`](crate::Command::EnableQueues) has fixed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct EnabledQueues {
+    pub(crate) logs: TopicId,
+    pub(crate) topology_founders: Vec<ReplicaId>,
 }
 
 /// The replicated cluster metadata. Only [`ClusterState::apply`] changes it. Clones share their topics and their
@@ -45,6 +53,8 @@ pub struct ClusterState {
     pub(crate) broker_configs: Option<BTreeMap<Option<BrokerId>, BTreeMap<String, String>>>,
     /// Absent until security is first used.
     pub(crate) access: Option<AccessState>,
+    /// Absent until queues are first used.
+    pub(crate) queues: Option<EnabledQueues>,
 }
 
 impl ClusterState {
@@ -120,6 +130,13 @@ impl ClusterState {
                     .iter()
                     .any(|id| self.topics.contains_key(id)),
                 "a deleted topic does not exist",
+            ),
+            (
+                self.queues.as_ref().is_none_or(|queues| {
+                    self.topics_by_name.get(QUEUE_LOGS_TOPIC) == Some(&queues.logs)
+                        && self.can_found_group(&queues.topology_founders)
+                }),
+                "enabled queues have their topic and their topology's founders",
             ),
         ];
         let broken = checks.into_iter().find(|(holds, _)| !holds);
@@ -200,6 +217,10 @@ impl ClusterState {
         self.brokers()
             .filter(gone)
             .all(|broker| self.partitions_on(broker.replica).next().is_none())
+    }
+
+    pub(crate) fn can_found_group(&self, founders: &[ReplicaId]) -> bool {
+        !founders.is_empty() && self.all_differ_and_are_issued(founders)
     }
 
     fn all_differ_and_are_issued(&self, replicas: &[ReplicaId]) -> bool {

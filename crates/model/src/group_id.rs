@@ -35,6 +35,9 @@ impl GroupId {
     /// Not a group: the address for pulses (broker-level heartbeats).
     pub const PULSES: Self = Self::State(u16::MAX);
 
+    /// Not a group: the address for requests to a broker's peer service.
+    pub const SERVICE: Self = Self::State(u16::MAX - 1);
+
     /// The wire form's length.
     pub const BYTES: usize = BYTES;
 
@@ -76,6 +79,7 @@ impl fmt::Display for GroupId {
         match self {
             Self::Log { topic, partition } => write!(f, "partition {partition} of topic {topic}"),
             Self::State(0) => write!(f, "the cluster's metadata"),
+            &Self::SERVICE => write!(f, "its peer service"),
             Self::State(number) => write!(f, "state group {number}"),
         }
     }

@@ -278,7 +278,12 @@ impl PeerQueue {
                 self.wants(group);
                 continue;
             };
-            if lane.held > 0 && lane.held + item.bytes > self.group_bytes_max {
+            // A request above the limit goes alone, but does not wait for the service's long polls, which are small.
+            let ignored = match group {
+                GroupId::SERVICE => self.group_bytes_max / 16,
+                _ => 0,
+            };
+            if lane.held > ignored && lane.held + item.bytes > self.group_bytes_max {
                 // The lane is enqueued again when one of its requests completes.
                 continue;
             }

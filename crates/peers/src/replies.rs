@@ -34,6 +34,8 @@ pub(crate) struct Replies {
 #[derive(Default)]
 struct RepliesState {
     ready: VecDeque<(u64, WireOutcome)>,
+    /// Replies of the peer service. They may be large, so Raft's replies overtake them.
+    bulk: VecDeque<(u64, WireOutcome)>,
     control: VecDeque<PeerFrame>,
     heartbeats: Vec<(u64, WireOutcome)>,
     /// The number of unanswered heartbeats.
@@ -83,6 +85,14 @@ impl Replies {
         self.state.lock().held += request_bytes + EACH_BYTES;
         self.answering(request_bytes, move |state, answer| {
             state.ready.push_back((number, answer));
+        })
+    }
+
+    /// Like `slot`, for a service request.
+    pub(crate) fn bulk_slot(self: &Arc<Self>, number: u64, request_bytes: usize) -> ReplySlot {
+        self.state.lock().held += request_bytes + EACH_BYTES;
+        self.answering(request_bytes, move |state, answer| {
+            state.bulk.push_back((number, answer));
         })
     }
 
@@ -154,14 +164,18 @@ impl Replies {
         while let Some(note) = state.control.pop_front() {
             write(&mut writer, note);
         }
-        let leaves = heartbeats_due || state.heartbeats_open == 0 || !state.ready.is_empty();
+        let leaves = heartbeats_due
+            || state.heartbeats_open == 0
+            || !state.ready.is_empty()
+            || !state.bulk.is_empty();
         if leaves && !state.heartbeats.is_empty() {
             let heartbeats = std::mem::take(&mut state.heartbeats);
             heartbeats.iter().for_each(|(_, answer)| state.sent(answer));
             write(&mut writer, PeerFrame::HeartbeatReplies(heartbeats));
         }
         while writer.bytes() < COALESCE_BYTES
-            && let Some((number, answer)) = state.ready.pop_front()
+            && let Some((number, answer)) =
+                state.ready.pop_front().or_else(|| state.bulk.pop_front())
         {
             state.sent(&answer);
             write(&mut writer, PeerFrame::Reply(number, answer));
@@ -231,6 +245,22 @@ mod tests {
             !has_room
         });
         (replies, full.expect("the limit is reached eventually"))
+    }
+
+    #[test]
+    fn a_reply_of_raft_overtakes_queued_service_replies() {
+        let replies = Replies::new(HELD_BYTES_MAX, HELD_BYTES_MAX);
+        for number in 0..3 {
+            let large = PeerReply::of_head(vec![0; COALESCE_BYTES]);
+            replies.bulk_slot(number, 0).answer(large);
+        }
+        replies.slot(3, 0).answer(PeerReply::of_head("vote"));
+        let mut context = Context::from_waker(Waker::noop());
+        let first = replies.next(false, &mut context);
+        assert!(matches!(first, NextReplies::Send(writer) if writer.messages() == 2));
+        assert!(replies.state.lock().ready.is_empty());
+        while let NextReplies::Send(_) = replies.next(false, &mut context) {}
+        assert_eq!(replies.state.lock().held, 0);
     }
 
     #[test]

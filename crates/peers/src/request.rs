@@ -50,11 +50,13 @@ pub enum RequestKind {
     Pulse,
     /// Reads the leader's applied index. The reply's head is that index plus one, as a big-endian u64.
     AppliedIndex,
+    /// A request to the broker itself, at [`GroupId::SERVICE`]. It may stay unanswered for seconds.
+    Service,
 }
 
 impl RequestKind {
     /// Every kind, indexed by its number on the wire.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Append,
         Self::Heartbeat,
         Self::Vote,
@@ -66,6 +68,7 @@ impl RequestKind {
         Self::Hibernate,
         Self::Pulse,
         Self::AppliedIndex,
+        Self::Service,
     ];
 
     /// The number on the wire.
@@ -83,6 +86,7 @@ impl RequestKind {
         match self {
             Self::Hibernate | Self::Pulse => 1,
             Self::AppliedIndex => 2,
+            Self::Service => 3,
             _ => 0,
         }
     }
@@ -97,7 +101,9 @@ impl RequestKind {
             | Self::Hibernate
             | Self::Pulse
             | Self::AppliedIndex => true,
-            Self::Append | Self::Snapshot | Self::Propose | Self::ReadEntries => false,
+            Self::Append | Self::Snapshot | Self::Propose | Self::ReadEntries | Self::Service => {
+                false
+            }
         }
     }
 }

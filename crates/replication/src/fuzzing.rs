@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use model::LogIndex;
-use model::batch::Batch;
+use model::batch::{Batch, BatchHeader};
+use model::{LogIndex, Offset};
 use parking_lot::RwLock;
 
 use crate::answer::{self, ProduceOutcome};
+use crate::attached::{self, AttachedMachine};
 use crate::producers::{Producers, Verdict};
 use crate::pulse::wire::Pulse;
 use crate::raft::apply::Applied;
@@ -85,12 +86,42 @@ pub fn append(bytes: &[u8], head_bytes: usize) -> usize {
 /// # Panics
 /// If the restored state does not round-trip.
 pub fn partition_snapshot(bytes: &[u8]) -> bool {
-    snapshot(bytes, Machine::partition)
+    snapshot(bytes, partition)
 }
 
 /// Like [`partition_snapshot`], for a state group.
 pub fn state_snapshot<M: StateMachine>(bytes: &[u8], machine: impl Fn() -> M) -> bool {
     snapshot(bytes, || commands(machine()))
+}
+
+fn partition() -> Machine {
+    Machine::partition_with(attached::make::<LastCommand>)
+}
+
+/// An attached machine whose state is its last command.
+#[derive(Default)]
+struct LastCommand(Bytes);
+
+impl AttachedMachine for LastCommand {
+    fn batch(&mut self, _header: &BatchHeader) {}
+
+    fn command(&mut self, command: &[u8], _high_watermark: Offset) -> Result<Bytes, String> {
+        self.restore(command).map(|()| Bytes::new())
+    }
+
+    fn log_start(&mut self, wanted: Offset) -> Offset {
+        wanted
+    }
+
+    fn freeze(&self) -> Box<dyn FnOnce() -> Bytes + Send> {
+        let state = self.0.clone();
+        Box::new(move || state)
+    }
+
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), String> {
+        self.0 = Bytes::copy_from_slice(bytes);
+        Ok(())
+    }
 }
 
 fn commands(machine: impl StateMachine) -> Machine {
@@ -114,7 +145,7 @@ fn snapshot(bytes: &[u8], machine: impl Fn() -> Machine) -> bool {
 /// Applies concatenated batches to a partition and a state group. Returns how many both accepted.
 pub fn entries<M: StateMachine>(bytes: &[u8], machine: M) -> usize {
     let mut rest = Bytes::copy_from_slice(bytes);
-    let mut partition = Applied::new(Machine::partition());
+    let mut partition = Applied::new(partition());
     let mut state = Applied::new(commands(machine));
     let mut index = LogIndex::ZERO;
     let mut sound = 0;

@@ -51,6 +51,7 @@ use crate::status::GroupStatus;
 pub(crate) use dormant::{Dormant, DormantPeer};
 pub(crate) use instance::{Instance, InstanceState, Instances};
 pub(crate) use newcomer::{Newcomer, SettledReplicas, forget_newcomer, mark_newcomer};
+pub(crate) use propose::{COMMAND_ENTRY_BYTES, command_result};
 
 /// How long a batch waits for a newly elected leader to serve.
 const TAKE_OVER_WAIT_MAX: Duration = Duration::from_secs(1);

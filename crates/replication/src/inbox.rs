@@ -166,6 +166,7 @@ impl Worker {
                 reply.answer(PeerReply::of_head(index.to_be_bytes().to_vec()));
             }
             RequestKind::Pulse => reply.refuse("a pulse is not for a group"),
+            RequestKind::Service => reply.refuse("a service request is not for a group"),
             RequestKind::Vote | RequestKind::PreVote => {
                 process::spawn(others::vote(group, from, request, reply));
             }

@@ -357,8 +357,11 @@ impl Keeper {
         let waiting = std::mem::take(&mut *self.shared.checkpoints.lock());
         let mut refused = Vec::new();
         for (base, state) in waiting {
-            let (shared, bytes) = (self.shared.clone(), state.clone());
-            let stored = move || shared.store_checkpoint(base, &bytes);
+            let (shared, frozen) = (self.shared.clone(), state.clone());
+            let stored = move || {
+                shared.skips_checkpoint(base, frozen.len())
+                    || shared.store_checkpoint(base, &frozen)
+            };
             if !process::blocking(stored).await.ok()? {
                 refused.push((base, state));
             }

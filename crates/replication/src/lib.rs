@@ -5,12 +5,13 @@
 //!
 //! ```text
 //! Replication ── one per data directory: votes, cores, groups
-//!   ├─ LogGroup ───── a partition: its segment files are its Raft log
+//!   ├─ LogGroup ───── a partition: its segment files are its Raft log; it may have an AttachedMachine
 //!   └─ StateGroup<M>  a state machine in memory, rebuilt from a snapshot and the log after it
 //!        └─ raft ──── what openraft sees of them
 //! ```
 
 mod answer;
+mod attached;
 mod byte_budget;
 mod cores;
 mod error;
@@ -28,12 +29,14 @@ mod pulse;
 mod raft;
 mod recovery;
 mod replication;
+mod service;
 mod settings;
 mod state_group;
 mod status;
 mod stored_groups;
 
 pub use answer::{AnswerSink, ProduceOutcome, ProduceRefusal};
+pub use attached::AttachedMachine;
 pub use byte_budget::{ByteBudget, ByteShare};
 pub use cores::Cores;
 pub use error::{
@@ -41,10 +44,14 @@ pub use error::{
     RemoveGroupError, TransferError,
 };
 pub use group_handle::GroupHandle;
-pub use log_group::{Admission, LogGroup};
+pub use log_group::{Admission, LogGroup, PendingCommand};
 pub use members::{Follower, GroupStart, Members, Reconfigured};
 pub use recovery::repair::OtherReplicas;
 pub use replication::Replication;
+pub use service::{
+    PeerService, ServiceCallError, ServiceMessage, ServiceRegistration, ServiceReplied,
+    ServiceReply,
+};
 pub use settings::ReplicationSettings;
 pub use state_group::{StateGroup, StateMachine};
 pub use status::{GroupEnds, GroupStatus};

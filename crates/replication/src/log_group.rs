@@ -1,5 +1,7 @@
 //! A partition's group: its segment files are its Raft log.
 
+mod commands;
+
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -18,6 +20,8 @@ use crate::group_handle::GroupHandle;
 use crate::raft::proposal::{ApplyResult, LogStartChange, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::status::GroupEnds;
+
+pub use commands::PendingCommand;
 
 /// Bytes per read in a search by timestamp.
 const SEARCH_BYTES: usize = 1 << 20;
@@ -106,8 +110,8 @@ impl LogGroup {
         admitted.propose(batch, expected, sink, tag).await
     }
 
-    /// Advances the log start to `to`, capped at the high watermark, and expires producers idle since before
-    /// `producers_idle_since`. Returns the resulting log start.
+    /// Advances the log start to `to`, capped at the high watermark and by the attached machine, and expires producers
+    /// idle since before `producers_idle_since`. Returns the resulting log start.
     pub async fn set_log_start(
         &self,
         to: Offset,

@@ -3,18 +3,19 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use model::{Clock, GroupId, PartitionIndex, TopicId};
 use parking_lot::{Mutex, RwLock};
-use peers::Peers;
+use peers::{Inboxes, Peers};
 use segment_log::{LogDirectory, LogSettings, OpenLogError};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 
+use crate::attached::{self, AttachedFactory, AttachedMachine};
 use crate::cores::Cores;
 use crate::error::{OpenGroupError, OpenReplicationError, RemoveGroupError};
 use crate::group::{
@@ -44,6 +45,9 @@ pub struct Replication {
     slow: Mutex<BTreeMap<u32, Configs>>,
     groups: Arc<Mutex<GroupSlots>>,
     freed: watch::Sender<u64>,
+    attached: OnceLock<AttachedFactory>,
+    /// Routes this replica's calls to its own peer service.
+    pub(crate) local_service: Arc<Inboxes>,
 }
 
 #[derive(Default)]
@@ -87,7 +91,19 @@ impl Replication {
             slow: Mutex::default(),
             groups: Arc::default(),
             freed: watch::Sender::default(),
+            attached: OnceLock::new(),
+            local_service: Arc::default(),
         }))
+    }
+
+    /// Sets the machine that applies the commands of partitions opened from now on. Only the first call counts. Without
+    /// it, a partition accepts no command and stops at one in its log.
+    pub fn attach<M: AttachedMachine + Default>(&self) {
+        self.attached.get_or_init(|| attached::make::<M>);
+    }
+
+    pub(crate) fn peers(&self) -> &dyn Peers {
+        &*self.around.peers
     }
 
     /// The settings in force.
@@ -135,7 +151,9 @@ impl Replication {
             start,
         };
         let around = self.context_for(neighbours)?;
-        let group = self.open_group(around, opening, Machine::partition());
+        let factory = self.attached.get().copied();
+        let machine = factory.map_or_else(Machine::partition, Machine::partition_with);
+        let group = self.open_group(around, opening, machine);
         Ok(LogGroup::new(group.await?))
     }
 

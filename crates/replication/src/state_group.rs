@@ -69,9 +69,9 @@ impl<M: StateMachine> StateGroup<M> {
         look(&self.machine.read())
     }
 
-    /// Counts applied commands since the start; changes with each round of them.
+    /// Counts applied commands since the start; changes with each round of them. An installed snapshot counts as one.
     pub fn applied(&self) -> watch::Receiver<u64> {
-        self.group.shared.commands().subscribe()
+        self.group.shared.commands().applied.subscribe()
     }
 
     /// End index of the applied entries (exclusive). Comparable across replicas.

@@ -47,8 +47,8 @@ pub use file_part::FilePart;
 pub use flusher::{FlushWork, OnFlushWork};
 pub use journal::{JournalDamaged, JournalError, KeyedJournal};
 pub use log::{
-    AppendedEnd, FetchedBatches, HeaderAt, Log, LogEnds, LogSettings, OnDurable, SegmentDamage,
-    SegmentInfo,
+    AppendedEnd, CHECKPOINT_BYTES_MAX, FetchedBatches, HeaderAt, Log, LogEnds, LogSettings,
+    OnDurable, SegmentDamage, SegmentInfo,
 };
 pub use repair::{AdoptError, FillError, Filled, LogRepair, MissingRange, RepairError};
 pub use space::{NoSpace, SpaceReservation};

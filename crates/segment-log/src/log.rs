@@ -44,6 +44,7 @@ use crate::term_table::TermEnd;
 use state::LogMemoryState;
 use write::LogWriter;
 
+pub use checkpoint::CHECKPOINT_BYTES_MAX;
 pub(crate) use checkpoint::{
     SNAPSHOT_FILE, file_name as checkpoint_file, read_state_file, write_state_file,
 };

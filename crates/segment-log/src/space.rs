@@ -118,9 +118,28 @@ impl SpaceBudget {
         log: &Path,
         bytes: u64,
     ) -> Result<SpaceReservation, NoSpace> {
+        self.reserve_above(self.slack(), disk, log, bytes)
+    }
+
+    /// May take half of the slack. The other half and the ballast remain for the writes that delete segments.
+    pub(crate) fn reserve_from_slack(
+        self: &Arc<Self>,
+        disk: &dyn Disk,
+        log: &Path,
+        bytes: u64,
+    ) -> Result<SpaceReservation, NoSpace> {
+        self.reserve_above(self.slack() / 2, disk, log, bytes)
+    }
+
+    fn reserve_above(
+        self: &Arc<Self>,
+        kept_back: u64,
+        disk: &dyn Disk,
+        log: &Path,
+        bytes: u64,
+    ) -> Result<SpaceReservation, NoSpace> {
         let mut state = self.state.lock();
         self.refresh_if_due(&mut state, disk, bytes);
-        let kept_back = self.slack();
         if !state.has(bytes, kept_back) {
             // Space may have been freed since the last query.
             self.refresh(&mut state, disk);

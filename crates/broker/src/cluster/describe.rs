@@ -255,12 +255,10 @@ impl Broker {
         all.into_iter().collect()
     }
 
-    /// The voters of the metadata group and of each coordinator.
+    /// The voters of each state group.
     fn state_voters(&self) -> Vec<BTreeSet<ReplicaId>> {
-        let coordinators = self.coordinators.iter().filter_map(|one| one.group());
-        let coordinators = coordinators.map(|group| group.members().voters);
-        let metadata = self.metadata.members().voters;
-        std::iter::once(metadata).chain(coordinators).collect()
+        let groups = self.state_groups().into_iter();
+        groups.map(|open| open.group.members().voters).collect()
     }
 }
 

@@ -21,6 +21,8 @@ pub enum ProduceBatchError {
     },
     /// The log refuses the batch: its sequence number, producer epoch or expected offset does not fit.
     Refused(ProduceRefusal),
+    /// The topic holds the messages of queues.
+    InternalTopic,
     /// The disk is full. Sizes are in bytes.
     NoSpace {
         needed: u64,
@@ -47,6 +49,9 @@ impl Explain for ProduceBatchError {
             ),
             Self::Refused(refusal) => format!(
                 "a batch for partition {partition} of topic `{topic}` is refused: {refusal}"
+            ),
+            Self::InternalTopic => format!(
+                "topic `{topic}` holds the messages of queues and cannot be produced to; publish to a queue instead"
             ),
             Self::NoSpace { needed, free } => format!(
                 "a batch for partition {partition} of topic `{topic}` needs {needed} bytes of disk, {free} are free; delete records or enlarge the disk"

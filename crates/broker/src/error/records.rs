@@ -15,6 +15,8 @@ pub enum DeleteRecordsError {
         wanted: Offset,
         high_watermark: Offset,
     },
+    /// The topic holds the messages of queues.
+    InternalTopic,
     /// The disk is too full to record the deletion. Sizes are in bytes.
     NoSpace { needed: u64, free: u64 },
     /// Leadership was lost, or the partition stopped, in between.
@@ -30,6 +32,9 @@ impl Explain for DeleteRecordsError {
                 high_watermark,
             } => format!(
                 "records of partition {partition} of topic `{topic}` cannot be deleted below offset {wanted}: its high watermark is {high_watermark}; use at most that"
+            ),
+            Self::InternalTopic => format!(
+                "topic `{topic}` holds the messages of queues, and its records cannot be deleted; purge the queues instead"
             ),
             Self::NoSpace { needed, free } => format!(
                 "deleting records of partition {partition} of topic `{topic}` needs {needed} bytes of disk, {free} are free; free some by other means first"

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use metadata::MetadataRefusal;
+use metadata::format::QUEUES_SINCE;
 use model::BrokerId;
 use thiserror::Error;
 
@@ -86,6 +87,7 @@ pub enum ChangeError {
 fn what_needs(format: &u8) -> &'static str {
     match *format {
         ACCESS_FORMAT => "users, tokens, rules, quotas and closing need",
+        QUEUES_SINCE => "queues need",
         _ => "the change needs",
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use metadata::{MetadataRefusal, TopicSpec};
 use model::access::QuotaKey;
+use model::name::QUEUE_LOGS_TOPIC;
 use model::{PartitionIndex, TopicName};
 use tokio::time::{Instant, timeout_at};
 
@@ -66,6 +67,7 @@ impl Broker {
 
     fn may_auto_create(&self, topic: &TopicName, creator: Option<TopicCreator<'_>>) -> bool {
         self.settings.auto_create_topics
+            && topic.as_str() != QUEUE_LOGS_TOPIC
             && creator.is_none_or(|by| by.caller.check_create_topic(topic.as_str()).is_ok())
     }
 

@@ -141,7 +141,9 @@ fn is_retryable(error: &ProduceBatchError) -> bool {
         | ProduceBatchError::NotCreated { .. }
         | ProduceBatchError::NoSpace { .. }
         | ProduceBatchError::OutcomeUnknown => true,
-        ProduceBatchError::Invalid { .. } | ProduceBatchError::Refused(_) => false,
+        ProduceBatchError::Invalid { .. }
+        | ProduceBatchError::InternalTopic
+        | ProduceBatchError::Refused(_) => false,
     }
 }
 

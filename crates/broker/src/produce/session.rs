@@ -169,6 +169,9 @@ impl<L> SubmissionGuard<'_, L> {
         mut batch: Batch,
         sink: &Arc<dyn AnswerSink>,
     ) -> Result<(), ProduceBatchError> {
+        if broker.is_queue_logs(&topic.topic) {
+            return Err(ProduceBatchError::InternalTopic);
+        }
         let config = topic.topic.config();
         let append_time = check(&mut batch, config, broker).await?;
         let bytes = batch.total_bytes() as u64;

@@ -1,5 +1,5 @@
-//! Opens the local replica of a state group (the metadata or a coordinator). A damaged one is first repaired from the
-//! reachable peers, without a timeout.
+//! Opens the local replica of a state group (metadata, coordinator or topology). A damaged one is first repaired from
+//! the reachable peers, without a timeout.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(crate) struct StateGroupId {
     pub(crate) name: &'static str,
 }
 
-/// Opens a state group.
+/// Opens a state group that was founded with the cluster.
 ///
 /// # Errors
 /// A text, naming file and byte where it is damaged and this broker is alone.
@@ -33,6 +33,17 @@ pub(crate) async fn open<M: StateMachine>(
     id: StateGroupId,
 ) -> Result<StateGroup<M>, String> {
     let start = group_start(replication.settings().replica, formation);
+    open_as(replication, gossip, formation, id, start).await
+}
+
+/// Like [`open`], for a group that begins as `start` says where it has no files here.
+pub(crate) async fn open_as<M: StateMachine>(
+    replication: &Arc<Replication>,
+    gossip: &Arc<dyn ClusterGossip>,
+    formation: Formation,
+    id: StateGroupId,
+    start: GroupStart,
+) -> Result<StateGroup<M>, String> {
     loop {
         let opened = replication.open_state_group(id.number, id.name, M::default(), start.clone());
         match opened.await {

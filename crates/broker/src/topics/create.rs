@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use metadata::command::CreateTopicCommand as CreateCommand;
 use metadata::config::in_stored_form;
+use metadata::placement::PlacementHints;
 use metadata::plan::TopicWarning;
-use metadata::{Command, MetadataRefusal, Partition, TopicPlan, TopicSpec};
+use metadata::{ClusterState, Command, MetadataRefusal, Partition, TopicPlan, TopicSpec};
 use model::{PartitionIndex, TopicId, TopicName};
 use tokio::time::{Instant, timeout_at};
 
@@ -67,11 +68,23 @@ impl Broker {
         new: &TopicSpec,
         deadline: Instant,
     ) -> Result<(TopicPlan, PlacementGuard<'_>), ChangeError> {
+        let planned = self.plan_placed(deadline, |state, known, id| {
+            state.plan_topic(known, id, new)
+        });
+        planned.await
+    }
+
+    /// Plans a command that creates a topic under a new id. Until the deadline it waits for the cluster's first brokers.
+    pub(crate) async fn plan_placed(
+        &self,
+        deadline: Instant,
+        plan: impl Fn(&ClusterState, &PlacementHints, TopicId) -> Result<TopicPlan, MetadataRefusal>,
+    ) -> Result<(TopicPlan, PlacementGuard<'_>), ChangeError> {
         let id = TopicId::from_bytes(rand::random());
         let mut applied = self.metadata.applied();
         loop {
             applied.mark_unchanged();
-            let refused = match self.place(|state, known| state.plan_topic(known, id, new)) {
+            let refused = match self.place(|state, known| plan(state, known, id)) {
                 Err(ChangeError::Refused(refused @ MetadataRefusal::StillForming { .. })) => {
                     refused
                 }
@@ -84,7 +97,7 @@ impl Broker {
     }
 
     /// Waits up to `LEADERS_WAIT_MAX` until every partition has a known leader.
-    pub(super) async fn wait_for_leaders(&self, topic: &TopicName) {
+    pub(crate) async fn wait_for_leaders(&self, topic: &TopicName) {
         let deadline = Instant::now() + LEADERS_WAIT_MAX;
         let partitions = self.partition_count(topic).unwrap_or(0);
         for index in (0..partitions).map(PartitionIndex::new) {
@@ -113,6 +126,7 @@ impl Broker {
         let topic = TopicDetails {
             name: new.name.clone(),
             id: None,
+            is_internal: false,
             replication_factor: factor.get(),
             partitions: placed
                 .map(|(index, placed)| self.describe_planned(index, &Partition::new(placed, 0)))

@@ -29,6 +29,9 @@ impl Broker {
         before: Option<Offset>,
     ) -> Result<Offset, DeleteRecordsError> {
         let located = self.locate(topic, partition).await?;
+        if self.is_queue_logs(&located.topic.topic) {
+            return Err(DeleteRecordsError::InternalTopic);
+        }
         let status = located.partition.serving()?;
         let to = before.unwrap_or(status.high_watermark);
         if to > status.high_watermark {

@@ -38,13 +38,15 @@ impl Broker {
         self.state(|state| Some(state.topic_named(topic)?.partition_count()))
     }
 
-    /// At most `limit` topics (at least one) whose names begin with `prefix`, from the first after `after`.
+    /// At most `limit` topics (at least one) whose names begin with `prefix`, from the first after `after`. An internal
+    /// topic is listed only if `prefix` is its whole name.
     pub fn topics(&self, after: Option<&TopicName>, prefix: &str, limit: usize) -> TopicListing {
         let limit = limit.max(1);
         let (page, more) = self.state(|state| {
             let mut following = state
                 .topics()
                 .filter(|topic| topic.name().as_str().starts_with(prefix))
+                .filter(|topic| !state.is_internal(topic.id()) || topic.name().as_str() == prefix)
                 .filter(|topic| after.is_none_or(|after| topic.name() > after));
             let page: Vec<Arc<Topic>> = following.by_ref().take(limit).cloned().collect();
             (page, following.next().is_some())
@@ -83,6 +85,7 @@ impl Broker {
         TopicDetails {
             name: topic.name().clone(),
             id: Some(topic.id()),
+            is_internal: self.is_queue_logs(topic),
             replication_factor: topic.replication_factor().get(),
             partitions: placed
                 .map(|(index, partition)| {

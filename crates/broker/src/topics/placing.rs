@@ -14,7 +14,7 @@ use crate::{Broker, ChangeError};
 pub(crate) struct PendingPlacements(Mutex<BTreeMap<u64, Vec<ReplicaPlacement>>>);
 
 /// A command's placements, which count until this is dropped.
-pub(super) struct PlacementGuard<'a> {
+pub(crate) struct PlacementGuard<'a> {
     placing: &'a PendingPlacements,
     number: u64,
 }
@@ -41,6 +41,7 @@ impl Broker {
         let placed = match &plan.command {
             Command::CreateTopic(command) => command.partitions.clone(),
             Command::AddPartitions(command) => command.partitions.clone(),
+            Command::EnableQueues(command) => command.logs.partitions.clone(),
             _ => Vec::new(),
         };
         self.check_capacity(&placed, &known.pending)?;

@@ -19,6 +19,12 @@ pub(super) fn of(refusal: &MetadataRefusal) -> v1::Error {
         MetadataRefusal::TopicExists { name, id } => {
             said(Reason::TopicExists).with("topic", name).with("id", id)
         }
+        MetadataRefusal::QueueLogsNameTaken { name } => {
+            said(Reason::TopicExists).with("topic", name)
+        }
+        MetadataRefusal::InternalTopic { name } => {
+            said(Reason::InvalidTopicName).with("topic", name)
+        }
         MetadataRefusal::TooManyTopics { limit } => {
             said(Reason::TooManyTopics).with("limit", limit)
         }
@@ -38,6 +44,7 @@ pub(super) fn of(refusal: &MetadataRefusal) -> v1::Error {
             said(Reason::InvalidReplicationFactor).with("limit", brokers)
         }
         MetadataRefusal::PartitionsChanged { .. }
+        | MetadataRefusal::QueuesMisplanned
         | MetadataRefusal::TopicIdTaken { .. }
         | MetadataRefusal::MoveSuperseded { .. }
         | MetadataRefusal::IsLeaving { .. } => said(Reason::Conflict),

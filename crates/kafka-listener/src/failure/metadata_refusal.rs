@@ -31,10 +31,13 @@ pub(super) const fn of(refusal: &MetadataRefusal) -> ErrorCode {
         MetadataRefusal::TooManyTopics { .. } | MetadataRefusal::TooManyPartitions { .. } => {
             ErrorCode::PolicyViolation
         }
+        MetadataRefusal::QueueLogsNameTaken { .. } => ErrorCode::PolicyViolation,
+        MetadataRefusal::InternalTopic { .. } => ErrorCode::InvalidTopicException,
         MetadataRefusal::Access(refusal) => access(refusal),
         // Transient: a retry may succeed.
         MetadataRefusal::NotFormed
         | MetadataRefusal::StillForming { .. }
+        | MetadataRefusal::QueuesMisplanned
         | MetadataRefusal::MoveSuperseded { .. }
         | MetadataRefusal::TopicIdTaken { .. } => ErrorCode::RequestTimedOut,
         // No Kafka request causes these.

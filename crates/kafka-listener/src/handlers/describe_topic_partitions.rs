@@ -115,6 +115,7 @@ fn show(topic: broker::TopicDetails, there: &Reachable, call: &KafkaRequestConte
     PagedTopic {
         partitions: partitions.collect(),
         name: Some(topic.name.to_string()),
+        is_internal: topic.is_internal,
         topic_authorized_operations: call.caller.authorized_operations(resource),
         topic_id: topic.id.map(|id| *id.as_bytes()).unwrap_or_default(),
         ..PagedTopic::default()

@@ -182,6 +182,7 @@ impl Reachable {
         MetadataResponseTopic {
             partitions: partitions.collect(),
             name: Some(topic.name.to_string()),
+            is_internal: topic.is_internal,
             topic_id: topic.id.map(|id| *id.as_bytes()).unwrap_or_default(),
             ..MetadataResponseTopic::default()
         }

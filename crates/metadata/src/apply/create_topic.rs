@@ -89,7 +89,7 @@ impl ClusterState {
     }
 }
 
-fn created(topic: &Topic) -> CommandReply {
+pub(super) fn created(topic: &Topic) -> CommandReply {
     CommandReply::TopicCreated {
         topic: topic.id(),
         partitions: topic.partition_count(),

@@ -12,6 +12,7 @@ impl ClusterState {
     /// name ([`ClusterState::plan_deletion`]).
     pub(super) fn delete_topic(&mut self, id: TopicId) -> Result<CommandOutcome, MetadataRefusal> {
         self.formed()?;
+        self.check_deletable(id)?;
         let Some(topic) = self.remove_topic(id) else {
             return Ok(CommandOutcome::unchanged(CommandReply::TopicDeleted {
                 topic: id,
@@ -33,5 +34,14 @@ impl ClusterState {
             partitions: topic.partition_count(),
         };
         Ok(CommandOutcome::changed(answer, effect))
+    }
+
+    pub(crate) fn check_deletable(&self, id: TopicId) -> Result<(), MetadataRefusal> {
+        match self.topic(id).filter(|_| self.is_internal(id)) {
+            Some(topic) => Err(MetadataRefusal::InternalTopic {
+                name: topic.name().clone(),
+            }),
+            None => Ok(()),
+        }
     }
 }

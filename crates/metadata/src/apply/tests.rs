@@ -21,6 +21,7 @@ mod brokers;
 mod doubts;
 mod identity;
 mod partitions;
+mod queues;
 mod topics;
 
 pub(crate) fn cluster_id() -> ClusterId {

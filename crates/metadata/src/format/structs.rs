@@ -10,19 +10,19 @@ use super::decode_error::DecodeError;
 use super::reader::ItemReader;
 use super::stored::Encodable;
 use super::writer::ItemWriter;
-use super::{ACCESS_SINCE, BROKER_CONFIGS_SINCE};
+use super::{ACCESS_SINCE, BROKER_CONFIGS_SINCE, QUEUES_SINCE};
 use crate::access::quotas::EntityQuotas;
 use crate::access::{TokenRecord, UserChange, UserRecord};
 use crate::broker::{BrokerAdminState, BrokerRecord};
 use crate::command::{
     AcceptLoss, AcceptedDoubt, AddPartitions, AllocateProducerIds, CompleteMoves, CompletedMove,
-    ConfirmRemoved, CreateTopicCommand, DrainBroker, EndedDoubt, FormCluster, NoteDoubts,
-    PartitionReassignment, ReassignPartitions, RegisterBroker, ReportedDoubt, TopicIdPartition,
-    UpdateBrokerConfigs, UpdateTopicConfigs,
+    ConfirmRemoved, CreateTopicCommand, DrainBroker, EnableQueues, EndedDoubt, FormCluster,
+    NoteDoubts, PartitionReassignment, ReassignPartitions, RegisterBroker, ReportedDoubt,
+    TopicIdPartition, UpdateBrokerConfigs, UpdateTopicConfigs,
 };
 use crate::doubt::Doubt;
 use crate::limits::ClusterLimits;
-use crate::state::{ClusterState, FormedCluster};
+use crate::state::{ClusterState, EnabledQueues, FormedCluster};
 use crate::topic::{Partition, ReplicaPlacement, Topic};
 
 /// The version that added broker states and partition moves.
@@ -85,6 +85,8 @@ records! {
     QuotaEntity { user, client_id }
     QuotaChange { entity, key, rate }
     EntityQuotas { entity, rates }
+    EnableQueues { logs, topology_founders }
+    EnabledQueues { logs, topology_founders }
 }
 
 const REGISTER_BROKER_FIELDS: usize = 9;
@@ -258,15 +260,19 @@ impl Encodable for Topic {
     }
 }
 
-const STATE_FIELDS: usize = 7;
+fn state_fields(version: u8) -> usize {
+    let added = [BROKER_CONFIGS_SINCE, ACCESS_SINCE, QUEUES_SINCE];
+    7 + added.iter().filter(|since| version >= **since).count()
+}
 
 /// (identity or absent, brokers, replaced disks, next replica id, topics by id, deleted topics, next
-/// producer id, from version 7 on the configs of brokers, from version 8 on the access state); names and counts
-/// are derived. The configs may be absent only from version 8 on.
+/// producer id, from version 7 on the configs of brokers, from version 8 on the access state, from version 9 on the
+/// queues); names and counts are derived. Of these three parts, all but the last one present may be absent.
 impl Encodable for ClusterState {
     fn write(&self, writer: &mut ItemWriter) {
         let has_configs = self.least_version() >= BROKER_CONFIGS_SINCE;
-        writer.list(STATE_FIELDS + usize::from(has_configs) + usize::from(self.access.is_some()));
+        let has_access = self.least_version() >= ACCESS_SINCE;
+        writer.list(state_fields(self.least_version()));
         self.formed.write(writer);
         writer.list(self.brokers.len());
         for broker in self.brokers.values() {
@@ -283,15 +289,18 @@ impl Encodable for ClusterState {
         if has_configs {
             self.broker_configs.write(writer);
         }
-        if let Some(access) = &self.access {
-            access.write(writer);
+        if has_access {
+            self.access.write(writer);
+        }
+        if let Some(queues) = &self.queues {
+            queues.write(writer);
         }
     }
 
     fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
         let has_configs = reader.version() >= BROKER_CONFIGS_SINCE;
         let has_access = reader.version() >= ACCESS_SINCE;
-        reader.record(STATE_FIELDS + usize::from(has_configs) + usize::from(has_access))?;
+        reader.record(state_fields(reader.version()))?;
         let mut state = Self {
             formed: Encodable::read(reader)?,
             brokers: read_ascending(reader, |broker: &BrokerRecord| broker.id)?,
@@ -302,7 +311,11 @@ impl Encodable for ClusterState {
         let topics = read_ascending(reader, Topic::id)?;
         state.deleted_topics = Encodable::read(reader)?;
         state.next_producer = Encodable::read(reader)?;
-        if has_access {
+        if reader.version() >= QUEUES_SINCE {
+            state.broker_configs = Encodable::read(reader)?;
+            state.access = Encodable::read(reader)?;
+            state.queues = Some(Encodable::read(reader)?);
+        } else if has_access {
             state.broker_configs = Encodable::read(reader)?;
             state.access = Some(Encodable::read(reader)?);
         } else if has_configs {

@@ -61,7 +61,8 @@ variants! { Command
         1 FormCluster, 2 SetLimits, 3 RegisterBroker, 4 CreateTopic, 5 DeleteTopic,
         6 UpdateTopicConfigs, 7 AddPartitions, 8 AllocateProducerIds, 9 ReassignPartitions,
         10 CompleteMoves, 11 ConfirmRemoved, 12 DrainBroker, 13 UndrainBroker, 14 DecommissionBroker,
-        15 NoteDoubts, 16 AcceptLoss, 17 UpdateBrokerConfigs, 18 FormClosedCluster, 19 ChangeAccess
+        15 NoteDoubts, 16 AcceptLoss, 17 UpdateBrokerConfigs, 18 FormClosedCluster, 19 ChangeAccess,
+        20 EnableQueues
     }
     with {}
 }
@@ -130,6 +131,9 @@ variants! { MetadataRefusal
         38 NothingInDoubt { topic, partition }
         39 OtherCopyOfDisk { broker, disk, known, presented }
         40 StillForming { registered, brokers, wanted }
+        42 QueueLogsNameTaken { name }
+        43 InternalTopic { name }
+        44 QueuesMisplanned {}
     }
 }
 

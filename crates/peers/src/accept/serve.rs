@@ -70,7 +70,7 @@ async fn serve_core(
 ) {
     let limits = &shared.settings.limits;
     let mut server = tuned(Server::builder(), limits);
-    let service = PeerService(shared.clone());
+    let service = PeerConnectService(shared.clone());
     let stop = async move {
         // An error means that the sender was dropped: stop as well.
         let _ = stopped.wait_for(|stop| *stop).await;
@@ -174,13 +174,13 @@ async fn authenticate(
 
 /// `strandline.internal.v1.Peer`.
 #[derive(Clone)]
-struct PeerService(Arc<PeerContext>);
+struct PeerConnectService(Arc<PeerContext>);
 
-impl NamedService for PeerService {
+impl NamedService for PeerConnectService {
     const NAME: &'static str = "strandline.internal.v1.Peer";
 }
 
-impl Service<Request<Body>> for PeerService {
+impl Service<Request<Body>> for PeerConnectService {
     type Response = Response<Body>;
     type Error = Infallible;
     type Future = Ready<Result<Response<Body>, Infallible>>;

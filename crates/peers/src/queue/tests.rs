@@ -170,3 +170,16 @@ fn an_answer_to_what_was_not_sent_is_ignored() {
     assert!(test.replies.get_mut(&queued).unwrap().try_recv().is_err());
     assert_eq!(test.turn(), [queued]);
 }
+
+#[test]
+fn a_large_service_request_waits_for_other_large_ones_but_not_for_long_polls() {
+    let GroupId::State(service) = GroupId::SERVICE else {
+        panic!("the service has the id of a log");
+    };
+    let mut test = Test::new(4 * LIMIT, LIMIT);
+    let requests = [10, LIMIT + 1, LIMIT + 1];
+    let requests = requests.map(|bytes| test.push(service, RequestKind::Service, bytes));
+    assert_eq!(requests.map(|one| test.has_room(one)), [true, true, false]);
+    let append = test.append(1, LIMIT);
+    assert!(test.has_room(append));
+}

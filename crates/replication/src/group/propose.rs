@@ -14,7 +14,7 @@ use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::state_group::forward;
 
 /// Overhead of a command entry: header and kind.
-const ENTRY_BYTES: u64 = 64;
+pub(crate) const COMMAND_ENTRY_BYTES: u64 = 64;
 
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -54,7 +54,7 @@ impl RaftGroup {
 
     /// Proposes a command, if this replica leads, and waits for its answer.
     pub(crate) async fn propose_command(&self, command: Bytes) -> Result<Bytes, ProposeError> {
-        let bytes = command.len() as u64 + ENTRY_BYTES;
+        let bytes = command.len() as u64 + COMMAND_ENTRY_BYTES;
         let (term, uncommitted) = self.admit_now(bytes)?;
         let space = self.shared.log.reserve(bytes)?;
         let (answer, answered) = oneshot::channel();
@@ -64,11 +64,18 @@ impl RaftGroup {
         };
         let proposal = Proposal::Command { command, space };
         self.write(term, proposal, proposer).await;
-        match answered.await.map_err(unanswered)? {
-            WriteOutcome::Applied(ApplyResult::Command(answer)) => Ok(answer),
-            WriteOutcome::NotLeader(leader) => Err(ProposeError::NotLeader { leader }),
-            WriteOutcome::NoQuorum => Err(ProposeError::NoQuorum),
-            WriteOutcome::Applied(_) | WriteOutcome::Unknown => Err(ProposeError::Unknown),
-        }
+        command_result(answered.await)
+    }
+}
+
+/// What the outcome of a command's entry means for its proposer.
+pub(crate) fn command_result(
+    outcome: Result<WriteOutcome, oneshot::error::RecvError>,
+) -> Result<Bytes, ProposeError> {
+    match outcome.map_err(unanswered)? {
+        WriteOutcome::Applied(ApplyResult::Command(answer)) => Ok(answer),
+        WriteOutcome::NotLeader(leader) => Err(ProposeError::NotLeader { leader }),
+        WriteOutcome::NoQuorum => Err(ProposeError::NoQuorum),
+        WriteOutcome::Applied(_) | WriteOutcome::Unknown => Err(ProposeError::Unknown),
     }
 }

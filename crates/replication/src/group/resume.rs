@@ -3,11 +3,10 @@
 
 use std::io;
 
-use bytes::Bytes;
 use model::{LogIndex, ReplicaId};
 use segment_log::Log;
 
-use crate::raft::apply::Applied;
+use crate::raft::apply::{Applied, FrozenState};
 use crate::raft::entry::from_header;
 use crate::raft::persist::PersistFailure;
 use crate::raft::shared::HEADERS_AT_ONCE;
@@ -21,7 +20,7 @@ pub(super) fn resume(
     vote: Option<Vote>,
     replica: ReplicaId,
     applied: &mut Applied,
-    checkpoints: &mut Vec<(LogIndex, Bytes)>,
+    checkpoints: &mut Vec<(LogIndex, FrozenState)>,
 ) -> Result<bool, PersistFailure> {
     let ends = log.ends();
     let led = vote.zip(ends.last).is_some_and(|(vote, last)| {
@@ -46,7 +45,7 @@ pub(super) fn resume(
         for header in headers {
             range.start = header.index.next();
             if bases.contains(&header.index) {
-                checkpoints.push((header.index, applied.encode()));
+                checkpoints.push((header.index, applied.freeze()));
             }
             applied.apply(&from_header(header)?)?;
         }

@@ -236,8 +236,13 @@ impl Appends {
         let batches = append.batches.iter();
         let records = batches.filter(|batch| !is_ours(batch));
         let bytes: u64 = records.map(|batch| batch.total_bytes() as u64).sum();
+        let is_internal = |batch: &model::batch::Batch| batch.header().is_internal();
         match bytes {
             0 => Ok(None),
+            // As the leader does for a partition's commands.
+            bytes if append.batches.iter().all(is_internal) && self.shared.has_attached() => {
+                self.shared.log.reserve_from_slack(bytes).map(Some)
+            }
             bytes => self.shared.log.reserve(bytes).map(Some),
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::{GroupId, ReplicaId};
+use model::{GroupId, Offset, ReplicaId};
 use openraft::errors::{Infallible, RaftError};
 use peers::{PeerReply, PeerRequest, ReplySlot, RequestKind};
 
@@ -146,7 +146,7 @@ pub(super) async fn propose(group: Arc<RaftGroup>, request: PeerRequest, reply: 
     // A committed command cannot be skipped, so an unreadable one would block the group forever.
     let command = request.entries.first().unwrap_or(&request.head);
     let mut blank = group.shared.applied.read().machine.blank();
-    if let Err(reason) = blank.command(command) {
+    if let Err(reason) = blank.command(command, Offset::ZERO) {
         return reply.refuse(format!("the command cannot be read: {reason}"));
     }
     match &request.entries[..] {

@@ -1,8 +1,9 @@
 //! A group's state as of its last applied entry, and how one more entry is applied to it. No I/O.
 
 use std::io;
+use std::sync::{Arc, LazyLock};
 
-use bytes::{Bytes, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 use model::Offset;
 use model::batch::BatchHeader;
 use model::batch::control::{self, ControlKind};
@@ -13,6 +14,9 @@ use super::payload::Whole;
 use super::proposal::{ApplyResult, LogStartChange, Proposal, Stored};
 use super::types::{Payload, RaftLogEntry, StoredMembership};
 use crate::answer::{self, ProduceOutcome};
+
+/// A checkpoint's bytes. An attached machine is encoded at the first access, which must be on a blocking thread.
+pub(crate) type FrozenState = Arc<LazyLock<Bytes, Box<dyn FnOnce() -> Bytes + Send>>>;
 
 /// The state built from a replica's applied entries.
 pub(crate) struct Applied {
@@ -30,6 +34,15 @@ impl Applied {
 
     /// Applies the next entry and returns its result. Fails if this version cannot decode it.
     pub(crate) fn apply(&mut self, entry: &RaftLogEntry) -> io::Result<ApplyResult> {
+        self.apply_counting(entry, &mut 0)
+    }
+
+    /// Like [`Applied::apply`], and adds the producers that the entry evicts to `evicted`.
+    pub(crate) fn apply_counting(
+        &mut self,
+        entry: &RaftLogEntry,
+        evicted: &mut usize,
+    ) -> io::Result<ApplyResult> {
         // A replaced instance may still have had entries queued.
         if let Some(last) = self
             .position
@@ -49,7 +62,9 @@ impl Applied {
                     StoredMembership::new(Some(entry.log_id), members.clone());
                 ApplyResult::Nothing
             }
-            Payload::Normal(Proposal::Stored(Stored::Header(header))) => self.batch(header)?,
+            Payload::Normal(Proposal::Stored(Stored::Header(header))) => {
+                self.batch(header, evicted)?
+            }
             Payload::Normal(Proposal::Stored(Stored::Internal(kind, payload))) => {
                 self.internal(*kind, payload)?
             }
@@ -62,7 +77,7 @@ impl Applied {
                     let (kind, payload) = control::decode(batch).map_err(io::Error::other)?;
                     self.internal(kind, &payload)?
                 } else {
-                    self.batch(batch.header())?
+                    self.batch(batch.header(), evicted)?
                 }
             }
             Payload::Normal(unstored) => {
@@ -74,11 +89,11 @@ impl Applied {
         Ok(answer)
     }
 
-    fn batch(&mut self, header: &BatchHeader) -> io::Result<ApplyResult> {
+    fn batch(&mut self, header: &BatchHeader, evicted: &mut usize) -> io::Result<ApplyResult> {
         let unstamped = || io::Error::other("a stored batch has no term");
         let term = header.term().ok_or_else(unstamped)?;
         self.position.high_watermark = header.end_offset();
-        self.machine.batch(header);
+        *evicted += self.machine.batch(header);
         Ok(ApplyResult::Produced(ProduceOutcome::Appended {
             base_offset: header.base_offset(),
             records: u32::try_from(header.end_offset().since(header.base_offset()))
@@ -100,17 +115,29 @@ impl Applied {
                 ApplyResult::LogStart(self.machine.log_start(start, high_watermark))
             }
             ControlKind::Command => {
-                ApplyResult::Command(self.machine.command(payload).map_err(io::Error::other)?)
+                let result = self.machine.command(payload, self.position.high_watermark);
+                ApplyResult::Command(result.map_err(io::Error::other)?)
             }
         })
     }
 
     /// The state in bytes: a checkpoint or snapshot.
     pub(crate) fn encode(&self) -> Bytes {
+        Bytes::clone(&self.freeze())
+    }
+
+    /// Captures the state without encoding an attached machine, which may be large.
+    pub(crate) fn freeze(&self) -> FrozenState {
         let mut bytes = BytesMut::new();
         self.position.encode(&mut bytes);
         self.machine.encode(&mut bytes);
-        bytes.freeze()
+        let attached = self.machine.attached().map(|attached| attached.freeze());
+        Arc::new(LazyLock::new(Box::new(move || {
+            if let Some(encode) = attached {
+                bytes.put(encode());
+            }
+            bytes.freeze()
+        })))
     }
 
     /// Replaces the state with an encoded one. The entries that it covers may be purged. Fails on malformed bytes.

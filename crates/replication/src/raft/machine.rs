@@ -8,26 +8,36 @@ use model::batch::BatchHeader;
 use parking_lot::RwLock;
 
 use super::proposal::LogStartChange;
+use crate::attached::{self, AttachedFactory, AttachedMachine};
 use crate::producers::Producers;
 use crate::state_group::StateMachine;
+
+/// Precedes the state of an attached machine.
+const ATTACHED: u8 = 1;
 
 /// The part of a group's state that differs between the kinds.
 pub(crate) enum Machine {
     Partition {
         state: PartitionMachine,
-        /// Producers evicted since the last [`Machine::take_forgotten`]. A `u32` here shares a word with the enum's
-        /// tag, so the tag costs a partition no memory.
-        forgotten: u32,
+        factory: AttachedFactory,
+        /// From the first command on. The outer box makes it one word for the many partitions without commands.
+        attached: Option<Box<Box<dyn AttachedMachine>>>,
     },
     Commands(Arc<dyn SharedMachine>),
 }
 
 impl Machine {
-    /// An empty partition.
+    /// An empty partition that takes no commands.
     pub(crate) fn partition() -> Self {
+        Self::partition_with(attached::refuse)
+    }
+
+    /// An empty partition that gets an attached machine at its first command.
+    pub(crate) fn partition_with(factory: AttachedFactory) -> Self {
         Self::Partition {
             state: PartitionMachine::default(),
-            forgotten: 0,
+            factory,
+            attached: None,
         }
     }
 
@@ -36,35 +46,62 @@ impl Machine {
         Self::Commands(machine)
     }
 
-    /// A batch of records was committed.
-    pub(crate) fn batch(&mut self, header: &BatchHeader) {
-        if let Self::Partition { state, forgotten } = self {
-            let evicted = u32::try_from(state.producers.record(header)).unwrap_or(u32::MAX);
-            *forgotten = forgotten.saturating_add(evicted);
+    pub(crate) fn attached(&self) -> Option<&dyn AttachedMachine> {
+        match self {
+            Self::Partition { attached, .. } => attached.as_deref().map(Box::as_ref),
+            Self::Commands(_) => None,
         }
     }
 
-    /// Returns how many producers were evicted since the last call.
-    pub(crate) fn take_forgotten(&mut self) -> usize {
-        match self {
-            Self::Partition { forgotten, .. } => std::mem::take(forgotten) as usize,
-            Self::Commands(_) => 0,
+    /// A batch of records was committed. Returns how many producers that evicted.
+    pub(crate) fn batch(&mut self, header: &BatchHeader) -> usize {
+        let Self::Partition {
+            state, attached, ..
+        } = self
+        else {
+            return 0;
+        };
+        if let Some(attached) = attached {
+            attached.batch(header);
         }
+        state.producers.record(header)
     }
 
     /// A log start was committed, with the high watermark there; returns the log start now in force.
     pub(crate) fn log_start(&mut self, start: LogStartChange, high_watermark: Offset) -> Offset {
-        if let Self::Partition { state, .. } = self {
+        if let Self::Partition {
+            state, attached, ..
+        } = self
+        {
             state.producers.expire(start.producers_below);
-            state.log_start = state.log_start.max(start.to.min(high_watermark));
+            // The attached machine never sees `state.log_start`, which `purged_below` raises on this replica alone.
+            let wanted = start.to.min(high_watermark);
+            let allowed = attached.as_mut().map_or(wanted, |it| it.log_start(wanted));
+            state.log_start = state.log_start.max(allowed.min(wanted));
         }
         self.first_offset()
     }
 
-    /// Applies a committed command and returns its result. Fails if it cannot be decoded.
-    pub(crate) fn command(&mut self, command: &[u8]) -> Result<Bytes, String> {
+    /// Applies a committed command and returns its result. Fails if it cannot be decoded. In a partition, an empty
+    /// command only attaches the machine.
+    pub(crate) fn command(
+        &mut self,
+        command: &[u8],
+        high_watermark: Offset,
+    ) -> Result<Bytes, String> {
         match self {
-            Self::Partition { .. } => Ok(Bytes::new()),
+            Self::Partition {
+                factory, attached, ..
+            } => {
+                let attached = match attached {
+                    Some(attached) => attached,
+                    None => attached.insert(Box::new(factory()?)),
+                };
+                match command {
+                    [] => Ok(Bytes::new()),
+                    command => attached.command(command, high_watermark),
+                }
+            }
             Self::Commands(machine) => machine.apply(command),
         }
     }
@@ -102,32 +139,57 @@ impl Machine {
         }
     }
 
+    /// Encodes the state. An attached machine's bytes must follow, from [`AttachedMachine::freeze`].
     pub(crate) fn encode(&self, bytes: &mut BytesMut) {
         match self {
-            Self::Partition { state, .. } => state.encode(bytes),
+            Self::Partition {
+                state, attached, ..
+            } => {
+                state.encode(bytes);
+                if attached.is_some() {
+                    bytes.put_u8(ATTACHED);
+                }
+            }
             Self::Commands(machine) => bytes.put(machine.snapshot()),
         }
     }
 
-    /// Replaces the state by an encoded one.
+    /// Replaces the state by an encoded one. On an error it is unchanged.
     pub(crate) fn restore(&mut self, bytes: &[u8]) -> Result<(), String> {
         match self {
-            Self::Partition { state, .. } => state.restore(bytes),
+            Self::Partition {
+                state,
+                factory,
+                attached,
+            } => {
+                let (restored, rest) = PartitionMachine::decode(bytes)?;
+                *attached = match rest {
+                    Some(bytes) => {
+                        let mut machine = factory()?;
+                        machine.restore(bytes)?;
+                        Some(Box::new(machine))
+                    }
+                    None => None,
+                };
+                *state = restored;
+                Ok(())
+            }
             Self::Commands(machine) => machine.restore(bytes),
         }
     }
 
-    /// An empty machine of the same kind, for validating input from peers.
+    /// An empty machine of the same kind, for validating input.
     pub(crate) fn blank(&self) -> Self {
         match self {
-            Self::Partition { .. } => Self::partition(),
+            Self::Partition { factory, .. } => Self::partition_with(*factory),
             Self::Commands(machine) => machine.blank(),
         }
     }
 }
 
 /// A partition: `u64 log start`, then the producers, then the manifest of settled segments: `u32 count`, 0 until there
-/// are any. What was written before there was a manifest ends where it would begin.
+/// are any. What was written before there was a manifest ends where it would begin. With an attached machine, `u8 1`
+/// and that machine's bytes follow, which older versions refuse.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PartitionMachine {
     log_start: Offset,
@@ -141,7 +203,8 @@ impl PartitionMachine {
         bytes.put_u32(0);
     }
 
-    fn restore(&mut self, mut bytes: &[u8]) -> Result<(), String> {
+    /// Also returns the bytes of the attached machine, if there is one.
+    fn decode(mut bytes: &[u8]) -> Result<(Self, Option<&[u8]>), String> {
         let decode = |bytes: &mut &[u8]| {
             Some(Self {
                 log_start: Offset::new(bytes.try_get_u64().ok()?),
@@ -150,10 +213,10 @@ impl PartitionMachine {
         };
         let restored = decode(&mut bytes).ok_or("malformed producer state")?;
         match bytes {
-            [] | [0, 0, 0, 0] => *self = restored,
-            _ => return Err("it has settled segments, which this version cannot read".to_owned()),
+            [] | [0, 0, 0, 0] => Ok((restored, None)),
+            [0, 0, 0, 0, ATTACHED, attached @ ..] => Ok((restored, Some(attached))),
+            _ => Err("it has settled segments, which this version cannot read".to_owned()),
         }
-        Ok(())
     }
 }
 
@@ -188,8 +251,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_tag_shares_a_word_with_the_count_of_forgotten_producers() {
-        assert!(size_of::<Machine>() <= size_of::<PartitionMachine>() + size_of::<u64>());
+    fn the_tag_the_factory_and_an_absent_machine_take_two_words() {
+        assert!(size_of::<Machine>() <= size_of::<PartitionMachine>() + 2 * size_of::<usize>());
     }
 
     #[test]
@@ -202,12 +265,16 @@ mod tests {
         partition.encode(&mut bytes);
         assert_eq!(bytes[..], [0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 0]);
         for (kept, reads) in [(16, true), (12, true), (15, false), (11, false), (0, false)] {
-            let mut found = PartitionMachine::default();
-            assert_eq!(found.restore(&bytes[..kept]).is_ok(), reads, "{kept}");
-            assert_eq!(found == partition, reads, "{kept}");
+            let found = PartitionMachine::decode(&bytes[..kept]).ok();
+            assert_eq!(found, reads.then(|| (partition.clone(), None)), "{kept}");
         }
+        let with_machine = [&bytes[..], &[1, 9, 9]].concat();
+        let found = PartitionMachine::decode(&with_machine);
+        assert_eq!(found, Ok((partition, Some(&[9, 9][..]))));
+        let refused = Machine::partition().restore(&with_machine).unwrap_err();
+        assert!(refused.contains("no state machine"), "{refused}");
         bytes[15] = 1;
-        let settled = PartitionMachine::default().restore(&bytes).unwrap_err();
+        let settled = PartitionMachine::decode(&bytes).unwrap_err();
         assert!(settled.contains("settled segments"), "{settled}");
     }
 }

@@ -28,6 +28,8 @@ use crate::group::SettledReplicas;
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a follower may take to receive a snapshot part, or to install the snapshot.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Installing may take one more second for each this many bytes.
+const SNAPSHOT_BYTES_PER_SECOND: u64 = 4 << 20;
 /// How much of a snapshot is sent in one message.
 const SNAPSHOT_PART_BYTES: usize = 1 << 20;
 /// Backoff bounds for an unreachable replica. A retry is cheap, because the transport knows whether it is connected.
@@ -284,9 +286,10 @@ impl ReplicaClient {
             let next = rest.split_to(rest.len().min(SNAPSHOT_PART_BYTES));
             let bytes = next.len() as u64;
             let message = (part.encode(), vec![next]);
-            let sent = self
-                .link
-                .ask(RequestKind::Snapshot, message, SNAPSHOT_TIMEOUT);
+            let installed_bytes = if rest.is_empty() { part.bytes } else { 0 };
+            let timeout =
+                SNAPSHOT_TIMEOUT + Duration::from_secs(installed_bytes / SNAPSHOT_BYTES_PER_SECOND);
+            let sent = self.link.ask(RequestKind::Snapshot, message, timeout);
             let reply = sent.await?;
             if rest.is_empty() {
                 let installed = wire::decode_installed(&reply.head);

@@ -11,7 +11,7 @@ use segment_log::planted::{self, Bug};
 use segment_log::{CheckpointError, HeaderAt, Log};
 use tokio::sync::{Notify, watch};
 
-use super::apply::Applied;
+use super::apply::{Applied, FrozenState};
 use super::checkpoint::AppliedPosition;
 use super::decide;
 use super::entry;
@@ -78,7 +78,7 @@ pub(crate) struct GroupShared {
     /// Held during the blocking snapshot write, so that `snapshot` stays readable on the group's core.
     pub(crate) storing_snapshot: Mutex<()>,
     /// States as of segment bases, to be stored.
-    pub(crate) checkpoints: Mutex<Vec<(LogIndex, Bytes)>>,
+    pub(crate) checkpoints: Mutex<Vec<(LogIndex, FrozenState)>>,
     /// Wakes the keeper: a checkpoint is to be stored, or the log start has moved.
     pub(crate) keeper: Notify,
     /// Set when a truncation may have removed segment bases.
@@ -102,8 +102,16 @@ pub(crate) struct GroupShared {
     term: AtomicU64,
     /// Notified when `term` changes.
     pub(crate) term_moved: Notify,
-    /// Counts applied commands, if there are any.
-    commands: OnceLock<watch::Sender<u64>>,
+    commands: OnceLock<Box<GroupCommands>>,
+}
+
+/// What only groups with commands need.
+#[derive(Default)]
+pub(crate) struct GroupCommands {
+    /// Counts applied commands.
+    pub(crate) applied: watch::Sender<u64>,
+    /// Held while a batch and its command are submitted, to keep them adjacent.
+    pub(crate) proposing: tokio::sync::Mutex<()>,
 }
 
 impl GroupShared {
@@ -228,9 +236,21 @@ impl GroupShared {
         self.term.load(Ordering::Acquire)
     }
 
-    /// Counts applied commands. Most groups never have one.
-    pub(crate) fn commands(&self) -> &watch::Sender<u64> {
-        self.commands.get_or_init(watch::Sender::default)
+    /// Allocated at the first call: most groups never have a command.
+    pub(crate) fn commands(&self) -> &GroupCommands {
+        self.commands.get_or_init(Box::default)
+    }
+
+    /// Wakes those who watch the commands, after a snapshot has replaced the state.
+    pub(crate) fn notify_restored(&self) {
+        if let Some(commands) = self.commands.get() {
+            commands.applied.send_modify(|count| *count += 1);
+        }
+    }
+
+    /// Whether this is a partition with an attached machine.
+    pub(crate) fn has_attached(&self) -> bool {
+        self.applied.read().machine.attached().is_some()
     }
 
     /// Frees what only a running instance needs. The next one starts without reading the log.

@@ -7,15 +7,39 @@ use std::io;
 
 use bytes::Bytes;
 use model::LogIndex;
-use segment_log::CheckpointError;
 use segment_log::planted::{self, Bug};
+use segment_log::{CHECKPOINT_BYTES_MAX, CheckpointError};
 
+use super::apply::Applied;
 use super::checkpoint::AppliedPosition;
+use super::machine::Machine;
 use super::persist::PersistFailure;
 use super::shared::{GroupShared, StoredSnapshot};
 use super::types::{RaftLogId, from_raft};
 
+/// A checkpoint up to this size is stored at every segment base.
+const SMALL_CHECKPOINT_BYTES: usize = 1 << 20;
+
 impl GroupShared {
+    /// Whether the checkpoint at `base` is too large to store. An attached machine may grow with the log, so one at
+    /// every base would take quadratic space. A large one is stored once the log since the previous checkpoint is as
+    /// large, which also bounds what a start replays and what a purge leaves.
+    pub(crate) fn skips_checkpoint(&self, base: LogIndex, bytes: usize) -> bool {
+        if bytes <= SMALL_CHECKPOINT_BYTES || !self.has_attached() {
+            return false;
+        }
+        if bytes > CHECKPOINT_BYTES_MAX {
+            tracing::warn!(log = %self.log.path().display(), bytes, limit = CHECKPOINT_BYTES_MAX, "state too large for a checkpoint, later segments are kept until it shrinks");
+            return true;
+        }
+        let stored = self.log.checkpoints().unwrap_or_default();
+        let previous = stored.into_iter().rfind(|stored| *stored < base);
+        let since = previous.unwrap_or(LogIndex::ZERO)..base;
+        let segments = self.log.segments().into_iter();
+        let segments = segments.filter(|segment| since.contains(&segment.base_index));
+        segments.map(|segment| segment.bytes).sum::<u64>() < bytes as u64
+    }
+
     /// Stores the state at a segment's base. Returns false if the caller should retry. A failure slows the next start
     /// and delays purges.
     pub(crate) fn store_checkpoint(&self, base: LogIndex, state: &[u8]) -> bool {
@@ -88,10 +112,11 @@ impl GroupShared {
 
     /// Makes what is applied now the snapshot.
     pub(crate) fn snapshot_applied(&self) -> io::Result<()> {
-        let (position, bytes) = {
+        let (position, frozen) = {
             let applied = self.applied.read();
-            (applied.position.clone(), applied.encode())
+            (applied.position.clone(), applied.freeze())
         };
+        let bytes = Bytes::clone(&frozen);
         // As with a checkpoint.
         self.log.sync().map_err(io::Error::other)?;
         let kept = self.keep_snapshot(StoredSnapshot { position, bytes });
@@ -124,15 +149,26 @@ impl GroupShared {
         {
             self.log.purge(from_raft(last)?, behind)?;
         }
-        {
-            let mut applied = self.applied.write();
-            applied.restore(&bytes).map_err(senseless)?;
-            let behind = applied.position.high_watermark;
-            applied.machine.purged_below(behind);
-        }
+        self.restore(&bytes).map_err(senseless)?;
         self.forget_bases();
         self.rebuild_tail()?;
         self.publish();
+        self.notify_restored();
+        Ok(())
+    }
+
+    /// Replaces the applied state. A partition's is decoded and dropped outside the lock, which its core takes.
+    fn restore(&self, bytes: &[u8]) -> Result<(), String> {
+        let blank = self.applied.read().machine.blank();
+        if let Machine::Commands(_) = blank {
+            // Readers hold a handle to a state group's machine.
+            return self.applied.write().restore(bytes);
+        }
+        let mut restored = Applied::new(blank);
+        restored.restore(bytes)?;
+        let behind = restored.position.high_watermark;
+        restored.machine.purged_below(behind);
+        std::mem::swap(&mut *self.applied.write(), &mut restored);
         Ok(())
     }
 }

@@ -63,7 +63,7 @@ impl GroupStateMachine {
             let applied = self.shared.applied.read();
             let reaches = applied.position.last.map(|last| last.index + 1);
             if base.get() == index && reaches == Some(index) {
-                let state = applied.encode();
+                let state = applied.freeze();
                 self.shared.checkpoints.lock().push((base, state));
                 self.shared.keeper.notify_one();
             }
@@ -91,11 +91,13 @@ impl RaftStateMachine<Types> for GroupStateMachine {
             self.checkpoint_before(entry.log_id.index);
             let answer = {
                 let mut applied = self.shared.applied.write();
-                let answer = applied.apply(&entry)?;
-                forgotten += applied.machine.take_forgotten();
-                answer
+                applied.apply_counting(&entry, &mut forgotten)?
             };
-            commands += u64::from(matches!(answer, ApplyResult::Command(_)));
+            commands += u64::from(match answer {
+                ApplyResult::Command(_) => true,
+                ApplyResult::LogStart(_) => self.shared.has_attached(),
+                ApplyResult::Nothing | ApplyResult::Produced(_) => false,
+            });
             if let Some(responder) = responder {
                 answers.push((responder, answer));
             }
@@ -103,9 +105,8 @@ impl RaftStateMachine<Types> for GroupStateMachine {
         // Publish before responding: a producer with an acknowledgement must be able to read its records.
         self.shared.publish();
         if commands > 0 {
-            self.shared
-                .commands()
-                .send_modify(|count| *count += commands);
+            let applied = &self.shared.commands().applied;
+            applied.send_modify(|count| *count += commands);
         }
         for (responder, answer) in answers {
             responder.send(answer);

@@ -74,6 +74,7 @@ impl Process {
         let replication =
             Replication::open(directory.clone(), clock, cores.clone(), settings, peers);
         let replication = replication.expect("opens");
+        replication.attach::<crate::attached::Claims>();
         Self {
             replication,
             directory,

@@ -23,7 +23,7 @@ fn states(disk: &SimulatedDisk) -> Vec<PathBuf> {
 }
 
 /// Flips a bit in the snapshot and in every checkpoint.
-fn damage_states(disk: &SimulatedDisk) {
+pub(crate) fn damage_states(disk: &SimulatedDisk) {
     let states = states(disk);
     assert!(states.len() > 1, "{states:?}");
     for file in states {
@@ -52,7 +52,7 @@ async fn trimmed() -> Cluster {
 }
 
 /// Starts a replica whose snapshot is lost, and its repair.
-async fn start_repair(cluster: &mut Cluster, replica: u64) {
+pub(crate) async fn start_repair(cluster: &mut Cluster, replica: u64) {
     let error = cluster.start_damaged(replica).await;
     assert!(
         matches!(&error, OpenGroupError::StateLost { file, .. } if file.ends_with("snapshot")),

@@ -1,6 +1,7 @@
 //! Groups of one voter through the crate's public interface, on real files and on the simulated disk.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 
+mod attached;
 mod basics;
 mod catching_up;
 mod chance;
@@ -23,6 +24,7 @@ mod producers;
 mod refusals;
 mod repairs;
 mod replicated;
+mod service;
 mod shaken;
 mod slow_syncs;
 mod states;

@@ -104,6 +104,14 @@ impl Log {
             .budget
             .reserve(&*shared.disk, &self.inner.path, bytes)
     }
+
+    /// Like [`Log::reserve`], for an entry that may lead to freed space: it still fits when records no longer do.
+    pub fn reserve_from_slack(&self, bytes: u64) -> Result<SpaceReservation, NoSpace> {
+        let shared = &self.inner.shared;
+        shared
+            .budget
+            .reserve_from_slack(&*shared.disk, &self.inner.path, bytes)
+    }
 }
 
 /// Checks that the batches continue the log's indexes, offsets and terms.

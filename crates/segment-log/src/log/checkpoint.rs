@@ -19,6 +19,11 @@ const MAGIC: [u8; 4] = *b"SLc1";
 pub(crate) const SNAPSHOT_FILE: &str = "snapshot";
 const SUFFIX: &str = ".checkpoint";
 const FILE_BYTES_MAX: usize = 1 << 30;
+/// The frame and the index.
+const HEAD_BYTES: usize = small_file::FRAME_BYTES + 8;
+
+/// The largest checkpoint or snapshot that can be read back.
+pub const CHECKPOINT_BYTES_MAX: usize = FILE_BYTES_MAX - HEAD_BYTES;
 
 pub(crate) fn file_name(at: LogIndex) -> String {
     format!("{:020}{SUFFIX}", at.get())
@@ -67,8 +72,9 @@ impl Log {
 
     /// Replaces the snapshot durably. Blocks.
     pub fn write_snapshot(&self, bytes: &[u8]) -> Result<(), CheckpointError> {
-        // Keeps the log from being released concurrently; its directory might then have a new owner.
-        let _round = self.inner.flushing.lock();
+        // Keeps the log from being released concurrently; its directory might then have a new owner. Not
+        // `flushing`: appends would wait for a large snapshot.
+        let _cut = self.inner.cutting.lock();
         self.inner.state.lock().check()?;
         self.inner
             .write_state_file(SNAPSHOT_FILE, LogIndex::ZERO, bytes)
@@ -104,7 +110,9 @@ pub(crate) fn write_state_file(
     bytes: &[u8],
 ) -> Result<(), CheckpointError> {
     let file = directory.join(name);
-    let framed = small_file::encode(MAGIC, &[&at.get().to_be_bytes(), bytes].concat());
+    let index = at.get().to_be_bytes();
+    let mut framed = [&[0; small_file::FRAME_BYTES][..], &index, bytes].concat();
+    small_file::fill_head(MAGIC, &mut framed);
     let disk = &*shared.disk;
     shared
         .with_ballast(|| durable::replace_file_durably(disk, &file, &framed))
@@ -120,7 +128,7 @@ pub(crate) fn read_state_file(
 ) -> Result<Option<Bytes>, CheckpointError> {
     let file = directory.join(name);
     let stored = match durable::read_small_file(&*shared.disk, &file, FILE_BYTES_MAX) {
-        Ok(Some(stored)) => stored,
+        Ok(Some(stored)) => Bytes::from(stored),
         Ok(None) => return Ok(None),
         Err(source) => return Err(CheckpointError::Io { file, source }),
     };
@@ -130,7 +138,7 @@ pub(crate) fn read_state_file(
         _ => Err("it belongs to another index".to_owned()),
     });
     match payload {
-        Ok(bytes) => Ok(Some(Bytes::copy_from_slice(bytes))),
+        Ok(bytes) => Ok(Some(stored.slice_ref(bytes))),
         Err(reason) => Err(CheckpointError::Damaged { file, reason }),
     }
 }

@@ -158,6 +158,10 @@ impl LogInner {
         while cursor.position < opened.limit {
             let gathered = fetched.bytes + run.as_ref().map_or(0, FetchRun::bytes);
             let budget = max_bytes.saturating_sub(gathered);
+            // Any number of internal entries may follow the last batch that can be returned.
+            if cursor.offset >= up_to || (gathered > 0 && budget == 0) {
+                break;
+            }
             let header = window.header(&cursor, budget)?;
             let total = header.total_bytes();
             let next = ScanCursor {

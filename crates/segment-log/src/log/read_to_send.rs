@@ -90,7 +90,8 @@ impl LogInner {
             };
             let run_bytes = run.as_ref().map_or(0, |run| run.end - run.start) as usize;
             let gathered = fetched.bytes + run_bytes;
-            is_full = header.end_offset() > up_to;
+            // Any number of internal entries may follow the last batch below `up_to`.
+            is_full = header.end_offset() > up_to || cursor.offset >= up_to;
             if is_full {
                 break;
             }

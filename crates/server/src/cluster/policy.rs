@@ -4,7 +4,7 @@
 use std::sync::{Arc, Weak};
 
 use broker::Broker;
-use metadata::format::FORMAT_VERSION_RELEASED;
+use metadata::format::{FORMAT_VERSION_RELEASED, QUEUES_SINCE};
 use peers::{Hello, PeerPolicy};
 
 /// The first metadata format that holds users and rules.
@@ -32,6 +32,7 @@ impl PeerPolicy for MetadataPeerPolicy {
         if reads < needed {
             let cause = match needed {
                 ..FORMAT_VERSION_OF_SECURITY => "a throttle or a further Kafka listener was set",
+                QUEUES_SINCE => "its first queue, exchange or share group was declared",
                 _ => "it was closed or got its first user, rule or quota",
             };
             return Err(format!(

@@ -26,7 +26,7 @@ impl GroupInbox for DoubtInbox {
                     serve::entries(log, first, end).await
                 }
                 Some(RecoveryRequest::LocalSummary) => serve::local_summary(log).await,
-                Some(RecoveryRequest::Snapshot) => serve::snapshot(log).await,
+                Some(RecoveryRequest::Snapshot { from }) => serve::snapshot(log, from).await,
                 Some(RecoveryRequest::LeaderSummary) => {
                     Err("this replica is in doubt itself".to_owned())
                 }

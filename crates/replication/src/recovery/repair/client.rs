@@ -7,7 +7,7 @@ use bytes::Bytes;
 use model::{GroupId, LogIndex, ReplicaId};
 use peers::{PeerCallError, PeerReply, PeerRequest, Peers, RequestKind};
 
-use super::wire::{Entries, RecoveryRequest, ReplicaLogSummary, SnapshotReply};
+use super::wire::{Entries, RecoveryRequest, ReplicaLogSummary, SnapshotReply, partial_snapshot};
 
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(10);
 
@@ -52,7 +52,8 @@ impl RecoveryClient {
             let SnapshotReply(bytes) = SnapshotReply::decode(reply)?;
             is_useful(&bytes).then_some(bytes)
         };
-        let (_, bytes) = self.first_of(&RecoveryRequest::Snapshot, useful).await?;
+        let ask = RecoveryRequest::Snapshot { from: 0 };
+        let (_, bytes) = self.first_of(&ask, useful).await?;
         Ok(bytes)
     }
 
@@ -64,7 +65,7 @@ impl RecoveryClient {
     ) -> Result<(ReplicaId, T), String> {
         let mut reasons = Vec::new();
         for replica in (self.replicas)() {
-            match self.call(replica, ask.encode()).await {
+            match self.call_with_snapshot(replica, ask).await {
                 Err(error) => reasons.push(error.to_string()),
                 Ok(reply) => match decode(&reply) {
                     Some(answer) => return Ok((replica, answer)),
@@ -83,7 +84,7 @@ impl RecoveryClient {
         let mut most: Option<(ReplicaId, ReplicaLogSummary)> = None;
         for replica in (self.replicas)() {
             let reply = self
-                .call(replica, RecoveryRequest::LocalSummary.encode())
+                .call_with_snapshot(replica, &RecoveryRequest::LocalSummary)
                 .await;
             let holdings = reply
                 .ok()
@@ -95,6 +96,30 @@ impl RecoveryClient {
             }
         }
         most
+    }
+
+    /// Asks for a response that may hold a snapshot, and fetches the rest of a large one. If the snapshot is replaced
+    /// meanwhile, its checksum fails and the response does not decode.
+    async fn call_with_snapshot(
+        &self,
+        to: ReplicaId,
+        ask: &RecoveryRequest,
+    ) -> Result<PeerReply, PeerCallError> {
+        let mut reply = self.call(to, ask.encode()).await?;
+        let Some((first, length)) = partial_snapshot(&reply) else {
+            return Ok(reply);
+        };
+        let mut whole = first.to_vec();
+        while whole.len() < length {
+            let from = whole.len() as u64;
+            let next = self.call(to, RecoveryRequest::Snapshot { from }.encode());
+            match &next.await?.entries[..] {
+                [part] if !part.is_empty() => whole.extend_from_slice(part),
+                _ => break,
+            }
+        }
+        reply.entries = vec![whole.into()];
+        Ok(reply)
     }
 
     async fn call(&self, to: ReplicaId, head: Bytes) -> Result<PeerReply, PeerCallError> {

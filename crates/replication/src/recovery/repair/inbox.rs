@@ -23,7 +23,7 @@ impl GroupInbox for RepairInbox {
         process::spawn_on(&self.home, async move {
             reply.settle(match ask {
                 Some(RecoveryRequest::Entries { first, end }) => entries(repair, first, end).await,
-                Some(RecoveryRequest::Snapshot) => snapshot(repair).await,
+                Some(RecoveryRequest::Snapshot { from }) => snapshot(repair, from).await,
                 Some(RecoveryRequest::LeaderSummary | RecoveryRequest::LocalSummary) | None => {
                     Err("this replica is damaged, and says nothing of the group".to_owned())
                 }
@@ -50,7 +50,7 @@ async fn entries(repair: UnderRepair, first: LogIndex, end: LogIndex) -> Result<
 }
 
 /// The stored snapshot is usable even while entries after it are missing here.
-async fn snapshot(repair: UnderRepair) -> Result<PeerReply, String> {
+async fn snapshot(repair: UnderRepair, from: u64) -> Result<PeerReply, String> {
     let read = process::blocking(move || {
         let repair = repair.lock();
         let sound = repair
@@ -59,7 +59,7 @@ async fn snapshot(repair: UnderRepair) -> Result<PeerReply, String> {
         sound.and_then(|repair| repair.read_snapshot().ok().flatten())
     });
     match read.await {
-        Ok(Some(bytes)) => Ok(SnapshotReply(bytes).encode()),
+        Ok(Some(bytes)) => Ok(SnapshotReply(bytes).encode_from(from)),
         _ => Err("no snapshot is here".to_owned()),
     }
 }

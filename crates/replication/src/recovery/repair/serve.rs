@@ -22,19 +22,19 @@ pub(crate) async fn answer(group: Arc<RaftGroup>, request: PeerRequest, reply: R
         Some(RecoveryRequest::Entries { first, end }) => entries(log, first, end).await,
         Some(RecoveryRequest::LocalSummary) => local_summary(log).await,
         Some(RecoveryRequest::LeaderSummary) => leader_summary(&group).await,
-        Some(RecoveryRequest::Snapshot) => match stored(&group) {
-            Some(bytes) => Ok(SnapshotReply(bytes).encode()),
+        Some(RecoveryRequest::Snapshot { from }) => match stored(&group) {
+            Some(bytes) => Ok(SnapshotReply(bytes).encode_from(from)),
             None => Err("no snapshot is here".to_owned()),
         },
         None => Err("malformed recovery request".to_owned()),
     });
 }
 
-pub(crate) async fn snapshot(log: Log) -> Result<PeerReply, String> {
+pub(crate) async fn snapshot(log: Log, from: u64) -> Result<PeerReply, String> {
     let read = blocking(move || log.read_snapshot().map_err(io::Error::other));
     let bytes = read.await.map_err(|error| error.to_string())?;
     let bytes = bytes.ok_or("no snapshot is here")?;
-    Ok(SnapshotReply(bytes).encode())
+    Ok(SnapshotReply(bytes).encode_from(from))
 }
 
 fn stored(group: &RaftGroup) -> Option<Bytes> {

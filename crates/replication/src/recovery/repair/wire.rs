@@ -2,22 +2,27 @@
 //!
 //! ```text
 //! ask       u8 version, u8 0: entries, u64 first index, u64 end index (exclusive)  | u8 1: standing  | u8 2: holdings
-//!           | u8 3: snapshot
+//!           | u8 3: snapshot  | u8 4: the next part of a snapshot, u64 its first byte
 //! entries   u8 version, u64 index of the first entry; the batches travel after the head, one by one
 //! standing  u8 version, u64 end index of the applied entries, u64 first index, u64 end index,
 //!           u32 terms, then u64 term, u64 first index, u64 first offset of each;
 //!           the snapshot travels after the head, if there is one, its u32 CRC-32 after the terms
 //! snapshot  u8 version, u32 CRC-32 of the snapshot, which travels after the head
 //! ```
+//! Of a snapshot that does not fit one response, the first part and then its whole length as a u64 travel after the
+//! head. Each further part is a response without a head. The CRC-32 covers the whole snapshot.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::batch::Batch;
 use model::{LogIndex, Offset, Term};
 use peers::PeerReply;
-use segment_log::{CheckpointError, Log};
+use segment_log::{CHECKPOINT_BYTES_MAX, CheckpointError, Log};
 
 const VERSION: u8 = 1;
 const TERM_BYTES: usize = 24;
+/// Just below the smallest frame limit, so that what older versions could receive is still sent whole.
+const SNAPSHOT_WHOLE_BYTES_MAX: usize = 19 << 20;
+const SNAPSHOT_PART_BYTES: usize = 8 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RecoveryRequest {
@@ -27,8 +32,8 @@ pub(crate) enum RecoveryRequest {
     LeaderSummary,
     /// The log summary of the receiver, whatever its role.
     LocalSummary,
-    /// The receiver's snapshot, which holds only committed state.
-    Snapshot,
+    /// The receiver's snapshot, which holds only committed state, from this byte on.
+    Snapshot { from: u64 },
 }
 
 impl RecoveryRequest {
@@ -43,7 +48,11 @@ impl RecoveryRequest {
             }
             Self::LeaderSummary => bytes.put_u8(1),
             Self::LocalSummary => bytes.put_u8(2),
-            Self::Snapshot => bytes.put_u8(3),
+            Self::Snapshot { from: 0 } => bytes.put_u8(3),
+            Self::Snapshot { from } => {
+                bytes.put_u8(4);
+                bytes.put_u64(*from);
+            }
         }
         bytes.freeze()
     }
@@ -57,7 +66,10 @@ impl RecoveryRequest {
             },
             1 => Self::LeaderSummary,
             2 => Self::LocalSummary,
-            3 => Self::Snapshot,
+            3 => Self::Snapshot { from: 0 },
+            4 => Self::Snapshot {
+                from: bytes.try_get_u64().ok().filter(|from| *from > 0)?,
+            },
             _ => return None,
         };
         bytes.is_empty().then_some(ask)
@@ -146,7 +158,7 @@ impl ReplicaLogSummary {
         }
         PeerReply {
             head: head.freeze(),
-            entries: self.snapshot.iter().cloned().collect(),
+            entries: self.snapshot.iter().flat_map(first_part).collect(),
         }
     }
 
@@ -184,6 +196,23 @@ impl ReplicaLogSummary {
     }
 }
 
+fn first_part(snapshot: &Bytes) -> Vec<Bytes> {
+    if snapshot.len() <= SNAPSHOT_WHOLE_BYTES_MAX {
+        return vec![snapshot.clone()];
+    }
+    let length = Bytes::copy_from_slice(&(snapshot.len() as u64).to_be_bytes());
+    vec![snapshot.slice(..SNAPSHOT_PART_BYTES), length]
+}
+
+/// The first part of a snapshot and its whole length, if the response holds only a part.
+pub(crate) fn partial_snapshot(reply: &PeerReply) -> Option<(&Bytes, usize)> {
+    let [first, length] = &reply.entries[..] else {
+        return None;
+    };
+    let length = usize::try_from(u64::from_be_bytes(length.as_ref().try_into().ok()?)).ok()?;
+    (length <= CHECKPOINT_BYTES_MAX).then_some((first, length))
+}
+
 /// A replica's snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SnapshotReply(pub(crate) Bytes);
@@ -195,7 +224,20 @@ impl SnapshotReply {
         head.put_u32(crc32fast::hash(&self.0));
         PeerReply {
             head: head.freeze(),
-            entries: vec![self.0.clone()],
+            entries: first_part(&self.0),
+        }
+    }
+
+    /// The response to [`RecoveryRequest::Snapshot`].
+    pub(crate) fn encode_from(&self, from: u64) -> PeerReply {
+        if from == 0 {
+            return self.encode();
+        }
+        let length = self.0.len();
+        let from = usize::try_from(from).map_or(length, |from| from.min(length));
+        PeerReply {
+            head: Bytes::new(),
+            entries: vec![self.0.slice(from..length.min(from + SNAPSHOT_PART_BYTES))],
         }
     }
 
@@ -247,7 +289,8 @@ mod tests {
             entries,
             RecoveryRequest::LeaderSummary,
             RecoveryRequest::LocalSummary,
-            RecoveryRequest::Snapshot,
+            RecoveryRequest::Snapshot { from: 0 },
+            RecoveryRequest::Snapshot { from: 9 },
         ] {
             let bytes = ask.encode();
             assert_eq!(RecoveryRequest::decode(&bytes), Some(ask));

@@ -1,0 +1,43 @@
+//! A state machine that is attached to a partition and replicated in the partition's own log.
+
+use std::any::Any;
+
+use bytes::Bytes;
+use model::Offset;
+use model::batch::BatchHeader;
+
+/// A pure state machine beside a partition's records. A partition gets one at its first command, and from then on the
+/// machine sees every committed batch, command and log start, in log order, on every replica.
+pub trait AttachedMachine: Any + Send + Sync {
+    /// A batch of records was committed.
+    fn batch(&mut self, header: &BatchHeader);
+
+    /// Applies a command, which is never empty, and returns its result. Must not panic on any input.
+    ///
+    /// # Errors
+    /// The bytes cannot be decoded, regardless of the state. Such a command is not written. If a newer version wrote
+    /// it, the replica stops before it.
+    fn command(&mut self, command: &[u8], high_watermark: Offset) -> Result<Bytes, String>;
+
+    /// Returns how far the log start may advance towards `wanted`. `wanted` is the same on every replica, at most the
+    /// high watermark, and may be below an earlier one.
+    fn log_start(&mut self, wanted: Offset) -> Offset;
+
+    /// Captures the state while applying is paused, so it must be cheap. The result encodes it on a blocking thread.
+    fn freeze(&self) -> Box<dyn FnOnce() -> Bytes + Send>;
+
+    /// Replaces the whole state. Fails on malformed bytes.
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), String>;
+}
+
+/// Makes an attached machine in its initial state.
+pub(crate) type AttachedFactory = fn() -> Result<Box<dyn AttachedMachine>, String>;
+
+pub(crate) fn make<M: AttachedMachine + Default>() -> Result<Box<dyn AttachedMachine>, String> {
+    Ok(Box::new(M::default()))
+}
+
+/// The factory of a process without attached machines. Skipping a command would diverge from the other replicas.
+pub(crate) fn refuse() -> Result<Box<dyn AttachedMachine>, String> {
+    Err("this process has no state machine for the commands of a partition".to_owned())
+}

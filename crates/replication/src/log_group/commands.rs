@@ -1,0 +1,131 @@
+//! Proposes commands to a partition's attached machine, and reads that machine.
+
+use std::any::Any;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use bytes::Bytes;
+use model::Offset;
+use model::batch::Batch;
+use segment_log::NoSpace;
+use tokio::sync::{oneshot, watch};
+use tokio::task::coop::unconstrained;
+
+use super::LogGroup;
+use crate::attached::AttachedMachine;
+use crate::error::ProposeError;
+use crate::group::{COMMAND_ENTRY_BYTES, RaftGroup, command_result};
+use crate::process;
+use crate::raft::proposal::{LogStartChange, Proposal};
+use crate::raft::responder::{Proposer, WriteOutcome};
+
+/// Resolves to the result of a proposed command. After an error the command was not written, except for
+/// [`ProposeError::Unknown`]. Dropping it does not cancel the command.
+#[derive(Debug)]
+pub struct PendingCommand(oneshot::Receiver<WriteOutcome>);
+
+impl Future for PendingCommand {
+    type Output = Result<Bytes, ProposeError>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        Pin::new(&mut self.0).poll(context).map(command_result)
+    }
+}
+
+impl LogGroup {
+    /// Proposes the batch, if any, and the command back to back, after all earlier calls that have returned. Waits for
+    /// the budget of uncommitted bytes like [`LogGroup::admit`].
+    ///
+    /// Either entry may be committed without the other, and a plain [`LogGroup::propose`] may come between them, so the
+    /// command must identify its batch. A command without a batch may use part of the disk space that is kept back,
+    /// because it may let the log start advance.
+    ///
+    /// # Errors
+    /// Nothing was written. A command that the attached machine cannot decode is refused as [`ProposeError::Stopped`].
+    pub async fn propose_command(
+        &self,
+        batch: Option<Batch>,
+        command: Bytes,
+    ) -> Result<PendingCommand, ProposeError> {
+        let group = &self.group;
+        let mut blank = group.shared.applied.read().machine.blank();
+        if let Err(reason) = blank.command(&command, Offset::ZERO) {
+            let reason = format!("the command cannot be read: {reason}").into();
+            return Err(ProposeError::Stopped { reason });
+        }
+        let batch_bytes = batch.as_ref().map_or(0, Batch::total_bytes) as u64;
+        let command_bytes = command.len() as u64 + COMMAND_ENTRY_BYTES;
+        let (term, bytes) = group.admit(batch_bytes + command_bytes).await?;
+        let log = self.log();
+        let mut before = self.attaching_entries()?;
+        let space = match batch {
+            Some(batch) => {
+                before.push(Proposal::Batch {
+                    batch,
+                    expected: None,
+                    space: log.reserve(batch_bytes)?,
+                });
+                log.reserve(command_bytes)?
+            }
+            None => log.reserve_from_slack(command_bytes)?,
+        };
+        let (answer, answered) = oneshot::channel();
+        let last = Proposal::Command { command, space };
+        let proposer = Proposer::Caller { answer, bytes };
+        // On the home core and without yielding, Raft finds all entries queued and appends them with one sync.
+        let submit = unconstrained(submit(group.clone(), term, before, last, proposer));
+        // A failed task drops the proposer, which reports an unknown outcome.
+        let _ = process::spawn_on(&group.home, submit).await;
+        Ok(PendingCommand(answered))
+    }
+
+    /// The entries that precede a partition's first command. An empty command attaches the machine, so that it sees the
+    /// first batch. A log start entry gives it the log start: a replica's own depends on its snapshot.
+    fn attaching_entries(&self) -> Result<Vec<Proposal>, NoSpace> {
+        if self.group.shared.has_attached() {
+            return Ok(Vec::new());
+        }
+        let attach = Proposal::Command {
+            command: Bytes::new(),
+            space: self.log().reserve_from_slack(COMMAND_ENTRY_BYTES)?,
+        };
+        let start = Proposal::LogStart(LogStartChange {
+            to: self.ends().log_start,
+            producers_below: Offset::ZERO,
+        });
+        Ok(vec![attach, start])
+    }
+
+    /// Reads the locally applied machine; `None` before the partition's first command. Keep `look` short: it blocks
+    /// applying, and must not call this group.
+    pub fn read_attached<M: AttachedMachine, R>(&self, look: impl FnOnce(&M) -> R) -> Option<R> {
+        let applied = self.group.shared.applied.read();
+        let attached: &dyn Any = applied.machine.attached()?;
+        attached.downcast_ref().map(look)
+    }
+
+    /// Changes after commands or a log start were applied to the attached machine, and after a snapshot is installed.
+    /// For batches, see [`LogGroup::watch`].
+    pub fn attached_changes(&self) -> watch::Receiver<u64> {
+        self.group.shared.commands().applied.subscribe()
+    }
+}
+
+async fn submit(
+    group: Arc<RaftGroup>,
+    term: u64,
+    before: Vec<Proposal>,
+    last: Proposal,
+    proposer: Proposer,
+) {
+    let _turn = group.shared.commands().proposing.lock().await;
+    for proposal in before {
+        let unheard = Proposer::Caller {
+            answer: oneshot::channel().0,
+            bytes: None,
+        };
+        group.write(term, proposal, unheard).await;
+    }
+    group.write(term, last, proposer).await;
+}
