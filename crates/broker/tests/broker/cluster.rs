@@ -13,3 +13,4 @@ mod repairs;
 mod restarts;
 mod security;
 mod stage;
+mod topology_group;

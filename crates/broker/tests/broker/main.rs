@@ -17,6 +17,7 @@ mod mixed_groups;
 mod network;
 mod offsets;
 mod produce;
+mod queue_logs;
 mod restart;
 mod retention;
 mod security;
