@@ -5,6 +5,8 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
+use amqp_wire::{AmqpMethod, BasicProperties, FieldTable, FieldValue};
+use bytes::BytesMut;
 use metadata::command::FormCluster;
 use metadata::{AccessChange, ClusterLimits, ClusterState, Command, UserChange, UserExpectation};
 use model::access::{AccessRule, Operation, PatternType, Permission, ResourceType};
@@ -82,10 +84,47 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     write("replication_entries", "records", &all)?;
     replication(&state)?;
     requests()?;
+    amqp()?;
     logins()?;
     access_control()?;
     kept()?;
     Ok(())
+}
+
+/// A nested table, alone and in the frames of a declare and a publish.
+fn amqp() -> io::Result<()> {
+    let login = FieldTable::from_iter([("LOGIN", "guest".into()), ("PASSWORD", "guest".into())]);
+    let values = vec![login.clone().into(), 7_i64.into(), FieldValue::F64(0.5)];
+    let table = login.with("array", FieldValue::Array(values));
+    write("amqp_tables", "nested", table.as_bytes())?;
+    let declare = AmqpMethod::QueueDeclare {
+        queue: "queue".into(),
+        passive: false,
+        durable: true,
+        exclusive: false,
+        auto_delete: false,
+        no_wait: false,
+        arguments: table.clone(),
+    };
+    let publish = AmqpMethod::BasicPublish {
+        exchange: "".into(),
+        routing_key: "queue".into(),
+        mandatory: true,
+        immediate: false,
+    };
+    let properties = BasicProperties {
+        headers: Some(table),
+        delivery_mode: Some(2),
+        message_id: Some("id".into()),
+        ..BasicProperties::default()
+    };
+    // The first byte is the size of the reads.
+    let mut stream = BytesMut::from(&[9_u8][..]);
+    amqp_wire::put_method(&mut stream, 1, &declare);
+    amqp_wire::put_method(&mut stream, 1, &publish);
+    amqp_wire::put_content(&mut stream, 1, &properties.encode(), b"body", 4096);
+    amqp_wire::put_heartbeat(&mut stream);
+    write("amqp_frames", "publish", &stream)
 }
 
 /// One input for each parser of `credentials`.

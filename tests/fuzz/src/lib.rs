@@ -1,5 +1,7 @@
 //! What each fuzz target does with one input: run by libFuzzer, and by the smoke test on a stable compiler.
 
+pub mod amqp_frames;
+pub mod amqp_tables;
 pub mod batch_records;
 pub mod batch_split;
 pub mod codec_decompress;
@@ -22,7 +24,9 @@ pub mod small_files;
 pub type Target = fn(&[u8]);
 
 /// Every target by name.
-pub const TARGETS: [(&str, Target); 17] = [
+pub const TARGETS: [(&str, Target); 19] = [
+    ("amqp_frames", amqp_frames::run),
+    ("amqp_tables", amqp_tables::run),
     ("batch_records", batch_records::run),
     ("batch_split", batch_split::run),
     ("codec_decompress", codec_decompress::run),
