@@ -8,7 +8,7 @@ use model::access::{ClientCertificate, UserName};
 /// What a listener knows about a connection before any login.
 #[derive(Clone, Debug)]
 pub struct ClientOrigin {
-    /// `kafka`, `grpc` or `http`.
+    /// `kafka`, `amqp`, `grpc` or `http`.
     pub listener: &'static str,
     /// The client's address.
     pub host: IpAddr,

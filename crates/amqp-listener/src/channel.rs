@@ -1,0 +1,200 @@
+//! One channel: executes its commands in order, and between them sends confirms and deliveries.
+
+mod confirms;
+mod consume;
+mod consumers;
+mod deliver;
+mod exchanges;
+mod held;
+mod methods;
+mod publish;
+mod queues;
+mod transaction;
+
+use std::mem;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use amqp_wire::{AmqpMethod, ShortText};
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use broker::Settlement;
+use uuid::Uuid;
+
+use crate::client::AmqpClient;
+use crate::fault::{AmqpFault, PUBLISH_IDS};
+use crate::inbox::{ChannelCommand, ChannelInbox, CommandBatch};
+use crate::meters::CountedInGauge;
+use crate::reply_to::ReplyConsumer;
+use confirms::PendingPublishes;
+use consumers::ChannelConsumers;
+use held::HeldDeliveries;
+use transaction::AmqpTransaction;
+
+/// Dropping it returns its unacknowledged deliveries, as after a lost connection.
+pub(crate) struct AmqpChannel {
+    client: Arc<AmqpClient>,
+    number: u16,
+    /// The queue that an empty name stands for.
+    last_queue: Option<Arc<str>>,
+    /// The limit for consumers that start from now on; 0 is none.
+    prefetch: u16,
+    publishes: PendingPublishes,
+    /// `None` unless the channel is transactional.
+    transaction: Option<Box<AmqpTransaction>>,
+    consumers: ChannelConsumers,
+    reply_consumer: Option<ReplyConsumer>,
+    held: HeldDeliveries,
+    _open: CountedInGauge,
+}
+
+impl AmqpChannel {
+    pub(crate) fn new(client: Arc<AmqpClient>, number: u16) -> Self {
+        Self {
+            number,
+            last_queue: None,
+            prefetch: 0,
+            publishes: PendingPublishes::default(),
+            transaction: None,
+            consumers: ChannelConsumers::default(),
+            reply_consumer: None,
+            held: HeldDeliveries::new(client.clone()),
+            _open: CountedInGauge::new(&client.listener.meters.channels),
+            client,
+        }
+    }
+
+    /// Runs until a [`ChannelCommand::Close`] or a fault. Then waits until the channel's publishes are stored, and its
+    /// deliveries are settled or returned.
+    pub(crate) async fn run(&mut self, inbox: &ChannelInbox) -> Result<(), AmqpFault> {
+        let served = self.serve(inbox).await;
+        // Boxed, as is every step that an idle channel does not take, to keep this future small.
+        match (served, Box::pin(self.close()).await) {
+            (Err(first), Err(later)) if later.code.closes_connection() => {
+                Err(if first.code.closes_connection() {
+                    first
+                } else {
+                    later
+                })
+            }
+            (served, closed) => served.and(closed),
+        }
+    }
+
+    async fn serve(&mut self, inbox: &ChannelInbox) -> Result<(), AmqpFault> {
+        loop {
+            let may_deliver = !self.held.is_full();
+            tokio::select! {
+                batch = inbox.take() => {
+                    if Box::pin(self.execute(batch)).await?.is_break() {
+                        return Ok(());
+                    }
+                }
+                () = self.publishes.wait(&self.client, self.number) => {
+                    self.publishes.report(&self.client, self.number)?;
+                }
+                read = self.consumers.next(&self.client, self.number), if may_deliver => self.deliver(read)?,
+                source = self.held.next_timeout(self.number) => {
+                    let source = source?;
+                    Box::pin(self.time_out(source)).await?;
+                }
+            }
+        }
+    }
+
+    /// Breaks at a [`ChannelCommand::Close`].
+    async fn execute(&mut self, mut batch: CommandBatch) -> Result<ControlFlow<()>, AmqpFault> {
+        let mut allowed = None;
+        for command in mem::take(&mut batch.commands) {
+            match command {
+                ChannelCommand::Publish(publish) => {
+                    self.held.submit();
+                    let published = self.publish(publish, &mut allowed).await;
+                    published.map_err(|fault| fault.caused_by(PUBLISH_IDS))?;
+                }
+                ChannelCommand::Method(method) => {
+                    let ids = method.ids();
+                    let executed = match settlement_of(&method) {
+                        Some((tag, is_multiple, how)) => {
+                            let is_deferred = self.transaction.is_some();
+                            self.held.settle(tag, is_multiple, how, is_deferred)
+                        }
+                        None => {
+                            allowed = None;
+                            self.held.submit();
+                            Box::pin(self.execute_method(method)).await
+                        }
+                    };
+                    executed.map_err(|fault| fault.caused_by(ids))?;
+                }
+                ChannelCommand::Reply(message) => {
+                    self.client.output.room(self.number).await;
+                    self.deliver_reply(&message)?;
+                }
+                ChannelCommand::Fail(fault) => return Err(fault),
+                ChannelCommand::Close => return Ok(ControlFlow::Break(())),
+            }
+        }
+        self.held.submit();
+        Ok(ControlFlow::Continue(()))
+    }
+
+    async fn close(&mut self) -> Result<(), AmqpFault> {
+        self.reply_consumer = None;
+        self.consumers.pause();
+        self.held.submit();
+        self.held.wait_until_written(self.number).await;
+        if self.client.output.is_closed() {
+            self.held.return_lost();
+        } else {
+            self.held.restore_uncommitted();
+            self.held.requeue_unacked();
+        }
+        self.consumers.cancel_all().await;
+        let stored = self.publishes.finish(&self.client, self.number).await;
+        stored.and(self.held.wait_until_applied().await)
+    }
+
+    fn send(&self, method: &AmqpMethod) {
+        self.client.output.send(self.number, method);
+    }
+}
+
+impl Drop for AmqpChannel {
+    fn drop(&mut self) {
+        self.consumers.pause();
+        self.held.return_lost();
+    }
+}
+
+/// The delivery tag that a method settles, whether it includes the earlier ones, and how.
+fn settlement_of(method: &AmqpMethod) -> Option<(u64, bool, Settlement)> {
+    match *method {
+        AmqpMethod::BasicAck {
+            delivery_tag,
+            multiple,
+        } => Some((delivery_tag, multiple, Settlement::Accept)),
+        AmqpMethod::BasicNack {
+            delivery_tag,
+            multiple,
+            requeue,
+        } => match requeue {
+            true => Some((delivery_tag, multiple, Settlement::Requeue)),
+            false => Some((delivery_tag, multiple, Settlement::Reject)),
+        },
+        AmqpMethod::BasicReject {
+            delivery_tag,
+            requeue,
+        } => match requeue {
+            true => Some((delivery_tag, false, held::FAILED)),
+            false => Some((delivery_tag, false, Settlement::Reject)),
+        },
+        _ => None,
+    }
+}
+
+/// A name that no client can guess, such as `amq.gen-…`.
+fn generated_name(prefix: &str) -> ShortText {
+    let random = BASE64_URL_SAFE_NO_PAD.encode(Uuid::new_v4().as_bytes());
+    format!("{prefix}-{random}").into()
+}

@@ -1,0 +1,284 @@
+//! The deliveries that a channel holds, and their settlements on the way to the broker.
+//!
+//! Every lease that enters leaves by exactly one settlement: the client's, or a return when the channel ends.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::future::pending;
+use std::mem;
+use std::sync::Arc;
+use std::time::Duration;
+
+use amqp_wire::ShortText;
+use broker::{Broker, MessageLease, QueueDefinition, QueueError, SettleTicket, Settlement};
+use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::client::AmqpClient;
+use crate::fault::{AmqpFault, is_missing_queue};
+
+/// Counts towards the delivery limit, and redelivers at once.
+pub(super) const FAILED: Settlement = Settlement::Fail(Some(Duration::ZERO));
+
+/// A channel gets no further delivery while it holds this many.
+pub(super) const HELD_MAX: usize = 1_000_000;
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Leases of one queue that end in the same way.
+pub(super) type LeaseSettlement = (Arc<QueueDefinition>, Vec<MessageLease>, Settlement);
+
+/// A consumer or a `basic.get`. Each of its held deliveries has one reference to it.
+pub(super) struct DeliverySource {
+    pub(super) queue: Arc<QueueDefinition>,
+    /// `None` for `basic.get`.
+    pub(super) consumer: Option<ShortText>,
+    pub(super) is_no_ack: bool,
+    /// How long a delivery may stay unacknowledged.
+    pub(super) timeout: Duration,
+}
+
+pub(super) struct HeldDelivery {
+    pub(super) source: Arc<DeliverySource>,
+    /// `None` for a stream's message, and for one that was returned after its timeout.
+    pub(super) lease: Option<MessageLease>,
+    /// The output position after its last frame.
+    pub(super) end: u64,
+    pub(super) since: Instant,
+}
+
+pub(super) struct HeldDeliveries {
+    client: Arc<AmqpClient>,
+    last_tag: u64,
+    unacked: BTreeMap<u64, HeldDelivery>,
+    /// Deliveries without acknowledgement. They are accepted once the socket has taken them.
+    unwritten: VecDeque<HeldDelivery>,
+    /// What the open transaction has settled, with the tags.
+    uncommitted: Vec<(u64, HeldDelivery, Settlement)>,
+    /// Lower tags have had their timeout.
+    first_timed_tag: u64,
+    unsubmitted: Vec<LeaseSettlement>,
+    submitted: FuturesUnordered<BoxFuture<'static, Result<(), AmqpFault>>>,
+}
+
+impl HeldDeliveries {
+    pub(super) fn new(client: Arc<AmqpClient>) -> Self {
+        Self {
+            client,
+            last_tag: 0,
+            unacked: BTreeMap::new(),
+            unwritten: VecDeque::new(),
+            uncommitted: Vec::new(),
+            first_timed_tag: 0,
+            unsubmitted: Vec::new(),
+            submitted: FuturesUnordered::new(),
+        }
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.unacked.len() + self.uncommitted.len() >= HELD_MAX
+    }
+
+    pub(super) fn next_tag(&mut self) -> u64 {
+        self.last_tag += 1;
+        self.last_tag
+    }
+
+    pub(super) fn hold(&mut self, tag: u64, delivery: HeldDelivery) {
+        if delivery.source.is_no_ack {
+            self.unwritten.push_back(delivery);
+        } else {
+            self.unacked.insert(tag, delivery);
+        }
+    }
+
+    /// Settles a tag, and with `is_multiple` the lower ones; then tag 0 means all. Takes effect with
+    /// [`HeldDeliveries::submit`], or if `is_deferred` with the transaction.
+    pub(super) fn settle(
+        &mut self,
+        tag: u64,
+        is_multiple: bool,
+        how: Settlement,
+        is_deferred: bool,
+    ) -> Result<(), AmqpFault> {
+        let unknown = || AmqpFault::precondition(format!("unknown delivery tag {tag}"));
+        let mut settle = |tag, delivery: HeldDelivery| match is_deferred {
+            true => self.uncommitted.push((tag, delivery, how)),
+            false => add_settlement(&mut self.unsubmitted, &delivery, how),
+        };
+        if !is_multiple {
+            settle(tag, self.unacked.remove(&tag).ok_or_else(unknown)?);
+            return Ok(());
+        }
+        if tag != 0 && !self.unacked.contains_key(&tag) {
+            return Err(unknown());
+        }
+        while let Some(first) = self.unacked.first_entry()
+            && (tag == 0 || *first.key() <= tag)
+        {
+            let (tag, delivery) = first.remove_entry();
+            settle(tag, delivery);
+        }
+        Ok(())
+    }
+
+    /// Passes the gathered settlements to the broker.
+    pub(super) fn submit(&mut self) {
+        for (queue, leases, how) in mem::take(&mut self.unsubmitted) {
+            let broker = self.client.broker().clone();
+            let ticket = broker.settle(&queue, &leases, how);
+            let applied = apply(broker, ticket, (queue, leases, how));
+            self.submitted.push(Box::pin(applied));
+        }
+    }
+
+    pub(super) fn uncommitted(&self) -> Vec<LeaseSettlement> {
+        let mut settlements = Vec::new();
+        for (_, delivery, how) in &self.uncommitted {
+            add_settlement(&mut settlements, delivery, *how);
+        }
+        settlements
+    }
+
+    pub(super) fn forget_uncommitted(&mut self) {
+        self.uncommitted = Vec::new();
+    }
+
+    pub(super) fn restore_uncommitted(&mut self) {
+        let restored = mem::take(&mut self.uncommitted).into_iter();
+        (self.unacked).extend(restored.map(|(tag, delivery, _)| (tag, delivery)));
+    }
+
+    /// Returns the unacknowledged deliveries to their queues.
+    pub(super) fn requeue_unacked(&mut self) {
+        for delivery in mem::take(&mut self.unacked).values() {
+            add_settlement(&mut self.unsubmitted, delivery, Settlement::Requeue);
+        }
+        self.submit();
+    }
+
+    /// Returns the deliveries of one source. Their tags stay valid, so a late acknowledgement is no error.
+    pub(super) fn requeue_from(&mut self, source: &Arc<DeliverySource>) {
+        for delivery in self.unacked.values_mut() {
+            if Arc::ptr_eq(&delivery.source, source) {
+                add_settlement(&mut self.unsubmitted, delivery, Settlement::Requeue);
+                delivery.lease = None;
+            }
+        }
+        self.submit();
+    }
+
+    /// Returns all deliveries after the connection was lost. Those that the client may have seen count as failed.
+    pub(super) fn return_lost(&mut self) {
+        self.accept_written();
+        self.restore_uncommitted();
+        let written = self.client.output.written();
+        let unacked = mem::take(&mut self.unacked).into_values();
+        for delivery in unacked.chain(mem::take(&mut self.unwritten)) {
+            let how = match delivery.end <= written {
+                true => FAILED,
+                false => Settlement::Unsent,
+            };
+            add_settlement(&mut self.unsubmitted, &delivery, how);
+        }
+        self.submit();
+    }
+
+    /// Waits until the deliveries without acknowledgement are written and accepts them, unless the connection is lost.
+    pub(super) async fn wait_until_written(&mut self, channel: u16) {
+        if let Some(end) = self.unwritten.back().map(|last| last.end) {
+            self.client.output.written_up_to(channel, end).await;
+            self.accept_written();
+        }
+    }
+
+    /// Waits until the broker has applied the submitted settlements.
+    pub(super) async fn wait_until_applied(&mut self) -> Result<(), AmqpFault> {
+        while let Some(applied) = self.submitted.next().await {
+            applied?;
+        }
+        Ok(())
+    }
+
+    /// Waits until the oldest delivery times out, and returns its source. Meanwhile accepts what is written, and
+    /// watches the submitted settlements. Cancel safe.
+    pub(super) async fn next_timeout(
+        &mut self,
+        channel: u16,
+    ) -> Result<Arc<DeliverySource>, AmqpFault> {
+        loop {
+            self.accept_written();
+            let output = &self.client.output;
+            let unwritten = self.unwritten.front().filter(|_| !output.is_closed());
+            let unwritten = unwritten.map(|first| first.end);
+            let oldest = self.unacked.range(self.first_timed_tag..).next();
+            let timed_out = async move {
+                let Some((tag, delivery)) = oldest else {
+                    return pending().await;
+                };
+                sleep_until(delivery.since + delivery.source.timeout).await;
+                (*tag, delivery.lease.map(|_| delivery.source.clone()))
+            };
+            tokio::select! {
+                Some(applied) = self.submitted.next() => applied?,
+                () = output.written_up_to(channel, unwritten.unwrap_or_default()), if unwritten.is_some() => {}
+                (tag, source) = timed_out => {
+                    self.first_timed_tag = tag + 1;
+                    if let Some(source) = source {
+                        return Ok(source);
+                    }
+                }
+            }
+        }
+    }
+
+    fn accept_written(&mut self) {
+        if self.unwritten.is_empty() {
+            return;
+        }
+        let written = self.client.output.written();
+        while let Some(delivery) = self.unwritten.pop_front_if(|first| first.end <= written) {
+            add_settlement(&mut self.unsubmitted, &delivery, Settlement::Accept);
+        }
+        if self.unwritten.is_empty() {
+            self.unwritten = VecDeque::new();
+        }
+        self.submit();
+    }
+}
+
+/// Waits for a settlement, and repeats it while the queue has no leader: these leases do not time out.
+async fn apply(
+    broker: Arc<Broker>,
+    mut ticket: SettleTicket,
+    (queue, leases, how): LeaseSettlement,
+) -> Result<(), AmqpFault> {
+    loop {
+        match ticket.wait().await {
+            Err(QueueError::Unavailable { .. } | QueueError::OutcomeUnknown { .. }) => {}
+            Err(error) if !is_missing_queue(&error) => return Err(error.into()),
+            // A lease also ends when its queue is deleted or its record expires.
+            _ => return Ok(()),
+        }
+        sleep(RETRY_INTERVAL).await;
+        ticket = broker.settle(&queue, &leases, how);
+    }
+}
+
+fn add_settlement(
+    settlements: &mut Vec<LeaseSettlement>,
+    delivery: &HeldDelivery,
+    how: Settlement,
+) {
+    let (queue, Some(lease)) = (&delivery.source.queue, delivery.lease) else {
+        return;
+    };
+    let mut newest_first = settlements.iter_mut().rev();
+    match newest_first
+        .find(|(other, _, other_how)| other.number == queue.number && *other_how == how)
+    {
+        Some((_, leases, _)) => leases.push(lease),
+        None => settlements.push((queue.clone(), vec![lease], how)),
+    }
+}

@@ -1,0 +1,84 @@
+//! What the channels of one connection share.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker::{Broker, Caller, ConnectionOwner, ExchangePath, QueuePath};
+use model::access::QuotaKey;
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+
+use crate::fault::AmqpFault;
+use crate::listener::AmqpProtocolListener;
+use crate::output::AmqpOutput;
+
+/// The most consumers of one connection.
+pub(crate) const CONSUMERS_MAX: usize = 10_000;
+
+/// A client that has completed the handshake.
+pub(crate) struct AmqpClient {
+    pub(crate) listener: Arc<AmqpProtocolListener>,
+    pub(crate) output: Arc<AmqpOutput>,
+    /// `connection.update-secret` replaces it.
+    pub(crate) session: Mutex<Caller>,
+    /// The only `user-id` that its messages may have.
+    pub(crate) user: String,
+    /// The client property `connection_name`, which quotas treat as the client id.
+    pub(crate) client_id: String,
+    pub(crate) vhost: Arc<str>,
+    pub(crate) owner: ConnectionOwner,
+    pub(crate) frame_bytes_max: u32,
+    pub(crate) channel_max: u16,
+    /// `None` if heartbeats are off.
+    pub(crate) heartbeat: Option<Duration>,
+    /// Whether it understands a `basic.cancel` from the broker.
+    pub(crate) takes_cancel: bool,
+    /// Whether it understands `connection.blocked`.
+    pub(crate) takes_blocked: bool,
+    /// One permit per consumer.
+    pub(crate) consumers: Arc<Semaphore>,
+}
+
+impl AmqpClient {
+    pub(crate) fn broker(&self) -> &Arc<Broker> {
+        &self.listener.broker
+    }
+
+    /// The caller for one method, or why the connection must close.
+    pub(crate) fn caller(&self, method: &'static str) -> Result<Caller, AmqpFault> {
+        let caller = self.session.lock().for_request(method)?;
+        if !caller.is_admitted() {
+            caller.check_admitted()?;
+        }
+        Ok(caller)
+    }
+
+    /// Charges a quota and returns how long to pause, if at all.
+    pub(crate) fn charge(&self, key: QuotaKey, bytes: usize) -> Option<Duration> {
+        let session = self.session.lock();
+        Some(session.charge(&self.client_id, key, bytes as u64)).filter(|pause| !pause.is_zero())
+    }
+
+    pub(crate) fn queue_path(&self, name: &str) -> QueuePath {
+        QueuePath {
+            vhost: self.vhost.clone(),
+            name: without_line_ends(name).into(),
+        }
+    }
+
+    pub(crate) fn exchange_path(&self, name: &str) -> ExchangePath {
+        ExchangePath {
+            vhost: self.vhost.clone(),
+            name: without_line_ends(name).into(),
+        }
+    }
+}
+
+/// RabbitMQ removes these characters from the names of queues and exchanges.
+pub(crate) fn without_line_ends(name: &str) -> Cow<'_, str> {
+    match name.contains(['\r', '\n']) {
+        true => name.replace(['\r', '\n'], "").into(),
+        false => name.into(),
+    }
+}

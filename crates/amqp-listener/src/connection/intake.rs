@@ -1,0 +1,60 @@
+//! Reads from the socket only while there is memory for what arrives.
+
+use std::io;
+use std::sync::Arc;
+
+use broker::{RequestMemory, RequestMemoryPool};
+
+use crate::inbox::InboxBacklog;
+use crate::input::AmqpInput;
+
+/// Less content than this is not counted: the connection limit bounds it.
+const UNCOUNTED_BYTES: usize = 32 << 10;
+
+pub(super) struct AmqpIntake<'a, 's> {
+    pub(super) input: &'a mut AmqpInput<'s>,
+    pub(super) backlog: Arc<InboxBacklog>,
+    /// The size of the incomplete messages of all channels.
+    pub(super) arriving_bytes: usize,
+    /// Whether the broker, not the client, is the reason that nothing is read.
+    pub(super) is_held_back: bool,
+    /// One reservation for all channels: with one each, interleaved messages could wait for each other.
+    memory: Option<Box<RequestMemory>>,
+}
+
+impl<'a, 's> AmqpIntake<'a, 's> {
+    pub(super) fn new(input: &'a mut AmqpInput<'s>) -> Self {
+        Self {
+            input,
+            backlog: Arc::default(),
+            arriving_bytes: 0,
+            is_held_back: false,
+            memory: None,
+        }
+    }
+
+    /// Waits for memory, then for more bytes, and returns their number. Cancel safe.
+    pub(super) async fn read(&mut self, pool: &RequestMemoryPool) -> io::Result<usize> {
+        self.is_held_back = true;
+        self.backlog.room().await;
+        if self.arriving_bytes < UNCOUNTED_BYTES {
+            self.memory = None;
+        } else {
+            let memory = self.memory.get_or_insert_with(|| Box::new(pool.arrive()));
+            if !memory.try_grow(self.arriving_bytes) {
+                Box::pin(memory.grow(self.arriving_bytes)).await;
+            }
+        }
+        self.is_held_back = false;
+        self.input.read().await
+    }
+
+    pub(super) fn holds_memory(&self) -> bool {
+        self.memory.is_some()
+    }
+
+    /// Gives the reservation to a complete message, unless other channels still need it.
+    pub(super) fn take_memory(&mut self) -> Option<Box<RequestMemory>> {
+        (self.memory).take_if(|_| self.arriving_bytes < UNCOUNTED_BYTES)
+    }
+}

@@ -1,0 +1,127 @@
+//! Who a connection's client is.
+//!
+//! | mechanism | logs in as |
+//! |---|---|
+//! | PLAIN, AMQPLAIN | the user, by a password, a token or a JWT; these need TLS |
+//! | the same with `guest`/`guest` | anonymous, while the cluster is open and has no user `guest` |
+//! | EXTERNAL | the user that the client's certificate names |
+//! | ANONYMOUS | anonymous, if the cluster admits anonymous clients |
+
+use std::sync::Arc;
+
+use amqp_wire::{ReplyCode, parse_amqplain};
+use broker::{Broker, Caller, ClientOrigin, LoginError, SaslStep};
+use bytes::Bytes;
+use model::access::{Principal, UserName};
+
+use crate::fault::AmqpFault;
+
+/// The user name and the password that clients send by default.
+const GUEST: &str = "guest";
+
+pub(crate) struct AmqpLogin {
+    pub(crate) caller: Caller,
+    /// The name by which the client knows itself.
+    pub(crate) user: String,
+}
+
+/// The mechanisms offered on a connection, separated by spaces.
+pub(crate) fn mechanisms(origin: &ClientOrigin) -> &'static str {
+    match origin.certificate {
+        Some(_) => "PLAIN AMQPLAIN EXTERNAL ANONYMOUS",
+        None => "PLAIN AMQPLAIN ANONYMOUS",
+    }
+}
+
+pub(crate) async fn log_in(
+    broker: &Arc<Broker>,
+    origin: &ClientOrigin,
+    mechanism: &str,
+    response: &Bytes,
+) -> Result<AmqpLogin, AmqpFault> {
+    let (user, password) = match mechanism {
+        "PLAIN" => parse_plain(response)?,
+        "AMQPLAIN" => parse_amqplain(response)?,
+        "EXTERNAL" if origin.certificate.is_some() => {
+            return as_user(broker.caller_after_refresh(origin).await);
+        }
+        "ANONYMOUS" => return as_anonymous(broker, origin, "ANONYMOUS"),
+        _ => {
+            let offered = mechanisms(origin);
+            let text =
+                format!("unknown authentication mechanism {mechanism:?}; use one of {offered}");
+            return Err(AmqpFault::new(ReplyCode::CommandInvalid, text));
+        }
+    };
+    let has_guest = || UserName::new(GUEST).is_ok_and(|name| broker.user(&name).is_some());
+    if user == GUEST && password == GUEST && !broker.is_closed() && !has_guest() {
+        return as_anonymous(broker, origin, GUEST);
+    }
+    as_user(verify(broker, origin, &user, &password).await?)
+}
+
+/// Verifies a password, a token or a JWT. A JWT names its own user, as with RabbitMQ's OAuth 2 plugin.
+pub(crate) async fn verify(
+    broker: &Arc<Broker>,
+    origin: &ClientOrigin,
+    user: &[u8],
+    secret: &[u8],
+) -> Result<Caller, LoginError> {
+    // The base64 of `{"` and three parts.
+    let is_jwt = secret.starts_with(b"eyJ") && secret.split(|byte| *byte == b'.').count() == 3;
+    let (mechanism, message) = match is_jwt {
+        true => (
+            "OAUTHBEARER",
+            [&b"n,,\x01auth=Bearer "[..], secret, &b"\x01\x01"[..]].concat(),
+        ),
+        false => ("PLAIN", [&b""[..], user, secret].join(&0_u8)),
+    };
+    let Some(mut exchange) = broker.sasl(mechanism, origin) else {
+        return Err(LoginError::NeedsTls);
+    };
+    match exchange.step(&message).await? {
+        SaslStep::Done { caller, .. } => Ok(caller),
+        SaslStep::Continue(_) => Err(LoginError::Failed),
+    }
+}
+
+/// The user name and the password. Like RabbitMQ, this ignores the authorization id before them.
+fn parse_plain(response: &Bytes) -> Result<(Bytes, Bytes), AmqpFault> {
+    let mut fields = response.splitn(3, |byte| *byte == 0).skip(1);
+    match (fields.next(), fields.next()) {
+        (Some(user), Some(password)) => {
+            Ok((response.slice_ref(user), response.slice_ref(password)))
+        }
+        _ => Err(AmqpFault::new(
+            ReplyCode::SyntaxError,
+            "a PLAIN response must have three fields, separated by NUL",
+        )),
+    }
+}
+
+fn as_user(caller: Caller) -> Result<AmqpLogin, AmqpFault> {
+    let Principal::User(user) = caller.principal() else {
+        return Err(AmqpFault::new(
+            ReplyCode::AccessRefused,
+            "login failed: the certificate names no existing user, or has expired",
+        ));
+    };
+    let user = user.to_string();
+    Ok(AmqpLogin { caller, user })
+}
+
+fn as_anonymous(
+    broker: &Arc<Broker>,
+    origin: &ClientOrigin,
+    user: &str,
+) -> Result<AmqpLogin, AmqpFault> {
+    let origin = ClientOrigin {
+        certificate: None,
+        ..origin.clone()
+    };
+    let caller = broker.caller(&origin).for_request("connection.start-ok")?;
+    let admitted = caller.check_admitted();
+    admitted.map_err(|denied| AmqpFault::new(ReplyCode::AccessRefused, denied))?;
+    let user = user.to_owned();
+    Ok(AmqpLogin { caller, user })
+}

@@ -1,0 +1,198 @@
+//! A connection's send buffer: all channels append frames, and one future writes them.
+//!
+//! A *position* counts the bytes appended since the connection opened. Appending never waits, so a channel waits for
+//! [`AmqpOutput::room`] first. Channels get room in turn.
+
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::io::{self, ErrorKind, IoSlice};
+use std::mem;
+use std::task::{Poll, Waker};
+
+use amqp_wire::{AmqpMethod, put_method};
+use bytes::BytesMut;
+use parking_lot::{Mutex, MutexGuard};
+use tls::Socket;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+use crate::settings::AmqpListenerSettings;
+
+/// The buffer has room while it is smaller than this.
+pub(crate) const OUTPUT_BYTES: usize = 128 << 10;
+
+/// Smaller writes need no share of the memory budget: the connection limit bounds them.
+const UNCOUNTED_BYTES: usize = 4 * OUTPUT_BYTES;
+
+#[derive(Default)]
+pub(crate) struct AmqpOutput {
+    state: Mutex<AmqpOutputState>,
+    has_frames: Notify,
+}
+
+#[derive(Default)]
+struct AmqpOutputState {
+    buffer: BytesMut,
+    /// The position of the buffer's first byte.
+    start: u64,
+    /// The position of the first byte that the socket has not accepted.
+    written: u64,
+    is_closed: bool,
+    /// The channel that used up the room. It is woken last.
+    filled_by: u16,
+    waiting: BTreeMap<u16, Waker>,
+}
+
+impl AmqpOutput {
+    pub(crate) fn send(&self, channel: u16, method: &AmqpMethod) {
+        self.append(channel, |out, _| put_method(out, channel, method));
+    }
+
+    /// Calls `put` with the buffer and the position of its first byte.
+    pub(crate) fn append(&self, channel: u16, put: impl FnOnce(&mut BytesMut, u64)) {
+        let mut state = self.state.lock();
+        let (start, before) = (state.start, state.buffer.len());
+        put(&mut state.buffer, start);
+        if state.is_closed {
+            state.take();
+        } else if before < OUTPUT_BYTES {
+            state.filled_by = channel;
+        }
+        drop(state);
+        if before == 0 {
+            self.has_frames.notify_one();
+        }
+    }
+
+    pub(crate) fn has_room(&self) -> bool {
+        self.state.lock().buffer.len() < OUTPUT_BYTES
+    }
+
+    /// Waits until [`AmqpOutput::has_room`]. Cancel safe.
+    pub(crate) async fn room(&self, channel: u16) {
+        (self.until(channel, |state| state.buffer.len() < OUTPUT_BYTES)).await;
+    }
+
+    /// The position after the last appended byte.
+    pub(crate) fn end(&self) -> u64 {
+        let state = self.state.lock();
+        state.start + state.buffer.len() as u64
+    }
+
+    /// The position up to which the client may have received the frames.
+    pub(crate) fn written(&self) -> u64 {
+        self.state.lock().written
+    }
+
+    /// Waits until the socket has accepted the bytes before `end`, or never will. Cancel safe.
+    pub(crate) async fn written_up_to(&self, channel: u16, end: u64) {
+        self.until(channel, |state| state.written >= end).await;
+    }
+
+    /// Drops all unwritten and later frames.
+    pub(crate) fn close(&self) {
+        let mut state = self.state.lock();
+        state.is_closed = true;
+        state.take();
+        wake_in_turn(state);
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.state.lock().is_closed
+    }
+
+    /// Writes frames until that fails.
+    pub(crate) async fn write_to(
+        &self,
+        socket: &Socket,
+        settings: &AmqpListenerSettings,
+    ) -> io::Error {
+        loop {
+            self.has_frames.notified().await;
+            let frames = self.take();
+            let share = match frames.len() < UNCOUNTED_BYTES {
+                true => Some(None),
+                false => settings.unsent.try_take(frames.len() as u64),
+            };
+            let written = match share {
+                Some(_share) => self.write(socket, &frames).await,
+                None => Box::pin(self.write_quickly(socket, &frames, settings)).await,
+            };
+            if let Err(error) = written {
+                return error;
+            }
+        }
+    }
+
+    fn take(&self) -> BytesMut {
+        let mut state = self.state.lock();
+        let frames = state.take();
+        wake_in_turn(state);
+        frames
+    }
+
+    async fn write(&self, socket: &Socket, mut frames: &[u8]) -> io::Result<()> {
+        while !frames.is_empty() && !self.is_closed() {
+            match socket.try_write_vectored(&[IoSlice::new(frames)]) {
+                Ok(bytes) => {
+                    frames = frames.get(bytes..).unwrap_or_default();
+                    self.advance(bytes);
+                }
+                Err(error) if error.kind() == ErrorKind::WouldBlock => socket.writable().await?,
+                Err(error) => return Err(error),
+            }
+        }
+        socket.flushed().await
+    }
+
+    /// Writes frames for which the memory budget has no share.
+    async fn write_quickly(
+        &self,
+        socket: &Socket,
+        frames: &[u8],
+        settings: &AmqpListenerSettings,
+    ) -> io::Result<()> {
+        let (bytes, limit) = (frames.len(), settings.silence_max());
+        let written = timeout(limit, self.write(socket, frames)).await;
+        written.unwrap_or_else(|_| {
+            let reason = format!(
+                "the client has not read {bytes} bytes in {limit:?} while memory is short; raise request_bytes_max \
+                 if consumers are only slow"
+            );
+            Err(io::Error::new(ErrorKind::OutOfMemory, reason))
+        })
+    }
+
+    fn advance(&self, bytes: usize) {
+        let mut state = self.state.lock();
+        state.written += bytes as u64;
+        wake_in_turn(state);
+    }
+
+    async fn until(&self, channel: u16, holds: impl Fn(&AmqpOutputState) -> bool) {
+        poll_fn(|context| {
+            let mut state = self.state.lock();
+            if state.is_closed || holds(&state) {
+                return Poll::Ready(());
+            }
+            state.waiting.insert(channel, context.waker().clone());
+            Poll::Pending
+        })
+        .await;
+    }
+}
+
+impl AmqpOutputState {
+    fn take(&mut self) -> BytesMut {
+        self.start += self.buffer.len() as u64;
+        mem::take(&mut self.buffer)
+    }
+}
+
+fn wake_in_turn(mut state: MutexGuard<'_, AmqpOutputState>) {
+    let mut last = mem::take(&mut state.waiting);
+    let first = last.split_off(&state.filled_by.saturating_add(1));
+    drop(state);
+    let wakers = first.into_values().chain(last.into_values());
+    wakers.for_each(Waker::wake);
+}

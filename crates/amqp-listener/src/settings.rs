@@ -1,0 +1,48 @@
+//! Settings of the AMQP listener and their defaults.
+
+use std::time::Duration;
+
+use broker::{ByteBudget, MESSAGE_BYTES_MAX, RequestMemoryPool};
+
+/// Under memory pressure, a client may stall for [`AmqpListenerSettings::stall_max`] divided by this.
+const SILENCE_PART: u32 = 6;
+
+/// Settings of the AMQP listener.
+#[derive(Clone, Debug)]
+pub struct AmqpListenerSettings {
+    /// The `cluster_name` among the server properties.
+    pub cluster_name: String,
+    /// Memory for partly received messages, shared by all connections.
+    pub arriving: RequestMemoryPool,
+    /// Memory for uncommitted transactions, shared by all connections.
+    pub uncommitted: ByteBudget,
+    /// Memory for large writes that clients have yet to read, shared by all connections.
+    pub unsent: ByteBudget,
+    /// Timeout for the handshake, for closing, and for receiving a message, which gets one more second per 64 KiB.
+    /// Default 30 s.
+    pub stall_max: Duration,
+    /// How long a delivery may stay unacknowledged, unless its queue has `x-consumer-timeout`. Default 30 min.
+    pub consumer_timeout: Duration,
+    /// How often an idle connection checks that its login and its vhost still exist. Default 5 s.
+    pub check_interval: Duration,
+}
+
+impl AmqpListenerSettings {
+    /// The defaults, with a total memory budget in bytes.
+    pub fn new(memory_max: usize) -> Self {
+        Self {
+            cluster_name: String::new(),
+            arriving: RequestMemoryPool::new(MESSAGE_BYTES_MAX as usize, memory_max / 2),
+            uncommitted: ByteBudget::new(memory_max as u64 / 4),
+            unsent: ByteBudget::new(memory_max as u64 / 4),
+            stall_max: Duration::from_secs(30),
+            consumer_timeout: Duration::from_secs(30 * 60),
+            check_interval: Duration::from_secs(5),
+        }
+    }
+
+    /// How long a client may stall while others wait for memory.
+    pub(crate) fn silence_max(&self) -> Duration {
+        self.stall_max / SILENCE_PART
+    }
+}
