@@ -83,6 +83,8 @@ class Settings(unittest.TestCase):
             settings = self.in_force(service["hostname"], service["command"], variables)
             listened_port = settings["kafka"].rpartition(":")[2]
             self.assertIn(f"{settings['advertise_kafka']}:{listened_port}", service["ports"])
+            self.assertEqual(settings["amqp"], "0.0.0.0:5672")
+            self.assertTrue(any(ports.endswith(":5672") for ports in service["ports"]))
             self.assertEqual(settings["kafka_listeners"], "inside=0.0.0.0:29092")
             self.assertEqual(settings["advertise_kafka_listeners"], "inside={hostname}:29092")
             self.assertEqual(settings["id"], "hostname")
@@ -106,6 +108,7 @@ class Settings(unittest.TestCase):
         settings = self.in_force("strand-0", command.replace("${CREDENTIALS_DIRECTORY}", "/keys").split(), variables)
         self.assertEqual(settings["cluster_key"], f"/keys/{credential}")
         self.assertEqual(settings["advertise_grpc"], "{hostname}.example.com:7700")
+        self.assertEqual(settings["amqp"], "0.0.0.0:5672")
 
 
 class Supervisors(unittest.TestCase):

@@ -10,7 +10,7 @@
 # Any broker serves any request, with or without TLS: gRPC is at 127.0.0.1:7700 (or :7710, :7720). Metrics and health
 # checks are on ports 7702, 7712 and 7722. Kafka clients on this machine connect to 127.0.0.1:9092 (or :9102, :9112).
 # Containers in the network strandline_default connect to broker-0:29092 (or broker-1, broker-2). Each listener advertises
-# its own addresses.
+# its own addresses. AMQP is at 127.0.0.1:5672 (or :5682, :5692), and in the network at broker-0:5672.
 name: strandline
 
 x-container: &container
@@ -63,19 +63,19 @@ services:
     hostname: broker-0
     # Kafka clients connect to the advertised address, so it must be reachable from this machine.
     environment: {<<: *environment, STRAND_KAFKA: "0.0.0.0:9092", STRAND_ADVERTISE_KAFKA: "127.0.0.1:9092"}
-    ports: ["127.0.0.1:7700:7700", "127.0.0.1:7702:7702", "127.0.0.1:9092:9092"]
+    ports: ["127.0.0.1:7700:7700", "127.0.0.1:7702:7702", "127.0.0.1:9092:9092", "127.0.0.1:5672:5672"]
     volumes: ["data-0:/var/lib/strandline", "key:/etc/strandline:ro"]
   broker-1:
     <<: *broker
     hostname: broker-1
     environment: {<<: *environment, STRAND_KAFKA: "0.0.0.0:9102", STRAND_ADVERTISE_KAFKA: "127.0.0.1:9102"}
-    ports: ["127.0.0.1:7710:7700", "127.0.0.1:7712:7702", "127.0.0.1:9102:9102"]
+    ports: ["127.0.0.1:7710:7700", "127.0.0.1:7712:7702", "127.0.0.1:9102:9102", "127.0.0.1:5682:5672"]
     volumes: ["data-1:/var/lib/strandline", "key:/etc/strandline:ro"]
   broker-2:
     <<: *broker
     hostname: broker-2
     environment: {<<: *environment, STRAND_KAFKA: "0.0.0.0:9112", STRAND_ADVERTISE_KAFKA: "127.0.0.1:9112"}
-    ports: ["127.0.0.1:7720:7700", "127.0.0.1:7722:7702", "127.0.0.1:9112:9112"]
+    ports: ["127.0.0.1:7720:7700", "127.0.0.1:7722:7702", "127.0.0.1:9112:9112", "127.0.0.1:5692:5672"]
     volumes: ["data-2:/var/lib/strandline", "key:/etc/strandline:ro"]
 
 volumes:

@@ -24,8 +24,9 @@ ENV STRAND_DATA=/var/lib/strandline/data \
     STRAND_GRPC=0.0.0.0:7700 \
     STRAND_PEER=0.0.0.0:7701 \
     STRAND_HTTP=0.0.0.0:7702 \
-    STRAND_KAFKA=0.0.0.0:9092
-EXPOSE 7700 7701 7702 9092
+    STRAND_KAFKA=0.0.0.0:9092 \
+    STRAND_AMQP=0.0.0.0:5672
+EXPOSE 5672 7700 7701 7702 9092
 STOPSIGNAL SIGTERM
 # Asks through the admin socket, which needs no login. Recovering a large volume may take long. Kubernetes ignores this.
 HEALTHCHECK --interval=10s --timeout=10s --start-period=1h CMD ["/strand", "security", "status"]

@@ -1,186 +1,34 @@
-//! The Kafka ports: one thread accepts connections and distributes them over the cores.
+//! The Kafka listener as the protocol of a port.
 
-use std::future::poll_fn;
-use std::io;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use broker::Broker;
-use futures_util::future::select_all;
-use kafka_listener::KafkaProtocolListener;
-use parking_lot::Mutex;
-use replication::Cores;
-use tls::BrokerTls;
-use tokio::net::TcpStream;
-use tokio::runtime::Handle;
+use kafka_listener::{KafkaListenerSettings, KafkaProtocolListener};
+use tls::{BrokerTls, Socket};
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
-use crate::connections::{ConnectionLimits, ConnectionSlot, Connections};
+use crate::client_port::PortProtocol;
+use crate::connections::ConnectionLimits;
 use crate::settings::Settings;
 
-/// The least time between two log lines about refused plaintext clients, which reconnect at once.
-const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(10);
+impl PortProtocol for KafkaProtocolListener {
+    const NAME: &'static str = "Kafka";
 
-/// A running Kafka port.
-pub(crate) struct KafkaServer {
-    stop: watch::Sender<bool>,
-    kafka: Arc<KafkaProtocolListener>,
-    /// The accept task, which owns the connection tasks.
-    serving: JoinSet<()>,
-}
-
-impl KafkaServer {
-    /// Accepts on the caller's runtime and serves on the cores. All ports but the first have a name.
-    pub(crate) fn start(
-        ports: Vec<(Option<Arc<str>>, TcpListener)>,
-        cores: &Cores,
-        broker: Arc<Broker>,
-        tls: &BrokerTls,
-        settings: &Settings,
-    ) -> io::Result<Self> {
-        let (stop, stopped) = watch::channel(false);
-        let watched = |(name, port)| Ok((name, tokio::net::TcpListener::from_std(port)?));
-        let ports = ports.into_iter().map(watched).collect::<io::Result<_>>()?;
-        let kafka = KafkaProtocolListener::new(broker, listener_settings(settings, tls));
-        let acceptor = Acceptor {
-            ports,
-            connections: Connections::new(ConnectionLimits::for_clients(settings.connections_max)),
-            cores: (0..cores.len())
-                .map(|core| cores.handle(core).clone())
-                .collect(),
-            service: Arc::new(KafkaPortService {
-                kafka: kafka.clone(),
-                tls: tls.clone(),
-                require_tls: settings.security.require_tls,
-                refusal_logged: Mutex::new(None),
-            }),
-        };
-        let mut serving = JoinSet::new();
-        serving.spawn(acceptor.serve(stopped));
-        Ok(Self {
-            stop,
-            kafka,
-            serving,
-        })
+    fn limits(connections_max: u64) -> ConnectionLimits {
+        ConnectionLimits::for_clients(connections_max)
     }
 
-    /// Waits until the accept task exits, which is a bug before `stop`. Returns the reason.
-    pub(crate) async fn failed(&mut self) -> String {
-        match self.serving.join_next().await {
-            Some(Err(error)) => error.to_string(),
-            Some(Ok(())) | None => "the Kafka port exited unexpectedly".to_owned(),
-        }
-    }
-
-    pub(crate) fn listener(&self) -> &Arc<KafkaProtocolListener> {
-        &self.kafka
-    }
-
-    /// Stops accepting and finishes the requests already received.
-    pub(crate) fn stop(&self) {
-        self.stop.send_replace(true);
-    }
-
-    /// Waits until the last connection is closed.
-    pub(crate) async fn closed(&mut self) {
-        if let Some(Err(error)) = self.serving.join_next().await {
-            tracing::error!(%error, "Kafka server task failed during shutdown");
-        }
-    }
-}
-
-struct Acceptor {
-    ports: Vec<(Option<Arc<str>>, tokio::net::TcpListener)>,
-    connections: Connections,
-    cores: Vec<Handle>,
-    service: Arc<KafkaPortService>,
-}
-
-impl Acceptor {
-    async fn serve(mut self, mut stopped: watch::Receiver<bool>) {
-        let mut tasks = JoinSet::new();
-        let mut cores = self.cores.iter().cycle();
-        let stop = stopped.clone();
-        let mut sweep = std::pin::pin!(self.connections.sweep(|_| false));
-        loop {
-            let ports = self.ports.iter();
-            let accepted =
-                select_all(ports.map(|(_, port)| Box::pin(self.connections.accept(port))));
-            let ((stream, slot), at) = tokio::select! {
-                (accepted, at, _) = accepted => (accepted, at),
-                Some(_) = tasks.join_next() => continue,
-                () = &mut sweep => continue,
-                // A dropped sender also means stop.
-                _ = stopped.wait_for(|stop| *stop) => break,
-            };
-            let name = self.ports.get(at).and_then(|(name, _)| name.clone());
-            // Poll this port last next time, so a flood on one port cannot starve the others.
-            self.ports.rotate_left(at + 1);
-            if let (Some(core), Ok(stream)) = (cores.next(), stream.into_std()) {
-                tasks.spawn_on(
-                    self.service.clone().serve(stream, name, slot, stop.clone()),
-                    core,
-                );
-            }
-        }
-        self.ports.clear();
-        while tasks.join_next().await.is_some() {}
-    }
-}
-
-/// What the connections of all Kafka ports share.
-struct KafkaPortService {
-    kafka: Arc<KafkaProtocolListener>,
-    tls: BrokerTls,
-    require_tls: bool,
-    refusal_logged: Mutex<Option<Instant>>,
-}
-
-impl KafkaPortService {
-    async fn serve(
+    fn serve_socket(
         self: Arc<Self>,
-        stream: std::net::TcpStream,
-        listener: Option<Arc<str>>,
-        slot: ConnectionSlot,
-        mut stopped: watch::Receiver<bool>,
-    ) {
-        let stream = match TcpStream::from_std(stream) {
-            Ok(stream) => stream,
-            Err(error) => return tracing::error!(%error, "a connection cannot be served"),
-        };
-        let socket = tokio::select! {
-            socket = slot.negotiate(self.tls.accept(stream)) => socket,
-            _ = stopped.wait_for(|stop| *stop) => None,
-        };
-        let Some(socket) = socket else { return };
-        if self.require_tls && !socket.is_encrypted() {
-            // A TCP health check sends nothing. Telling plaintext from TLS has waited for the first byte or the end.
-            if socket.has_more().await.unwrap_or(false) {
-                self.log_refusal(slot.client);
-            }
-            return;
-        }
-        let activity = slot.activity.clone();
-        let on_request = move || {
-            activity.complete_handshake();
-            activity.touch();
-        };
-        tokio::select! {
-            () = self.kafka.clone().serve(socket, listener, on_request, stopped) => {}
-            () = poll_fn(|context| slot.activity.poll_closed(context)) => {}
-        }
+        socket: Socket,
+        port_name: Option<Arc<str>>,
+        on_activity: impl Fn() + Send + Sync + 'static,
+        stopped: watch::Receiver<bool>,
+    ) -> impl Future<Output = ()> + Send {
+        self.serve(socket, port_name, on_activity, stopped)
     }
 
-    /// Kafka's protocol has no error for this, so the log is the only explanation.
-    fn log_refusal(&self, peer: SocketAddr) {
-        let mut logged = self.refusal_logged.lock();
-        if logged.is_some_and(|at| at.elapsed() < REFUSAL_LOG_INTERVAL) {
-            return;
-        }
-        *logged = Some(Instant::now());
-        drop(logged);
+    fn log_plaintext_refusal(peer: SocketAddr) {
         tracing::warn!(
             %peer,
             "refusing plaintext Kafka clients because of require_tls; set their security.protocol to SSL or SASL_SSL"
@@ -188,16 +36,13 @@ impl KafkaPortService {
     }
 }
 
-fn listener_settings(
-    settings: &Settings,
-    tls: &BrokerTls,
-) -> kafka_listener::KafkaListenerSettings {
+pub(crate) fn listener_settings(settings: &Settings, tls: &BrokerTls) -> KafkaListenerSettings {
     let bytes = usize::try_from(settings.kafka_request_bytes_max).unwrap_or(usize::MAX);
     let memory = usize::try_from(settings.request_bytes_max).unwrap_or(usize::MAX);
     let directory = std::path::absolute(&settings.data).unwrap_or_else(|_| settings.data.clone());
-    kafka_listener::KafkaListenerSettings {
+    KafkaListenerSettings {
         data_directory: directory.display().to_string(),
         tls: tls.clone(),
-        ..kafka_listener::KafkaListenerSettings::new(bytes, memory)
+        ..KafkaListenerSettings::new(bytes, memory)
     }
 }

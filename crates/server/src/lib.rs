@@ -1,11 +1,13 @@
 //! The broker process: settings, data directory, listeners, telemetry, health, shutdown.
 //!
 //! This crate wires the others together and alone reads flags, the environment and the config file. Request semantics
-//! belong to `broker`, protocols to `grpc-api` and `kafka-listener`.
+//! belong to `broker`, protocols to `grpc-api`, `kafka-listener` and `amqp-listener`.
 
 mod admin_socket;
 mod advertised;
+mod amqp;
 mod args;
+mod client_port;
 mod cluster;
 mod connections;
 mod data_directory;

@@ -1,5 +1,5 @@
 //! Renders `/metrics` in Prometheus text format: the counters of all crates, and broker, disk and process gauges. The
-//! number of series grows with topics only; per-partition series are at `/metrics/partitions`.
+//! number of series grows with topics only; per-partition and per-queue series are at `/metrics/partitions`.
 
 mod broker;
 mod disk;
@@ -7,6 +7,7 @@ mod groups;
 mod histograms;
 mod peers;
 mod process;
+mod queues;
 mod text;
 
 use std::path::Path;
@@ -52,6 +53,7 @@ impl Metrics {
         if let Some(broker) = shown.broker {
             // First, because it updates counters that are rendered below.
             broker::render(&mut text, &broker.figures());
+            queues::render(&mut text, &broker.queue_figures());
             let help = "1 while the cluster refuses what no rule allows.";
             let closed = u64::from(broker.is_closed());
             MetricWriter::begin(&mut text, "strandline_cluster_closed", "gauge", help)
@@ -70,11 +72,12 @@ impl Metrics {
     }
 }
 
-/// Renders the per-partition series.
+/// Renders the per-partition and per-queue series.
 pub(crate) fn render_partitions(broker: &Broker, lags: &[GroupLag]) -> String {
     let mut text = String::new();
     broker::render_partitions(&mut text, &broker.figures());
     groups::render_partitions(&mut text, lags);
+    queues::render_each(&mut text, &broker.queue_figures());
     text
 }
 

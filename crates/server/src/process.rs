@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! start   load keys ─ lock and count the start ─ bind ─ decide open or closed ─ serve HTTP ─ form or join the cluster
-//!         ─ open logs, votes, groups ─ serve gRPC, Kafka and the admin socket ─ ready
+//!         ─ open logs, votes, groups ─ serve gRPC, Kafka, AMQP and the admin socket ─ ready
 //! stop    not ready ─ transfer leaderships ─ stop accepting ─ drain requests ─ groups ─ peers ─ logs
 //!         ─ remove the admin socket ─ record the clean shutdown ─ unlock
 //! ```
@@ -40,6 +40,8 @@ pub struct ReadyBroker {
     pub id: u32,
     pub grpc: SocketAddr,
     pub kafka: SocketAddr,
+    /// `None` if the default port was taken.
+    pub amqp: Option<SocketAddr>,
     pub http: SocketAddr,
     pub data: PathBuf,
 }
@@ -50,6 +52,7 @@ impl ReadyBroker {
             id: settings.id,
             grpc: sockets.clients.grpc.address,
             kafka: sockets.clients.kafka.address,
+            amqp: sockets.clients.amqp.as_ref().map(|bound| bound.address),
             http: sockets.http.address,
             data: settings.data.clone(),
         }

@@ -46,13 +46,15 @@ pub fn run(args: BrokerArgs) -> Result<(), RunError> {
 
 fn print_ready(ready: &ReadyBroker) {
     let mut stdout = std::io::stdout();
+    let amqp = ready.amqp.map(|address| format!(", amqp {address}"));
     let printed = writeln!(
         stdout,
-        "strand broker {} ready: grpc {}, kafka {}, http {}, data {}",
+        "strand broker {} ready: grpc {}, kafka {}, http {}{}, data {}",
         ready.id,
         ready.grpc,
         ready.kafka,
         ready.http,
+        amqp.unwrap_or_default(),
         ready.data.display()
     );
     if let Err(error) = printed.and_then(|()| stdout.flush()) {

@@ -59,6 +59,8 @@ pub struct Settings {
     pub peer: ListenAddress,
     pub http: ListenAddress,
     pub kafka: ListenAddress,
+    /// `None` for the default address, which the broker does without if it is taken.
+    pub amqp: Option<ListenAddress>,
     pub advertise_grpc: Option<ListenAddress>,
     pub advertise_peer: Option<ListenAddress>,
     pub advertise_kafka: Option<ListenAddress>,
@@ -81,6 +83,7 @@ pub struct Settings {
     pub retention_check_interval: Duration,
     pub producer_expiry: Duration,
     pub offsets_retention: Duration,
+    pub amqp_consumer_timeout: Duration,
     pub scrub_interval: Duration,
     pub scrub_bytes_per_second: u64,
     pub message_bytes_max: u64,
@@ -133,6 +136,7 @@ impl Settings {
             peer: sources.value(&table::PEER)?,
             http: sources.value(&table::HTTP)?,
             kafka: sources.value(&table::KAFKA)?,
+            amqp: sources.optional(&table::AMQP)?,
             advertise_grpc: own.address(sources, &table::ADVERTISE_GRPC)?,
             advertise_peer: own.address(sources, &table::ADVERTISE_PEER)?,
             advertise_kafka: own.address(sources, &table::ADVERTISE_KAFKA)?,
@@ -152,6 +156,7 @@ impl Settings {
             retention_check_interval: sources.value(&table::RETENTION_CHECK_INTERVAL)?,
             producer_expiry: sources.value(&table::PRODUCER_EXPIRY)?,
             offsets_retention: sources.value(&table::OFFSETS_RETENTION)?,
+            amqp_consumer_timeout: sources.value(&table::AMQP_CONSUMER_TIMEOUT)?,
             scrub_interval: sources.value(&table::SCRUB_INTERVAL)?,
             scrub_bytes_per_second: sources.value(&table::SCRUB_BYTES_PER_SECOND)?,
             message_bytes_max,
@@ -196,6 +201,7 @@ impl Settings {
                 .values()
                 .map(|address| (table::KAFKA_LISTENERS.name, address)),
         );
+        listeners.extend(self.amqp.iter().map(|address| (table::AMQP.name, address)));
         for (at, (first, address)) in listeners.iter().enumerate() {
             let mut others = listeners.iter().skip(at + 1);
             let same = others.find(|(_, other)| address.port != 0 && other == address);

@@ -24,6 +24,9 @@ spec:
     - name: kafka
       port: 9092
       targetPort: kafka
+    - name: amqp
+      port: 5672
+      targetPort: amqp
 ---
 # The address for clients: any broker serves any request. It includes brokers that are not ready, because one unavailable
 # partition makes all its brokers unready while they still serve the others. Readiness gates updates and evictions.
@@ -42,3 +45,6 @@ spec:
     - name: kafka
       port: 9092
       targetPort: kafka
+    - name: amqp
+      port: 5672
+      targetPort: amqp

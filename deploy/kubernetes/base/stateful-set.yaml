@@ -117,6 +117,8 @@ spec:
               containerPort: 7702
             - name: kafka
               containerPort: 9092
+            - name: amqp
+              containerPort: 5672
           # All probes use the HTTP port: it needs neither TLS nor a login for them, and has its own connection limit.
           # Passes once the broker has recovered its data. Allows up to an hour.
           startupProbe:

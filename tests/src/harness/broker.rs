@@ -41,6 +41,7 @@ pub struct Broker {
 struct Addresses {
     grpc: String,
     kafka: String,
+    amqp: String,
     http: String,
 }
 
@@ -165,6 +166,11 @@ impl Broker {
         &self.addresses.kafka
     }
 
+    /// The address for AMQP clients, `host:port`.
+    pub fn amqp(&self) -> &str {
+        &self.addresses.amqp
+    }
+
     /// Its HTTP address, `host:port`.
     pub fn http(&self) -> &str {
         &self.addresses.http
@@ -244,7 +250,7 @@ fn command(plan: &Plan, data: &Path, log: &Path) -> Command {
         .open(log)
         .expect("the log file opens");
     command.arg("broker");
-    for listener in ["--grpc", "--kafka", "--http"] {
+    for listener in ["--grpc", "--kafka", "--amqp", "--http"] {
         if !plan.flags.iter().any(|flag| flag == listener) {
             command.args([listener, "127.0.0.1:0"]);
         }
@@ -285,7 +291,7 @@ fn first_line(stdout: ChildStdout) -> Result<String, RecvTimeoutError> {
     line.recv_timeout(TIMEOUT)
 }
 
-/// `strand broker 0 ready: grpc 127.0.0.1:7700, kafka 127.0.0.1:9092, http 127.0.0.1:7702, data ./strandline-data`
+/// `strand broker 0 ready: grpc 127.0.0.1:7700, kafka 127.0.0.1:9092, http 127.0.0.1:7702, amqp 127.0.0.1:5672, data …`
 fn parse_ready_line(line: &str) -> Option<Addresses> {
     let (_, listeners) = line
         .strip_prefix("strand broker ")?
@@ -299,6 +305,7 @@ fn parse_ready_line(line: &str) -> Option<Addresses> {
     Some(Addresses {
         grpc: of("grpc ")?,
         kafka: of("kafka ")?,
+        amqp: of("amqp ")?,
         http: of("http ")?,
     })
 }

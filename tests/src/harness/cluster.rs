@@ -65,6 +65,7 @@ pub(super) struct Ports {
     peer: u16,
     http: u16,
     kafka: u16,
+    amqp: u16,
 }
 
 impl Ports {
@@ -74,6 +75,7 @@ impl Ports {
             peer: free_port(),
             http: free_port(),
             kafka: free_port(),
+            amqp: free_port(),
         }
     }
 }
@@ -397,6 +399,11 @@ impl Cluster {
         self.member(id).address(|ports| ports.kafka)
     }
 
+    /// A broker's address for AMQP clients.
+    pub fn amqp(&self, id: u32) -> String {
+        self.member(id).address(|ports| ports.amqp)
+    }
+
     /// The address where other brokers reach it.
     pub fn peer(&self, id: u32) -> String {
         self.member(id).address(|ports| ports.peer)
@@ -434,8 +441,9 @@ impl Cluster {
             }
         };
         without_settings(&mut command);
+        // Earlier releases ignore these variables, and would refuse the flags.
+        command.env("STRAND_AMQP", self.amqp(id));
         if !member.host.starts_with("127.") {
-            // The last release ignores the variable, and would refuse the flag.
             command.env("STRAND_INSECURE", "true");
         }
         let log = File::options()

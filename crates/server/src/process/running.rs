@@ -4,22 +4,25 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use amqp_listener::AmqpProtocolListener;
 use broker::{Broker, SecuritySettings};
+use futures_util::future::OptionFuture;
+use kafka_listener::KafkaProtocolListener;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use tonic_health::server::HealthReporter;
 
 use super::sockets::ClientListeners;
 use super::{BrokerProcess, ReadyBroker};
 use crate::admin_socket::AdminSocket;
+use crate::client_port::ClientPortServer;
 use crate::cluster::{self, LocalMembership, PeerGossip};
 use crate::data_directory::StoredIdentity;
 use crate::grpc::GrpcServer;
 use crate::health::Health;
-use crate::kafka::KafkaServer;
 use crate::storage::Storage;
 use crate::wiring::{api_settings, broker_settings};
-use crate::{RunError, advertised, membership, security};
+use crate::{RunError, advertised, amqp, kafka, membership, security};
 
 /// How long the ready line waits for partitions. A damaged one never becomes ready, but the others still serve.
 const READY_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -28,7 +31,9 @@ const READY_WAIT_MAX: Duration = Duration::from_secs(30);
 pub(super) struct Running {
     broker: Arc<Broker>,
     grpc: GrpcServer,
-    kafka: KafkaServer,
+    kafka: ClientPortServer,
+    /// `None` if the default port was taken.
+    amqp: Option<ClientPortServer>,
     reporter: HealthReporter,
     streams: grpc_api::StreamStopper,
     /// Includes the admin socket's server, which thus serves until [`Running::stop`] returns.
@@ -63,14 +68,20 @@ impl Running {
             .into_iter()
             .chain(further)
             .collect();
-        let kafka = KafkaServer::start(ports, cores, broker.clone(), tls, settings)?;
+        let kafka_listener =
+            KafkaProtocolListener::new(broker.clone(), kafka::listener_settings(settings, tls));
+        let kafka = ClientPortServer::start(ports, cores, kafka_listener.clone(), tls, settings)?;
+        // Created without a port too, so that its metrics exist.
+        let amqp = AmqpProtocolListener::new(broker.clone(), amqp::listener_settings(settings));
+        let ports = listeners.amqp.map(|bound| vec![(None, bound.listener)]);
+        let amqp = ports.map(|ports| ClientPortServer::start(ports, cores, amqp, tls, settings));
         if let Some(admin_socket) = &process.admin_socket {
             let serve = admin_socket.serve(api.routes.clone(), settings.streams_per_connection_max);
             background.spawn_on(serve, cores.handle(0));
         }
         let probe = advertised::AddressProbe {
             broker: broker.clone(),
-            kafka: kafka.listener().clone(),
+            kafka: kafka_listener,
             tls: tls.clone(),
             require_tls: settings.security.require_tls,
         };
@@ -87,6 +98,7 @@ impl Running {
             broker,
             grpc,
             kafka,
+            amqp: amqp.transpose()?,
             reporter: api.health,
             streams: api.stop,
             _background: background,
@@ -119,7 +131,9 @@ impl Running {
 
     /// Waits until a server exits unexpectedly or the cluster rejects this broker.
     async fn failed(&mut self) -> RunError {
+        let amqp_failed = OptionFuture::from(self.amqp.as_mut().map(ClientPortServer::failed));
         tokio::select! {
+            Some(reason) = amqp_failed => RunError::Ended { reason },
             reason = self.grpc.failed() => RunError::Ended { reason },
             reason = self.kafka.failed() => RunError::Ended { reason },
             refused = self.broker.wait_until_rejected() => RunError::Rejected(refused),
@@ -133,6 +147,11 @@ impl Running {
         let deadline = Instant::now() + waited;
         process.health.stopping();
         grpc_api::set_serving(&self.reporter, false).await;
+        // AMQP connections end first: they need the queues to store their publishes and return their deliveries.
+        self.amqp.iter().for_each(ClientPortServer::stop);
+        let amqp_closed = OptionFuture::from(self.amqp.as_mut().map(ClientPortServer::closed));
+        let _ = timeout(waited / 4, amqp_closed).await;
+        self.amqp = None;
         // Requests that arrive meanwhile are served or forwarded to the new leaders.
         self.broker.leave(deadline).await;
         self.grpc.stop();

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use crate::RunError;
 use crate::listen::{BoundListener, bind};
 use crate::security::ExposedListener;
-use crate::settings::{Settings, table};
+use crate::settings::{ListenAddress, Settings, table};
+
+const AMQP_PORT_DEFAULT: u16 = 5672;
 
 /// The broker's listening sockets.
 pub(super) struct Sockets {
@@ -21,6 +23,8 @@ pub(super) struct ClientListeners {
     pub(super) kafka: BoundListener,
     /// Additional Kafka listeners, by name.
     pub(super) further: BTreeMap<String, BoundListener>,
+    /// `None` if the default port was taken.
+    pub(super) amqp: Option<BoundListener>,
 }
 
 impl Sockets {
@@ -40,6 +44,8 @@ impl Sockets {
             grpc,
             kafka,
             further,
+            // Last, so that any other listener may have its default port.
+            amqp: bind_amqp(settings)?,
         };
         Ok(Self {
             clients,
@@ -65,5 +71,22 @@ impl ClientListeners {
         [&self.grpc, &self.kafka]
             .into_iter()
             .chain(self.further.values())
+            .chain(&self.amqp)
     }
+}
+
+/// Only a configured address must be free: several brokers, or RabbitMQ, may share a machine.
+fn bind_amqp(settings: &Settings) -> Result<Option<BoundListener>, RunError> {
+    if let Some(address) = &settings.amqp {
+        return Ok(Some(bind(table::AMQP.name, address)?));
+    }
+    let address = ListenAddress {
+        host: "127.0.0.1".to_owned(),
+        port: AMQP_PORT_DEFAULT,
+    };
+    let bound = bind(table::AMQP.name, &address);
+    if let Err(error) = &bound {
+        tracing::warn!(%error, "the broker runs without an AMQP port");
+    }
+    Ok(bound.ok())
 }

@@ -45,6 +45,7 @@ fn certificate_names(settings: &Settings, host_name: String) -> Vec<String> {
         |address: &&ListenAddress| !address.ip().is_some_and(|ip| ip.is_unspecified());
     let addresses = (listened.into_iter())
         .chain(settings.kafka_listeners.values())
+        .chain(&settings.amqp)
         .chain(&settings.advertise_grpc)
         .chain(&settings.advertise_kafka)
         .chain(&settings.advertise_peer)

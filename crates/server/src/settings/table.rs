@@ -29,6 +29,7 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
     &PEER,
     &HTTP,
     &KAFKA,
+    &AMQP,
     &ADVERTISE_GRPC,
     &ADVERTISE_PEER,
     &ADVERTISE_KAFKA,
@@ -61,6 +62,7 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
     &RETENTION_CHECK_INTERVAL,
     &PRODUCER_EXPIRY,
     &OFFSETS_RETENTION,
+    &AMQP_CONSUMER_TIMEOUT,
     &SCRUB_INTERVAL,
     &SCRUB_BYTES_PER_SECOND,
     &MESSAGE_BYTES_MAX,
@@ -137,6 +139,15 @@ pub(crate) static KAFKA: Setting<Address> = Setting {
     default: Default::Is("127.0.0.1:9092"),
     variable_too: None,
     help: "Where Kafka's clients and tools connect. Port 0 lets the system choose.",
+};
+
+pub(crate) static AMQP: Setting<Address> = Setting {
+    name: "amqp",
+    placeholder: "HOST:PORT",
+    kind: Address { least_port: 0 },
+    default: Default::Unset("127.0.0.1:5672, or no AMQP port if that one is taken"),
+    variable_too: None,
+    help: "Where AMQP 0-9-1 clients connect, such as those of RabbitMQ. Port 0 lets the system choose.",
 };
 
 pub(crate) static ADVERTISE_GRPC: Setting<Template> = Setting {
@@ -329,6 +340,19 @@ pub(crate) static OFFSETS_RETENTION: Setting<Interval> = Setting {
     variable_too: None,
     help: "How long an unused consumer group and its committed offsets are kept. Also applies to offsets of topics \
            that its members no longer subscribe to.",
+};
+
+pub(crate) static AMQP_CONSUMER_TIMEOUT: Setting<Interval> = Setting {
+    name: "amqp_consumer_timeout",
+    placeholder: "DURATION",
+    kind: Interval {
+        least: Duration::from_secs(1),
+        most: Duration::from_secs(366 * 24 * 3600),
+    },
+    default: Default::Is("30min"),
+    variable_too: None,
+    help: "How long an AMQP client may leave a delivery unacknowledged. Then its consumer is cancelled, and its messages \
+           return to the queue. The queue argument x-consumer-timeout overrides this.",
 };
 
 pub(crate) static SCRUB_INTERVAL: Setting<Interval> = Setting {

@@ -60,6 +60,7 @@ fn without_any_source_the_documented_defaults_hold() {
     assert_eq!(settings.peer.to_string(), "127.0.0.1:7701");
     assert_eq!(settings.http.to_string(), "127.0.0.1:7702");
     assert_eq!(settings.kafka.to_string(), "127.0.0.1:9092");
+    assert_eq!(settings.amqp, None);
     assert_eq!(settings.advertise_grpc, None);
     assert!(settings.is_standalone());
     assert_eq!(settings.initial_brokers, 1);
@@ -181,6 +182,7 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("peer", &[&address]),
         ("http", &[&address]),
         ("kafka", &[&address]),
+        ("amqp", &[&address]),
         ("advertise_grpc", &[&address, &["x:0", "{host}:1"]]),
         ("advertise_peer", &[&address, &["x:0", "{hostname:1"]]),
         ("advertise_kafka", &[&address, &["x:0", "{hostname:1"]]),
@@ -219,6 +221,7 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("retention_check_interval", &[&duration, &["9ms", "367d"]]),
         ("producer_expiry", &[&duration, &["999ms", "367d", "18M"]]),
         ("offsets_retention", &[&duration, &["999ms", "3661d", "1M"]]),
+        ("amqp_consumer_timeout", &[&duration, &["999ms", "367d"]]),
         ("scrub_interval", &[&duration, &["9ms", "367d"]]),
         ("scrub_bytes_per_second", &[&bytes, &["65535", "65GiB"]]),
         ("message_bytes_max", &[&bytes, &["65535", "129MiB"]]),

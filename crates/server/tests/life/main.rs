@@ -31,6 +31,8 @@ fn settings(data: &Path, flags: &[&str]) -> Settings {
         "127.0.0.1:0",
         "--http",
         "127.0.0.1:0",
+        "--amqp",
+        "127.0.0.1:0",
         "--kafka",
         "127.0.0.1:0",
     ];

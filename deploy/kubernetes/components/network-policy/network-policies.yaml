@@ -1,4 +1,4 @@
-# Brokers may reach each other on every listener, and DNS. All other traffic is denied unless another policy allows it.
+# Brokers may reach each other on the gRPC, Kafka and peer ports, and DNS. All other traffic is denied unless another policy allows it.
 # Probes come from the node, which policies do not block.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -58,6 +58,7 @@ spec:
       ports:
         - port: grpc
         - port: kafka
+        - port: amqp
 ---
 # Monitoring: any pod in the namespace `monitoring`.
 apiVersion: networking.k8s.io/v1

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use super::failed;
 use crate::failure::CliError;
 
-/// The default ports of `strand broker`: gRPC, peers, HTTP, Kafka.
-const DEFAULT_PORTS: [u16; 4] = [7700, 7701, 7702, 9092];
+/// The default ports of `strand broker`: gRPC, peers, HTTP, Kafka, AMQP.
+const DEFAULT_PORTS: [u16; 5] = [7700, 7701, 7702, 9092, 5672];
 
 /// Port offset between consecutive brokers.
 const STEP: u16 = 10;
@@ -70,6 +70,7 @@ pub(super) struct DevBrokerAddresses {
     pub(super) peer: SocketAddr,
     pub(super) http: SocketAddr,
     pub(super) kafka: SocketAddr,
+    pub(super) amqp: SocketAddr,
 }
 
 /// Chooses distinct addresses for `brokers` brokers: the default ports plus 10 per broker, or any free port if one is
@@ -84,13 +85,14 @@ pub(super) fn addresses(brokers: u32) -> Result<Vec<DevBrokerAddresses>, CliErro
         };
         let mut chosen = Vec::new();
         for broker in 0..brokers {
-            let [grpc, peer, http, kafka] = DEFAULT_PORTS
+            let [grpc, peer, http, kafka, amqp] = DEFAULT_PORTS
                 .map(|wanted| choose(broker, wanted).unwrap_or_else(|| Err(out_of_ports())));
             chosen.push(DevBrokerAddresses {
                 grpc: grpc?,
                 peer: peer?,
                 http: http?,
                 kafka: kafka?,
+                amqp: amqp?,
             });
         }
         Ok(chosen)
@@ -126,9 +128,9 @@ mod tests {
         let chosen = addresses(5).unwrap();
         let all: BTreeSet<_> = chosen
             .iter()
-            .flat_map(|of| [of.grpc, of.peer, of.http, of.kafka])
+            .flat_map(|of| [of.grpc, of.peer, of.http, of.kafka, of.amqp])
             .collect();
-        assert_eq!(all.len(), 20);
+        assert_eq!(all.len(), 25);
         assert!(all.iter().all(|address| address.ip().is_loopback()));
     }
 }

@@ -166,8 +166,8 @@ impl Supervisor {
         for (place, id) in self.places.iter().zip(0u32..) {
             let pid = self.running.get(&id).map_or(0, DevBroker::pid);
             write_line(&format!(
-                "broker {id}: grpc {}, kafka {}, http {}, process {pid}",
-                place.grpc, place.kafka, place.http
+                "broker {id}: grpc {}, kafka {}, http {}, amqp {}, process {pid}",
+                place.grpc, place.kafka, place.http, place.amqp
             ))?;
         }
         write_line(&format!("all ready; {}", self.fate))?;
@@ -246,6 +246,7 @@ fn arguments(
         format!("--grpc={}", place.grpc),
         format!("--http={}", place.http),
         format!("--kafka={}", place.kafka),
+        format!("--amqp={}", place.amqp),
     ];
     if places.len() > 1 {
         arguments.push(format!("--peer={}", place.peer));

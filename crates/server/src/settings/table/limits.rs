@@ -48,8 +48,8 @@ pub(crate) static REQUEST_BYTES_MAX: Setting<Bytes> = Setting {
     },
     variable_too: None,
     help: "The memory for incoming requests over all connections of a port; further requests wait. Half of it is for \
-           messages, and must hold two; half for gRPC flow-control windows, and for Kafka requests in \
-           progress and unsent responses.",
+           messages, and must hold two; half for gRPC flow-control windows, for Kafka requests in \
+           progress, AMQP transactions, and unsent responses.",
 };
 
 pub(crate) static PRODUCE_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
@@ -130,7 +130,7 @@ pub(crate) static CONNECTIONS_MAX: Setting<Count> = Setting {
     },
     default: Default::Is("4096"),
     variable_too: None,
-    help: "How many connections may be open at a time, on the gRPC port and on the Kafka ports each. At the limit an \
+    help: "How many connections may be open at a time, on the gRPC, Kafka and AMQP ports each. At the limit an \
            idle one is closed, or one of a host with over a quarter of them; otherwise the new one is refused.",
 };
 

@@ -72,7 +72,7 @@ pub(crate) static REQUIRE_TLS: Setting<Switch> = Setting {
     kind: Switch,
     default: Default::Is("false"),
     variable_too: None,
-    help: "Whether the gRPC and Kafka ports refuse plaintext, except for health checks. Otherwise each serves both \
+    help: "Whether the gRPC, Kafka and AMQP ports refuse plaintext, except for health checks. Otherwise each serves both \
            TLS and plaintext. Set it only once all clients use TLS and all brokers have the cluster key.",
 };
 
