@@ -4,6 +4,7 @@
 //! parts.
 
 mod metadata_refusal;
+mod queue;
 
 use broker::{
     At, COMMIT_METADATA_BYTES_MAX, ChangeError, CommitError, DeleteRecordsError, Explain,
@@ -15,6 +16,7 @@ use rpc::{Reason, v1};
 
 use crate::forward::ForwardTarget;
 pub(crate) use metadata_refusal::access;
+pub(crate) use queue::{queue, topology};
 
 pub(crate) fn partition(failed: &At<PartitionError>) -> v1::Error {
     not_serving(failed, &failed.error)
@@ -96,6 +98,7 @@ pub(crate) fn produce(failed: &At<ProduceBatchError>) -> v1::Error {
                 .with("expected", expected)
                 .with("actual", actual),
         },
+        ProduceBatchError::InternalTopic => said(Reason::InvalidTopicName),
         ProduceBatchError::NoSpace { needed, free } => said(Reason::NoSpace)
             .with("needed", needed)
             .with("free", free),
@@ -146,6 +149,7 @@ pub(crate) fn delete_records(failed: &At<DeleteRecordsError>) -> v1::Error {
         } => said(Reason::OffsetAboveLogEnd)
             .with("offset", wanted)
             .with("high_watermark", high_watermark),
+        DeleteRecordsError::InternalTopic => said(Reason::InvalidTopicName),
         DeleteRecordsError::NoSpace { needed, free } => said(Reason::NoSpace)
             .with("needed", needed)
             .with("free", free),
@@ -178,6 +182,10 @@ pub(crate) fn group(error: &GroupError) -> v1::Error {
         GroupError::OtherProtocol { group, spoken } => {
             said(Reason::OtherGroupProtocol, group).with("protocol", spoken.as_str())
         }
+        GroupError::OtherKind { group, kind } => {
+            said(Reason::OtherGroupProtocol, group).with("protocol", kind.as_str())
+        }
+        GroupError::QueueFailed { group, .. } => said(Reason::OutcomeUnknown, group),
         GroupError::HasMembers { group } => said(Reason::GroupHasMembers, group),
         GroupError::TooManyMembers { group, limit }
         | GroupError::CoordinatorFull { group, limit, .. }

@@ -6,19 +6,23 @@ use tonic_health::server::HealthReporter;
 
 use crate::cluster::ClusterService;
 use crate::consumer::ConsumerService;
+use crate::exchange::ExchangeService;
 use crate::group::GroupService;
 use crate::producer::ProducerService;
+use crate::queue::QueueService;
 use crate::security::SecurityService;
 use crate::topic::TopicService;
 use rpc::v1::cluster_server::ClusterServer;
 use rpc::v1::consumer_server::ConsumerServer;
+use rpc::v1::exchange_server::ExchangeServer;
 use rpc::v1::group_server::GroupServer;
 use rpc::v1::producer_server::ProducerServer;
+use rpc::v1::queue_server::QueueServer;
 use rpc::v1::security_server::SecurityServer;
 use rpc::v1::topic_server::TopicServer;
 
 /// The health service names. The empty one means the whole server.
-pub const SERVICES: [&str; 7] = [
+pub const SERVICES: [&str; 9] = [
     "",
     ProducerServer::<ProducerService>::NAME,
     ConsumerServer::<ConsumerService>::NAME,
@@ -26,6 +30,8 @@ pub const SERVICES: [&str; 7] = [
     TopicServer::<TopicService>::NAME,
     ClusterServer::<ClusterService>::NAME,
     SecurityServer::<SecurityService>::NAME,
+    QueueServer::<QueueService>::NAME,
+    ExchangeServer::<ExchangeService>::NAME,
 ];
 
 /// Health name for liveness probes: SERVING while the process responds.

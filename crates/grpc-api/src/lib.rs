@@ -5,6 +5,8 @@
 //!   ├─ producer   session: batches in, results out in order ◀── unary calls and streams alike
 //!   ├─ consumer   fetch, subscribe, list offsets; plain: stored batches to records
 //!   ├─ group      consumer groups, at their coordinators
+//!   ├─ queue      work queues: sending, leases, dead letters
+//!   ├─ exchange   AMQP's exchanges, bindings, vhosts, policies, connections
 //!   ├─ topic      topics, partitions, deleting records
 //!   ├─ cluster    the cluster, its brokers, where partitions are
 //!   └─ security   users, tokens, rules, quotas, the report
@@ -15,12 +17,14 @@
 //! The crate translates between protobuf and broker types. It binds no socket and does not know Kafka's protocol.
 
 mod access;
+mod amqp_fields;
 mod broken_message;
 mod bulk;
 mod cluster;
 mod codec_jobs;
 mod consumer;
 mod deadline;
+mod exchange;
 mod failure;
 mod forward;
 #[doc(hidden)]
@@ -30,8 +34,10 @@ mod health;
 mod meters;
 mod permit_body;
 mod producer;
+mod queue;
 mod routes;
 mod security;
+mod served;
 mod settings;
 mod stop;
 mod topic;

@@ -6,8 +6,10 @@ use broker::Broker;
 use model::Clock;
 use rpc::v1::cluster_server::ClusterServer;
 use rpc::v1::consumer_server::ConsumerServer;
+use rpc::v1::exchange_server::ExchangeServer;
 use rpc::v1::group_server::GroupServer;
 use rpc::v1::producer_server::ProducerServer;
+use rpc::v1::queue_server::QueueServer;
 use rpc::v1::security_server::SecurityServer;
 use rpc::v1::topic_server::TopicServer;
 use tonic::service::Routes;
@@ -20,10 +22,12 @@ use crate::bulk::{Bulk, BulkConsume, BulkProduce};
 use crate::cluster::ClusterService;
 use crate::codec_jobs::CodecJobs;
 use crate::consumer::ConsumerService;
+use crate::exchange::ExchangeService;
 use crate::forward::Forwarder;
 use crate::group::{GroupLags, GroupService};
 use crate::health::set_serving;
 use crate::producer::ProducerService;
+use crate::queue::QueueService;
 use crate::security::SecurityService;
 use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
 use crate::stop::StreamStopper;
@@ -123,12 +127,16 @@ fn services(
         forward,
         settings.tls.clone(),
     ));
+    let queue = Arc::new(QueueService::new(broker(), stop(), settings));
+    let exchange = Arc::new(ExchangeService::new(broker()));
     let routes = Routes::new(access.guard(Bulk::new(produce, limited!(ProducerServer, producer))))
         .add_service(access.guard(Bulk::new(consume, limited!(ConsumerServer, consumer))))
         .add_service(access.guard(limited!(GroupServer, group)))
         .add_service(access.guard(limited!(TopicServer, topic)))
         .add_service(access.guard(limited!(ClusterServer, cluster)))
-        .add_service(access.guard(limited!(SecurityServer, security)));
+        .add_service(access.guard(limited!(SecurityServer, security)))
+        .add_service(access.guard(limited!(QueueServer, queue)))
+        .add_service(access.guard(limited!(ExchangeServer, exchange)));
     (routes, lags)
 }
 

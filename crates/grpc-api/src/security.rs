@@ -146,7 +146,3 @@ fn each<W, M>(
     let read = |(at, one)| read(one).map_err(|error| error.within(format!("{field}[{at}]")));
     elements.iter().enumerate().map(read).collect()
 }
-
-fn count(count: u64) -> i64 {
-    i64::try_from(count).unwrap_or(i64::MAX)
-}

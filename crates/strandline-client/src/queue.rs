@@ -271,7 +271,12 @@ impl WorkQueue {
         results: Vec<v1::LeaseResult>,
     ) -> Result<EntryOutcomes, CallError> {
         let results = self.client.checked(wire::each(leases.len(), results))?;
-        Ok(results.into_iter().map(|one| outcome(one.error)).collect())
+        let outcomes: Vec<_> = results.into_iter().map(|one| outcome(one.error)).collect();
+        let mut refusals = outcomes.iter().filter_map(|one| one.as_ref().err());
+        if refusals.any(Refusal::should_fail_over) {
+            self.client.fail_over_from(&self.client.address());
+        }
+        Ok(outcomes)
     }
 }
 

@@ -162,6 +162,14 @@ impl GrpcCaller {
         self.identity.may(Operation::Describe, topic)
     }
 
+    /// Runs one of [`Caller`]'s checks and converts its refusal.
+    pub(crate) fn require(
+        &self,
+        check: impl FnOnce(&Caller) -> Result<(), AccessDenied>,
+    ) -> Result<(), v1::Error> {
+        check(&self.identity).map_err(|refusal| self.refusal(&refusal))
+    }
+
     /// The error for a failed check. The cluster may have closed since the call was admitted.
     pub(crate) fn refusal(&self, refusal: &AccessDenied) -> v1::Error {
         if self.route == CallRoute::FromUnverifiedBroker {

@@ -13,7 +13,7 @@ pub(super) enum GrpcRight {
     Admitted,
     /// This operation on the cluster.
     Cluster(Operation),
-    /// The caller is admitted, and the handler checks the topics and groups that the request names.
+    /// The caller is admitted, and the handler checks the topics, groups, queues and exchanges that the request names.
     PerResource,
 }
 
@@ -48,6 +48,8 @@ const RULES: &[(&str, &[GrpcMethodRule])] = &[
     ("strandline.v1.Topic", TOPIC),
     ("strandline.v1.Cluster", CLUSTER),
     ("strandline.v1.Security", SECURITY),
+    ("strandline.v1.Queue", QUEUE),
+    ("strandline.v1.Exchange", EXCHANGE),
     ("grpc.health.v1.Health", HEALTH),
     ("grpc.reflection.v1.ServerReflection", REFLECTION),
     ("grpc.reflection.v1alpha.ServerReflection", REFLECTION),
@@ -120,6 +122,44 @@ const SECURITY: &[GrpcMethodRule] = &[
     rule("UpdateRules", Cluster(Alter)),
     rule("ListQuotas", Cluster(DescribeConfigs)),
     rule("UpdateQuotas", Cluster(AlterConfigs)),
+];
+
+const QUEUE: &[GrpcMethodRule] = &[
+    limited("Send", ProduceBytes),
+    limited("Take", FetchBytes),
+    limited("ListDeadLetters", FetchBytes),
+    rule("Acknowledge", PerResource),
+    rule("ExtendLease", PerResource),
+    rule("Release", PerResource),
+    rule("Reject", PerResource),
+    rule("Receive", PerResource),
+    rule("CreateQueue", PerResource),
+    rule("DeleteQueue", PerResource),
+    rule("ListQueues", PerResource),
+    rule("DescribeQueue", PerResource),
+    rule("PurgeQueue", PerResource),
+    rule("Redrive", PerResource),
+    rule("DeleteDeadLetters", PerResource),
+];
+
+const EXCHANGE: &[GrpcMethodRule] = &[
+    limited("Publish", ProduceBytes),
+    rule("CreateExchange", PerResource),
+    rule("DeleteExchange", PerResource),
+    rule("ListExchanges", PerResource),
+    rule("DescribeExchange", PerResource),
+    rule("Bind", PerResource),
+    rule("Unbind", PerResource),
+    rule("ListBindings", PerResource),
+    rule("ExplainRoute", PerResource),
+    rule("ListVhosts", Cluster(Describe)),
+    rule("ListPolicies", Cluster(Describe)),
+    rule("ListConnections", Cluster(Describe)),
+    rule("CreateVhost", Cluster(Alter)),
+    rule("DeleteVhost", Cluster(Alter)),
+    rule("SetPolicy", Cluster(Alter)),
+    rule("DeletePolicy", Cluster(Alter)),
+    rule("CloseConnection", Cluster(Alter)),
 ];
 
 const HEALTH: &[GrpcMethodRule] = &[rule("Check", Nothing), rule("Watch", Nothing)];

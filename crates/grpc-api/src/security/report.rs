@@ -8,9 +8,9 @@ use model::BrokerId;
 use rpc::v1;
 use tokio::time::timeout;
 
-use super::{SecurityService, count, not_changed};
+use super::{SecurityService, not_changed};
 use crate::forward::Forwarder;
-use crate::topic::describe::broker_id;
+use crate::topic::describe::{broker_id, count};
 
 /// How long the report waits for another broker.
 const REPORT_WAIT_MAX: Duration = Duration::from_secs(3);
@@ -64,8 +64,7 @@ impl SecurityService {
         let Some(forward) = forward else {
             return report;
         };
-        let others = self.members().map(|member| member.id);
-        let others: Vec<_> = others.filter(|id| *id != here).collect();
+        let others: Vec<_> = self.others().iter().map(|member| member.id).collect();
         let answers = join_all(others.iter().map(|id| report_of(&forward, *id))).await;
         for (id, answer) in others.into_iter().zip(answers) {
             match answer {

@@ -4,7 +4,8 @@ use broker::{AccessChange, Caller};
 use model::access::{Permission, Principal, RuleFilter};
 use rpc::{InvalidField, access, v1};
 
-use super::{SecurityService, count, each};
+use super::{SecurityService, each};
+use crate::topic::describe::count;
 
 const PAGE_SIZE: usize = 10_000;
 

@@ -39,7 +39,7 @@ impl SecurityService {
         pending.map(|(member, _)| member.id).collect()
     }
 
-    fn others(&self) -> Vec<BrokerOverview> {
+    pub(super) fn others(&self) -> Vec<BrokerOverview> {
         let here = self.broker.settings().identity.broker;
         self.members().filter(|member| member.id != here).collect()
     }

@@ -1,4 +1,6 @@
-//! Topic pagination. A token holds the previous page's last name, so it survives creations and deletions.
+//! Pagination. A token holds the previous page's last name, so it survives creations and deletions.
+
+use std::fmt::Display;
 
 use model::TopicName;
 use rpc::{InvalidField, v1};
@@ -15,29 +17,35 @@ pub(crate) struct Page {
 
 /// Checks size and token.
 pub(crate) fn read(request: &v1::ListTopicsRequest) -> Result<Page, InvalidField> {
-    let asked = usize::try_from(request.page_size)
-        .map_err(|_| InvalidField::new("page_size", request.page_size, "0 to 1000"))?;
-    let size = match asked {
-        0 => PAGE_SIZE_MAX,
-        asked => asked.min(PAGE_SIZE_MAX),
-    };
-    let after =
-        match request.page_token.as_str() {
-            "" => None,
-            token => {
-                let name = token.strip_prefix(TOKEN_PREFIX);
-                let name = name.and_then(|name| TopicName::new(name).ok());
-                let expected = "the `next_page_token` of the page before, or nothing";
-                Some(name.ok_or_else(|| {
-                    InvalidField::new("page_token", token.escape_debug(), expected)
-                })?)
-            }
-        };
-    Ok(Page { after, size })
+    Ok(Page {
+        size: size(request.page_size)?,
+        after: position(&request.page_token, |name| TopicName::new(name).ok())?,
+    })
+}
+
+pub(crate) fn size(asked: i32) -> Result<usize, InvalidField> {
+    match usize::try_from(asked) {
+        Ok(0) => Ok(PAGE_SIZE_MAX),
+        Ok(asked) => Ok(asked.min(PAGE_SIZE_MAX)),
+        Err(_) => Err(InvalidField::new("page_size", asked, "0 to 1000")),
+    }
+}
+
+/// What [`token`] was given; `None` for the first page.
+pub(crate) fn position<T>(
+    token: &str,
+    parse: impl FnOnce(&str) -> Option<T>,
+) -> Result<Option<T>, InvalidField> {
+    if token.is_empty() {
+        return Ok(None);
+    }
+    let expected = "the `next_page_token` of the page before, or nothing";
+    let position = token.strip_prefix(TOKEN_PREFIX).and_then(parse).map(Some);
+    position.ok_or_else(|| InvalidField::new("page_token", token.escape_debug(), expected))
 }
 
 /// The token of the page that follows this name.
-pub(crate) fn token(last: &TopicName) -> String {
+pub(crate) fn token(last: &impl Display) -> String {
     format!("{TOKEN_PREFIX}{last}")
 }
 

@@ -23,7 +23,7 @@ use crate::settings::Settings;
 use crate::tracked_stream::ConnectedClient;
 
 /// Client-streaming methods. All other methods hold their message's memory until they respond.
-const STREAMS: [&str; 2] = ["/ProduceStream", "/Subscribe"];
+const STREAMS: [&str; 3] = ["/ProduceStream", "/Subscribe", "/Receive"];
 
 /// Health checks are cheap and exempt from `calls_max`.
 const HEALTH_CHECK_PATH: &str = "/grpc.health.v1.Health/Check";

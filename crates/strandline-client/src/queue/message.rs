@@ -51,8 +51,10 @@ pub struct LeasedMessage {
     pub message: QueueMessage,
     /// Settles this delivery, at any broker and from any process.
     pub lease: String,
-    /// The lease's length. It began before the message arrived.
+    /// The length that the lease began with.
     pub lease_duration: Duration,
+    /// What remained of it when the broker read the message.
+    pub lease_left: Duration,
     /// The failed deliveries so far, plus 1.
     pub attempt: u64,
     /// Whether a client may have seen the message before.
@@ -119,6 +121,7 @@ impl LeasedMessage {
             message: QueueMessage::read(leased.message)?,
             lease: leased.lease,
             lease_duration: wire::duration("lease_ms", leased.lease_ms)?,
+            lease_left: wire::duration("lease_left_ms", leased.lease_left_ms)?,
             attempt: wire::count("attempt", leased.attempt)?,
             is_redelivered: leased.redelivered,
         })

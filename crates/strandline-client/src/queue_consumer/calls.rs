@@ -16,7 +16,7 @@ const PATIENCE_MAX: Duration = Duration::from_secs(5);
 
 /// How a lease ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum LeaseEnding {
+pub(super) enum LeaseVerdict {
     Acknowledge,
     Release(Option<Duration>),
     ReleaseUncounted,
@@ -61,7 +61,7 @@ pub(super) async fn renew(
 pub(super) async fn settle(
     queue: WorkQueue,
     mut leases: Vec<String>,
-    ending: LeaseEnding,
+    ending: LeaseVerdict,
     lease: Duration,
 ) {
     let started = Instant::now();
@@ -94,13 +94,13 @@ pub(super) async fn settle(
 async fn call(
     queue: &WorkQueue,
     leases: &[String],
-    ending: LeaseEnding,
+    ending: LeaseVerdict,
 ) -> Result<EntryOutcomes, CallError> {
     match ending {
-        LeaseEnding::Acknowledge => queue.acknowledge(leases).await,
-        LeaseEnding::Release(delay) => queue.release(leases, delay).await,
-        LeaseEnding::ReleaseUncounted => queue.release_uncounted(leases).await,
-        LeaseEnding::Reject => queue.reject(leases).await,
+        LeaseVerdict::Acknowledge => queue.acknowledge(leases).await,
+        LeaseVerdict::Release(delay) => queue.release(leases, delay).await,
+        LeaseVerdict::ReleaseUncounted => queue.release_uncounted(leases).await,
+        LeaseVerdict::Reject => queue.reject(leases).await,
     }
 }
 

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 use super::HandlerError;
-use super::calls::{self, LeaseEnding};
+use super::calls::{self, LeaseVerdict};
 use super::leases::HeldLeases;
 use super::stream::{ReceiveEvent, ReceiveStopper};
 use crate::call_error::CallError;
@@ -32,9 +32,9 @@ pub(super) struct QueueDriver<H> {
     handler: Arc<H>,
     leases: HeldLeases,
     /// Each yields its lease and how to end it; `None` if it was cancelled.
-    handlers: JoinSet<(String, Option<LeaseEnding>)>,
+    handlers: JoinSet<(String, Option<LeaseVerdict>)>,
     renewals: JoinSet<LeaseRenewal>,
-    unsettled: BTreeMap<LeaseEnding, Vec<String>>,
+    unsettled: BTreeMap<LeaseVerdict, Vec<String>>,
     settlements: JoinSet<()>,
 }
 
@@ -158,7 +158,7 @@ where
         }
     }
 
-    fn on_handled(&mut self, lease: String, ending: Option<LeaseEnding>) {
+    fn on_handled(&mut self, lease: String, ending: Option<LeaseVerdict>) {
         self.leases.finished(&lease);
         match ending {
             Some(ending) => self.unsettled.entry(ending).or_default().push(lease),
@@ -170,7 +170,7 @@ where
     }
 
     fn return_waiting(&mut self) {
-        let returned = self.unsettled.entry(LeaseEnding::ReleaseUncounted);
+        let returned = self.unsettled.entry(LeaseVerdict::ReleaseUncounted);
         returned.or_default().extend(self.leases.take_waiting());
     }
 
@@ -211,15 +211,15 @@ pub(super) async fn while_leased<T>(
 }
 
 /// `result` is `None` after a panic, which the panic hook has reported.
-fn ending_for(lease: &str, result: Option<Result<(), HandlerError>>) -> LeaseEnding {
+fn ending_for(lease: &str, result: Option<Result<(), HandlerError>>) -> LeaseVerdict {
     match result {
-        Some(Ok(())) => LeaseEnding::Acknowledge,
-        Some(Err(HandlerError::Reject)) => LeaseEnding::Reject,
-        Some(Err(HandlerError::RetryAfter(delay))) => LeaseEnding::Release(Some(delay)),
+        Some(Ok(())) => LeaseVerdict::Acknowledge,
+        Some(Err(HandlerError::Reject)) => LeaseVerdict::Reject,
+        Some(Err(HandlerError::RetryAfter(delay))) => LeaseVerdict::Release(Some(delay)),
         Some(Err(HandlerError::Failed(error))) => {
             tracing::warn!(lease, %error, "the handler failed, releasing its message");
-            LeaseEnding::Release(None)
+            LeaseVerdict::Release(None)
         }
-        None => LeaseEnding::Release(None),
+        None => LeaseVerdict::Release(None),
     }
 }

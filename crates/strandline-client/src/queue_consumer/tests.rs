@@ -31,6 +31,7 @@ fn holding(names: &[&str], now: Instant) -> HeldLeases {
             message,
             lease: (*name).to_owned(),
             lease_duration: LEASE,
+            lease_left: LEASE,
             attempt: 1,
             is_redelivered: false,
         };

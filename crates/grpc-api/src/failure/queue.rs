@@ -1,0 +1,47 @@
+//! Maps the errors of queues and of their topology.
+
+use broker::{QueueError, QueuePath, TopologyError, TopologyErrorKind};
+use rpc::{Reason, v1};
+
+use super::{change, reworded};
+
+pub(crate) fn queue(error: QueueError) -> v1::Error {
+    let said = |reason| v1::Error::new(reason, error.to_string());
+    let of = |reason, queue: &QueuePath| {
+        let said = said(reason).with("vhost", &queue.vhost);
+        said.with("queue", &queue.name)
+    };
+    match &error {
+        QueueError::Topology(refusal) => topology(refusal.clone()),
+        QueueError::NotEnabled(cause) => reworded(change(cause), &error),
+        QueueError::Deleted { queue } => of(Reason::UnknownQueue, queue),
+        QueueError::ExclusiveConsumer { queue } => of(Reason::QueueLocked, queue),
+        QueueError::QueueFull { queue } => of(Reason::QueueFull, queue),
+        QueueError::Unsupported { queue, .. } => of(Reason::UnsupportedByQueue, queue),
+        QueueError::TooLarge { bytes, limit } => said(Reason::MessageTooLarge)
+            .with("bytes", bytes)
+            .with("limit", limit),
+        QueueError::NoSpace { .. } => said(Reason::NoSpace),
+        QueueError::Refused { .. } => said(Reason::RefusedByTopic),
+        QueueError::SessionLost | QueueError::Unavailable { .. } => said(Reason::NotReady),
+        QueueError::OutcomeUnknown { .. } => said(Reason::OutcomeUnknown),
+    }
+}
+
+pub(crate) fn topology(error: TopologyError) -> v1::Error {
+    let reason = match error.kind {
+        TopologyErrorKind::UnknownVhost => Reason::UnknownVhost,
+        TopologyErrorKind::UnknownQueue => Reason::UnknownQueue,
+        TopologyErrorKind::UnknownExchange => Reason::UnknownExchange,
+        TopologyErrorKind::Inequivalent => Reason::DeclaredDifferently,
+        TopologyErrorKind::InvalidArgument | TopologyErrorKind::UnknownExchangeType => {
+            Reason::InvalidAmqpArgument
+        }
+        TopologyErrorKind::Reserved => Reason::ReservedName,
+        TopologyErrorKind::Locked => Reason::QueueLocked,
+        TopologyErrorKind::InUse => Reason::StillInUse,
+        TopologyErrorKind::OtherKind => Reason::NameInUse,
+        TopologyErrorKind::OverLimit => Reason::TopologyLimit,
+    };
+    v1::Error::new(reason, error.text)
+}

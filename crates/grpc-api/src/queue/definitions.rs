@@ -1,0 +1,189 @@
+//! Creates, lists, describes, purges and deletes queues.
+
+use std::sync::Arc;
+
+use broker::{QueueDeclaration, QueueDefinition, QueueStorage, WantedStorage};
+use model::access::{Operation, Resource};
+use rpc::{Reason, v1};
+
+use super::arguments::RequestedArguments;
+use super::listing::{SCAN_STEP, first_page, refresh_vhost, scan};
+use super::{QueueService, describe};
+use crate::access::GrpcCaller;
+use crate::topic::describe::count;
+use crate::topic::page;
+use crate::{amqp_fields, failure};
+
+impl QueueService {
+    pub(super) async fn declare(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::CreateQueueRequest,
+    ) -> Result<v1::CreateQueueResponse, v1::Error> {
+        amqp_fields::name("name", &request.name)?;
+        amqp_fields::check_new_name("name", &request.name)?;
+        let path = amqp_fields::queue_path(&request.vhost, &request.name)?;
+        let (is_durable, is_auto_delete) = (!request.transient, request.auto_delete);
+        let requested = RequestedArguments::read(request)?;
+        // Nothing of the lookup shows before the check below.
+        let refreshed = self.broker.refresh_topology().await;
+        refreshed.map_err(failure::queue)?;
+        let existing = self.broker.topology(|known| {
+            let queue = known.queue(&path.vhost, &path.name).ok()?;
+            Some(queue.declared.arguments.clone())
+        });
+        let declaration = QueueDeclaration {
+            path,
+            is_durable,
+            is_auto_delete,
+            owner: None,
+            arguments: requested.completed(existing.as_ref()),
+            share_group: None,
+        };
+        caller.require(|who| who.check_declare(&declaration))?;
+        if existing.is_none() {
+            admit_new(caller, &declaration)?;
+        }
+        let change = caller.begin_change(format!("created {}", audited(&declaration)));
+        let declared = self.broker.declare_queue(declaration).await;
+        let change = change.unless(matches!(declared, Ok((_, false))));
+        let (queue, created) = change.finish_with(declared.map_err(failure::queue))?;
+        let queue = Some(describe::info(&queue, None));
+        Ok(v1::CreateQueueResponse { queue, created })
+    }
+
+    pub(super) async fn remove(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::DeleteQueueRequest,
+    ) -> Result<v1::DeleteQueueResponse, v1::Error> {
+        let queue = self
+            .find(caller, Operation::Delete, &request.vhost, &request.queue)
+            .await?;
+        if let Some(group) = &queue.declared.share_group {
+            caller.check_now(Operation::Delete, Resource::group(group))?;
+        }
+        if let QueueStorage::Stream {
+            topic,
+            is_own: true,
+            ..
+        } = &queue.storage
+        {
+            caller.check_now(Operation::Delete, Resource::topic(topic.as_str()))?;
+            caller.charge_topic_change(1)?;
+        }
+        let change = caller.begin_change(format!("deleted {}", audited(&queue.declared)));
+        let deleted = self
+            .broker
+            .delete_queue(&queue, request.if_unused, request.if_empty);
+        let messages = count(change.finish_with(deleted.await.map_err(failure::queue))?);
+        Ok(v1::DeleteQueueResponse { messages })
+    }
+
+    pub(super) async fn purge(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::PurgeQueueRequest,
+    ) -> Result<v1::PurgeQueueResponse, v1::Error> {
+        let queue = self
+            .find(caller, Operation::Read, &request.vhost, &request.queue)
+            .await?;
+        let change = caller.begin_change(format!("purged {}", audited(&queue.declared)));
+        let purged = self.broker.purge_queue(&queue).await;
+        let messages = count(change.finish_with(purged.map_err(failure::queue))?);
+        Ok(v1::PurgeQueueResponse { messages })
+    }
+
+    pub(super) async fn status(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::DescribeQueueRequest,
+    ) -> Result<v1::DescribeQueueResponse, v1::Error> {
+        // A deletion or a policy that another broker has acknowledged must show.
+        let refreshed = self.broker.refresh_topology().await;
+        refreshed.map_err(failure::queue)?;
+        let queue = self
+            .find(caller, Operation::Describe, &request.vhost, &request.queue)
+            .await?;
+        let status = self.broker.queue_status(&queue).await;
+        let status = status.map_err(failure::queue)?;
+        let partitions = status.partitions.iter().filter(|_| queue.topic().is_some());
+        let partitions = partitions.map(|(partition, counts)| v1::QueuePartition {
+            partition: rpc::wire_partition(*partition),
+            counts: Some(describe::counts(counts)),
+            start_offset: counts.window_start.map(rpc::wire_offset),
+        });
+        Ok(v1::DescribeQueueResponse {
+            queue: Some(describe::info(&queue, Some(&status.total))),
+            partitions: partitions.collect(),
+        })
+    }
+
+    pub(super) async fn queue_page(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::ListQueuesRequest,
+    ) -> Result<v1::ListQueuesResponse, v1::Error> {
+        caller.check_admitted()?;
+        let vhost = amqp_fields::vhost(&request.vhost)?;
+        refresh_vhost(&self.broker, &vhost).await?;
+        let (queues, has_more) = self.visible_queues(caller, &vhost, &request)?;
+        caller.check_still_admitted()?;
+        let totals = self.broker.queue_totals(&queues).await;
+        let last = queues.last().filter(|_| has_more);
+        let infos = queues.iter().zip(totals);
+        let infos = infos.map(|(queue, counts)| describe::info(queue, counts.as_ref()));
+        Ok(v1::ListQueuesResponse {
+            queues: infos.collect(),
+            next_page_token: (last.map(|last| page::token(&last.path().name))).unwrap_or_default(),
+        })
+    }
+
+    fn visible_queues(
+        &self,
+        caller: &GrpcCaller,
+        vhost: &str,
+        request: &v1::ListQueuesRequest,
+    ) -> Result<(Vec<Arc<QueueDefinition>>, bool), v1::Error> {
+        let size = page::size(request.page_size)?;
+        let after = page::position(&request.page_token, |name| Some(Arc::from(name)))?;
+        let prefix = request.prefix.as_str();
+        let queues = scan::<Arc<QueueDefinition>>(
+            &self.broker,
+            after,
+            |known, after| {
+                known
+                    .queues(vhost, after)
+                    .take(SCAN_STEP)
+                    .cloned()
+                    .collect()
+            },
+            |queue| &queue.path().name,
+        );
+        let visible = queues
+            .skip_while(|queue| *queue.path().name < *prefix)
+            .take_while(|queue| queue.path().name.starts_with(prefix))
+            .filter(|queue| caller.identity.may_queue(Operation::Describe, queue.path()));
+        Ok(first_page(visible, size, |queue| &queue.declared.arguments))
+    }
+}
+
+/// Only the broker names queues `amq.…`, and a stream's topic counts against the quota as any other.
+fn admit_new(caller: &GrpcCaller, declaration: &QueueDeclaration) -> Result<(), v1::Error> {
+    if declaration.path.name.starts_with("amq.") {
+        let message = "queue names that start with `amq.` are reserved; choose another";
+        return Err(v1::Error::new(Reason::ReservedName, message));
+    }
+    match declaration.wanted_storage() {
+        Ok(WantedStorage::Stream { is_own: true, .. }) => caller.charge_topic_change(1),
+        _ => Ok(()),
+    }
+}
+
+/// A queue's name in the audit log.
+pub(super) fn audited(queue: &QueueDeclaration) -> String {
+    format!(
+        "queue {:?} in vhost {:?}",
+        queue.path.name, queue.path.vhost
+    )
+}

@@ -1,0 +1,61 @@
+//! Pages through the topology without holding its lock for long.
+
+use std::iter;
+use std::sync::Arc;
+
+use amqp_wire::FieldTable;
+use broker::{Broker, Topology};
+use rpc::{Reason, v1};
+
+use crate::failure;
+
+/// The entries copied under one lock.
+pub(crate) const SCAN_STEP: usize = 1_024;
+
+/// A page ends early once its tables have this many encoded bytes.
+const PAGE_TABLE_BYTES: usize = 128 << 10;
+
+/// Catches up with the topology, and checks that the vhost exists.
+pub(crate) async fn refresh_vhost(broker: &Broker, vhost: &str) -> Result<(), v1::Error> {
+    broker.refresh_topology().await.map_err(failure::queue)?;
+    match broker.topology(|known| known.has_vhost(vhost)) {
+        true => Ok(()),
+        false => Err(unknown_vhost(vhost)),
+    }
+}
+
+pub(crate) fn unknown_vhost(vhost: &str) -> v1::Error {
+    v1::Error::new(Reason::UnknownVhost, format!("no vhost '{vhost}'")).with("vhost", vhost)
+}
+
+/// All entries whose names follow `after`. `step` returns the next [`SCAN_STEP`] after a name.
+pub(crate) fn scan<T>(
+    broker: &Broker,
+    mut after: Option<Arc<str>>,
+    step: impl Fn(&Topology, Option<&str>) -> Vec<T>,
+    name: fn(&T) -> &Arc<str>,
+) -> impl Iterator<Item = T> {
+    let steps = iter::from_fn(move || {
+        let entries = broker.topology(|known| step(known, after.as_deref()));
+        after = Some(Arc::clone(name(entries.last()?)));
+        Some(entries)
+    });
+    steps.flatten()
+}
+
+/// The first `size` entries, or fewer if their tables are large, and whether more follow.
+pub(crate) fn first_page<T>(
+    entries: impl Iterator<Item = T>,
+    size: usize,
+    table: fn(&T) -> &FieldTable,
+) -> (Vec<T>, bool) {
+    let (mut page, mut bytes) = (Vec::new(), 0);
+    for entry in entries {
+        if page.len() == size || bytes >= PAGE_TABLE_BYTES {
+            return (page, true);
+        }
+        bytes += table(&entry).as_bytes().len();
+        page.push(entry);
+    }
+    (page, false)
+}

@@ -1,0 +1,77 @@
+//! Adds messages to one queue.
+
+use std::sync::Arc;
+
+use broker::{Publication, QueueDefinition, QueueError};
+use model::access::{Operation, QuotaKey};
+use model::batch::RecordHeader;
+use prost::Message as _;
+use rpc::{InvalidField, v1};
+
+use super::deliver::is_amqp_header;
+use super::{QueueService, fields};
+use crate::access::GrpcCaller;
+use crate::{amqp_fields, failure};
+
+impl QueueService {
+    pub(super) async fn enqueue(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::SendRequest,
+    ) -> Result<v1::SendResponse, v1::Error> {
+        let queue = self
+            .find(caller, Operation::Write, &request.vhost, &request.queue)
+            .await?;
+        fields::check_entries("messages", &request.messages)?;
+        caller.check_debt(QuotaKey::ProduceBytes)?;
+        caller.charge(QuotaKey::ProduceBytes, || request.encoded_len());
+        let mut tickets = Vec::with_capacity(request.messages.len());
+        for entry in request.messages {
+            tickets.push(match publication(&queue, entry) {
+                Ok(publication) => Ok(self.broker.publish(&[publication]).await),
+                Err(error) => Err(error),
+            });
+        }
+        let mut results = Vec::with_capacity(tickets.len());
+        for ticket in tickets {
+            let error = match ticket {
+                Ok(ticket) => ticket.wait().await.err().map(failure::queue),
+                Err(error) => Some(error),
+            };
+            results.push(v1::EntryResult { error });
+        }
+        Ok(v1::SendResponse { results })
+    }
+}
+
+fn publication(
+    queue: &Arc<QueueDefinition>,
+    entry: v1::SendEntry,
+) -> Result<Publication, v1::Error> {
+    let missing = || InvalidField::missing("record", "a record, which may be empty");
+    let record = entry.record.ok_or_else(missing)?;
+    if let Some(header) = record.headers.iter().find(|one| is_amqp_header(&one.key)) {
+        let expected = "another key, or Exchange.Publish for AMQP's properties";
+        return Err(
+            InvalidField::new("record.headers.key", header.key.escape_ascii(), expected).into(),
+        );
+    }
+    if entry.ttl_ms.is_some() && queue.topic().is_some() {
+        return Err(failure::queue(QueueError::Unsupported {
+            queue: queue.path().clone(),
+            what: "a time to live, because its messages are the records of a topic",
+        }));
+    }
+    let header = |v1::Header { key, value }| RecordHeader { key, value };
+    let ttl = entry.ttl_ms.map(|ttl| fields::duration("ttl_ms", ttl));
+    Ok(Publication {
+        queues: vec![Arc::clone(queue)],
+        key: record.key,
+        value: record.value,
+        headers: record.headers.into_iter().map(header).collect(),
+        partition_key: None,
+        priority: amqp_fields::octet("priority", entry.priority)?,
+        delay: fields::duration("delay_ms", entry.delay_ms)?,
+        ttl: ttl.transpose()?,
+    })
+}
