@@ -2,6 +2,7 @@
 
 mod budget;
 mod confirm;
+mod covering;
 mod handles;
 mod read;
 mod wait;

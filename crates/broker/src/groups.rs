@@ -9,6 +9,7 @@
 //!                              ├─ consumer    reconciliation (KIP-848); assign: the target assignment
 //!                              ├─ classic     the group leader assigns
 //!                              ├─ mixed       both protocols in one group
+//!                              ├─ share       members of share groups (KIP-932)
 //!                              └─ commit, committed, describe, delete, delete_offsets
 //! ```
 //! All but the group API, `coordinator` and this file is pure: state, request and time in, changes and responses out.
@@ -32,6 +33,7 @@ mod partition_id;
 mod request;
 mod round;
 mod sessions;
+mod share;
 mod state;
 mod work;
 
@@ -64,6 +66,8 @@ pub use group::{GroupProtocol, GroupState};
 pub use membership::{GroupHeartbeat, JoinGroup, LeaveGroup, MemberAssignment};
 pub use offsets::{COMMIT_METADATA_BYTES_MAX, OffsetAndMetadata};
 pub use round::NamedPartition;
+pub use share::ShareHeartbeat;
+pub(crate) use share::{LeaveShareGroup, RequireEmptyShareGroup};
 
 /// The coordinators' state groups. Group names hash into this list, so its length must never change.
 const COORDINATORS: [StateGroupId; 3] = [

@@ -36,9 +36,11 @@ mod retention;
 mod scrub;
 mod security;
 mod settings;
+mod share_groups;
 mod shutdown;
 mod start;
 mod state;
+mod state_groups;
 #[cfg(test)]
 mod test_seed;
 mod throttles;
@@ -85,7 +87,7 @@ pub use groups::{
     GroupState, HEARTBEAT_INTERVAL, JoinClassicGroup, JoinGroup, JoinProtocol, JoinedGeneration,
     LeaveGroup, MemberAssignment, MemberDescription, MemberSettings, NamedPartition, NewOffset,
     OffsetAndMetadata, PatternError, RequestProgress, SESSION_TIMEOUT, ServerAssignor,
-    SyncClassicGroup, TopicSubscription,
+    ShareHeartbeat, SyncClassicGroup, TopicSubscription,
 };
 pub use list_offsets::{FoundOffset, OffsetAt, OffsetQuery};
 pub use produce::{
@@ -102,6 +104,10 @@ pub use security::{
     SaslExchange, SaslStep, SecuritySettings, with_busy_time,
 };
 pub use settings::{BrokerIdentity, BrokerSettings, Formation};
+pub use share_groups::{
+    AcquireError, AcquireOutput, AcquireParams, AcquiredBatches, ShareAssignment, SharePartition,
+    share_owner,
+};
 pub use start::{registered_replica, registration};
 pub use throttles::Throttle;
 pub use topics::{

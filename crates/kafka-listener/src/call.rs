@@ -10,6 +10,7 @@ use model::access::QuotaKey;
 use model::{TopicId, TopicName};
 
 use crate::numbers;
+use crate::rights::KafkaRefusal;
 use crate::settings::KafkaListenerSettings;
 
 /// The most error messages in one response, so that a small request cannot cause a huge one.
@@ -66,6 +67,12 @@ impl KafkaRequestContext {
     pub(crate) fn message(&self, reason: Option<String>) -> Option<String> {
         let has_room = || self.messages.fetch_add(1, Ordering::Relaxed) < MESSAGES_MAX;
         reason.filter(|reason| !reason.is_empty() && has_room())
+    }
+
+    /// The error code and message for one entry of the response.
+    pub(crate) fn error_fields(&self, refusal: Option<KafkaRefusal>) -> (i16, Option<String>) {
+        let refusal = refusal.unwrap_or(ErrorCode::None.into());
+        (refusal.code.into(), self.message(refusal.reason))
     }
 
     /// Resolves a request's topic: by id from version `ids_since` on, by name before.

@@ -82,6 +82,7 @@ impl KafkaConnection {
     ) -> Self {
         let (session, results) = listener.broker.produce_session();
         let reader = listener.broker.partition_reader();
+        let share_sessions = listener.share_sessions.clone();
         Self {
             listener,
             client,
@@ -91,6 +92,7 @@ impl KafkaConnection {
                     session,
                     reader,
                     login,
+                    share_sessions,
                 },
                 has_had_request: false,
             },
@@ -350,5 +352,8 @@ impl ConnectionIo<'_> {
 
 /// Whether the request may wait for records or for other group members.
 const fn waits(api: Api) -> bool {
-    matches!(api, Api::Fetch | Api::JoinGroup | Api::SyncGroup)
+    matches!(
+        api,
+        Api::Fetch | Api::ShareFetch | Api::JoinGroup | Api::SyncGroup
+    )
 }

@@ -7,8 +7,8 @@ mod metadata_refusal;
 
 use broker::{
     At, ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, FetchError, GroupError,
-    GroupProtocol, ListOffsetsError, PartitionError, ProduceBatchError, ProduceRefusal,
-    TransferLeadershipError,
+    GroupProtocol, ListOffsetsError, PartitionError, ProduceBatchError, ProduceRefusal, QueueError,
+    TopologyErrorKind, TransferLeadershipError,
 };
 use kafka_wire::ErrorCode;
 use model::batch::{BatchError, HeaderError, InvalidBatch};
@@ -52,6 +52,7 @@ pub(crate) const fn produce(failed: &At<ProduceBatchError>) -> ErrorCode {
         }
         // Kafka clients cannot set an expected offset.
         ProduceBatchError::Refused(ProduceRefusal::LogMovedOn { .. }) => ErrorCode::InvalidRequest,
+        ProduceBatchError::InternalTopic => ErrorCode::InvalidTopicException,
         ProduceBatchError::NoSpace { .. } => ErrorCode::KafkaStorageError,
         ProduceBatchError::OutcomeUnknown => ErrorCode::NotEnoughReplicasAfterAppend,
     }
@@ -96,6 +97,7 @@ pub(crate) const fn delete_records(failed: &At<DeleteRecordsError>) -> ErrorCode
     match &failed.error {
         DeleteRecordsError::Partition(reason) => partition(reason),
         DeleteRecordsError::AboveHighWatermark { .. } => ErrorCode::OffsetOutOfRange,
+        DeleteRecordsError::InternalTopic => ErrorCode::InvalidTopicException,
         DeleteRecordsError::NoSpace { .. } => ErrorCode::KafkaStorageError,
         DeleteRecordsError::OutcomeUnknown => ErrorCode::RequestTimedOut,
     }
@@ -140,7 +142,13 @@ pub(crate) const fn group(error: &GroupError) -> ErrorCode {
     match error {
         GroupError::NotCoordinator { .. } => ErrorCode::NotCoordinator,
         GroupError::Unavailable { .. } => ErrorCode::CoordinatorNotAvailable,
-        GroupError::UnknownGroup { .. } => ErrorCode::GroupIdNotFound,
+        GroupError::UnknownGroup { .. } | GroupError::OtherKind { .. } => {
+            ErrorCode::GroupIdNotFound
+        }
+        GroupError::QueueFailed {
+            is_transient: true, ..
+        } => ErrorCode::CoordinatorNotAvailable,
+        GroupError::QueueFailed { .. } => ErrorCode::InvalidRequest,
         GroupError::UnknownMember { .. } => ErrorCode::UnknownMemberId,
         GroupError::StaleGeneration {
             protocol: GroupProtocol::Classic,
@@ -159,6 +167,27 @@ pub(crate) const fn group(error: &GroupError) -> ErrorCode {
         GroupError::RebalanceInProgress { .. } => ErrorCode::RebalanceInProgress,
         GroupError::MemberIdRequired { .. } => ErrorCode::MemberIdRequired,
         GroupError::FencedInstance { .. } => ErrorCode::FencedInstanceId,
+    }
+}
+
+/// Maps an error of a share group's queue.
+pub(crate) const fn queue(error: &QueueError) -> ErrorCode {
+    match error {
+        QueueError::Topology(error) if matches!(error.kind, TopologyErrorKind::UnknownQueue) => {
+            ErrorCode::UnknownTopicOrPartition
+        }
+        QueueError::Deleted { .. } => ErrorCode::UnknownTopicOrPartition,
+        QueueError::NotEnabled(reason) => change(reason),
+        QueueError::NoSpace { .. } => ErrorCode::KafkaStorageError,
+        QueueError::SessionLost
+        | QueueError::Unavailable { .. }
+        | QueueError::OutcomeUnknown { .. } => ErrorCode::RequestTimedOut,
+        QueueError::Topology(_)
+        | QueueError::ExclusiveConsumer { .. }
+        | QueueError::QueueFull { .. }
+        | QueueError::Unsupported { .. }
+        | QueueError::TooLarge { .. }
+        | QueueError::Refused { .. } => ErrorCode::InvalidRequest,
     }
 }
 

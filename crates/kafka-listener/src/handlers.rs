@@ -1,11 +1,13 @@
 //! Request handlers, one module per Kafka API.
 
 mod access;
+mod acknowledgements;
 mod acls;
 mod alter_client_quotas;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
+mod alter_share_group_offsets;
 mod alter_user_scram_credentials;
 pub(crate) mod api_versions;
 mod broker_configs;
@@ -19,6 +21,7 @@ mod create_topics;
 mod delete_acls;
 mod delete_groups;
 mod delete_records;
+mod delete_share_group_offsets;
 mod delete_topics;
 mod describe_acls;
 mod describe_client_quotas;
@@ -26,16 +29,19 @@ mod describe_cluster;
 mod describe_configs;
 mod describe_groups;
 mod describe_log_dirs;
+mod describe_share_group_offsets;
 mod describe_topic_partitions;
 mod describe_user_scram_credentials;
 mod elect_leaders;
 mod fetch;
 mod find_coordinator;
+mod group_configs;
 mod heartbeat;
 mod incremental_alter_configs;
 mod init_producer_id;
 mod join_group;
 mod leave_group;
+mod list_config_resources;
 mod list_groups;
 mod list_offsets;
 mod list_partition_reassignments;
@@ -46,9 +52,15 @@ mod offset_fetch;
 mod offset_for_leader_epoch;
 mod operations;
 pub(crate) mod produce;
+mod share_acknowledge;
+mod share_fetch;
+mod share_group_describe;
+mod share_group_heartbeat;
+mod share_member;
 mod sync_group;
 
 use std::pin::pin;
+use std::sync::Arc;
 
 use broker::{PartitionReader, ProduceSession, with_busy_time};
 use kafka_wire::{Api, ApiRequest, Wire, WireReader, WireWriter, messages};
@@ -59,6 +71,7 @@ use crate::closed::KafkaCloseReason;
 use crate::login::KafkaLogin;
 use crate::reply::KafkaReply;
 use crate::rights;
+use crate::share_sessions::ShareSessions;
 
 pub(crate) trait KafkaHandler: ApiRequest {
     /// Handles the request. Errors are codes in the response.
@@ -70,6 +83,8 @@ pub(crate) struct KafkaHandlerState {
     pub(crate) session: ProduceSession<produce::ProduceResponseIndex>,
     pub(crate) reader: PartitionReader,
     pub(crate) login: KafkaLogin,
+    /// Those of all connections.
+    pub(crate) share_sessions: Arc<ShareSessions>,
 }
 
 /// Handles a request of a supported version, and charges the time that it takes.
@@ -154,6 +169,8 @@ const fn needs_fresh_metadata(api: Api) -> bool {
         Api::Metadata
             | Api::DescribeTopicPartitions
             | Api::DescribeConfigs
+            | Api::ListConfigResources
+            | Api::AlterShareGroupOffsets
             | Api::ListPartitionReassignments
             | Api::CreateTopics
             | Api::DeleteTopics
@@ -187,6 +204,11 @@ macro_rules! handled {
             match api {
                 Api::Produce => produce::submit(body, call, &mut state.session).await,
                 Api::Fetch => fetch::answer(read(body, call.version)?, call, &mut state.reader).await,
+                Api::ShareFetch => Box::pin(share_fetch::answer(read(body, call.version)?, call, &state.share_sessions)).await,
+                Api::ShareAcknowledge => {
+                    let response = Box::pin(share_acknowledge::answer(read(body, call.version)?, call, &state.share_sessions)).await;
+                    encode::<messages::share_acknowledge::ShareAcknowledgeRequest>(response, call)
+                }
                 Api::SaslHandshake => {
                     let response = state.login.handshake(&read(body, call.version)?, call);
                     encode::<messages::sasl_handshake::SaslHandshakeRequest>(response, call)
@@ -242,4 +264,10 @@ handled! {
     AlterClientQuotas: alter_client_quotas::AlterClientQuotasRequest;
     DescribeUserScramCredentials: describe_user_scram_credentials::DescribeUserScramCredentialsRequest;
     AlterUserScramCredentials: alter_user_scram_credentials::AlterUserScramCredentialsRequest;
+    ListConfigResources: list_config_resources::ListConfigResourcesRequest;
+    ShareGroupHeartbeat: share_group_heartbeat::ShareGroupHeartbeatRequest;
+    ShareGroupDescribe: share_group_describe::ShareGroupDescribeRequest;
+    DescribeShareGroupOffsets: describe_share_group_offsets::DescribeShareGroupOffsetsRequest;
+    AlterShareGroupOffsets: alter_share_group_offsets::AlterShareGroupOffsetsRequest;
+    DeleteShareGroupOffsets: delete_share_group_offsets::DeleteShareGroupOffsetsRequest;
 }

@@ -6,6 +6,7 @@
 //!   ├─ login      who the client is: its certificate, or SASL
 //!   ├─ handlers   one module per Kafka API
 //!   └─ send       responses, in the order of the requests; records go from the page cache to the socket
+//! share_sessions ── what the members of share groups fetch from this broker
 //! rights  ── what each API requires of its caller
 //! failure ── maps broker errors to Kafka error codes
 //! ```
@@ -31,6 +32,7 @@ mod rights;
 mod self_probe;
 mod send;
 mod settings;
+mod share_sessions;
 
 pub use listener::KafkaProtocolListener;
 pub use memory::KafkaMemory;

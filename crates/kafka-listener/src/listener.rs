@@ -14,6 +14,7 @@ use crate::login::KafkaLogin;
 use crate::meters::KafkaMeters;
 use crate::self_probe::ProbeClientId;
 use crate::settings::KafkaListenerSettings;
+use crate::share_sessions::ShareSessions;
 
 /// Serves Kafka connections. The caller accepts them.
 pub struct KafkaProtocolListener {
@@ -22,6 +23,7 @@ pub struct KafkaProtocolListener {
     pub(crate) meters: KafkaMeters,
     pub(crate) own_call: ProbeClientId,
     pub(crate) load: CoreLoad,
+    pub(crate) share_sessions: Arc<ShareSessions>,
 }
 
 /// The other end of a connection.
@@ -40,6 +42,7 @@ impl KafkaProtocolListener {
             meters: KafkaMeters::default(),
             own_call: ProbeClientId::default(),
             load: CoreLoad::default(),
+            share_sessions: Arc::default(),
         })
     }
 

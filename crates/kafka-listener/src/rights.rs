@@ -5,6 +5,8 @@
 
 mod changes;
 
+use std::fmt::Display;
+
 use broker::{AccessDenied, TopicDetails};
 use kafka_wire::{Api, ErrorCode};
 use model::access::{Operation, Resource, ResourceType};
@@ -74,7 +76,15 @@ pub(crate) const fn rule(api: Api) -> KafkaRule {
         | Api::AlterUserScramCredentials
         | Api::ConsumerGroupHeartbeat
         | Api::ConsumerGroupDescribe
-        | Api::DescribeTopicPartitions => KafkaRule::Checked,
+        | Api::DescribeTopicPartitions
+        | Api::ListConfigResources
+        | Api::ShareGroupHeartbeat
+        | Api::ShareGroupDescribe
+        | Api::ShareFetch
+        | Api::ShareAcknowledge
+        | Api::DescribeShareGroupOffsets
+        | Api::AlterShareGroupOffsets
+        | Api::DeleteShareGroupOffsets => KafkaRule::Checked,
     }
 }
 
@@ -86,6 +96,11 @@ pub(crate) struct KafkaRefusal {
 }
 
 impl KafkaRefusal {
+    pub(crate) fn new(code: ErrorCode, reason: impl Display) -> Self {
+        let reason = Some(reason.to_string());
+        Self { code, reason }
+    }
+
     /// A missing right on a resource of this type. Without `denied`, there is only the code.
     pub(crate) fn denied(kind: ResourceType, denied: Option<&AccessDenied>) -> Self {
         let code = match kind {

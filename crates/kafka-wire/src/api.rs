@@ -147,5 +147,13 @@ apis! {
     DescribeCluster = 60, describe_cluster::{DescribeClusterRequest, DescribeClusterResponse}, 0..=2, flexible from 0;
     ConsumerGroupHeartbeat = 68, consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse}, 0..=1, flexible from 0;
     ConsumerGroupDescribe = 69, consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse}, 0..=1, flexible from 0;
+    ListConfigResources = 74, list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse}, 0..=1, flexible from 0;
     DescribeTopicPartitions = 75, describe_topic_partitions::{DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse}, 0..=0, flexible from 0;
+    ShareGroupHeartbeat = 76, share_group_heartbeat::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse}, 1..=1, flexible from 0;
+    ShareGroupDescribe = 77, share_group_describe::{ShareGroupDescribeRequest, ShareGroupDescribeResponse}, 1..=1, flexible from 0;
+    ShareFetch = 78, share_fetch::{ShareFetchRequest, ShareFetchResponse}, 1..=2, flexible from 0;
+    ShareAcknowledge = 79, share_acknowledge::{ShareAcknowledgeRequest, ShareAcknowledgeResponse}, 1..=2, flexible from 0;
+    DescribeShareGroupOffsets = 90, describe_share_group_offsets::{DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse}, 0..=1, flexible from 0;
+    AlterShareGroupOffsets = 91, alter_share_group_offsets::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse}, 0..=0, flexible from 0;
+    DeleteShareGroupOffsets = 92, delete_share_group_offsets::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse}, 0..=0, flexible from 0;
 }

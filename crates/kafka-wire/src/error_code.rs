@@ -85,7 +85,11 @@ error_codes! {
     UnsupportedAssignor = 112,
     StaleMemberEpoch = 113,
     UnsupportedEndpointType = 115,
+    InvalidRecordState = 121,
+    ShareSessionNotFound = 122,
+    InvalidShareSessionEpoch = 123,
     InvalidRegularExpression = 128,
+    ShareSessionLimitReached = 133,
 }
 
 impl From<ErrorCode> for i16 {

@@ -29,10 +29,15 @@ where
     Theirs: Encodable + Decodable + Message + std::fmt::Debug,
 {
     let mut chance = StdRng::seed_from_u64(SEED);
-    // It lacks the requests for offsets by topic id; Kafka's Java client sends those in `tests/clients`.
-    let is_new = |version| {
-        matches!(api, Api::OffsetCommit | Api::OffsetFetch) && version > Theirs::VERSIONS.max
-    };
+    // It lacks the versions of Kafka 4.2; Kafka's Java client sends those in `tests/clients`.
+    let has_newer = [
+        Api::OffsetCommit,
+        Api::OffsetFetch,
+        Api::ShareFetch,
+        Api::ShareAcknowledge,
+        Api::DescribeShareGroupOffsets,
+    ];
+    let is_new = |version| has_newer.contains(&api) && version > Theirs::VERSIONS.max;
     // It also lacks version 0 of the ACL APIs, which has a test of its own.
     let is_old = |version| {
         matches!(api, Api::DescribeAcls | Api::CreateAcls | Api::DeleteAcls) && version == 0
@@ -118,7 +123,15 @@ agree_on! {
     describe_cluster: DescribeClusterRequest, DescribeClusterResponse;
     consumer_group_heartbeat: ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse;
     consumer_group_describe: ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse;
+    list_config_resources: ListConfigResourcesRequest, ListConfigResourcesResponse;
     describe_topic_partitions: DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse;
+    share_group_heartbeat: ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse;
+    share_group_describe: ShareGroupDescribeRequest, ShareGroupDescribeResponse;
+    share_fetch: ShareFetchRequest, ShareFetchResponse;
+    share_acknowledge: ShareAcknowledgeRequest, ShareAcknowledgeResponse;
+    describe_share_group_offsets: DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse;
+    alter_share_group_offsets: AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse;
+    delete_share_group_offsets: DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse;
 }
 
 #[test]

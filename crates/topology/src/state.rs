@@ -206,6 +206,11 @@ impl Topology {
         self.by_share_group.keys().cloned().collect()
     }
 
+    /// The share groups that have a config set, by name.
+    pub fn configured_share_groups(&self) -> Vec<Arc<str>> {
+        self.share_configs.keys().cloned().collect()
+    }
+
     /// The configs that are set for a share group, without defaults.
     pub fn share_group_configs(&self, group: &str) -> BTreeMap<String, String> {
         self.share_configs.get(group).cloned().unwrap_or_default()

@@ -48,6 +48,22 @@ pub enum GroupError {
         group: GroupName,
         spoken: GroupProtocol,
     },
+    /// A share group's request names a consumer group, or the reverse.
+    #[error(
+        "group `{group}` is a {} group, and a share group and a consumer group cannot have the same name; use another name, or delete the group", kind.as_str()
+    )]
+    OtherKind {
+        group: GroupName,
+        kind: GroupProtocol,
+    },
+    /// A share group's queue was not declared or deleted.
+    #[error("a queue of share group `{group}` cannot be changed: {reason}")]
+    QueueFailed {
+        group: GroupName,
+        reason: String,
+        /// Whether the same request may succeed later.
+        is_transient: bool,
+    },
     /// The operation requires an empty group.
     #[error("group `{group}` has members; stop them first")]
     HasMembers { group: GroupName },

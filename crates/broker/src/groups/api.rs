@@ -1,5 +1,6 @@
 //! The group API of [`Broker`]: queues requests for a coordinator that this broker leads.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -143,9 +144,18 @@ impl Broker {
         self.call_coordinator(DescribeGroup { group }).await
     }
 
-    /// Deletes a group that has no members, with all that it has committed.
-    pub async fn delete_group(&self, group: GroupName) -> Result<(), GroupError> {
-        self.call_coordinator(DeleteGroup { group }).await
+    /// Deletes a group that has no members, with all that it has committed, or a share group with its queues.
+    pub async fn delete_group(self: &Arc<Self>, group: GroupName) -> Result<(), GroupError> {
+        let request = DeleteGroup {
+            group: group.clone(),
+        };
+        let deleted = self.call_coordinator(request).await;
+        // A failed request may have deleted a share group and left its queues.
+        let is_gone = matches!(deleted, Ok(()) | Err(GroupError::UnknownGroup { .. }));
+        if is_gone && self.queues_enabled() && self.delete_share_queues(&group).await? {
+            return Ok(());
+        }
+        deleted
     }
 
     /// Joins a classic group; returns once the join phase completes.
@@ -171,7 +181,7 @@ impl Broker {
     }
 
     /// Queues a request, waiting up to `COORDINATOR_WAIT_MAX` for an election.
-    async fn call_coordinator<R: CoordinatorRequest>(
+    pub(crate) async fn call_coordinator<R: CoordinatorRequest>(
         &self,
         request: R,
     ) -> Result<R::Answer, GroupError> {

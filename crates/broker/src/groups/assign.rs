@@ -20,6 +20,8 @@ pub enum ServerAssignor {
     /// Splits each topic into one range per subscriber, so that one member gets the same partitions of equally sized
     /// topics (for joins).
     Range,
+    /// Marks a share group, whose members all read all partitions. Consumers cannot choose it.
+    Simple,
 }
 
 impl ServerAssignor {
@@ -28,6 +30,7 @@ impl ServerAssignor {
         match self {
             Self::Uniform => "uniform",
             Self::Range => "range",
+            Self::Simple => "simple",
         }
     }
 
@@ -43,6 +46,7 @@ impl ServerAssignor {
         match self {
             Self::Uniform => uniform::assign(wishes),
             Self::Range => range::assign(wishes),
+            Self::Simple => TargetAssignment::new(),
         }
     }
 }

@@ -11,6 +11,7 @@ use super::membership::unknown_member;
 use super::offsets::{COMMIT_METADATA_BYTES_MAX, OffsetAndMetadata};
 use super::request::{CoordinatorRequest, DecisionContext};
 use super::round::{CoordinatorRound, NamedPartition};
+use super::share::check_not_share;
 use crate::{CommitError, GroupError};
 
 /// Commits offsets; each partition succeeds or fails independently.
@@ -69,6 +70,7 @@ impl CommitOffsets {
         &self,
         round: &mut CoordinatorRound<'_>,
     ) -> Result<Vec<Result<(), CommitError>>, GroupError> {
+        check_not_share(round, &self.group)?;
         self.check_committer(round.group(&self.group))?;
         round.check_capacity(&self.group, 0)?;
         let (mut results, mut committed) = (Vec::new(), Vec::new());

@@ -39,7 +39,7 @@ impl CoordinatorRequest for DeleteGroup {
 
 /// Deletes expired offsets and those of deleted topics. An offset does not expire while members subscribe to its topic;
 /// otherwise it expires `retention` after its commit, or after the group became empty if that is later. A group that
-/// has been empty for `retention` is deleted with its last offset.
+/// has been empty for `retention` is deleted with its last offset. Share groups do not expire, as in Kafka.
 pub(crate) fn expire_offsets(round: &mut CoordinatorRound<'_>, retention: Duration) {
     for (name, kept) in &round.state.groups {
         if round.is_full() {
@@ -48,7 +48,7 @@ pub(crate) fn expire_offsets(round: &mut CoordinatorRound<'_>, retention: Durati
         }
         let old = old_offsets(round, kept, retention);
         let is_idle = kept.group.is_empty() && kept.group.empty_since.plus(retention) <= round.time;
-        if is_idle && old.len() == kept.offsets.len() {
+        if is_idle && !kept.group.is_share() && old.len() == kept.offsets.len() {
             tracing::info!(group = %name, "deleted an expired group");
             round.remove(name);
         } else {

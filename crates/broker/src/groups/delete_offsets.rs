@@ -7,6 +7,7 @@ use model::GroupName;
 use super::classic::embedded::CONSUMER_TYPE;
 use super::request::{CoordinatorRequest, DecisionContext};
 use super::round::NamedPartition;
+use super::share::check_not_share;
 use crate::{DeleteOffsetError, GroupError};
 
 /// Deletes committed offsets; each partition succeeds or fails independently.
@@ -30,6 +31,9 @@ impl CoordinatorRequest for DeleteOffsets {
         context: &mut DecisionContext<'_, '_>,
     ) -> Option<Result<Self::Answer, GroupError>> {
         let round = &mut *context.round;
+        if let Err(error) = check_not_share(round, &self.group) {
+            return Some(Err(error));
+        }
         let Some(group) = round.group(&self.group) else {
             let group = self.group.clone();
             return Some(Err(GroupError::UnknownGroup { group }));

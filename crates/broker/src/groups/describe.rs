@@ -22,7 +22,7 @@ pub struct GroupOverview {
     pub protocol: Option<GroupProtocol>,
     /// The protocol of the current members, or else of the last ones.
     pub kind: GroupProtocol,
-    /// `consumer` or `connect`; empty if the group never had members.
+    /// `consumer`, `connect` or `share`; empty if the group never had members.
     pub protocol_type: String,
     pub members: usize,
 }
@@ -50,7 +50,8 @@ pub struct MemberDescription {
     pub settings: MemberSettings,
     /// The member epoch, or a classic group's generation.
     pub epoch: u32,
-    /// The owned partitions, including those being revoked. Empty in a classic group, whose assignments are opaque.
+    /// The owned partitions, including those being revoked. Empty in a classic group, whose assignments are opaque,
+    /// and in a share group.
     pub assigned: BTreeSet<NamedPartition>,
     /// The target assignment.
     pub target: BTreeSet<NamedPartition>,
@@ -106,6 +107,7 @@ pub(super) fn listing(name: &GroupName, group: &GroupRecord) -> GroupOverview {
         protocol: group.protocol(),
         kind: group.kind(),
         protocol_type: match group.protocol() {
+            _ if group.is_share() => "share".to_owned(),
             Some(GroupProtocol::Consumer) => "consumer".to_owned(),
             _ => group.classic.protocol_type.clone(),
         },
@@ -115,7 +117,9 @@ pub(super) fn listing(name: &GroupName, group: &GroupRecord) -> GroupOverview {
 
 fn assignor(group: &GroupRecord) -> Option<String> {
     match group.protocol()? {
-        GroupProtocol::Consumer => Some(group.consumer.assignor.as_str().to_owned()),
+        GroupProtocol::Consumer | GroupProtocol::Share => {
+            Some(group.consumer.assignor.as_str().to_owned())
+        }
         GroupProtocol::Classic => group.classic.protocol.clone(),
     }
 }

@@ -1,4 +1,4 @@
-//! A consumer group of either protocol.
+//! A group of any protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,6 +7,7 @@ use metadata::ClusterState;
 use model::{MemberId, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use super::assign::ServerAssignor;
 use super::classic::ClassicGroup;
 use super::classic::embedded::CONSUMER_TYPE;
 use super::consumer::ConsumerGroup;
@@ -28,7 +29,7 @@ pub(crate) struct GroupRecord {
     pub(crate) epoch: u32,
     /// Since when it has no members.
     pub(crate) empty_since: Timestamp,
-    /// Members that the coordinator assigns to (KIP-848).
+    /// Members that the coordinator assigns to (KIP-848), or those of a share group.
     pub(crate) consumer: ConsumerGroup,
     /// Members of the classic protocol.
     pub(crate) classic: ClassicGroup,
@@ -41,6 +42,8 @@ pub enum GroupProtocol {
     Consumer,
     /// One of the members does.
     Classic,
+    /// Neither: members lease single records (KIP-932).
+    Share,
 }
 
 impl GroupProtocol {
@@ -49,6 +52,7 @@ impl GroupProtocol {
         match self {
             Self::Consumer => "consumer",
             Self::Classic => "classic",
+            Self::Share => "share",
         }
     }
 }
@@ -93,7 +97,10 @@ impl GroupRecord {
     /// The protocol by which partitions are assigned; `None` where it has no members.
     pub(crate) fn protocol(&self) -> Option<GroupProtocol> {
         if !self.consumer.members.is_empty() {
-            Some(GroupProtocol::Consumer)
+            Some(match self.is_share() {
+                true => GroupProtocol::Share,
+                false => GroupProtocol::Consumer,
+            })
         } else if !self.classic.members.is_empty() {
             Some(GroupProtocol::Classic)
         } else {
@@ -104,9 +111,15 @@ impl GroupRecord {
     /// The same, or the one by which they were assigned last.
     pub(crate) fn kind(&self) -> GroupProtocol {
         self.protocol().unwrap_or(match self.classic.protocol {
+            _ if self.is_share() => GroupProtocol::Share,
             Some(_) => GroupProtocol::Consumer,
             None => GroupProtocol::Classic,
         })
+    }
+
+    /// A share group stays one until it is deleted.
+    pub(crate) fn is_share(&self) -> bool {
+        self.consumer.assignor == ServerAssignor::Simple
     }
 
     /// Removes members. An empty group keeps its kind.
@@ -145,6 +158,7 @@ impl GroupRecord {
         match self.protocol() {
             None => GroupState::Empty,
             Some(GroupProtocol::Classic) => self.classic.state(),
+            Some(GroupProtocol::Share) => GroupState::Stable,
             Some(GroupProtocol::Consumer) if self.consumer.is_reconciled() => GroupState::Stable,
             Some(GroupProtocol::Consumer) => GroupState::Reconciling,
         }

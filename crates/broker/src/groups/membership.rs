@@ -13,6 +13,7 @@ use super::mixed::upgrade_to_consumer;
 use super::request::{CoordinatorRequest, DecisionContext};
 use super::round::{CoordinatorRound, NamedPartition};
 use super::sessions::MemberSessions;
+use super::share::check_not_share;
 use crate::GroupError;
 
 /// Joins a group or updates a member's settings.
@@ -136,6 +137,7 @@ impl JoinGroup {
     fn enter_any_group(&self, context: &mut DecisionContext<'_, '_>) -> Result<bool, GroupError> {
         let (round, name) = (&mut *context.round, &self.group);
         round.check_capacity(name, self.settings.subscription.bytes())?;
+        check_not_share(round, name)?;
         super::mixed::check_may_mix(round, name, GroupProtocol::Consumer)?;
         upgrade_to_consumer(round, name)?;
         let entered = self.enter(round);
@@ -302,19 +304,26 @@ impl CoordinatorRequest for LeaveGroup {
     }
 
     fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
+        let checked = check_not_share(context.round, &self.group);
+        Some(checked.and_then(|()| self.leave(context)))
+    }
+}
+
+impl LeaveGroup {
+    pub(super) fn leave(&self, context: &mut DecisionContext<'_, '_>) -> Result<(), GroupError> {
         let known = context.round.group(&self.group);
         if known
             .and_then(|group| group.session_policy(&self.member))
             .is_none()
         {
-            return Some(Err(unknown_member(&self.group, &self.member)));
+            return Err(unknown_member(&self.group, &self.member));
         }
         let gone = BTreeSet::from([self.member.clone()]);
         context.round.remove_members(&self.group, &gone);
         context
             .sessions
             .advance_rebalance(&self.group, context.round);
-        Some(Ok(()))
+        Ok(())
     }
 }
 
@@ -330,6 +339,7 @@ fn member<'r>(
     name: &GroupName,
     id: &MemberId,
 ) -> Result<&'r ConsumerMember, GroupError> {
+    check_not_share(round, name)?;
     let group = round.group(name);
     let group = group.filter(|group| !group.classic.members.contains_key(id));
     let found = group.and_then(|group| group.consumer.members.get(id));

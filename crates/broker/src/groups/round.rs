@@ -234,6 +234,12 @@ impl<'a> CoordinatorRound<'a> {
             .push(CoordinatorChange::Remove { name: name.clone() });
     }
 
+    /// Whether this round has deleted the group. [`CoordinatorRound::group`] then returns a blank one.
+    pub(crate) fn has_removed(&self, group: &GroupName) -> bool {
+        let mut changes = self.changes.iter();
+        changes.any(|change| matches!(change, CoordinatorChange::Remove { name } if name == group))
+    }
+
     /// Downgrades the group if only classic members remain.
     pub(crate) fn downgrade_to_classic(&mut self, name: &GroupName) {
         let cluster = self.cluster;

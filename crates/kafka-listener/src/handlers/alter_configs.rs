@@ -1,4 +1,4 @@
-//! Replaces all configs of topics and brokers: what is not named returns to its default.
+//! Replaces all configs of topics, brokers and groups: what is not named returns to its default.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,8 +8,8 @@ use kafka_wire::messages::alter_configs::{
 };
 use model::access::Operation;
 
-use super::configs::{BROKER, ConfigRejection, check_resource, error_fields, topic, update};
-use super::{KafkaHandler, broker_configs};
+use super::configs::{BROKER, ConfigRejection, GROUP, check_resource, error_fields, topic, update};
+use super::{KafkaHandler, broker_configs, group_configs};
 use crate::call::KafkaRequestContext;
 use crate::rights;
 
@@ -60,6 +60,9 @@ async fn alter(
     let set: BTreeMap<_, _> = set
         .filter_map(|config| Some((config.name.clone(), config.value.clone()?)))
         .collect();
+    if kind == GROUP {
+        return group_configs::replace(name, set, validate_only, call).await;
+    }
     let is_gone = |config: &TopicConfigDescription| {
         config.source == ConfigSource::Topic && !set.contains_key(config.name)
     };

@@ -10,8 +10,9 @@ use crate::call::KafkaRequestContext;
 use crate::{failure, numbers, rights};
 
 /// Kinds of resources.
-const TOPIC: i8 = 2;
+pub(super) const TOPIC: i8 = 2;
 pub(super) const BROKER: i8 = 4;
+pub(super) const GROUP: i8 = 32;
 
 /// Where a value comes from.
 pub(super) const SOURCE_TOPIC: i8 = 1;
@@ -68,7 +69,7 @@ pub(super) async fn update(
         .map_err(|error| (failure::change(&error), error.to_string()))
 }
 
-/// Checks a right on a topic, or on the cluster for a broker's configs. Refuses other kinds of resources.
+/// Checks a right on a topic or group, or on the cluster for a broker's configs. Refuses other kinds of resources.
 pub(super) fn check_resource(
     kind: i8,
     name: &str,
@@ -78,9 +79,10 @@ pub(super) fn check_resource(
     let resource = match kind {
         TOPIC => Resource::topic(name),
         BROKER => Resource::CLUSTER,
+        GROUP => Resource::group(name),
         _ => {
             call.caller.nothing_to_check();
-            let reason = "only topics and brokers have configs here";
+            let reason = "only topics, brokers and groups have configs here";
             return Err((ErrorCode::InvalidRequest, reason.to_owned()));
         }
     };

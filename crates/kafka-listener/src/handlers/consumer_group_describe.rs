@@ -53,7 +53,7 @@ impl KafkaHandler for ConsumerGroupDescribeRequest {
 }
 
 /// Refuses a group with a topic that the caller may not describe, as Kafka does. The message must not name the topic.
-fn check_topics(
+pub(super) fn check_topics(
     group: &GroupDetails,
     call: &KafkaRequestContext,
 ) -> Result<(), (ErrorCode, String)> {

@@ -1,4 +1,4 @@
-//! Describes topic configs, with source, default and documentation, and the broker configs that clients read.
+//! Describes topic and group configs, with source, default and documentation, and the broker configs that clients read.
 
 use std::collections::HashSet;
 
@@ -11,10 +11,10 @@ use kafka_wire::messages::describe_configs::{
 use model::access::Operation;
 
 use super::configs::{
-    BROKER, ConfigRejection, SOURCE_DEFAULT, SOURCE_TOPIC, check_resource, setting_of, topic,
-    type_of,
+    BROKER, ConfigRejection, GROUP, SOURCE_DEFAULT, SOURCE_TOPIC, check_resource, setting_of,
+    topic, type_of,
 };
-use super::{KafkaHandler, broker_configs};
+use super::{KafkaHandler, broker_configs, group_configs};
 use crate::call::KafkaRequestContext;
 use crate::rights;
 
@@ -24,12 +24,12 @@ impl KafkaHandler for DescribeConfigsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> DescribeConfigsResponse {
         rights::allow_empty(call, &self.resources);
         // Deduplicate the resources.
-        let mut seen = HashSet::new();
-        let resources = self.resources.into_iter();
-        let resources =
-            resources.filter(|one| seen.insert((one.resource_type, one.resource_name.clone())));
-        let results = resources.map(|resource| {
-            let described = describe(&resource, call);
+        let (mut results, mut seen) = (Vec::new(), HashSet::new());
+        for resource in self.resources {
+            if !seen.insert((resource.resource_type, resource.resource_name.clone())) {
+                continue;
+            }
+            let described = describe(&resource, call).await;
             let (code, reason) = match &described {
                 Ok(_) => (ErrorCode::None, None),
                 Err((code, reason)) => (*code, Some(reason.clone())),
@@ -46,22 +46,22 @@ impl KafkaHandler for DescribeConfigsRequest {
                     config.documentation = None;
                 }
             }
-            DescribeConfigsResult {
+            results.push(DescribeConfigsResult {
                 error_code: code.into(),
                 error_message: call.message(reason),
                 resource_type: resource.resource_type,
                 resource_name: resource.resource_name,
                 configs,
-            }
-        });
+            });
+        }
         DescribeConfigsResponse {
-            results: results.collect(),
+            results,
             ..DescribeConfigsResponse::default()
         }
     }
 }
 
-fn describe(
+async fn describe(
     resource: &DescribeConfigsResource,
     call: &KafkaRequestContext,
 ) -> Result<Vec<DescribedConfig>, ConfigRejection> {
@@ -69,6 +69,9 @@ fn describe(
     check_resource(kind, name, Operation::DescribeConfigs, call)?;
     if kind == BROKER {
         return broker_configs::describe(name, call);
+    }
+    if kind == GROUP {
+        return group_configs::describe(name, call).await;
     }
     let configs = topic(name, call)?.configs;
     Ok(configs.into_iter().map(of_topic).collect())

@@ -1,4 +1,4 @@
-//! Changes single configs of topics and brokers.
+//! Changes single configs of topics, brokers and groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,8 +11,8 @@ use kafka_wire::messages::incremental_alter_configs::{
 };
 use model::access::Operation;
 
-use super::configs::{BROKER, ConfigRejection, check_resource, error_fields, topic, update};
-use super::{KafkaHandler, broker_configs};
+use super::configs::{BROKER, ConfigRejection, GROUP, check_resource, error_fields, topic, update};
+use super::{KafkaHandler, broker_configs, group_configs};
 use crate::call::KafkaRequestContext;
 use crate::rights;
 
@@ -59,7 +59,7 @@ async fn alter(
         let value = || config.value.clone().ok_or_else(|| invalid("has no value"));
         match config.config_operation {
             SET => drop(set.insert(config.name.clone(), value()?)),
-            APPEND | SUBTRACT if resource.resource_type == BROKER => {
+            APPEND | SUBTRACT if matches!(kind, BROKER | GROUP) => {
                 return Err(invalid("is not a list"));
             }
             DELETE => drop(remove.insert(config.name.clone())),
@@ -83,6 +83,9 @@ async fn alter(
             call,
         )
         .await;
+    }
+    if kind == GROUP {
+        return group_configs::update(name, set, remove, validate_only, call).await;
     }
     update(&resource.resource_name, set, remove, validate_only, call).await
 }

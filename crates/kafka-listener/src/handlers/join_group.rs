@@ -27,7 +27,10 @@ impl KafkaHandler for JoinGroupRequest {
         let joined = match request(self, call) {
             Ok(request) => {
                 let joined = call.broker.join_classic_group(request).await;
-                joined.map_err(|error| (failure::group(&error), id_to_join_with(&error)))
+                joined.map_err(|error| match error {
+                    GroupError::OtherKind { .. } => (ErrorCode::InconsistentGroupProtocol, None),
+                    error => (failure::group(&error), id_to_join_with(&error)),
+                })
             }
             Err(code) => Err((code, None)),
         };

@@ -11,6 +11,7 @@ use super::super::membership::{JoinGroup, unknown_member};
 use super::super::mixed;
 use super::super::request::{CoordinatorRequest, DecisionContext};
 use super::super::sessions::MemberSessions;
+use super::super::share::check_not_share;
 use super::embedded::{CONSUMER_TYPE, ClassicSubscription};
 use super::{
     ClassicGroup, ClassicMember, ClassicPhase, JoinProtocol, RequestProgress,
@@ -142,6 +143,7 @@ impl JoinClassicGroup {
     /// Adds the member and returns its id. Starts a rebalance if the change affects other members.
     fn enter(&self, context: &mut DecisionContext<'_, '_>) -> Result<MemberId, GroupError> {
         let round = &mut *context.round;
+        check_not_share(round, &self.group)?;
         let group = round.group(&self.group);
         let own_bytes = protocol_metadata_bytes(&self.protocols);
         round.check_capacity(&self.group, own_bytes)?;

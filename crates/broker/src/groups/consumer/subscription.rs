@@ -109,6 +109,7 @@ fn match_topics(pattern: &str, cluster: &ClusterState) -> BTreeSet<TopicId> {
     };
     let matching = cluster
         .topics()
+        .filter(|topic| !cluster.is_internal(topic.id()))
         .filter(|topic| pattern.is_match(topic.name().as_str()));
     matching.map(|topic| topic.id()).collect()
 }

@@ -1,0 +1,110 @@
+//! Reads only the batches that hold certain offsets.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use model::Offset;
+use model::batch::BatchHeader;
+
+use super::read::{FetchDelivery, read_all};
+use super::{FetchPermit, PartitionFetch};
+use crate::partitions::LocalPartition;
+use crate::{Broker, FetchError};
+
+/// The size of the records is unknown, so reads start small and double while all their batches are wanted.
+const READ_BYTES: Range<u64> = 16 << 10..4 << 20;
+
+/// Whole batches, by offset.
+#[derive(Debug, Default)]
+pub(crate) struct CoveringBatches {
+    pub(crate) batches: Vec<Bytes>,
+    pub(crate) bytes: u64,
+    /// They hold every wanted offset below this one.
+    pub(crate) end_offset: Offset,
+}
+
+impl Broker {
+    /// Reads the batches that overlap ascending, disjoint `ranges`, up to `bytes_max`. With `is_first` the first batch
+    /// may exceed that. Reserve the bytes with [`Broker::reserve_fetched`].
+    pub(crate) async fn read_covering(
+        &self,
+        partition: &Arc<LocalPartition>,
+        ranges: &[Range<Offset>],
+        bytes_max: u64,
+        is_first: bool,
+    ) -> Result<CoveringBatches, FetchError> {
+        let mut covering = CoveringBatches::default();
+        let mut read_bytes = READ_BYTES.start;
+        'reads: while let Some(from) = next_wanted(ranges, covering.end_offset) {
+            let runs = self.read_runs(partition, from, read_bytes).await?;
+            read_bytes = (2 * read_bytes).min(READ_BYTES.end);
+            for (header, batch) in runs.into_iter().flat_map(split_batches) {
+                let wanted = next_wanted(ranges, covering.end_offset);
+                if wanted.is_none_or(|wanted| wanted >= header.end_offset()) {
+                    read_bytes = READ_BYTES.start;
+                    continue;
+                }
+                let bytes = covering.bytes + batch.len() as u64;
+                if bytes > bytes_max && !(is_first && covering.bytes == 0) {
+                    break 'reads;
+                }
+                (covering.bytes, covering.end_offset) = (bytes, header.end_offset());
+                covering.batches.push(batch);
+            }
+            if covering.end_offset <= from {
+                break;
+            }
+        }
+        let covered = |range: &Range<Offset>| {
+            let end = range.end.min(covering.end_offset).max(range.start);
+            end.since(range.start)
+        };
+        let records: u64 = ranges.iter().map(covered).sum();
+        self.meters.fetched_bytes.increment(covering.bytes);
+        self.meters.fetched_records.increment(records);
+        partition.traffic.fetched(records, covering.bytes);
+        Ok(covering)
+    }
+
+    /// Waits until the fetch memory budget has these bytes.
+    pub async fn reserve_fetched(&self, bytes: u64) -> FetchPermit {
+        self.fetch_budget.take(bytes).await
+    }
+
+    async fn read_runs(
+        &self,
+        partition: &Arc<LocalPartition>,
+        offset: Offset,
+        bytes_max: u64,
+    ) -> Result<Vec<Bytes>, FetchError> {
+        let wanted = [PartitionFetch {
+            topic: partition.topic.clone(),
+            id: None,
+            partition: partition.partition,
+            offset,
+            bytes_max: None,
+        }];
+        let found = [Ok(partition.clone())];
+        let mut read = read_all(&wanted, &found, bytes_max, FetchDelivery::InMemory).await;
+        match read.partitions.pop().transpose() {
+            Ok(read) => Ok(read.unwrap_or_default().batches),
+            Err(at) => Err(self.repair_on_damage(&at.topic, at.partition, at.error)),
+        }
+    }
+}
+
+/// The first offset in `ranges` that is not below `from`.
+fn next_wanted(ranges: &[Range<Offset>], from: Offset) -> Option<Offset> {
+    let range = ranges.get(ranges.partition_point(|range| range.end <= from))?;
+    Some(range.start.max(from))
+}
+
+/// The log has checked these batches.
+fn split_batches(mut run: Bytes) -> impl Iterator<Item = (BatchHeader, Bytes)> {
+    std::iter::from_fn(move || {
+        let header = BatchHeader::parse(&run).ok()?;
+        let bytes = header.total_bytes();
+        (bytes <= run.len()).then(|| (header, run.split_to(bytes)))
+    })
+}
