@@ -5,5 +5,6 @@ mod commits;
 mod limits;
 mod members;
 mod mixed;
+mod share;
 mod stage;
 mod storm;

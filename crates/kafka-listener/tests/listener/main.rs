@@ -14,6 +14,7 @@ mod producing;
 mod rights;
 mod sasl;
 mod scram_users;
+mod share_groups;
 mod stage;
 mod throttling;
 mod topics;

@@ -8,6 +8,7 @@ use kafka_wire::messages::api_versions::ApiVersionsRequest;
 use kafka_wire::messages::describe_client_quotas::DescribeClientQuotasRequest;
 use kafka_wire::messages::describe_cluster::DescribeClusterRequest;
 use kafka_wire::messages::init_producer_id::InitProducerIdRequest;
+use kafka_wire::messages::list_config_resources::ListConfigResourcesRequest;
 use kafka_wire::messages::list_groups::ListGroupsRequest;
 use kafka_wire::messages::sasl_authenticate::SaslAuthenticateRequest;
 use kafka_wire::messages::sasl_handshake::SaslHandshakeRequest;
@@ -18,7 +19,7 @@ use model::access::Operation::{
 use model::access::ResourceType::{Cluster, Group, Topic, TransactionalId};
 use model::access::{Operation, ResourceType};
 
-use super::requests::{BROKER_CONFIGS, Names, TOPIC_CONFIGS};
+use super::requests::{BROKER_CONFIGS, GROUP_CONFIGS, Names, TOPIC_CONFIGS};
 use crate::stage::{Client, Stage, produce_request};
 
 type Right = (Operation, ResourceType);
@@ -66,6 +67,18 @@ pub(super) fn cases() -> Vec<Case> {
             |names| names.change_configs(BROKER_CONFIGS),
             &[(AlterConfigs, Cluster)],
         ),
+        case(
+            |names| names.describe_configs(GROUP_CONFIGS),
+            &[(DescribeConfigs, Group)],
+        ),
+        case(
+            |names| names.alter_configs(GROUP_CONFIGS),
+            &[(AlterConfigs, Group)],
+        ),
+        case(
+            Names::set_dead_letter_topic,
+            &[(AlterConfigs, Group), (Write, Topic)],
+        ),
         case(Names::create_topics, &[(Create, Cluster)]).sign(" error_code: 29,"),
     ];
     Api::ALL
@@ -111,6 +124,14 @@ fn of_api(api: Api) -> Case {
         Api::ConsumerGroupDescribe => case(Names::consumer_group_describe, &[(Describe, Group)]),
         Api::ListGroups => case(|_| ListGroupsRequest::default(), &[(Describe, Group)]).sign(" groups: []"),
         Api::DeleteGroups => case(Names::delete_groups, &[(Delete, Group)]),
+        Api::ShareGroupHeartbeat => case(Names::share_heartbeat, &[(Read, Group), (Describe, Topic)]),
+        Api::ShareGroupDescribe => case(Names::share_describe, &[(Describe, Group)]),
+        Api::ShareFetch => case(Names::share_fetch, &[(Read, Group), (Read, Topic)]),
+        Api::ShareAcknowledge => case(Names::share_acknowledge, &[(Read, Group), (Read, Topic)]),
+        Api::DescribeShareGroupOffsets => case(Names::describe_share_offsets, &[(Describe, Group), (Describe, Topic)]),
+        Api::AlterShareGroupOffsets => case(Names::alter_share_offsets, &[(Read, Group), (Read, Topic)]),
+        Api::DeleteShareGroupOffsets => case(Names::delete_share_offsets, &[(Delete, Group), (Read, Topic)]),
+        Api::ListConfigResources => case(|_| ListConfigResourcesRequest::default(), &[(DescribeConfigs, Cluster)]),
         Api::DescribeLogDirs => case(Names::describe_log_dirs, &[(Describe, Cluster)]).sign(" results: []"),
         Api::AlterReplicaLogDirs => case(Names::alter_replica_log_dirs, &[(Alter, Cluster)]),
         Api::ElectLeaders => case(Names::elect_leaders, &[(Alter, Cluster)]),

@@ -2,11 +2,13 @@
 
 mod cluster;
 mod groups;
+mod share_groups;
 mod topics;
 
 /// Kinds of resources with configs.
 pub(super) const TOPIC_CONFIGS: i8 = 2;
 pub(super) const BROKER_CONFIGS: i8 = 4;
+pub(super) const GROUP_CONFIGS: i8 = 32;
 
 /// What a request names.
 pub(super) struct Names {

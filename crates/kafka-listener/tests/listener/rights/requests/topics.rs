@@ -24,7 +24,7 @@ use kafka_wire::messages::offset_for_leader_epoch::{
 };
 use kafka_wire::messages::produce::ProduceRequest;
 
-use super::{Names, TOPIC_CONFIGS};
+use super::{GROUP_CONFIGS, Names, TOPIC_CONFIGS};
 use crate::stage::{batch, produce_request};
 
 impl Names {
@@ -197,6 +197,7 @@ impl Names {
     fn config_resource(&self, resource_type: i8) -> String {
         match resource_type {
             TOPIC_CONFIGS => self.topic.to_owned(),
+            GROUP_CONFIGS => self.group.to_owned(),
             _ => "0".to_owned(),
         }
     }
