@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::equivalence::{check_same_argument, check_same_field};
 use crate::{ExchangePath, FieldTable, QueuePath, QueueStorage, TopologyError, TopologyErrorKind};
-use arguments::{KnownArgument, QueueType};
+use arguments::{KnownArgument, QueueType, TOPIC};
 
 /// The connection that owns an exclusive queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -118,7 +118,10 @@ impl QueueDeclaration {
         )?;
         let (received, kind) = (QueueType::of(self)?, QueueType::of(current)?);
         check_same_field(path, "x-queue-type", received.name(), kind.name())?;
+        // An application that knows only RabbitMQ's arguments can redeclare a queue that was tuned through gRPC.
+        let is_optional = |key: &str| key.starts_with("x-strandline-") && key != TOPIC;
         KnownArgument::compared(kind)
+            .filter(|key| !is_optional(key) || self.arguments.get(key).is_some())
             .try_for_each(|key| check_same_argument(path, key, &self.arguments, &current.arguments))
     }
 }

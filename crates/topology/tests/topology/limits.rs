@@ -1,0 +1,73 @@
+//! The topology is bounded.
+
+use topology::TopologyChange::{Bind, CreateVhost, DeleteQueues, SetPolicy};
+use topology::TopologyErrorKind::{InvalidArgument, OverLimit};
+use topology::*;
+
+use crate::fixture::*;
+
+/// How many of the changes are accepted before one is over a limit.
+fn accepted(topology: &mut Topology, change: impl Fn(String) -> TopologyChange) -> usize {
+    let refused = (0..200_000)
+        .find_map(|count: usize| Some((count, topology.apply(&change(count.to_string())).err()?)));
+    let (count, error) = refused.unwrap();
+    assert_eq!(error.kind, OverLimit, "{error}");
+    count
+}
+
+#[test]
+fn counts_are_limited() {
+    let fresh = Topology::default;
+    assert_eq!(accepted(&mut fresh(), |name| CreateVhost(name.into())), 999);
+    let configs =
+        |name: String| share_configs(&name, &[("share.auto.offset.reset", "earliest")], &[]);
+    assert_eq!(accepted(&mut fresh(), configs), 10_000);
+    assert_eq!(
+        accepted(&mut fresh(), |name| SetPolicy(policy(
+            &name,
+            "x",
+            &[("expires", 1.into())]
+        ))),
+        1000
+    );
+    let fanout =
+        |name: String| TopologyChange::DeclareExchange(exchange(&name, ExchangeKind::Fanout, &[]));
+    assert_eq!(accepted(&mut fresh(), fanout), 99_993);
+}
+
+#[test]
+fn arguments_are_limited_singly_and_together() {
+    let padded = |bytes| table(&[("padding", FieldValue::Bytes(vec![0; bytes].into()))]);
+    let with = |name: &str, arguments| {
+        declare(QueueDeclaration {
+            arguments,
+            ..queue(name, &[])
+        })
+    };
+    let mut topology = Topology::default();
+    assert_eq!(topology.refusal(with("q", padded(65_536))).0, OverLimit);
+    let arguments = padded(65_500);
+    assert_eq!(
+        accepted(&mut topology, |name| with(&name, arguments.clone())),
+        2048
+    );
+    topology.change(DeleteQueues(vec![topology.get("0").number]));
+    topology.change(with("0", arguments));
+}
+
+#[test]
+fn names_must_fit_amqp() {
+    let (mut topology, long) = (with_queues(&["q"]), "n".repeat(256));
+    for change in [
+        declare(queue("", &[])),
+        declare(queue(&long, &[])),
+        declare(queue(
+            "p",
+            &[("x-dead-letter-exchange", long.as_str().into())],
+        )),
+        CreateVhost("".into()),
+        Bind(binding("amq.direct", "q", &long, &[])),
+    ] {
+        assert_eq!(topology.refusal(change).0, InvalidArgument);
+    }
+}

@@ -1,0 +1,15 @@
+//! The topology through its public interface.
+
+#![allow(clippy::unwrap_used, clippy::expect_used)]
+
+mod arguments;
+mod dead_letters;
+mod declarations;
+mod fixture;
+mod formats;
+mod limits;
+mod policies;
+mod records;
+mod routing;
+mod selectors;
+mod share_groups;
