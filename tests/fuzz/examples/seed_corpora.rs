@@ -86,6 +86,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     requests()?;
     amqp()?;
     logins()?;
+    topologies()?;
     access_control()?;
     kept()?;
     Ok(())
@@ -125,6 +126,15 @@ fn amqp() -> io::Result<()> {
     amqp_wire::put_content(&mut stream, 1, &properties.encode(), b"body", 4096);
     amqp_wire::put_heartbeat(&mut stream);
     write("amqp_frames", "publish", &stream)
+}
+
+/// Changes and a snapshot of the topology, and a selector.
+fn topologies() -> io::Result<()> {
+    use strandline_fuzz::{jms_selectors, topology_changes};
+    let snapshot = topology::Topology::default().encode();
+    write("topology_changes", "snapshot", &snapshot)?;
+    write("topology_changes", "changes", &topology_changes::seed())?;
+    write("jms_selectors", "every-term", jms_selectors::SEED)
 }
 
 /// One input for each parser of `credentials`.

@@ -6,6 +6,7 @@ pub mod batch_records;
 pub mod batch_split;
 pub mod codec_decompress;
 pub mod control_decode;
+pub mod jms_selectors;
 pub mod journal_replay;
 pub mod kafka_messages;
 pub mod log_directory;
@@ -19,18 +20,20 @@ pub mod rpc_requests;
 pub mod segment_dump;
 pub mod segment_name;
 pub mod small_files;
+pub mod topology_changes;
 
 /// Takes one input.
 pub type Target = fn(&[u8]);
 
 /// Every target by name.
-pub const TARGETS: [(&str, Target); 19] = [
+pub const TARGETS: [(&str, Target); 21] = [
     ("amqp_frames", amqp_frames::run),
     ("amqp_tables", amqp_tables::run),
     ("batch_records", batch_records::run),
     ("batch_split", batch_split::run),
     ("codec_decompress", codec_decompress::run),
     ("control_decode", control_decode::run),
+    ("jms_selectors", jms_selectors::run),
     ("journal_replay", journal_replay::run),
     ("kafka_messages", kafka_messages::run),
     ("log_directory", log_directory::run),
@@ -44,4 +47,5 @@ pub const TARGETS: [(&str, Target); 19] = [
     ("segment_dump", segment_dump::run),
     ("segment_name", segment_name::run),
     ("small_files", small_files::run),
+    ("topology_changes", topology_changes::run),
 ];
