@@ -1,0 +1,279 @@
+//! Consumers, prefetch, acknowledgements and redelivery.
+
+use std::time::Duration;
+
+use amqp_wire::{AmqpMethod, FieldValue};
+
+use crate::methods::{
+    Flag, ack, cancel, consume, consume_as, declare, declare_as, declare_typed, delete, get, nack,
+    purge, qos, reject, text,
+};
+use crate::stage::Stage;
+
+#[tokio::test]
+async fn a_tag_is_acknowledged_once_and_zero_with_multiple_means_all() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    let text = client.refused(ack(7, false)).await.text;
+    assert_eq!(text, "PRECONDITION_FAILED - unknown delivery tag 7");
+    client.put("q", &["a", "b", "c", "d"]).await;
+    for tag in 1..=4 {
+        assert_eq!(
+            client.get("q", false).await.unwrap().delivery(),
+            (tag, false)
+        );
+    }
+    client.send(ack(2, true)).await;
+    assert_eq!(client.refused(ack(1, false)).await.code, 406);
+    for (tag, body) in [(1, "c"), (2, "d")] {
+        let got = client.get("q", false).await.unwrap();
+        assert_eq!((got.delivery(), got.body), ((tag, true), body.into()));
+    }
+    client.send(ack(0, true)).await;
+    client.reopen().await;
+    let counts = stage.counts("q").await;
+    assert_eq!(
+        (counts.ready, counts.held, counts.accepted_total),
+        (0, 0, 4)
+    );
+}
+
+#[tokio::test]
+async fn consumer_tags_are_generated_and_unique_and_any_may_be_cancelled() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    let AmqpMethod::BasicConsumeOk { consumer_tag } = client.call(consume("q", "")).await else {
+        panic!("expected basic.consume-ok");
+    };
+    assert!(consumer_tag.starts_with("amq.ctag-"), "{consumer_tag}");
+    client.call(cancel("unknown", false)).await;
+    assert_eq!(client.refused(consume("q", &consumer_tag)).await.code, 530);
+}
+
+#[tokio::test]
+async fn an_exclusive_consumer_is_the_only_one() {
+    let stage = Stage::open().await;
+    let (mut first, mut second) = (stage.client_of_q().await, stage.client().await);
+    first.call(consume_as("q", "c", false, true, &[])).await;
+    assert_eq!(second.refused(consume("q", "c")).await.code, 403);
+    first.call(cancel("c", false)).await;
+    second.call(consume("q", "c")).await;
+    let exclusive = consume_as("q", "c", false, true, &[]);
+    assert_eq!(first.refused(exclusive).await.code, 403);
+}
+
+#[tokio::test]
+async fn a_deleted_queue_cancels_the_consumers_that_can_be_told() {
+    let stage = Stage::open().await;
+    let mut told = stage.client_of_q().await;
+    let mut untold = stage.connect().await;
+    untold.capabilities.clear();
+    let mut untold = untold.opened_as("guest", "guest").await;
+    told.call(consume("q", "c")).await;
+    untold.call(consume("q", "c")).await;
+    untold.call(delete("q", false, false)).await;
+    assert_eq!(told.next().await.method, cancel("c", true));
+    untold.round_trip().await;
+    told.call(declare("q")).await;
+    told.call(consume("q", "c")).await;
+}
+
+#[tokio::test]
+async fn prefetch_applies_to_each_later_consumer_even_if_global() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    client.put("q", &["x"; 10]).await;
+    client.call(qos(0, 2, true)).await;
+    for tag in ["a", "b"] {
+        client.call(consume("q", tag)).await;
+        client.next().await.delivery();
+        client.next().await.delivery();
+    }
+    client.set_prefetch(5).await;
+    assert_eq!(client.depth("q").await, 6);
+    client.send(ack(1, false)).await;
+    assert_eq!(client.next().await.delivery(), (5, false));
+    assert_eq!(client.depth("q").await, 5);
+}
+
+#[tokio::test]
+async fn workers_take_turns_and_with_prefetch_one_a_busy_one_gets_nothing() {
+    let stage = Stage::open().await;
+    let (mut first, mut second) = (stage.client_of_q().await, stage.client().await);
+    for worker in [&mut first, &mut second] {
+        worker.set_prefetch(1).await;
+        worker.call(consume("q", "c")).await;
+    }
+    stage.client().await.put("q", &["a", "b", "c", "d"]).await;
+    let mut bodies = [first.next().await.body, second.next().await.body];
+    bodies.sort();
+    assert_eq!(bodies, ["a", "b"]);
+    for (tag, body) in [(1, "c"), (2, "d")] {
+        second.send(ack(tag, false)).await;
+        assert_eq!(second.next().await.body, body);
+    }
+    first.round_trip().await;
+}
+
+#[tokio::test]
+async fn a_consumer_of_higher_priority_comes_first() {
+    let stage = Stage::open().await;
+    let (mut low, mut high) = (stage.client_of_q().await, stage.client().await);
+    low.call(consume("q", "c")).await;
+    let with = |priority| consume_as("q", "c", false, false, &[("x-priority", priority)]);
+    assert_eq!(high.refused(with(text("high"))).await.code, 406);
+    high.set_prefetch(2).await;
+    high.call(with(FieldValue::I32(1))).await;
+    low.put("q", &["a", "b", "c"]).await;
+    assert_eq!(low.next().await.body, "c");
+}
+
+#[tokio::test]
+async fn without_a_prefetch_limit_everything_arrives_in_order() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    let bodies: Vec<_> = (0..20_000).map(|number| number.to_string()).collect();
+    let bodies: Vec<_> = bodies.iter().map(String::as_str).collect();
+    client.put("q", &bodies).await;
+    for no_ack in [false, true] {
+        client.call(consume_as("q", "c", no_ack, false, &[])).await;
+        for (tag, body) in (1..).zip(&bodies) {
+            let got = client.next().await;
+            // The second consumer gets what the first did not acknowledge.
+            assert_eq!(got.delivery(), (tag, no_ack));
+            assert_eq!(got.body, *body);
+        }
+        client.reopen().await;
+    }
+    let counts = stage.counts("q").await;
+    assert_eq!((counts.ready, counts.held), (0, 0));
+}
+
+#[tokio::test]
+async fn only_reject_and_a_lost_connection_count_as_failed_deliveries() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    client.call(declare_typed("q", "quorum")).await;
+    client.put("q", &["a"]).await;
+    client.get("q", false).await.unwrap();
+    let recover = AmqpMethod::BasicRecoverAsync { requeue: true };
+    for (method, count) in [
+        (nack(1, true), None),
+        (recover, None),
+        (reject(3, true), Some(1)),
+    ] {
+        client.send(method).await;
+        let got = client.get("q", false).await.unwrap();
+        assert!(got.delivery().1);
+        assert_eq!(got.header("x-delivery-count"), count.map(FieldValue::I64));
+    }
+    client.reopen().await;
+    client.get("q", false).await.unwrap();
+    drop(client);
+    stage.wait_for_counts("q", 1, 0).await;
+    let got = stage.client().await.get("q", true).await.unwrap();
+    assert_eq!(got.header("x-delivery-count"), Some(FieldValue::I64(2)));
+}
+
+#[tokio::test]
+async fn a_rejected_message_goes_to_the_dead_letter_exchange() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    let target = [
+        ("x-dead-letter-exchange", text("")),
+        ("x-dead-letter-routing-key", text("q")),
+    ];
+    client
+        .call(declare_as("work", &[Flag::Durable], &target))
+        .await;
+    client.call(consume("q", "c")).await;
+    client.put("work", &["a"]).await;
+    client.get("work", false).await.unwrap();
+    client.send(reject(1, false)).await;
+    let dead = client.next().await;
+    assert_eq!(dead.header("x-first-death-reason"), Some(text("rejected")));
+}
+
+#[tokio::test]
+async fn an_aborted_task_returns_its_deliveries() {
+    let mut stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    client.put("q", &["a"]).await;
+    client.call(consume("q", "c")).await;
+    client.next().await.delivery();
+    stage.accepting.abort_all();
+    stage.wait_for_counts("q", 1, 0).await;
+    assert_eq!(stage.counts("q").await.consumers, 0);
+}
+
+#[tokio::test]
+async fn a_delivery_that_times_out_cancels_its_consumer_or_closes_its_channel() {
+    let limit = Duration::from_millis(200);
+    let stage = Stage::open_with(|settings| settings.consumer_timeout = limit).await;
+    let mut client = stage.client_of_q().await;
+    client.put("q", &["a"]).await;
+    client.call(consume("q", "c")).await;
+    client.next().await.delivery();
+    assert_eq!(client.next().await.method, cancel("c", true));
+    // Too late to have an effect, but no error.
+    client.send(ack(1, false)).await;
+    assert_eq!(client.depth("q").await, 1);
+    let mut untold = stage.connect().await;
+    untold.capabilities.clear();
+    let mut untold = untold.opened_as("guest", "guest").await;
+    untold.call(consume("q", "c")).await;
+    assert_eq!(untold.next().await.delivery(), (1, true));
+    assert_eq!(untold.refusal().await.code, 406);
+}
+
+#[tokio::test]
+async fn a_stream_is_read_from_an_offset_within_the_prefetch_limit() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    client.call(declare_typed("s", "stream")).await;
+    client.put("s", &["a", "b", "c"]).await;
+    for (start, first) in [(text("first"), 0), (FieldValue::I32(1), 1), (text("5m"), 0)] {
+        client.reopen().await;
+        client.set_prefetch(1).await;
+        client
+            .call(consume_as(
+                "s",
+                "c",
+                false,
+                false,
+                &[("x-stream-offset", start)],
+            ))
+            .await;
+        for (tag, offset) in (1..).zip(first..3) {
+            let got = client.next().await;
+            assert_eq!(got.header("x-stream-offset"), Some(FieldValue::I64(offset)));
+            client.round_trip().await;
+            client.send(ack(tag, false)).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_stream_needs_prefetch_and_acknowledgements_and_has_no_get_or_purge() {
+    let stage = Stage::open().await;
+    stage
+        .client()
+        .await
+        .call(declare_typed("s", "stream"))
+        .await;
+    for (prefetch, method, code) in [
+        (0, consume("s", "c"), 406),
+        (
+            1,
+            consume_as("s", "c", false, false, &[("x-stream-offset", text("soon"))]),
+            406,
+        ),
+        (1, consume_as("s", "c", true, false, &[]), 540),
+        (1, get("s", false), 540),
+        (1, purge("s"), 540),
+    ] {
+        let mut client = stage.client().await;
+        client.set_prefetch(prefetch).await;
+        assert_eq!(client.refused(method).await.code, code);
+    }
+}

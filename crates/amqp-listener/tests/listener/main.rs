@@ -1,0 +1,17 @@
+//! The listener on a real broker, tested with a client that sends raw frames.
+
+#![allow(clippy::expect_used, clippy::unwrap_used)]
+
+mod bad_input;
+mod client;
+mod consuming;
+mod declaring;
+mod limits;
+mod logins;
+mod methods;
+mod opening;
+mod publishing;
+mod replies;
+mod rights;
+mod stage;
+mod transactions;

@@ -1,0 +1,73 @@
+//! Transactional channels.
+
+use amqp_wire::AmqpMethod::{TxCommit, TxRollback, TxSelect};
+use amqp_wire::FieldValue;
+
+use crate::methods::{ack, confirm_select, declare_as, publish, text};
+use crate::stage::Stage;
+
+#[tokio::test]
+async fn transactions_exclude_confirms_and_need_to_be_selected() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    for method in [TxCommit, TxRollback] {
+        assert_eq!(client.refused(method).await.code, 406);
+    }
+    for (first, second) in [(TxSelect, confirm_select()), (confirm_select(), TxSelect)] {
+        client.call(first).await;
+        assert_eq!(client.refused(second).await.code, 406);
+    }
+}
+
+#[tokio::test]
+async fn publishes_and_returns_wait_for_the_commit() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    client.call(TxSelect).await;
+    client.put("q", &["rolled back"]).await;
+    client.call(TxRollback).await;
+    client.put("q", &["a", "b"]).await;
+    client.send(publish("", "missing", true)).await;
+    assert_eq!(client.depth("q").await, 0);
+    client.send(TxCommit).await;
+    assert_eq!(client.next().await.method.name(), "basic.return");
+    assert_eq!(client.next().await.method.name(), "tx.commit-ok");
+    assert_eq!(client.depth("q").await, 2);
+}
+
+#[tokio::test]
+async fn a_rollback_keeps_deliveries_unacknowledged_and_a_close_returns_the_uncommitted() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    client.put("q", &["a", "b"]).await;
+    client.call(TxSelect).await;
+    client.get("q", false).await.unwrap();
+    client.get("q", false).await.unwrap();
+    client.send(ack(2, true)).await;
+    client.call(TxRollback).await;
+    assert_eq!(stage.counts("q").await.held, 2);
+    client.send(ack(1, false)).await;
+    client.call(TxCommit).await;
+    client.send(ack(2, false)).await;
+    client.reopen().await;
+    assert_eq!(client.get("q", true).await.unwrap().body, "b");
+    assert_eq!(client.depth("q").await, 0);
+}
+
+#[tokio::test]
+async fn a_commit_into_a_full_queue_fails() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let limits = [
+        ("x-max-length", FieldValue::I32(1)),
+        ("x-overflow", text("reject-publish")),
+    ];
+    client.call(declare_as("q", &[], &limits)).await;
+    client.call(TxSelect).await;
+    client.put("q", &["a", "b"]).await;
+    let refusal = client.refused(TxCommit).await;
+    assert!(
+        refusal.text.contains("partial tx completion"),
+        "{refusal:?}"
+    );
+}
