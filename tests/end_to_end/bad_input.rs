@@ -4,6 +4,7 @@
 mod batches;
 mod groups;
 mod provocations;
+mod queues;
 mod security;
 mod sequences;
 mod stage;
@@ -20,7 +21,12 @@ use table::{Row, rows};
 fn every_line_of_the_readmes_table_of_errors_is_what_happens() {
     let rows = rows();
     let documented: BTreeSet<_> = rows.iter().map(|row| row.what.as_str()).collect();
-    let provocations = [provocations::PROVOCATIONS, security::PROVOCATIONS].concat();
+    let provocations = [
+        provocations::PROVOCATIONS,
+        security::PROVOCATIONS,
+        queues::PROVOCATIONS,
+    ]
+    .concat();
     let provoked: BTreeSet<_> = provocations.iter().map(|(what, _)| *what).collect();
     assert_eq!(
         documented, provoked,

@@ -21,6 +21,7 @@ mod operations;
 mod overload;
 mod power_loss;
 mod producer;
+mod queue_consumer;
 mod retention;
 mod security;
 mod shared_client;

@@ -8,12 +8,10 @@ use rpc::{InvalidField, v1};
 use super::fields;
 use crate::amqp_fields::read_table;
 
-const LEASE: &str = "x-strandline-lease";
 const ATTEMPTS: &str = "x-strandline-attempts";
 const BACKOFF: &str = "x-strandline-backoff";
 const BACKOFF_MAX: &str = "x-strandline-backoff-max";
 const DEAD_LETTERS: &str = "x-strandline-dead-letters";
-const HELD_MAX: &str = "x-strandline-held-max";
 const DEAD_LETTER_EXCHANGE: &str = "x-dead-letter-exchange";
 
 /// What a request sets. The topology validates most values.
@@ -50,42 +48,30 @@ impl RequestedArguments {
         })
     }
 
-    /// Adds what the request leaves open: as the existing queue has it, so that only what is given is compared, or else
-    /// the defaults. These use only Strandline's own arguments.
+    /// Whether it asks for no limit of attempts where the queue has one. The topology does not compare absent arguments.
+    pub(super) fn lifts_attempts_of(&self, existing: &FieldTable) -> bool {
+        self.has_endless_attempts && existing.get(ATTEMPTS).is_some()
+    }
+
+    /// Adds the defaults. They are all Strandline's own arguments, which an AMQP redeclaration may omit. An existing
+    /// queue's values replace them: they compare equal, and still apply if that queue is deleted meanwhile.
     pub(super) fn completed(self, existing: Option<&FieldTable>) -> FieldTable {
-        let has = |key| self.table.get(key).is_some();
-        let open: Vec<(&str, Option<FieldValue>)> = match existing {
-            Some(existing) => [
-                LEASE,
-                ATTEMPTS,
-                BACKOFF,
-                BACKOFF_MAX,
-                DEAD_LETTERS,
-                HELD_MAX,
-            ]
-            .map(|key| (key, existing.get(key)))
-            .into(),
-            None if self.has_defaults => {
-                let unless = |other, value: FieldValue| (!has(other)).then_some(value);
-                vec![
-                    (ATTEMPTS, unless("x-delivery-limit", FieldValue::I64(5))),
-                    (
-                        BACKOFF,
-                        unless("x-delayed-retry-type", FieldValue::I64(1_000)),
-                    ),
-                    (
-                        BACKOFF_MAX,
-                        unless("x-delayed-retry-type", FieldValue::I64(60_000)),
-                    ),
-                    (DEAD_LETTERS, unless(DEAD_LETTER_EXCHANGE, "keep".into())),
-                ]
-            }
-            None => Vec::new(),
-        };
-        let mut table = self.table.clone();
-        for (key, value) in open {
-            let is_given = has(key) || (key == ATTEMPTS && self.has_endless_attempts);
-            if let Some(value) = value.filter(|_| !is_given) {
+        let mut table = self.table;
+        if !self.has_defaults {
+            return table;
+        }
+        // Each with the AMQP argument that takes its place.
+        let defaults = [
+            (ATTEMPTS, FieldValue::I64(5), "x-delivery-limit"),
+            (BACKOFF, FieldValue::I64(1_000), "x-delayed-retry-type"),
+            (BACKOFF_MAX, FieldValue::I64(60_000), "x-delayed-retry-type"),
+            (DEAD_LETTERS, FieldValue::from("keep"), DEAD_LETTER_EXCHANGE),
+        ];
+        for (key, value, other) in defaults {
+            let is_off = key == ATTEMPTS && self.has_endless_attempts;
+            let is_open = !is_off && table.get(key).or(table.get(other)).is_none();
+            let value = existing.map_or(Some(value), |existing| existing.get(key));
+            if is_open && let Some(value) = value {
                 table = table.with(key, value);
             }
         }
@@ -148,14 +134,14 @@ fn of_options(options: v1::QueueOptions) -> Result<TypedArguments, InvalidField>
     };
     let number = |number: Option<i64>| number.map(FieldValue::I64);
     Ok(vec![
-        (LEASE, number(options.lease_ms)),
+        ("x-strandline-lease", number(options.lease_ms)),
         (
             ATTEMPTS,
             number(options.attempts.filter(|attempts| *attempts != 0)),
         ),
         (BACKOFF, number(options.backoff_ms)),
         (BACKOFF_MAX, number(options.backoff_max_ms)),
-        (HELD_MAX, number(options.max_held)),
+        ("x-strandline-held-max", number(options.max_held)),
         ("x-message-ttl", number(options.message_ttl_ms)),
         ("x-max-priority", number(options.max_priority)),
         ("x-max-length", number(options.max_length)),

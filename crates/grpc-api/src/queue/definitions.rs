@@ -32,6 +32,9 @@ impl QueueService {
             let queue = known.queue(&path.vhost, &path.name).ok()?;
             Some(queue.declared.arguments.clone())
         });
+        let lifts_attempts = existing
+            .as_ref()
+            .is_some_and(|old| requested.lifts_attempts_of(old));
         let declaration = QueueDeclaration {
             path,
             is_durable,
@@ -41,6 +44,13 @@ impl QueueService {
             share_group: None,
         };
         caller.require(|who| who.check_declare(&declaration))?;
+        if lifts_attempts {
+            let message = format!(
+                "{} exists with a limit of attempts; delete it first",
+                declaration.path
+            );
+            return Err(v1::Error::new(Reason::DeclaredDifferently, message));
+        }
         if existing.is_none() {
             admit_new(caller, &declaration)?;
         }

@@ -5,8 +5,10 @@
 
 mod cluster;
 mod consume;
+mod exchanges;
 mod produce;
 mod produce_stream;
+mod queues;
 mod refused_batches;
 mod rights;
 mod several;

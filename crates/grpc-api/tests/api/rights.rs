@@ -5,6 +5,7 @@ mod every_method;
 mod forwarded;
 mod hidden;
 mod limits;
+mod queues;
 mod quotas;
 mod streams;
 

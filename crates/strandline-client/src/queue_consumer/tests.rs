@@ -7,7 +7,9 @@ use tokio::time::{Instant, sleep};
 
 use super::driver::while_leased;
 use super::leases::HeldLeases;
+use super::{QueueConsumer, QueueConsumerSettings};
 use crate::queue::{LeasedMessage, QueueMessage};
+use crate::{CallError, Client};
 
 const LEASE: Duration = Duration::from_secs(40);
 
@@ -103,4 +105,29 @@ async fn giving_a_lease_up_cancels_its_handler() {
     tokio::task::yield_now().await;
     drop(driver);
     assert_eq!(handler.await.unwrap(), None);
+}
+
+#[tokio::test]
+async fn a_consumer_without_a_broker_gives_up_after_retry_for() {
+    let directory = tempfile::tempdir().unwrap();
+    let socket = directory.path().join("admin.sock");
+    let client = Client::connect(socket.to_str().unwrap()).unwrap();
+    let settings = QueueConsumerSettings {
+        retry_for: Duration::from_millis(100),
+        ..QueueConsumerSettings::default()
+    };
+    let consumer = QueueConsumer::new(client.queue("jobs"), settings);
+    // Spawned, so that these futures are known to be `Send`.
+    let outcomes = tokio::spawn(async move {
+        let ran = consumer
+            .run_until(pending::<()>(), |_| async { Ok(()) })
+            .await;
+        (ran, client.admin().list_topics("").await.map(drop))
+    });
+    let (ran, listed) = outcomes.await.unwrap();
+    assert!(matches!(ran, Err(CallError::Unreachable { .. })), "{ran:?}");
+    assert!(
+        matches!(listed, Err(CallError::Unreachable { .. })),
+        "{listed:?}"
+    );
 }

@@ -6,25 +6,56 @@ use futures_util::future::LocalBoxFuture;
 use model::access::Operation::{
     self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs, Read, Write,
 };
-use model::access::ResourceType::{self, Cluster, Group, Topic};
+use model::access::{AccessRule, ResourceType};
 use rpc::v1;
 use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::consumer_client::ConsumerClient;
+use rpc::v1::exchange_client::ExchangeClient;
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::producer_client::ProducerClient;
+use rpc::v1::queue_client::QueueClient;
 use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
 use tonic::{Response, Status, Streaming};
 
-use super::Client;
+use super::{Client, FOUND, rule};
+use crate::exchanges::{binding, exchange, published};
+use crate::queues::entry;
 use crate::stage::{from, plain};
+use Target::{Cluster, Exchange, Group, Queue, Topic};
+
+#[derive(Clone, Copy)]
+pub(super) enum Target {
+    Cluster,
+    Topic,
+    Group,
+    Queue,
+    Exchange,
+}
+
+impl Target {
+    /// Allows an operation on the one of this kind that is named [`FOUND`].
+    pub(super) fn rule(self, operation: Operation) -> AccessRule {
+        match self {
+            Cluster => rule(operation, ResourceType::Cluster, FOUND),
+            Topic => rule(operation, ResourceType::Topic, FOUND),
+            Group => rule(operation, ResourceType::Group, FOUND),
+            Queue => rule(operation, ResourceType::Topic, &format!("/queues/{FOUND}")),
+            Exchange => rule(
+                operation,
+                ResourceType::Topic,
+                &format!("/exchanges/{FOUND}"),
+            ),
+        }
+    }
+}
 
 pub(super) struct Call {
     /// The method's name in snake case.
     pub(super) method: &'static str,
     /// Empty if being admitted suffices.
-    pub(super) needs: &'static [(Operation, ResourceType)],
-    /// Calls with one name for both topic and group. Returns the first response or the error, pretty-printed.
+    pub(super) needs: &'static [(Operation, Target)],
+    /// Calls with one name for all of them. Returns the first response or the error, pretty-printed.
     pub(super) run: fn(Client, &'static str) -> LocalBoxFuture<'static, String>,
 }
 
@@ -62,7 +93,7 @@ macro_rules! unary {
     };
 }
 
-/// Lists come before the calls that delete what they show.
+/// Lists come after the calls that create what they show, and before those that delete it.
 pub(super) fn all() -> Vec<Call> {
     let services = [
         records(),
@@ -71,6 +102,9 @@ pub(super) fn all() -> Vec<Call> {
         security(),
         groups(),
         topics(),
+        queues(),
+        exchanges(),
+        vhosts(),
     ];
     services.into_iter().flatten().collect()
 }
@@ -121,7 +155,26 @@ fn streams() -> Vec<Call> {
             })
         },
     };
-    vec![produce, subscribe]
+    let receive = Call {
+        method: "receive",
+        needs: &[(Read, Queue)],
+        run: |client, name| {
+            Box::pin(async move {
+                let request = Some(v1::receive_request::Request::Start(v1::ReceiveStart {
+                    queue: name.into(),
+                    ..Default::default()
+                }));
+                let requests = client.request(tokio_stream::once(v1::ReceiveRequest { request }));
+                first(
+                    QueueClient::new(client.routes.clone())
+                        .receive(requests)
+                        .await,
+                )
+                .await
+            })
+        },
+    };
+    vec![produce, subscribe, receive]
 }
 
 /// The first request of a subscription to each topic's partition 0, with ample credit.
@@ -219,5 +272,55 @@ fn security() -> Vec<Call> {
         update_rules [Alter Cluster] UpdateRulesRequest {};
         list_quotas [DescribeConfigs Cluster] ListQuotasRequest {};
         update_quotas [AlterConfigs Cluster] UpdateQuotasRequest {};
+    }
+}
+
+fn queues() -> Vec<Call> {
+    unary! { QueueClient, name:
+        create_queue [Create Queue] CreateQueueRequest { name: name.into() };
+        list_queues [Describe Queue] ListQueuesRequest {};
+        describe_queue [Describe Queue] DescribeQueueRequest { queue: name.into() };
+        send [Write Queue] SendRequest { queue: name.into(), messages: vec![entry("v")] };
+        take [Read Queue] TakeRequest { queue: name.into() };
+        acknowledge [Read Queue] AcknowledgeRequest { queue: name.into() };
+        release [Read Queue] ReleaseRequest { queue: name.into() };
+        reject [Read Queue] RejectRequest { queue: name.into() };
+        extend_lease [Read Queue] ExtendLeaseRequest { queue: name.into() };
+        list_dead_letters [Read Queue] ListDeadLettersRequest { queue: name.into() };
+        redrive [Read Queue] RedriveRequest { queue: name.into(), all: true };
+        delete_dead_letters [Read Queue] DeleteDeadLettersRequest { queue: name.into(), all: true };
+        purge_queue [Read Queue] PurgeQueueRequest { queue: name.into() };
+    }
+}
+
+/// Binds the queue of [`queues`], and deletes it at the end.
+fn exchanges() -> Vec<Call> {
+    let mut calls = unary! { ExchangeClient, name:
+        create_exchange [Create Exchange] CreateExchangeRequest { exchange: exchange(name, "").exchange };
+        bind [Read Exchange, Write Queue] BindRequest { binding: binding(name, name, "") };
+        list_exchanges [Describe Exchange] ListExchangesRequest {};
+        list_bindings [Describe Exchange, Describe Queue] ListBindingsRequest {};
+        describe_exchange [Describe Exchange] DescribeExchangeRequest { exchange: name.into() };
+        explain_route [Describe Exchange] ExplainRouteRequest { exchange: name.into() };
+        publish [Write Exchange] PublishRequest { exchange: name.into(), messages: vec![published("")] };
+        unbind [Read Exchange, Write Queue] UnbindRequest { binding: binding(name, name, "") };
+        delete_exchange [Delete Exchange] DeleteExchangeRequest { exchange: name.into() };
+    };
+    calls.extend(unary! { QueueClient, name:
+        delete_queue [Delete Queue] DeleteQueueRequest { queue: name.into() };
+    });
+    calls
+}
+
+fn vhosts() -> Vec<Call> {
+    unary! { ExchangeClient, name:
+        create_vhost [Alter Cluster] CreateVhostRequest { name: name.into() };
+        list_vhosts [Describe Cluster] ListVhostsRequest {};
+        set_policy [Alter Cluster] SetPolicyRequest { vhost: name.into() };
+        list_policies [Describe Cluster] ListPoliciesRequest { vhost: name.into() };
+        delete_policy [Alter Cluster] DeletePolicyRequest { name: name.into() };
+        delete_vhost [Alter Cluster] DeleteVhostRequest { name: name.into() };
+        list_connections [Describe Cluster] ListConnectionsRequest {};
+        close_connection [Alter Cluster] CloseConnectionRequest {};
     }
 }

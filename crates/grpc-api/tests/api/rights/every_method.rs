@@ -21,7 +21,9 @@ const MISSING: &str = "never";
 
 fn is_refusal(call: &Call, answer: &str) -> bool {
     match call.method {
-        "list_topics" | "list_groups" => !answer.contains(FOUND),
+        "list_topics" | "list_groups" | "list_queues" | "list_exchanges" | "list_bindings" => {
+            !answer.contains(FOUND)
+        }
         _ => answer.contains("\"NOT_ALLOWED\"") || answer.contains("\"NOT_PROVEN\""),
     }
 }
@@ -88,7 +90,7 @@ async fn the_listed_rights_suffice_and_each_of_them_is_needed() {
     for call in all() {
         let needs = call.needs.iter();
         let rules: Vec<_> = needs
-            .map(|(operation, kind)| rule(*operation, *kind, FOUND))
+            .map(|(operation, kind)| kind.rule(*operation))
             .collect();
         for index in 0..rules.len() {
             let mut fewer = rules.clone();
