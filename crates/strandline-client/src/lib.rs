@@ -78,7 +78,7 @@ pub use model::{Acks, BrokerId, Durability, Offset, PartitionIndex, Timestamp, T
 pub use producer::{Delivery, OutgoingRecord, Producer, ProducerSettings, RecordMetadata};
 pub use profile::{DEFAULT_SERVER, Profile, ProfileError};
 pub use queue::{
-    DeadMessage, DeadMessagePage, EntryOutcomes, LeasedMessage, OutgoingMessage, QueueMessage,
+    DeadMessage, DeadMessagePage, LeasedMessage, OutgoingMessage, QueueMessage, QueueOutcomes,
     TakeOptions, WorkQueue,
 };
 pub use queue_consumer::{HandlerError, QueueConsumer, QueueConsumerSettings};

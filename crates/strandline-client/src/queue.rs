@@ -15,7 +15,7 @@ use crate::wire;
 pub use message::{DeadMessage, LeasedMessage, OutgoingMessage, QueueMessage};
 
 /// The outcome for each message or lease of a call, in order.
-pub type EntryOutcomes = Vec<Result<(), Refusal>>;
+pub type QueueOutcomes = Vec<Result<(), Refusal>>;
 
 /// Sends, takes and settles the messages of one queue. A call names 1 to 10,000 messages or leases.
 ///
@@ -90,7 +90,7 @@ impl WorkQueue {
 
     /// Adds messages in order, and returns once a quorum has stored them. After an unknown outcome, sending them again
     /// may duplicate them.
-    pub async fn send(&self, messages: Vec<OutgoingMessage>) -> Result<EntryOutcomes, CallError> {
+    pub async fn send(&self, messages: Vec<OutgoingMessage>) -> Result<QueueOutcomes, CallError> {
         let sent = messages.len();
         let request = v1::SendRequest {
             vhost: self.vhost.clone(),
@@ -136,7 +136,7 @@ impl WorkQueue {
     }
 
     /// Removes messages that have been handled.
-    pub async fn acknowledge(&self, leases: &[String]) -> Result<EntryOutcomes, CallError> {
+    pub async fn acknowledge(&self, leases: &[String]) -> Result<QueueOutcomes, CallError> {
         let request = v1::AcknowledgeRequest {
             vhost: self.vhost.clone(),
             queue: self.name.clone(),
@@ -153,17 +153,17 @@ impl WorkQueue {
         &self,
         leases: &[String],
         delay: Option<Duration>,
-    ) -> Result<EntryOutcomes, CallError> {
+    ) -> Result<QueueOutcomes, CallError> {
         self.send_release(leases, delay, false).await
     }
 
     /// Returns messages at once without using up an attempt, for work that was never started.
-    pub async fn release_uncounted(&self, leases: &[String]) -> Result<EntryOutcomes, CallError> {
+    pub async fn release_uncounted(&self, leases: &[String]) -> Result<QueueOutcomes, CallError> {
         self.send_release(leases, None, true).await
     }
 
     /// Makes messages dead letters at once.
-    pub async fn reject(&self, leases: &[String]) -> Result<EntryOutcomes, CallError> {
+    pub async fn reject(&self, leases: &[String]) -> Result<QueueOutcomes, CallError> {
         let request = v1::RejectRequest {
             vhost: self.vhost.clone(),
             queue: self.name.clone(),
@@ -180,7 +180,7 @@ impl WorkQueue {
         &self,
         leases: &[String],
         duration: Option<Duration>,
-    ) -> Result<EntryOutcomes, CallError> {
+    ) -> Result<QueueOutcomes, CallError> {
         let request = v1::ExtendLeaseRequest {
             vhost: self.vhost.clone(),
             queue: self.name.clone(),
@@ -251,7 +251,7 @@ impl WorkQueue {
         leases: &[String],
         delay: Option<Duration>,
         uncounted: bool,
-    ) -> Result<EntryOutcomes, CallError> {
+    ) -> Result<QueueOutcomes, CallError> {
         let request = v1::ReleaseRequest {
             vhost: self.vhost.clone(),
             queue: self.name.clone(),
@@ -269,7 +269,7 @@ impl WorkQueue {
         &self,
         leases: &[String],
         results: Vec<v1::LeaseResult>,
-    ) -> Result<EntryOutcomes, CallError> {
+    ) -> Result<QueueOutcomes, CallError> {
         let results = self.client.checked(wire::each(leases.len(), results))?;
         let outcomes: Vec<_> = results.into_iter().map(|one| outcome(one.error)).collect();
         let mut refusals = outcomes.iter().filter_map(|one| one.as_ref().err());

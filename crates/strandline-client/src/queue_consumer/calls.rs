@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::call_error::CallError;
-use crate::queue::{EntryOutcomes, WorkQueue};
+use crate::queue::{QueueOutcomes, WorkQueue};
 use crate::refusal::Refusal;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
@@ -40,7 +40,7 @@ pub(super) async fn renew(
     queue: &WorkQueue,
     leases: &[String],
     lease: Duration,
-) -> Option<EntryOutcomes> {
+) -> Option<QueueOutcomes> {
     let address = queue.client.address();
     let mut call = pin!(timeout(lease, queue.extend(leases, Some(lease))));
     let answer = match timeout(patience(lease), &mut call).await {
@@ -95,7 +95,7 @@ async fn call(
     queue: &WorkQueue,
     leases: &[String],
     ending: LeaseVerdict,
-) -> Result<EntryOutcomes, CallError> {
+) -> Result<QueueOutcomes, CallError> {
     match ending {
         LeaseVerdict::Acknowledge => queue.acknowledge(leases).await,
         LeaseVerdict::Release(delay) => queue.release(leases, delay).await,
@@ -105,7 +105,7 @@ async fn call(
 }
 
 /// The leases to try again. A retry is refused if the first call took effect, so that is no cause for a warning.
-fn unsettled(leases: Vec<String>, outcomes: EntryOutcomes, is_retry: bool) -> Vec<String> {
+fn unsettled(leases: Vec<String>, outcomes: QueueOutcomes, is_retry: bool) -> Vec<String> {
     let mut again = Vec::new();
     for (lease, outcome) in leases.into_iter().zip(outcomes) {
         match outcome {

@@ -18,7 +18,7 @@ use super::calls::{self, LeaseVerdict};
 use super::leases::HeldLeases;
 use super::stream::{ReceiveEvent, ReceiveStopper};
 use crate::call_error::CallError;
-use crate::queue::{EntryOutcomes, LeasedMessage, WorkQueue};
+use crate::queue::{LeasedMessage, QueueOutcomes, WorkQueue};
 
 /// The broker's limit.
 const LEASES_PER_CALL_MAX: usize = 10_000;
@@ -42,7 +42,7 @@ struct LeaseRenewal {
     leases: Vec<String>,
     sent: Instant,
     duration: Duration,
-    outcomes: Option<EntryOutcomes>,
+    outcomes: Option<QueueOutcomes>,
 }
 
 impl<H, F> QueueDriver<H>
