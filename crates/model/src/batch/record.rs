@@ -64,7 +64,7 @@ pub enum RecordError {
 }
 
 /// Iterates over the records of a batch; ends after the first error.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Records {
     block: Bytes,
     base_offset: Offset,
@@ -102,6 +102,11 @@ impl Records {
             read: 0,
             done: header.is_control(),
         })
+    }
+
+    /// The decompressed size of the records that are not read yet, in bytes.
+    pub fn bytes_left(&self) -> usize {
+        self.block.len()
     }
 
     fn take(&mut self) -> Option<Record> {

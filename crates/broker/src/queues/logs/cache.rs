@@ -1,0 +1,224 @@
+//! Recently read batches with the positions of their records, so that reading a few records of a large batch neither
+//! decompresses it again nor decodes it from the start.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::Offset;
+use model::batch::{Batch, Record, Records};
+use model::limits::DECOMPRESSED_BYTES_MAX;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::QueueLogKey;
+
+/// The distance between two remembered positions, in records.
+pub(super) const MARK_DISTANCE: u64 = 16;
+
+/// The limits of the cache. A single larger batch is kept alone.
+const BYTES_MAX: usize = 32 << 20;
+const BATCHES_MAX: usize = 512;
+
+/// An unused batch is dropped after this long, because it may keep a deleted segment mapped.
+const UNUSED_MAX: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+pub(super) struct MarkedBatches(Mutex<BTreeMap<(QueueLogKey, Offset), CachedBatch>>);
+
+struct CachedBatch {
+    batch: Arc<MarkedBatch>,
+    used: Instant,
+}
+
+/// A batch, decompressed. Readers add marks as they advance.
+#[derive(Debug)]
+pub(super) struct MarkedBatch {
+    base: Offset,
+    end: Offset,
+    /// The memory that it keeps.
+    pub(super) bytes: usize,
+    /// Iterators and the offsets at which they stand, ascending. Empty if the batch cannot be decompressed.
+    marks: Mutex<Vec<(Offset, Records)>>,
+}
+
+/// A position in a batch.
+pub(super) struct MarkedCursor {
+    batch: Arc<MarkedBatch>,
+    /// `None` before the first record, and after one that cannot be decoded.
+    records: Option<Records>,
+    next: Offset,
+    /// The batch's last mark, as far as this cursor knows.
+    marked: Offset,
+    /// The records from here on cannot be decoded.
+    broken_from: Offset,
+}
+
+impl MarkedBatches {
+    /// The batch that holds an offset.
+    pub(super) fn find(&self, log: QueueLogKey, offset: Offset) -> Option<Arc<MarkedBatch>> {
+        let mut all = self.0.lock();
+        let (_, cached) = all
+            .range_mut((log, Offset::ZERO)..=(log, offset))
+            .next_back()?;
+        (offset < cached.batch.end).then(|| {
+            cached.used = Instant::now();
+            cached.batch.clone()
+        })
+    }
+
+    pub(super) fn insert(&self, log: QueueLogKey, batch: Arc<MarkedBatch>) {
+        let mut all = self.0.lock();
+        let mut bytes = batch.bytes + all.values().map(|it| it.batch.bytes).sum::<usize>();
+        while (bytes > BYTES_MAX || all.len() >= BATCHES_MAX)
+            && let Some((&oldest, _)) = all.iter().min_by_key(|(_, cached)| cached.used)
+        {
+            bytes -= all.remove(&oldest).map_or(0, |cached| cached.batch.bytes);
+        }
+        let used = Instant::now();
+        all.insert((log, batch.base), CachedBatch { batch, used });
+    }
+
+    pub(super) fn forget_unused(&self) {
+        (self.0.lock()).retain(|_, cached| cached.used.elapsed() < UNUSED_MAX);
+    }
+}
+
+impl MarkedBatch {
+    /// Decompresses the batch, if it is compressed.
+    pub(super) fn new(batch: &Batch) -> Self {
+        let (base, end) = (batch.header().base_offset(), batch.header().end_offset());
+        let records = Records::of(batch, DECOMPRESSED_BYTES_MAX).ok();
+        let block_bytes = records.as_ref().map_or(0, Records::bytes_left);
+        // The header may overstate the records; none is shorter than seven bytes.
+        let marks = end.since(base).min(block_bytes as u64 / 7) / MARK_DISTANCE;
+        Self {
+            base,
+            end,
+            bytes: block_bytes + marks as usize * size_of::<(Offset, Records)>(),
+            marks: Mutex::new(records.map(|it| (base, it)).into_iter().collect()),
+        }
+    }
+}
+
+impl MarkedCursor {
+    pub(super) fn new(batch: Arc<MarkedBatch>) -> Self {
+        Self {
+            records: None,
+            next: batch.base,
+            marked: batch.base,
+            broken_from: batch.end,
+            batch,
+        }
+    }
+
+    pub(super) fn holds(&self, offset: Offset) -> bool {
+        (self.batch.base..self.batch.end).contains(&offset)
+    }
+
+    /// The record at an offset of this batch; `None` if it cannot be decoded.
+    pub(super) fn record(&mut self, offset: Offset) -> Option<Record> {
+        if offset >= self.broken_from {
+            return None;
+        }
+        let is_near = offset >= self.next && offset.since(self.next) < MARK_DISTANCE;
+        if self.records.is_none() || !is_near {
+            self.seek(offset);
+        }
+        loop {
+            let Some(Ok(record)) = self.records.as_mut().and_then(Iterator::next) else {
+                (self.records, self.broken_from) = (None, self.next);
+                return None;
+            };
+            self.next = record.offset.next();
+            if self.next.since(self.marked) >= MARK_DISTANCE {
+                self.mark();
+            }
+            if record.offset >= offset {
+                return (record.offset == offset).then_some(record);
+            }
+        }
+    }
+
+    fn seek(&mut self, offset: Offset) {
+        let marks = self.batch.marks.lock();
+        let before = marks.partition_point(|(at, _)| *at <= offset);
+        if let Some((at, records)) = marks[..before].last() {
+            (self.next, self.records) = (*at, Some(records.clone()));
+        }
+    }
+
+    fn mark(&mut self) {
+        let mut marks = self.batch.marks.lock();
+        self.marked = marks.last().map_or(self.batch.base, |(at, _)| *at);
+        if let Some(records) = &self.records
+            && self.next.since(self.marked) >= MARK_DISTANCE
+        {
+            marks.push((self.next, records.clone()));
+            self.marked = self.next;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::batch::{BatchBuilder, Codec};
+    use model::{PartitionIndex, Term, Timestamp, TopicId};
+
+    use super::*;
+
+    fn batch(base: u64, count: u64, value_bytes: usize) -> Batch {
+        let mut builder = BatchBuilder::new(Codec::None);
+        for offset in base..base + count {
+            let value = format!("{offset:<value_bytes$}");
+            builder.push(Timestamp::default(), None, Some(value.as_bytes()), &[]);
+        }
+        let mut batch = builder.build().unwrap();
+        batch.stamp(Offset::new(base), Term::ZERO);
+        batch
+    }
+
+    fn value(cursor: &mut MarkedCursor, offset: u64) -> Option<u64> {
+        let value = cursor.record(Offset::new(offset))?.value?;
+        std::str::from_utf8(&value).ok()?.trim().parse().ok()
+    }
+
+    #[test]
+    fn records_are_found_in_any_order_and_marks_are_shared() {
+        let marked = Arc::new(MarkedBatch::new(&batch(100, 1000, 1)));
+        let mut cursor = MarkedCursor::new(marked.clone());
+        for offset in [100, 101, 1099, 500, 499, 515, 516, 100] {
+            assert_eq!(value(&mut cursor, offset), Some(offset));
+        }
+        assert_eq!(marked.marks.lock().len(), 1000 / 16 + 1);
+        let mut other = MarkedCursor::new(marked);
+        other.seek(Offset::new(1000));
+        assert_eq!(other.next, Offset::new(996));
+    }
+
+    #[test]
+    fn the_records_before_a_malformed_one_stay_readable() {
+        let sound = batch(0, 40, 10);
+        let mut block = sound.records().to_vec();
+        let half = block.len() / 2;
+        block[half..].fill(0xff);
+        let broken = Batch::join(sound.header().as_bytes(), block.into()).unwrap();
+        let mut cursor = MarkedCursor::new(Arc::new(MarkedBatch::new(&broken)));
+        let found = [39, 19, 20, 0].map(|offset| value(&mut cursor, offset));
+        assert_eq!(found, [None, Some(19), None, Some(0)]);
+    }
+
+    #[test]
+    fn the_cache_stays_within_its_bytes() {
+        let log = (TopicId::from_bytes([1; 16]), PartitionIndex::new(0));
+        let cache = MarkedBatches::default();
+        for base in (0..40).map(|number| number * 32) {
+            cache.insert(log, Arc::new(MarkedBatch::new(&batch(base, 32, 32 << 10))));
+        }
+        let bytes: usize = cache.0.lock().values().map(|it| it.batch.bytes).sum();
+        assert!((BYTES_MAX / 2..=BYTES_MAX).contains(&bytes), "{bytes}");
+        assert!(cache.find(log, Offset::new(0)).is_none());
+        assert!(cache.find(log, Offset::new(40 * 32 - 1)).is_some());
+        assert!(cache.find(log, Offset::new(40 * 32)).is_none());
+    }
+}

@@ -1,0 +1,181 @@
+//! A link's task: sends its rounds, polls its events, and ends its session.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use ::queues::{QueueAction, QueueSessionId};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::call::{RetryPause, ask, send};
+use super::ledger::IDLE_MAX;
+use super::protocol::{LeaderFault, LeaderReply, LeaderRequest};
+use super::service::skip_deleted;
+use super::{QueueLink, shutting_down};
+use crate::Broker;
+
+const TICK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a poll waits for events. Each poll shows the leader that the session lives.
+const POLL_WAIT: Duration = Duration::from_secs(2);
+
+/// How long a shutdown waits for operations in flight, and then for the session's end.
+const CLOSE_STEP_WAIT_MAX: Duration = Duration::from_millis(500);
+
+enum DriverExit {
+    /// The ledger is reset already, and may have a new driver.
+    Idle(Option<QueueSessionId>),
+    TopicDeleted,
+    Shutdown,
+}
+
+pub(super) async fn run(broker: Arc<Broker>, link: Arc<QueueLink>) {
+    let opened = Notify::new();
+    let closing = async {
+        let mut closing = broker.queue_logs.closing.subscribe();
+        drop(closing.wait_for(|closing| *closing).await);
+        let _ = timeout(CLOSE_STEP_WAIT_MAX, link.flushed()).await;
+    };
+    let exit = tokio::select! {
+        biased;
+        () = poll_events(&broker, &link, &opened) => DriverExit::TopicDeleted,
+        () = send_rounds(&broker, &link, &opened) => DriverExit::TopicDeleted,
+        session = tick_until_idle(&link) => DriverExit::Idle(session),
+        () = forget_settled_queues(&broker, &link) => DriverExit::Shutdown,
+        () = closing => DriverExit::Shutdown,
+        () = broker.wait_for_shutdown() => DriverExit::Shutdown,
+    };
+    let session = match exit {
+        DriverExit::Idle(session) => session,
+        exit => link.update(|ledger| {
+            if matches!(exit, DriverExit::TopicDeleted) {
+                ledger.topic_deleted();
+            }
+            ledger.is_running = false;
+            ledger.reset(&shutting_down())
+        }),
+    };
+    if let Some(session) = session {
+        let end = LeaderRequest::Command(QueueAction::End(session));
+        // If this fails, the leader ends the session once it is silent.
+        let _ = timeout(CLOSE_STEP_WAIT_MAX, ask(&broker, &link.log, end)).await;
+    }
+    (broker.queue_logs.running).send_modify(|running| *running -= 1);
+}
+
+/// Sends rounds in order, without waiting for their answers. Returns if the topic is deleted.
+async fn send_rounds(broker: &Arc<Broker>, link: &QueueLink, opened: &Notify) {
+    let new_session = || QueueSessionId {
+        replica: broker.replica(),
+        start: broker.settings.identity.start_counter,
+        serial: broker.queue_logs.sessions.fetch_add(1, Ordering::Relaxed) + 1,
+    };
+    let mut answers = FuturesUnordered::new();
+    let mut pause = RetryPause::default();
+    loop {
+        let mut answered = answers.next().now_or_never().flatten();
+        if answered.is_none() {
+            if let Some(mut attempt) = link.update(|ledger| ledger.next_attempt(new_session)) {
+                skip_deleted(broker, &mut attempt.action);
+                let (tag, request) = (attempt.tag, LeaderRequest::Command(attempt.action));
+                let answer = send(broker, &link.log, request, attempt.batch).await;
+                answers.push(answer.map(move |answer| (tag, answer)));
+                continue;
+            }
+            tokio::select! {
+                biased;
+                Some(answer) = answers.next() => answered = Some(answer),
+                () = link.news.notified() => {}
+            }
+        }
+        let Some((tag, answer)) = answered else {
+            continue;
+        };
+        let answer = match answer.map(|answer| answer.reply) {
+            Ok(LeaderReply::Outcome(outcome)) => Ok(outcome),
+            Ok(_) => Err(LeaderFault::malformed()),
+            Err(LeaderFault::TopicDeleted) => return,
+            Err(fault) => Err(fault),
+        };
+        let is_applied = matches!(answer, Ok(::queues::ActionOutcome::Applied));
+        if link.update(|ledger| ledger.answered(tag, answer)) {
+            pause.wait().await;
+        } else if is_applied {
+            pause = RetryPause::default();
+            opened.notify_waiters();
+        }
+    }
+}
+
+/// Reads the session's outbox from whichever broker leads. Returns if the topic is deleted.
+async fn poll_events(broker: &Arc<Broker>, link: &QueueLink, opened: &Notify) {
+    let mut pause = RetryPause::default();
+    loop {
+        let Some((session, after)) = link.update(|ledger| ledger.poll_position()) else {
+            // The sender runs in the same task, so it cannot notify in between.
+            opened.notified().await;
+            continue;
+        };
+        let request = LeaderRequest::Poll {
+            session,
+            after,
+            wait: POLL_WAIT,
+        };
+        let answer = send(broker, &link.log, request, None).await.await;
+        match answer.map(|answer| answer.reply) {
+            Ok(LeaderReply::Events(events)) => {
+                pause = RetryPause::default();
+                link.update(|ledger| ledger.receive((session, after), events));
+            }
+            // An event that cannot be transferred would block the session for ever.
+            Ok(LeaderReply::SessionEnded) | Err(LeaderFault::TooLarge { .. }) => {
+                tracing::warn!(topic = %link.log.topic, partition = %link.log.partition, "queue session lost, cancelling its consumers");
+                link.update(|ledger| ledger.lose_session(session));
+            }
+            Err(LeaderFault::TopicDeleted) => return,
+            Ok(_) | Err(_) => pause.wait().await,
+        }
+    }
+}
+
+/// Returns the session to end. The check and the reset share one lock, so no operation is left without a driver.
+async fn tick_until_idle(link: &QueueLink) -> Option<QueueSessionId> {
+    loop {
+        sleep(TICK_INTERVAL).await;
+        let stopped = link.update(|ledger| {
+            ledger.tick(Instant::now()).then(|| {
+                ledger.is_running = false;
+                ledger.reset(&shutting_down())
+            })
+        });
+        if let Some(session) = stopped {
+            return session;
+        }
+    }
+}
+
+/// Asks the leader in which queues nothing is held any more. Until then the session must stay open. Never returns.
+async fn forget_settled_queues(broker: &Arc<Broker>, link: &QueueLink) {
+    loop {
+        let quiet_since = Instant::now();
+        sleep(IDLE_MAX / 2).await;
+        let quiet: Vec<_> = link.update(|ledger| {
+            let quiet = ledger.holding.iter().filter(|(_, at)| **at < quiet_since);
+            quiet.map(|(queue, _)| *queue).collect()
+        });
+        let Ok(counts) = broker.counts_in(&link.log, &quiet).await else {
+            continue;
+        };
+        link.update(|ledger| {
+            for (queue, counts) in quiet.iter().zip(counts) {
+                let is_quiet = (ledger.holding.get(queue)).is_some_and(|at| *at < quiet_since);
+                if is_quiet && counts.is_none_or(|counts| counts.held == 0) {
+                    ledger.holding.remove(queue);
+                }
+            }
+        });
+    }
+}
