@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
 
-use crate::message::{HeldMessage, LeaseHolder};
+use crate::message::{HeldState, LeaseHolder};
 use crate::pages::{PageEntry, PagedSet};
 use crate::{ConsumerNumber, ConsumerTerms, QueueSessionId};
 
@@ -66,7 +66,7 @@ impl ConsumerTable {
     }
 
     /// The consumer that holds this message, if it is still attached.
-    pub(crate) fn holder_of(&self, held: &HeldMessage) -> Option<AttachedConsumer> {
+    pub(crate) fn holder_of(&self, held: &HeldState) -> Option<AttachedConsumer> {
         let LeaseHolder::Consumer { number, attached } = held.holder else {
             return None;
         };

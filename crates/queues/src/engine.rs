@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// The limit of runs and queues whose timers one command handles. The rest stay due.
-const TIMER_STEPS_MAX: u32 = 100_000;
+pub(crate) const TIMER_STEPS_MAX: u32 = 10_000;
 
 /// The queues of one log. Equal inputs lead to equal states. A clone shares its memory and takes constant time.
 #[derive(Clone, Debug, Default)]

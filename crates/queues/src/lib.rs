@@ -31,6 +31,8 @@ mod session;
 mod settings;
 mod status;
 mod step;
+#[cfg(test)]
+mod tests;
 
 pub use command::{
     BatchClaim, ConsumerTerms, EnqueueRun, LeaseTerm, MessageTaker, QueueAction, QueueCommand,

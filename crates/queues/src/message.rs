@@ -85,12 +85,12 @@ impl From<PackedTtl> for Option<Duration> {
 
 /// A message that waits for its delay or its backoff.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct DelayedMessage {
+pub(crate) struct DelayedState {
     pub(crate) message: QueuedMessage,
     pub(crate) due: Timestamp,
 }
 
-impl RunState for DelayedMessage {
+impl RunState for DelayedState {
     type Key = Timestamp;
 
     fn keys(&self) -> impl Iterator<Item = Timestamp> {
@@ -104,7 +104,7 @@ impl RunState for DelayedMessage {
 
 /// A message under a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct HeldMessage {
+pub(crate) struct HeldState {
     pub(crate) message: QueuedMessage,
     /// The session that it was handed to.
     pub(crate) session: QueueSessionId,
@@ -126,13 +126,13 @@ pub(crate) enum LeaseHolder {
 
 /// An event that ends a lease. Times sort first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum LeaseEnding {
+pub(crate) enum LeaseTrigger {
     Time(Timestamp),
     Session(QueueSessionId),
     Owner(OwnerTag),
 }
 
-impl HeldMessage {
+impl HeldState {
     /// Whether the lease still runs, and is the one that `claim` names. Its timer may be overdue.
     pub(crate) fn is_claimed_by(&self, claim: LeaseClaim, now: Timestamp) -> bool {
         let is_named = match claim {
@@ -144,15 +144,15 @@ impl HeldMessage {
     }
 }
 
-impl RunState for HeldMessage {
-    type Key = LeaseEnding;
+impl RunState for HeldState {
+    type Key = LeaseTrigger;
 
-    fn keys(&self) -> impl Iterator<Item = LeaseEnding> {
+    fn keys(&self) -> impl Iterator<Item = LeaseTrigger> {
         let term = self
             .until
-            .map_or(LeaseEnding::Session(self.session), LeaseEnding::Time);
+            .map_or(LeaseTrigger::Session(self.session), LeaseTrigger::Time);
         let owner = match self.holder {
-            LeaseHolder::Request(owner) => owner.map(LeaseEnding::Owner),
+            LeaseHolder::Request(owner) => owner.map(LeaseTrigger::Owner),
             LeaseHolder::Consumer { .. } => None,
         };
         iter::once(term).chain(owner)
@@ -161,12 +161,12 @@ impl RunState for HeldMessage {
 
 /// A dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct DeadMessage {
+pub(crate) struct DeadState {
     pub(crate) message: QueuedMessage,
     pub(crate) reason: DeathReason,
     pub(crate) died_at: Timestamp,
 }
 
-impl RunState for DeadMessage {
+impl RunState for DeadState {
     type Key = ();
 }

@@ -31,23 +31,23 @@ impl QueueBug {
     ];
 }
 
-#[cfg(feature = "planted-bugs")]
+#[cfg(any(test, feature = "planted-bugs"))]
 static PLANTED: std::sync::OnceLock<QueueBug> = std::sync::OnceLock::new();
 
 /// Plants a bug for the life of the process. Only the first call has an effect.
-#[cfg(feature = "planted-bugs")]
+#[cfg(any(test, feature = "planted-bugs"))]
 pub fn plant(bug: QueueBug) {
     PLANTED.get_or_init(|| bug);
 }
 
 /// Whether this bug is planted.
-#[cfg(feature = "planted-bugs")]
+#[cfg(any(test, feature = "planted-bugs"))]
 pub(crate) fn has(bug: QueueBug) -> bool {
     PLANTED.get() == Some(&bug)
 }
 
 /// Always false without the feature.
-#[cfg(not(feature = "planted-bugs"))]
+#[cfg(not(any(test, feature = "planted-bugs")))]
 #[inline(always)]
 pub(crate) const fn has(_bug: QueueBug) -> bool {
     false

@@ -7,7 +7,7 @@ use model::{Offset, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::consumers::ConsumerTable;
-use crate::message::{DeadMessage, DelayedMessage, HeldMessage, LeaseEnding, QueuedMessage};
+use crate::message::{DeadState, DelayedState, HeldState, LeaseTrigger, QueuedMessage};
 use crate::ready::{ReadyLevels, ReadyRun};
 use crate::runs::{ALL_IDS, RunMap, StateRun, saturate};
 use crate::{LeaseClaim, QueueCounts, QueueSessionId, QueueSettings};
@@ -23,9 +23,9 @@ pub(crate) struct EngineQueue {
     /// `None` for a list.
     pub(crate) window: Option<WindowCursor>,
     pub(crate) ready: ReadyLevels,
-    pub(crate) delayed: RunMap<DelayedMessage>,
-    pub(crate) held: RunMap<HeldMessage>,
-    pub(crate) dead: RunMap<DeadMessage>,
+    pub(crate) delayed: RunMap<DelayedState>,
+    pub(crate) held: RunMap<HeldState>,
+    pub(crate) dead: RunMap<DeadState>,
     pub(crate) consumers: ConsumerTable,
     pub(crate) totals: MessageTotals,
     pub(crate) used_at: Timestamp,
@@ -88,7 +88,7 @@ impl EngineQueue {
         ids: Range<u64>,
         claim: LeaseClaim,
         now: Timestamp,
-    ) -> impl Iterator<Item = StateRun<HeldMessage>> + '_ {
+    ) -> impl Iterator<Item = StateRun<HeldState>> + '_ {
         let held = self.held.within(ids);
         held.filter(move |run| run.state.is_claimed_by(claim, now))
     }
@@ -135,7 +135,7 @@ impl EngineQueue {
 
     /// Whether the end of this session changes the queue.
     pub(crate) fn depends_on(&self, session: QueueSessionId) -> bool {
-        let lease = self.held.first_with_key(LeaseEnding::Session(session));
+        let lease = self.held.first_with_key(LeaseTrigger::Session(session));
         lease.is_some() || self.consumers.first_of(session).is_some()
     }
 
@@ -155,7 +155,7 @@ impl EngineQueue {
 
     pub(crate) fn next_timer(&self) -> Option<Timestamp> {
         let lease = match self.held.first_key() {
-            Some(LeaseEnding::Time(until)) => Some(until),
+            Some(LeaseTrigger::Time(until)) => Some(until),
             _ => None,
         };
         let (due, expiry) = (self.delayed.first_key(), self.ready.next_expiry());

@@ -11,7 +11,7 @@ use std::ops::Range;
 use model::Timestamp;
 
 use crate::consumers::ConsumerKey;
-use crate::message::{LeaseEnding, PackedTtl, QueuedMessage};
+use crate::message::{LeaseTrigger, PackedTtl, QueuedMessage};
 use crate::queue::EngineQueue;
 use crate::records::RecordTable;
 use crate::runs::{ALL_IDS, ids_of};
@@ -60,7 +60,7 @@ impl QueueStep<'_> {
             } => Ok(self.configure(*revision, settings)),
             Op::Settle(leases, how) => Ok(OperationReply::Settled(self.settle(leases, *how))),
             Op::ReleaseOwner(owner) => {
-                let failed = self.fail_all(LeaseEnding::Owner(*owner));
+                let failed = self.fail_all(LeaseTrigger::Owner(*owner));
                 Ok(OperationReply::Count(failed))
             }
             Op::Touch => {
@@ -81,7 +81,7 @@ impl QueueStep<'_> {
     /// Ends leases, delays and times to live that are due, one run per unit of `budget`.
     pub(crate) fn run_timers(&mut self, budget: &mut u32) {
         while *budget > 0
-            && let Some(run) = self.queue.held.first_by_key(LeaseEnding::Time(self.now))
+            && let Some(run) = self.queue.held.first_by_key(LeaseTrigger::Time(self.now))
         {
             *budget -= 1;
             self.end_lease(run, Settlement::Fail(None));

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::{OperationResult, QueueStep};
-use crate::message::{DelayedMessage, QueuedMessage};
+use crate::message::{DelayedState, QueuedMessage};
 use crate::queue::EngineQueue;
 use crate::ready::ReadyRun;
 use crate::runs::{ALL_IDS, StateRun, saturate};
@@ -83,7 +83,7 @@ impl QueueStep<'_> {
     fn admit(&mut self, run: ReadyRun) -> u64 {
         let (message, due) = (run.state, run.state.since);
         if due > self.now {
-            let delayed = DelayedMessage { message, due };
+            let delayed = DelayedState { message, due };
             self.queue.delayed.insert(run.with(delayed));
         } else {
             self.make_ready(run);

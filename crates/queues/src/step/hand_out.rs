@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{OperationResult, QueueStep, add_to};
 use crate::consumers::AttachedConsumer;
-use crate::message::{HeldMessage, LeaseHolder, QueuedMessage};
+use crate::message::{HeldState, LeaseHolder, QueuedMessage};
 use crate::planted::{self, QueueBug};
 use crate::ready::ReadyRun;
 use crate::runs::{StateRun, saturate, try_join};
@@ -97,7 +97,7 @@ impl QueueStep<'_> {
             if message.is_seen {
                 add_to(&mut self.queue.totals.redelivered, run.count);
             }
-            self.queue.held.insert(run.with(HeldMessage {
+            self.queue.held.insert(run.with(HeldState {
                 message,
                 session,
                 holder,

@@ -2,7 +2,7 @@
 
 use super::{OperationResult, QueueStep};
 use crate::consumers::ConsumerKey;
-use crate::message::LeaseEnding;
+use crate::message::LeaseTrigger;
 use crate::{
     ConsumerTerms, LeaseClaim, LeaseRun, OperationRefusal, OperationReply, QueueSessionId,
     Settlement,
@@ -14,7 +14,7 @@ impl QueueStep<'_> {
         while let Some(key) = self.queue.consumers.first_of(session) {
             self.remove_consumer(key);
         }
-        self.fail_all(LeaseEnding::Session(session));
+        self.fail_all(LeaseTrigger::Session(session));
     }
 
     pub(super) fn attach(&mut self, key: ConsumerKey, terms: ConsumerTerms) -> OperationResult {

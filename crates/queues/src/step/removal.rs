@@ -5,7 +5,7 @@ use std::ops::Range;
 use model::Offset;
 
 use super::{OperationResult, QueueStep, add_to};
-use crate::message::DeadMessage;
+use crate::message::DeadState;
 use crate::queue::WINDOW_DEAD_MAX;
 use crate::ready::ReadyRun;
 use crate::runs::ALL_IDS;
@@ -28,7 +28,7 @@ impl QueueStep<'_> {
             return self.forget(run.ids());
         }
         let dead = &mut self.queue.dead;
-        dead.insert(run.with(DeadMessage {
+        dead.insert(run.with(DeadState {
             message: run.state,
             reason,
             died_at: self.now,

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::{QueueStep, add_to};
-use crate::message::{DelayedMessage, HeldMessage, LeaseEnding};
+use crate::message::{DelayedState, HeldState, LeaseTrigger};
 use crate::planted::{self, QueueBug};
 use crate::ready::ReadyRun;
 use crate::runs::{StateRun, ids_of, try_join};
@@ -39,7 +39,7 @@ impl QueueStep<'_> {
     }
 
     /// Fails the deliveries that this event ends, and returns their number.
-    pub(super) fn fail_all(&mut self, ending: LeaseEnding) -> u64 {
+    pub(super) fn fail_all(&mut self, ending: LeaseTrigger) -> u64 {
         let mut count = 0;
         while let Some(run) = self.queue.held.first_with_key(ending) {
             count += u64::from(run.count);
@@ -49,7 +49,7 @@ impl QueueStep<'_> {
     }
 
     /// Settles a held run or a part of one. It hands nothing out.
-    pub(super) fn end_lease(&mut self, held: StateRun<HeldMessage>, how: Settlement) {
+    pub(super) fn end_lease(&mut self, held: StateRun<HeldState>, how: Settlement) {
         self.queue.held.cut(held.ids());
         let mut run = held.with(held.state.message);
         run.state.is_seen |= how != Settlement::Unsent;
@@ -79,7 +79,7 @@ impl QueueStep<'_> {
     }
 
     /// Returns the credit for leases that have ended.
-    pub(super) fn free_holder(&mut self, run: StateRun<HeldMessage>) {
+    pub(super) fn free_holder(&mut self, run: StateRun<HeldState>) {
         let Some(holder) = self.queue.consumers.holder_of(&run.state) else {
             return;
         };
@@ -111,7 +111,7 @@ impl QueueStep<'_> {
         if message.is_expired(self.now) {
             self.kill(run, DeathReason::Expired);
         } else if due > self.now {
-            let delayed = DelayedMessage { message, due };
+            let delayed = DelayedState { message, due };
             self.queue.delayed.insert(run.with(delayed));
         } else {
             self.queue.ready.insert(run);

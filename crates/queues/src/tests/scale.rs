@@ -1,0 +1,110 @@
+//! Memory, and the bounds on the work of one command.
+
+use super::*;
+
+#[test]
+fn four_billion_messages_in_a_run_cost_as_much_as_one() {
+    let mut log = TestLog::list(|_| {});
+    log.enqueue(plain(u32::MAX));
+    assert_eq!(log.take(u32::MAX).len(), 1);
+    log.settle(lease(5, u32::MAX - 10, 1), Settlement::Accept);
+    assert_eq!(log.states(), [0, 0, 10, 0]);
+    assert!(log.engine.encode().len() < 200);
+}
+
+#[test]
+fn overdue_timers_take_several_commands_and_nothing_is_late_meanwhile() {
+    let mut log = TestLog::list(|settings| settings.dead_letters = DeadLetterPolicy::Discard);
+    log.is_unchecked = true;
+    let steps = crate::engine::TIMER_STEPS_MAX;
+    let every_other = |first| EnqueueRun {
+        first: first * 2,
+        ttl: Some(ms(10)),
+        ..plain(1)
+    };
+    let runs = (0..3 * steps).map(|first| (Q, Op::Enqueue(every_other(first))));
+    let batch = Some(log.batch(6 * steps));
+    log.round(A, batch, runs.collect());
+    log.take_as(1, timed(11));
+    log.tick(10);
+    assert_eq!(
+        (log.counts().ready, log.next_timer()),
+        (u64::from(2 * steps - 1), Some(10))
+    );
+    assert_eq!(log.take(1), []);
+    assert_eq!(log.next_timer(), Some(11));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn memory_stays_within_its_bounds() {
+    let output = run_alone("tests::scale::measure_memory", &[]);
+    let printed = String::from_utf8_lossy(&output.stdout);
+    println!("{printed}");
+    assert!(printed.contains("1 passed"), "{output:?}");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "measures the whole process, so another test runs it alone"]
+fn measure_memory() {
+    let mut log = TestLog::list(|_| {});
+    log.is_unchecked = true;
+    let bytes = growth(|| {
+        for first in (2..20_002).step_by(100) {
+            let list = |number| {
+                (
+                    QueueNumber(number),
+                    configure(1, MessageSource::List, |_| {}),
+                )
+            };
+            log.round(A, None, (first..first + 100).map(list).collect());
+        }
+    });
+    println!("{} bytes per empty queue", bytes / 20_000);
+    assert!(bytes / 20_000 < 600);
+
+    let bytes = growth(|| {
+        for _ in 0..10_000 {
+            log.now += 1;
+            log.enqueue(plain(1000));
+        }
+    });
+    println!("{bytes} bytes for ten million messages in runs");
+    assert!(bytes < 1 << 20);
+
+    let single = |first| {
+        (
+            QueueNumber(u64::from(first) + 2),
+            Op::Enqueue(EnqueueRun { first, ..plain(1) }),
+        )
+    };
+    let bytes = growth(|| {
+        for _ in 0..500 {
+            let batch = Some(log.batch(100));
+            log.round(A, batch, (0..100).map(single).collect());
+        }
+    });
+    println!("{} bytes per interleaved message", bytes / 50_000);
+    assert!(bytes / 50_000 <= 52);
+}
+
+/// How many more bytes are resident after `work`.
+#[cfg(target_os = "linux")]
+fn growth(work: impl FnOnce()) -> u64 {
+    let resident = || {
+        let status = std::fs::read_to_string("/proc/self/status").unwrap();
+        let line = status
+            .lines()
+            .find_map(|line| line.strip_prefix("RssAnon:"));
+        line.unwrap()
+            .trim_end_matches("kB")
+            .trim()
+            .parse::<u64>()
+            .unwrap()
+            * 1024
+    };
+    let before = resident();
+    work();
+    resident().saturating_sub(before)
+}
