@@ -88,6 +88,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     logins()?;
     topologies()?;
     access_control()?;
+    queue_engine()?;
     kept()?;
     Ok(())
 }
@@ -200,6 +201,72 @@ fn access_control() -> Result<(), Box<dyn std::error::Error>> {
         state.apply(&command)?;
     }
     write("metadata_decode", "closed-state", &state.encode_snapshot())?;
+    Ok(())
+}
+
+/// A round that fills a list and hands out part of it, and the state after it.
+fn queue_engine() -> Result<(), Box<dyn std::error::Error>> {
+    use std::time::Duration;
+
+    use model::{Offset, ReplicaId};
+    use queues::{
+        BatchClaim, EnqueueRun, LeaseTerm, MessageSource, MessageTaker, QueueAction, QueueCommand,
+        QueueEngine, QueueNumber, QueueOperation, QueueSessionId, SessionRound,
+    };
+
+    let session = QueueSessionId {
+        replica: ReplicaId::new(1),
+        start: 1,
+        serial: 1,
+    };
+    let second = Duration::from_secs(1);
+    let operations = [
+        QueueOperation::Configure {
+            revision: 1,
+            source: MessageSource::List,
+            settings: Box::default(),
+        },
+        QueueOperation::Enqueue(EnqueueRun {
+            first: 0,
+            count: 5,
+            bytes: 52,
+            priority: 0,
+            delay: Duration::ZERO,
+            ttl: Some(second),
+        }),
+        QueueOperation::Take {
+            count: 3,
+            taker: MessageTaker::Request(LeaseTerm::Timed(second), None),
+        },
+    ];
+    let round = SessionRound {
+        session,
+        sequence: 1,
+        events_seen: 0,
+        batch: Some(BatchClaim { crc: 7, records: 5 }),
+        operations: operations
+            .map(|operation| (QueueNumber(1), operation))
+            .to_vec(),
+    };
+    let (mut engine, mut commands) = (QueueEngine::default(), Vec::new());
+    engine.batch(7, Offset::ZERO..Offset::new(5));
+    for action in [
+        QueueAction::Open(session),
+        QueueAction::Round(round),
+        QueueAction::Tick,
+    ] {
+        let command = QueueCommand {
+            now: Timestamp::from_millis(1),
+            log_start: Offset::ZERO,
+            action,
+        };
+        engine.apply(&command, Offset::new(5));
+        let bytes = command.encode();
+        commands.push(u8::try_from(bytes.len())?);
+        commands.extend_from_slice(&bytes);
+    }
+    write("queue_commands", "one-round", &commands)?;
+    write("queue_snapshot", "one-list", &engine.encode())?;
     Ok(())
 }
 

@@ -12,6 +12,8 @@ pub mod kafka_messages;
 pub mod log_directory;
 pub mod login_messages;
 pub mod metadata_decode;
+pub mod queue_commands;
+pub mod queue_snapshot;
 pub mod replication_decode;
 pub mod replication_entries;
 pub mod rpc_frames;
@@ -26,7 +28,7 @@ pub mod topology_changes;
 pub type Target = fn(&[u8]);
 
 /// Every target by name.
-pub const TARGETS: [(&str, Target); 21] = [
+pub const TARGETS: [(&str, Target); 23] = [
     ("amqp_frames", amqp_frames::run),
     ("amqp_tables", amqp_tables::run),
     ("batch_records", batch_records::run),
@@ -39,6 +41,8 @@ pub const TARGETS: [(&str, Target); 21] = [
     ("log_directory", log_directory::run),
     ("login_messages", login_messages::run),
     ("metadata_decode", metadata_decode::run),
+    ("queue_commands", queue_commands::run),
+    ("queue_snapshot", queue_snapshot::run),
     ("replication_decode", replication_decode::run),
     ("replication_entries", replication_entries::run),
     ("rpc_frames", rpc_frames::run),
