@@ -169,11 +169,12 @@ impl Broker {
 
     async fn acquire_once(self: &Arc<Self>, request: &AcquireParams) -> AcquireOutput {
         let counted = join_all(request.partitions.iter().map(|one| self.count_ready(one))).await;
-        let (mut takes, mut records_left) = (Vec::new(), request.records_max);
-        for (from, counted) in request.partitions.iter().zip(counted) {
-            let ready = counted.as_ref().map_or(0, |(_, ready)| *ready);
-            let count = u32::try_from(ready).map_or(records_left, |ready| ready.min(records_left));
-            records_left -= count;
+        let ready = counted
+            .iter()
+            .map(|one| one.as_ref().map_or(0, |one| one.1));
+        let counts = plan_takes(ready, request.records_max);
+        let mut takes = Vec::new();
+        for ((from, counted), count) in request.partitions.iter().zip(counted).zip(counts) {
             let local = counted.map(|(local, _)| local);
             takes.push(self.lease_records(from, local, count, request.owner));
         }
@@ -239,6 +240,21 @@ impl Broker {
             batches: Vec::new(),
         }))
     }
+}
+
+/// How many records to take from each partition. The first with records also gets what is left over, because more may
+/// be ready by the time of the take.
+fn plan_takes(ready: impl Iterator<Item = u64>, mut left: u32) -> Vec<u32> {
+    let mut counts = Vec::new();
+    for ready in ready {
+        let count = u32::try_from(ready).map_or(left, |ready| ready.min(left));
+        left -= count;
+        counts.push(count);
+    }
+    if let Some(first) = counts.iter_mut().find(|count| **count > 0) {
+        *first += left;
+    }
+    counts
 }
 
 async fn with_quorum<T>(
