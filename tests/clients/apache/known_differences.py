@@ -28,11 +28,8 @@ KNOWN: dict[str, dict[str, str]] = {
     "no GSSAPI (Kerberos) or delegation tokens": {"describe delegation tokens": UNSUPPORTED, **absent_apis("*DelegationToken")},
     "no `ip` quotas": {"quotas: set one of an address": INVALID_REQUEST},
     "principals are `User:NAME` or `Role:NAME`": {"acls: create for another type of principal": INVALID_REQUEST},
-    "no share groups or streams groups": {
-        "describe share group": UNSUPPORTED,
-        "describe streams group": UNSUPPORTED,
-        **absent_apis("*Share*", "StreamsGroup*"),
-    },
+    "no streams groups": {"describe streams group": UNSUPPORTED, **absent_apis("StreamsGroup*")},
+    "no share coordinator": absent_apis("*ShareGroupState*"),
     "no KRaft quorum": {
         "features": EMPTY_LIST,
         "update unknown feature": UNSUPPORTED,
@@ -41,12 +38,7 @@ KNOWN: dict[str, dict[str, str]] = {
         **absent_apis("DescribeQuorum", "*RaftVoter", "Unregister*", "UpdateFeatures"),
     },
     "no `__consumer_offsets`": {"internal topics": EMPTY_LIST},
-    "`DescribeProducers` and `ListConfigResources`": {
-        "describe producers": UNSUPPORTED,
-        "list config resources": UNSUPPORTED,
-        "list client metrics": UNSUPPORTED,
-        **absent_apis("DescribeProducers", "ListConfigResources"),
-    },
+    "`DescribeProducers` is not supported": {"describe producers": UNSUPPORTED, **absent_apis("DescribeProducers")},
     "newest version of some requests": {
         "api versions/AlterPartitionReassignments": "0 to 0",
         "api versions/ApiVersions": "0 to 4",
@@ -79,11 +71,8 @@ KNOWN: dict[str, dict[str, str]] = {
     "deleting an unknown config is rejected": {"delete unknown topic config": INVALID_CONFIG},
     "only the broker configs that apply to Strandline": {"types of broker configs/*": ABSENT},
     "only the replication throttles can be changed": {"set log.retention.ms of *": INVALID_REQUEST},
-    "no configs of groups or loggers": {
-        "group configs": INVALID_REQUEST,
-        "set group config": INVALID_REQUEST,
-        "broker loggers": INVALID_REQUEST,
-    },
+    "no configs of loggers": {"broker loggers": INVALID_REQUEST},
+    "only share groups have configs": {"set group config": INVALID_CONFIG},
     "`a.b` and `a_b`": {"create topic that collides with a dot": "*'has an id': 'true'*"},
 }
 

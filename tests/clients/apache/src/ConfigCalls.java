@@ -115,6 +115,8 @@ final class ConfigCalls {
     private void ofOthers() {
         interview.ask("group configs", () -> !describe(GROUP, config -> true, ConfigEntry::value).isEmpty());
         alter("set group config", GROUP, SET, "consumer.session.timeout.ms", "50000");
+        alter("set share group config", GROUP, SET, "share.auto.offset.reset", "earliest");
+        alter("set share group config out of bounds", GROUP, SET, "share.record.lock.duration.ms", "1000");
         var loggers = new ConfigResource(Type.BROKER_LOGGER, BROKER.name());
         interview.ask("broker loggers", () -> admin.describeConfigs(List.of(loggers)).all().get().size());
         interview.ask("list config resources", () ->
