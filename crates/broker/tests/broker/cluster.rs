@@ -8,6 +8,7 @@ mod leaving;
 mod lost_metadata;
 mod moving;
 mod power_cuts;
+mod queues;
 mod readiness;
 mod repairs;
 mod restarts;

@@ -18,6 +18,7 @@ mod network;
 mod offsets;
 mod produce;
 mod queue_logs;
+mod queues;
 mod restart;
 mod retention;
 mod security;
