@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use rpc::v1::topic_client::TopicClient;
-use rpc::v1::{CreateTopicRequest, DeleteTopicRequest, GetTopicRequest};
+use rpc::v1::{CreateTopicRequest, DeleteTopicRequest, GetTopicRequest, PartitionInfo};
 use tonic::transport::{Channel, Endpoint};
 
 use crate::harness::{Child, Pass, target_directory};
@@ -67,6 +67,8 @@ pub(crate) struct Broker {
     process: Child,
     grpc: SocketAddr,
     kafka: SocketAddr,
+    /// `None` in a build from before the AMQP port.
+    amqp: Option<SocketAddr>,
     data: PathBuf,
 }
 
@@ -108,15 +110,18 @@ impl Broker {
             .context("creating a file for the broker's words")?;
         command.arg("broker").arg("--data").arg(data);
         command.args(flags).stderr(words);
+        // `--amqp` as a variable: an older build, which a benchmark may compare with, would refuse the flag.
+        command.env("STRAND_AMQP", "127.0.0.1:0");
         let started = Child::start(&mut command, ready_addresses).with_context(|| {
             let words = fs::read_to_string(&words_path).unwrap_or_default();
             format!("starting {}; it said: {words}", program.display())
         });
-        let (process, (grpc, kafka)) = started?;
+        let (process, (grpc, kafka, amqp)) = started?;
         Ok(Self {
             process,
             grpc,
             kafka,
+            amqp,
             data: data.to_owned(),
         })
     }
@@ -128,6 +133,10 @@ impl Broker {
 
     pub(crate) fn kafka_address(&self) -> SocketAddr {
         self.kafka
+    }
+
+    pub(crate) fn amqp_address(&self) -> Result<SocketAddr> {
+        self.amqp.context("this build has no AMQP port")
     }
 
     pub(crate) fn admin_socket(&self) -> PathBuf {
@@ -203,6 +212,16 @@ impl Broker {
         })
     }
 
+    /// A topic's partitions, as this broker knows them.
+    pub(crate) fn partitions(&self, topic: &str) -> Result<Vec<PartitionInfo>> {
+        with_topics(self.grpc, async |mut topics| {
+            let name = topic.to_owned();
+            let answer = topics.get_topic(GetTopicRequest { name }).await?;
+            let topic = answer.into_inner().topic.context("no such topic")?;
+            Ok(topic.partitions)
+        })
+    }
+
     /// Deletes a topic and waits until its files are removed, so that no pass pays for unlinking them.
     pub(crate) fn delete_topic(&self, name: &str) -> Result<()> {
         let before = self.topic_directories()?;
@@ -255,15 +274,15 @@ pub(crate) fn connected<T>(
     })
 }
 
-/// Parses the gRPC and Kafka addresses from the broker's ready line.
-fn ready_addresses(line: &str) -> Option<(SocketAddr, SocketAddr)> {
+/// Parses the gRPC, Kafka and AMQP addresses from the broker's ready line.
+fn ready_addresses(line: &str) -> Option<(SocketAddr, SocketAddr, Option<SocketAddr>)> {
     let (_, rest) = line.split_once(" ready: ")?;
     let address = |name| {
         let mut listeners = rest.split(", ");
         let address = listeners.find_map(|listener| listener.strip_prefix(name))?;
         address.parse().ok()
     };
-    Some((address("grpc ")?, address("kafka ")?))
+    Some((address("grpc ")?, address("kafka ")?, address("amqp ")))
 }
 
 #[cfg(test)]
@@ -273,8 +292,11 @@ mod tests {
     #[test]
     fn the_ready_line_tells_the_addresses() {
         let line = "strand broker 0 ready: grpc 127.0.0.1:7700, kafka 127.0.0.1:9092, http 127.0.0.1:7702, data ./d";
-        let (grpc, kafka) = ready_addresses(line).unwrap();
+        let (grpc, kafka, amqp) = ready_addresses(line).unwrap();
         assert_eq!((grpc.port(), kafka.port()), (7700, 9092));
+        assert_eq!(amqp, None);
+        let line = line.replace(", data", ", amqp 127.0.0.1:5672, data");
+        assert_eq!(ready_addresses(&line).unwrap().2.unwrap().port(), 5672);
         assert_eq!(ready_addresses("something else"), None);
     }
 }

@@ -10,6 +10,7 @@ mod kafka_open_loop;
 mod kafka_producer;
 mod one_batch;
 mod open_loop;
+mod queue;
 mod raw_tcp;
 mod subscriber;
 mod through;
@@ -22,6 +23,10 @@ pub(crate) use kafka_clients::KafkaClients;
 pub(crate) use kafka_open_loop::KafkaOpenLoop;
 pub(crate) use one_batch::acknowledged;
 pub(crate) use open_loop::OpenLoop;
+pub(crate) use queue::{
+    AmqpPublisher, BusyWindow, Protocol, QueueAt, SMALL_BYTES, Tally, WINDOW, consume,
+    create_work_queue, first_delivery, publish,
+};
 pub(crate) use raw_tcp::{raw_ping_pong, receive_all, send_batches};
 pub(crate) use through::through;
 

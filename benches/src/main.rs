@@ -2,7 +2,7 @@
 //!
 //! ```sh
 //! cargo run --release -p strandline-benches -- p1          # one target
-//! cargo run --release -p strandline-benches -- all         # all except `kafka`, in about half an hour
+//! cargo run --release -p strandline-benches -- all         # all except `kafka`, in about forty minutes
 //! cargo run --release -p strandline-benches -- all --json  # machine-readable
 //! cargo run --release -p strandline-benches -- kafka --markdown               # against Apache Kafka, in about twenty minutes, as a table
 //! cargo run --release -p strandline-benches -- kafka --before PROGRAM         # and against another build
@@ -42,6 +42,10 @@
 //! | `tls-peers` | P7's loads and bulk produce with TLS between three brokers | three without a key | each batch is encrypted and decrypted twice |
 //! | `handshakes` | connections of one call: TLS, login by certificate, by password | plaintext | key exchange and signatures; PBKDF2 |
 //! | `check` | an uncached access check with 100,000 rules; their memory | 10 rules | cache misses |
+//! | `queue-cost` | catch-up fetch of a topic written beside a busy window: GB/s, CPU, log bytes | the same batches without a queue | a run of batches ends at each command |
+//! | `queues` | one queue with confirms and acknowledgements: rate, CPU, latency | RabbitMQ, LavinMQ, NATS JetStream | – |
+//! | `deep-queue` | ten million messages: memory, restarts, a new leader, a neighbour's p99, disk | the empty queue | – |
+//! | `many-queues` | 50,000 queues; 10,000 connections with a consumer each | none of them | – |
 //! | `aa` | P1's floor against itself | the same | how far noise alone moves a ratio |
 //! | `micro` | the storage in this process | bare system calls | – |
 //! | `floors` | the floors without a broker | – | – |
@@ -72,6 +76,7 @@ mod harness;
 mod kafka_topics;
 mod load;
 mod options;
+mod rivals;
 mod rules;
 mod targets;
 mod wire;
@@ -116,12 +121,17 @@ fn run(options: Options) -> Result<()> {
     };
     let setup = Setup {
         broker,
-        rounds: options.rounds.max(1),
+        rounds: options.rounds.unwrap_or(7).max(1),
+        queue_rounds: options.rounds.unwrap_or(3).max(1),
         rate: options.rate,
         partitions: options.partitions,
         gigabytes: options.gigabytes,
         before: options.before,
         kafka_version: options.kafka_version,
+        seconds: options.seconds,
+        messages: options.messages.max(1),
+        queues: options.queues,
+        connections: options.connections,
     };
     measure(&targets, &setup, form)
 }

@@ -24,9 +24,10 @@ pub(crate) struct Options {
     #[arg(long, conflicts_with = "json")]
     pub(crate) markdown: bool,
 
-    /// Number of measured rounds; the median is reported. A warm-up round runs first.
-    #[arg(long, default_value_t = 7)]
-    pub(crate) rounds: usize,
+    /// Number of measured rounds; the median is reported. A warm-up round runs first. Default: 7; 3 for `queue-cost`
+    /// and `queues`.
+    #[arg(long)]
+    pub(crate) rounds: Option<usize>,
 
     /// Print where the servers spend their CPU time in each pass. Needs perf, which slows them slightly.
     #[arg(long)]
@@ -55,6 +56,22 @@ pub(crate) struct Options {
     /// Apache Kafka version for the target `kafka`.
     #[arg(long, value_name = "VERSION", default_value = "4.4.0")]
     pub(crate) kafka_version: String,
+
+    /// How long each pass of `queues` publishes.
+    #[arg(long, default_value_t = 1.0)]
+    pub(crate) seconds: f64,
+
+    /// Number of messages in `deep-queue`.
+    #[arg(long, default_value_t = 10_000_000)]
+    pub(crate) messages: u64,
+
+    /// Number of queues in `many-queues`.
+    #[arg(long, default_value_t = 50_000)]
+    pub(crate) queues: usize,
+
+    /// Number of connections in `many-queues`.
+    #[arg(long, default_value_t = 10_000)]
+    pub(crate) connections: usize,
 
     /// Serve as a floor in a child process.
     #[arg(long, hide = true, requires = "data")]
@@ -116,6 +133,14 @@ pub(crate) enum Target {
     Handshakes,
     /// Time of an uncached access check, and memory of 100,000 rules.
     Check,
+    /// Catch-up fetch of a topic with queue commands in its log, against one without.
+    QueueCost,
+    /// One queue, against RabbitMQ, LavinMQ and NATS JetStream where they are installed.
+    Queues,
+    /// Ten million messages in one queue: memory, restarts, a new leader, a neighbour's latency.
+    DeepQueue,
+    /// 50,000 queues; 10,000 AMQP connections.
+    ManyQueues,
     /// A floor against itself, to show this machine's current noise.
     Aa,
     /// The storage alone, in this process, against bare system calls.

@@ -4,6 +4,7 @@ mod bulk_produce;
 mod catch_up;
 mod check;
 mod client;
+mod deep_queue;
 mod disturbed;
 mod durable;
 mod failover;
@@ -15,7 +16,10 @@ mod idle_latency;
 mod instructions;
 mod kafka;
 mod many_partitions;
+mod many_queues;
 mod memory;
+mod queue_cost;
+mod queues;
 mod quorum;
 mod spread_appends;
 mod spread_reads;
@@ -38,6 +42,8 @@ pub(crate) struct Setup {
     pub(crate) broker: PathBuf,
     /// The number of measured rounds.
     pub(crate) rounds: usize,
+    /// The same for the targets of queues, which have a lower default.
+    pub(crate) queue_rounds: usize,
     /// Overrides the default batches per second.
     pub(crate) rate: Option<f64>,
     /// Overrides the default number of partitions.
@@ -47,12 +53,20 @@ pub(crate) struct Setup {
     /// A second broker binary to compare with.
     pub(crate) before: Option<PathBuf>,
     pub(crate) kafka_version: String,
+    /// How long each pass of `queues` publishes.
+    pub(crate) seconds: f64,
+    /// The length of the deep queue.
+    pub(crate) messages: u64,
+    /// The sizes of `many-queues`.
+    pub(crate) queues: usize,
+    pub(crate) connections: usize,
 }
 
 /// Describes the method, for targets whose figures need that explanation.
 pub(crate) fn method(target: Target, setup: &Setup) -> Result<Option<String>> {
     match target {
         Target::Kafka => kafka::method(setup).map(Some),
+        Target::Queues => queues::method(setup).map(Some),
         _ => Ok(None),
     }
 }
@@ -84,6 +98,10 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::TlsPeers => tls_peers::measure(setup),
         Target::Handshakes => handshakes::measure(setup),
         Target::Check => check::measure(setup),
+        Target::QueueCost => queue_cost::measure(setup),
+        Target::Queues => queues::measure(setup),
+        Target::DeepQueue => deep_queue::measure(setup),
+        Target::ManyQueues => many_queues::measure(setup),
         Target::Aa => floors::against_itself(setup),
         Target::Micro => storage::measure(setup),
         Target::Floors => floors::all(setup),

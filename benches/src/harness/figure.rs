@@ -51,6 +51,38 @@ pub(crate) struct Figure {
 }
 
 impl Figure {
+    /// A figure without a floor or a bound.
+    pub(crate) fn plain(
+        target: &'static str,
+        what: String,
+        measured: Spread,
+        unit: &'static str,
+    ) -> Self {
+        Self {
+            target,
+            what,
+            measured,
+            unit,
+            floor_is: "",
+            floor: None,
+            compared: measured,
+            compared_unit: unit,
+            bound: Bound::None,
+            note: String::new(),
+        }
+    }
+
+    /// Adds a floor, and the ratio to it.
+    pub(crate) fn over(self, floor_is: &'static str, floor: Spread, ratio: Spread) -> Self {
+        Self {
+            floor_is,
+            floor: Some(floor),
+            compared: ratio,
+            compared_unit: "x",
+            ..self
+        }
+    }
+
     /// Removes the bound if the floor could not sustain the requested rate.
     pub(crate) fn unless_fell_behind(self, floor_fell_behind: bool) -> Self {
         if !floor_fell_behind {

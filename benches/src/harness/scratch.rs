@@ -1,6 +1,7 @@
 //! Temporary data directories on a real disk: in the target directory, or in `STRAND_BENCH_DATA`.
 
 use std::env;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
@@ -33,6 +34,11 @@ impl Scratch {
 
     pub(crate) fn path(&self) -> &Path {
         self.0.path()
+    }
+
+    /// Writes back the dirty pages of the whole filesystem.
+    pub(crate) fn sync(&self) -> Result<()> {
+        Ok(rustix::fs::syncfs(File::open(self.path())?)?)
     }
 }
 
