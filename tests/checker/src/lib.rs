@@ -21,9 +21,10 @@
 //! | 15 | a consumer group: a partition with two owners in one generation, a commit by a non-owner, a lost commit, or a commit of unread records |
 //! | 16 | no progress after faults end |
 //!
-//! Not applicable: 17 (cycles) needs transactions.
+//! Not applicable: 17 (cycles) needs transactions. [`queues`] has the rules for work queues.
 
 pub mod history;
+pub mod queues;
 
 mod anomaly;
 mod facts;

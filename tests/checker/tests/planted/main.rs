@@ -5,4 +5,5 @@
 mod good;
 mod groups;
 mod planted;
+mod queues;
 mod replicas;
