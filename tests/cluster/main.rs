@@ -21,6 +21,7 @@ mod operations;
 mod out_of_reach;
 mod paused;
 mod programs;
+mod queues;
 mod released;
 mod rolling_restart;
 mod security;

@@ -22,6 +22,7 @@ mod overload;
 mod power_loss;
 mod producer;
 mod queue_consumer;
+mod queues;
 mod retention;
 mod security;
 mod shared_client;

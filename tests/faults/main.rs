@@ -12,6 +12,7 @@ mod groups;
 mod mixed;
 mod one_by_one;
 mod page_cache;
+mod queues;
 mod replicas;
 mod scene;
 mod trial;

@@ -8,9 +8,9 @@ mod gossip;
 mod harm;
 mod members;
 mod pipelined;
+pub(crate) mod queues;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use checker::history::Action;
@@ -18,10 +18,10 @@ use model::{PartitionIndex, TopicName};
 use strandline_tests::chance::Chance;
 use strandline_tests::members::{Floor, share};
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::network::{Network, Weather};
-use crate::node::NodeClock;
 use crate::recorder::Recorder;
 use crate::run::{Outcome, judge_history};
 use crate::trace::{Trace, note};
@@ -57,23 +57,28 @@ pub(crate) fn are_wanted() -> bool {
     std::env::var("STRAND_SIM_BROKERS").is_ok()
 }
 
-pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
-    let mut chance = Chance::new(seed);
+/// Starts the brokers and creates the topic. Also returns its number of partitions, and the supervisor.
+async fn assemble(seed: u64, prints: bool, chance: &mut Chance) -> (Fleet, u32, JoinHandle<()>) {
     let trace = Trace::new(prints);
     let network = Network::new(chance.next_u64(), trace.clone());
     let world = World {
-        hibernate_after: crate::run::hibernate_after(&mut chance, seed.is_multiple_of(2)),
-        trace: trace.clone(),
+        hibernate_after: crate::run::hibernate_after(chance, seed.is_multiple_of(2)),
+        trace,
         gossip: FakeGossip::new(network.clone()),
-        clock: Arc::new(NodeClock::new(Instant::now())),
         network,
     };
     let brokers = 3 + chance.below(3) as u32;
     let partitions = 1 + chance.below(3) as u32;
-    let fleet = Fleet::new(world, brokers, &mut chance);
+    let fleet = Fleet::new(world, brokers, chance);
     let supervisor = tokio::spawn(fleet.clone().supervise());
-    create(&fleet, &mut chance, partitions).await;
-    let recorder = Recorder::new(trace.clone());
+    create(&fleet, chance, partitions).await;
+    (fleet, partitions, supervisor)
+}
+
+pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
+    let mut chance = Chance::new(seed);
+    let (fleet, partitions, supervisor) = assemble(seed, prints, &mut chance).await;
+    let recorder = Recorder::new(fleet.world.trace.clone());
     let (stop_clients, stop) = watch::channel(false);
     let mut client = Client {
         fleet: fleet.clone(),
@@ -135,7 +140,7 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
         )));
     }
     let operating = Chance::new(chance.next_u64());
-    let operator = tokio::spawn(operate(fleet.clone(), operating, partitions));
+    let operator = tokio::spawn(operate(fleet.clone(), operating, partitions, true));
     let lasts = Duration::from_secs(5 + chance.below(15));
     match hands_over {
         true => hand_around(&fleet, partitions, lasts).await,
@@ -143,13 +148,7 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     }
     operator.abort();
 
-    note!(trace, "heal");
-    let network = &fleet.world.network;
-    network.mend();
-    network.change_weather(|now| *now = Weather::fair());
-    // Paused and stopped brokers are back within this time.
-    sleep(Duration::from_secs(3)).await;
-    network.mend();
+    heal(&fleet).await;
     recorder.invoke(u32::MAX, Action::Heal);
     sleep(AFTER_HEALING).await;
     floor.calm_down();
@@ -171,7 +170,19 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
         read_all_copies(&fleet, &mut client, partition).await;
     }
     supervisor.abort();
-    judge(seed, &fleet, &recorder)
+    let (found, acknowledged) = judge_history(&recorder, PROGRESS_WITHIN);
+    found.into_iter().for_each(|what| fleet.violation(what));
+    outcome(seed, &fleet, acknowledged)
+}
+
+async fn heal(fleet: &Fleet) {
+    note!(fleet.world.trace, "heal");
+    let network = &fleet.world.network;
+    network.mend();
+    network.change_weather(|now| *now = Weather::fair());
+    // Paused and stopped brokers are back within this time.
+    sleep(Duration::from_secs(3)).await;
+    network.mend();
 }
 
 /// Repeatedly transfers the leadership of all partitions.
@@ -275,9 +286,7 @@ fn compare_topics(fleet: &Fleet) {
     }
 }
 
-fn judge(seed: u64, fleet: &Fleet, recorder: &Recorder) -> Outcome {
-    let (found, acknowledged) = judge_history(recorder, PROGRESS_WITHIN);
-    found.into_iter().for_each(|what| fleet.violation(what));
+fn outcome(seed: u64, fleet: &Fleet, acknowledged: u64) -> Outcome {
     let (hash, events) = fleet.world.trace.digest();
     let state = fleet.lock();
     Outcome {

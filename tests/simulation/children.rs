@@ -26,6 +26,8 @@ pub(crate) struct Wanted {
     pub(crate) schedule: Option<Schedule>,
     /// Simulates whole brokers instead of one group.
     pub(crate) brokers: bool,
+    /// Simulates whole brokers with the clients of queues.
+    pub(crate) queues: bool,
 }
 
 impl Wanted {
@@ -37,6 +39,7 @@ impl Wanted {
             ("STRAND_SIM_AIMS", self.aims.clone()),
             ("STRAND_SIM_SCHEDULE", schedule),
             ("STRAND_SIM_BROKERS", self.brokers.then(String::new)),
+            ("STRAND_SIM_QUEUES", self.queues.then(String::new)),
         ];
         all.into_iter()
             .filter_map(|(name, value)| Some((name, value?)))

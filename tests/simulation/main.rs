@@ -6,6 +6,7 @@
 //! STRAND_SIM_SEEDS=10000 cargo test --release -p strandline-tests --test simulation every_fault -- --nocapture
 //! STRAND_SIM_SEED=17 cargo test -p strandline-tests --test simulation every_fault -- --nocapture    prints its whole trace
 //! STRAND_SIM_BROKER_SEEDS=1000 cargo test -p strandline-tests --test simulation whole_brokers -- --nocapture
+//! STRAND_SIM_QUEUE_SEEDS=1000 cargo test -p strandline-tests --test simulation seed_of_queues -- --nocapture
 //! cargo test -p strandline-tests --test simulation planted -- --nocapture      the bugs that it must find, and by which seed
 //! ```
 
@@ -50,6 +51,8 @@ fn number(name: &str) -> Option<u64> {
 
 /// How many seeds of whole brokers the normal tests run.
 const BROKER_SEEDS: u64 = 30;
+/// The same with queues: two for each size of the clocks' jumps.
+const QUEUE_SEEDS: u64 = 6;
 
 /// What a child process does.
 #[test]
@@ -121,10 +124,52 @@ fn no_seed_of_whole_brokers_breaks_a_promise() {
         return children::show(seed, &wanted);
     }
     let count = number("STRAND_SIM_BROKER_SEEDS").unwrap_or(BROKER_SEEDS);
+    let done = run_brokers(count, &wanted);
+    if count >= BROKER_SEEDS {
+        assert_eq!(done.len(), brokers::DEEDS, "some were never done: {done:?}");
+    }
+}
+
+#[test]
+fn no_seed_of_queues_breaks_a_promise() {
+    let wanted = children::Wanted {
+        queues: true,
+        ..Default::default()
+    };
+    if let Some(seed) = number("STRAND_SIM_SEED") {
+        return children::show(seed, &wanted);
+    }
+    let count = number("STRAND_SIM_QUEUE_SEEDS").unwrap_or(QUEUE_SEEDS);
+    let done = run_brokers(count, &wanted);
+    if count >= QUEUE_SEEDS {
+        for deed in brokers::queues::DEEDS {
+            assert!(done.contains_key(deed), "{deed} never happened: {done:?}");
+        }
+    }
+}
+
+#[test]
+fn the_same_seed_gives_the_same_run_with_queues() {
+    let wanted = children::Wanted {
+        queues: true,
+        ..Default::default()
+    };
+    let mut runs = Vec::new();
+    children::run_all([2, 2], &wanted, |outcome| {
+        runs.push(outcome);
+        true
+    });
+    assert!(runs[0].events > 1_000, "{:?}", runs[0]);
+    assert_eq!(runs[0], runs[1]);
+}
+
+/// Runs seeds of whole brokers, and returns how often each fault and action happened.
+#[track_caller]
+fn run_brokers(count: u64, wanted: &children::Wanted) -> BTreeMap<String, u64> {
     let first = number("STRAND_SIM_FIRST").unwrap_or(1);
     let (mut acknowledged, mut bad) = (0, Vec::new());
     let mut done: BTreeMap<String, u64> = BTreeMap::new();
-    children::run_all(first..first + count, &wanted, |outcome| {
+    children::run_all(first..first + count, wanted, |outcome| {
         acknowledged += outcome.acknowledged;
         for (what, count) in outcome.done {
             *done.entry(what).or_default() += count;
@@ -138,9 +183,7 @@ fn no_seed_of_whole_brokers_breaks_a_promise() {
     println!("{count} seeds of whole brokers, {acknowledged} batches acknowledged, {done:?}");
     assert!(bad.is_empty(), "broken promises, to be seen with {bad:?}");
     assert!(acknowledged > 20 * count);
-    if count >= BROKER_SEEDS {
-        assert_eq!(done.len(), brokers::DEEDS, "some were never done: {done:?}");
-    }
+    done
 }
 
 #[test]

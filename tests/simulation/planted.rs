@@ -7,10 +7,12 @@
 //! does both in one step. Even the schedule that loses most in between misses it. The log store test
 //! `what_is_said_to_be_committed_at_a_start_is_never_ahead_of_the_log` in `replication` covers it.
 
+use std::fmt::Debug;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::Command;
 
+use queues::planted::QueueBug;
 use segment_log::planted::{Bug, plant};
 use strandline_tests::harness::skip;
 
@@ -27,13 +29,19 @@ pub(crate) fn plant_by_name(name: &str) {
     if let Some(bug) = Bug::ALL.into_iter().find(|bug| format!("{bug:?}") == name) {
         plant(bug);
     }
+    let mut of_queues = QueueBug::ALL.into_iter();
+    if let Some(bug) = of_queues.find(|bug| format!("{bug:?}") == name) {
+        queues::planted::plant(bug);
+    }
 }
 
 /// What must detect a bug.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum By {
     /// The checker: it knows what clients saw, and nothing else.
     Checker,
+    /// The checker's rule for queues with this number.
+    QueueRule(u8),
     /// Any check, including those of broker internals.
     Anybody,
 }
@@ -49,7 +57,7 @@ fn is_found(bug: Bug, stored: u64, by: By, faults: &[Fault], schedule: Option<Sc
     is_found_in(bug, stored, by, wanted);
 }
 
-fn is_found_in(bug: Bug, stored: u64, by: By, wanted: Wanted) {
+fn is_found_in(bug: impl Debug, stored: u64, by: By, wanted: Wanted) {
     let wanted = Wanted {
         bug: Some(format!("{bug:?}")),
         ..wanted
@@ -67,9 +75,14 @@ fn is_found_in(bug: Bug, stored: u64, by: By, wanted: Wanted) {
 
 /// Runs seeds until one shows the bug: which, and how.
 fn find(seeds: impl IntoIterator<Item = u64>, by: By, wanted: &Wanted) -> Option<(u64, String)> {
+    let prefix = match by {
+        By::Checker => BY_CHECKER.to_owned(),
+        By::QueueRule(rule) => format!("{BY_CHECKER}Q{rule}:"),
+        By::Anybody => String::new(),
+    };
     let mut found = None;
     children::run_all(seeds, wanted, |outcome| {
-        let counts = |what: &&String| by == By::Anybody || what.starts_with(BY_CHECKER);
+        let counts = |what: &&String| what.starts_with(&prefix);
         let first = outcome.violations.iter().find(counts);
         found = first.map(|what| (outcome.seed, what.clone()));
         found.is_none()
@@ -144,6 +157,27 @@ found! {
 
 found_on_schedule! {
     a_stale_journaled_end_is_found: KeepNotedEnd in 1 by CrashAfterTruncation,
+}
+
+macro_rules! found_in_queues {
+    ($($name:ident: $bug:ident in $seed:literal by $rule:literal,)*) => {
+        const _: () = assert!([$(QueueBug::$bug),*].len() == QueueBug::ALL.len());
+
+        $(#[test]
+        fn $name() {
+            let wanted = Wanted { queues: true, ..Wanted::default() };
+            is_found_in(QueueBug::$bug, $seed, By::QueueRule($rule), wanted);
+        })*
+    };
+}
+
+found_in_queues! {
+    a_queue_that_loses_released_messages_is_found: LoseReleased in 3 by 1,
+    a_queue_with_second_holders_is_found: HandToSecondHolder in 3 by 2,
+    a_queue_that_returns_accepted_messages_is_found: ReturnAccepted in 3 by 3,
+    a_queue_that_obeys_stale_leases_is_found: SettleStaleLease in 3 by 4,
+    a_queue_that_applies_a_round_twice_is_found: ApplyRoundTwice in 3 by 5,
+    a_queue_without_its_delivery_limit_is_found: IgnoreDeliveryLimit in 3 by 7,
 }
 
 #[test]

@@ -99,6 +99,7 @@ pub(crate) fn run(seed: u64, prints: bool) -> Outcome {
     let mut outcome = runtime.block_on(async {
         match directed::wanted() {
             Some(schedule) => directed::play(schedule, seed, prints).await,
+            None if brokers::queues::are_wanted() => brokers::queues::simulate(seed, prints).await,
             None if brokers::are_wanted() => brokers::simulate(seed, prints).await,
             None => simulate(seed, prints).await,
         }

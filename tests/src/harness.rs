@@ -1,6 +1,7 @@
 //! Runs `strand` as a broker (free loopback ports, its own data directory) or as a command with a timeout. The harness
 //! always ends the processes it starts, by process id.
 
+mod amqp;
 mod api;
 mod ballast;
 mod binary;
@@ -9,6 +10,7 @@ mod change;
 mod cluster;
 mod flood;
 mod http;
+mod jumping_clock;
 pub mod kafka;
 mod log_files;
 mod login;
@@ -16,6 +18,7 @@ mod loop_disk;
 mod machine;
 mod network;
 mod ports;
+mod queues;
 mod ran;
 mod running;
 mod secret_files;
@@ -25,19 +28,22 @@ mod tampered_syncs;
 mod wait;
 mod witness;
 
+pub use amqp::{AmqpClient, AmqpDelivery};
 pub use api::{Api, ExtraHeaders, batch_of};
 pub use ballast::Ballast;
-pub use binary::strand_binary;
+pub use binary::{example_binary, strand_binary};
 pub use broker::{Broker, Ended, Plan};
 pub use cluster::{Cluster, Place};
 pub use flood::Flood;
 pub use http::{HttpAnswer, get, get_as};
+pub use jumping_clock::JumpingClock;
 pub use log_files::{LogFile, log_files};
 pub use login::{Connection, Login};
 pub use loop_disk::LoopDisk;
 pub use machine::{SmallFileSystem, command_exists, is_root};
 pub use network::Network;
 pub use ports::free_port;
+pub use queues::{QUEUE_LOGS, QueueCalls, numbered, partition_of, values_of};
 pub use ran::{Ran, run, strand};
 pub use running::{Running, TIMEOUT};
 pub use secret_files::{SecretFiles, new_cluster_key};

@@ -10,3 +10,4 @@ pub mod chance;
 pub mod harness;
 pub mod load;
 pub mod members;
+pub mod queue_recorder;

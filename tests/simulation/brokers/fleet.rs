@@ -34,7 +34,6 @@ pub(super) struct World {
     pub(super) trace: Trace,
     pub(super) network: Network,
     pub(super) gossip: FakeGossip,
-    pub(super) clock: Arc<NodeClock>,
 }
 
 /// All brokers. Clones share state.
@@ -62,6 +61,7 @@ pub(super) struct State {
 pub(super) struct Member {
     id: BrokerId,
     seed: u64,
+    pub(super) clock: Arc<NodeClock>,
     disk: SimulatedDisk,
     disk_id: u8,
     /// `None` until the cluster has issued one for a new disk.
@@ -103,6 +103,7 @@ impl Fleet {
             Member {
                 id: BrokerId::new(id),
                 seed: chance.next_u64(),
+                clock: Arc::new(NodeClock::new(Instant::now())),
                 disk: SimulatedDisk::new(chance.next_u64()),
                 disk_id: id as u8,
                 replica: Some(ReplicaId::new(id.into())),
@@ -192,7 +193,7 @@ impl Fleet {
             leader_balance_after: Duration::from_secs(2),
             ..BrokerSettings::new(member.identity())
         };
-        let (disk, clock) = (member.disk.mount(), self.world.clock.clone());
+        let (disk, clock) = (member.disk.mount(), member.clock.clone());
         let (state_of_it, within, fleet) = (boot.clone(), process.clone(), self.clone());
         let hibernate_after = self.world.hibernate_after;
         let limits = crate::node::directory_settings(member.seed);

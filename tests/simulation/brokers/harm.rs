@@ -121,13 +121,16 @@ pub(super) fn is_calm(fleet: &Fleet) -> bool {
         })
 }
 
-/// Runs random operator actions until aborted, ignoring failures.
-pub(super) async fn operate(fleet: Fleet, mut chance: Chance, partitions: u32) {
+/// Runs random operator actions until aborted, ignoring failures. It deletes records only if `trims`.
+pub(super) async fn operate(fleet: Fleet, mut chance: Chance, partitions: u32, trims: bool) {
     let brokers = fleet.lock().members.len() as u64;
     for round in 0_u64.. {
         let pause = chance.duration(Duration::from_millis(100), Duration::from_millis(1_500));
         sleep(pause).await;
         let task = Task::draw(&mut chance, brokers, partitions, round);
+        if !trims && matches!(task, Task::DeleteRecords(..)) {
+            continue;
+        }
         let Some(found) = fleet.any(&mut chance) else {
             continue;
         };

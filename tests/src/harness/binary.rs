@@ -1,6 +1,7 @@
-//! Finds the `strand` binary of this workspace, and builds it where it is missing or older than its sources.
+//! Finds the `strand` binary and the examples of this workspace, and builds what is missing or older than its sources.
 
 use std::fs;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
@@ -12,22 +13,41 @@ pub fn strand_binary() -> &'static Path {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
     BINARY.get_or_init(|| match std::env::var_os("STRAND_TEST_BINARY") {
         Some(path) => path.into(),
-        None => built_binary(),
+        None => built("--bin", "", "strand", |_| true),
     })
 }
 
-fn built_binary() -> PathBuf {
+/// A dynamically linked `strand` of the test's profile. `deploy/image/build-static` leaves a static one in its place.
+pub(super) fn linked_binary() -> PathBuf {
+    built("--bin", "", "strand", |binary| {
+        // The loader's path follows the program headers.
+        let mut start = [0; 4096];
+        let read = fs::File::open(binary).and_then(|mut file| file.read_exact(&mut start));
+        read.is_ok() && start.windows(4).any(|part| part == b"/ld-")
+    })
+}
+
+/// An example of this workspace. `cargo test --workspace` has built it already.
+pub fn example_binary(name: &str) -> PathBuf {
+    built("--example", "examples", name, |_| true)
+}
+
+fn built(kind: &str, directory: &str, name: &str, suits: fn(&Path) -> bool) -> PathBuf {
     // target/<profile>/deps/<this test>
     let test = std::env::current_exe().expect("a test knows its own path");
     let profile = test
         .ancestors()
         .nth(2)
         .expect("tests lie in target/<profile>/deps");
-    let binary = profile.join(format!("strand{}", std::env::consts::EXE_SUFFIX));
-    if !is_fresh(&binary) {
-        build(profile);
+    let binary = (profile.join(directory)).join(format!("{name}{}", std::env::consts::EXE_SUFFIX));
+    if !is_fresh(&binary) || !suits(&binary) {
+        build(profile, kind, name);
     }
-    assert!(binary.exists(), "cargo built no {}", binary.display());
+    assert!(
+        binary.exists() && suits(&binary),
+        "cargo built no suitable {}",
+        binary.display()
+    );
     binary
 }
 
@@ -51,7 +71,7 @@ fn is_fresh(binary: &Path) -> bool {
     sources.split_whitespace().all(is_older)
 }
 
-fn build(profile: &Path) {
+fn build(profile: &Path, kind: &str, binary: &str) {
     let target = profile
         .parent()
         .expect("a profile's directory lies in target");
@@ -66,8 +86,8 @@ fn build(profile: &Path) {
             "build",
             "--quiet",
             "--workspace",
-            "--bin",
-            "strand",
+            kind,
+            binary,
             "--profile",
             name,
             "--target-dir",
@@ -76,5 +96,5 @@ fn build(profile: &Path) {
         .current_dir(workspace)
         .status()
         .expect("cargo runs");
-    assert!(status.success(), "cargo cannot build strand: {status}");
+    assert!(status.success(), "cargo cannot build {binary}: {status}");
 }

@@ -50,7 +50,7 @@ pub(super) struct Member {
     pub(super) flags: Vec<String>,
     pub(super) host: String,
     name: Option<String>,
-    under: Vec<String>,
+    pub(super) under: Vec<String>,
     /// Another `strand` than the one that is tested.
     binary: Option<PathBuf>,
     pub(super) ports: Ports,
