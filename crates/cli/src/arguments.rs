@@ -15,7 +15,8 @@ pub(crate) use parsers::{
 };
 
 use crate::commands::{
-    bench, broker, cluster, completions, consume, dev, group, log, produce, security, topic,
+    bench, broker, cluster, completions, consume, dev, exchange, group, log, produce, queue,
+    security, topic,
 };
 use crate::failure::{CliError, ExitKind};
 
@@ -27,13 +28,15 @@ Examples:
   strand consume greetings --from-beginning --until-end
   strand consume greetings --group readers          read in a group, resuming at its committed offsets
   strand topic describe greetings --json
+  strand queue --help                               work queues: send, receive, acknowledge
+  strand exchange --help                            routing, and importing RabbitMQ's definitions
   strand security --help                            keys, users and rules
 
 Exit codes:
   0  success
   1  failed
   2  invalid command line
-  3  not found: a topic, a partition, a file
+  3  not found: a topic, a partition, a queue, a file
   4  input refused: an invalid argument, out of range, already exists; wrong credentials or a missing right
   5  no broker reachable, or a timeout; the outcome of a write may be unknown
   6  no space, or over a limit
@@ -57,6 +60,8 @@ pub(crate) enum CliCommand {
     Produce(produce::ProduceArgs),
     Consume(consume::ConsumeArgs),
     Group(group::GroupCommand),
+    Queue(queue::QueueCliCommand),
+    Exchange(exchange::ExchangeCommand),
     Cluster(cluster::ClusterCommand),
     Security(security::SecurityCommand),
     Log(log::LogCommand),

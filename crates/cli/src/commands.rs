@@ -6,9 +6,11 @@ pub(crate) mod cluster;
 pub(crate) mod completions;
 pub(crate) mod consume;
 pub(crate) mod dev;
+pub(crate) mod exchange;
 pub(crate) mod group;
 pub(crate) mod log;
 pub(crate) mod produce;
+pub(crate) mod queue;
 pub(crate) mod security;
 pub(crate) mod topic;
 
@@ -64,6 +66,8 @@ fn with_session(global: &GlobalArgs, command: CliCommand) -> Result<(), CliError
                 (consume::run(args, &session).await).map_err(|error| error.needing(Operation::Read))
             }
             CliCommand::Group(command) => group::run(command, &session).await,
+            CliCommand::Queue(command) => queue::run(command, &session).await,
+            CliCommand::Exchange(command) => exchange::run(command, &session).await,
             CliCommand::Cluster(command) => cluster::run(command, &session).await,
             CliCommand::Security(command) => security::run(command, &session).await,
             CliCommand::Bench(command) => bench::run(command, &session).await,

@@ -1,8 +1,20 @@
 //! Confirmation prompts for irreversible actions.
 
-use std::io;
+use std::io::{self, IsTerminal};
 
 use crate::failure::{CliError, ExitKind};
+
+/// Asks on a terminal, unless `--yes` was given. Any other answer than yes fails with the message `otherwise`.
+pub(crate) fn require_confirmation(
+    yes: bool,
+    question: &str,
+    otherwise: &str,
+) -> Result<(), CliError> {
+    if !yes && io::stdin().is_terminal() && !is_confirmed(question)? {
+        return Err(CliError::new(ExitKind::Failed, "NOT_CONFIRMED", otherwise));
+    }
+    Ok(())
+}
 
 /// Prompts on the terminal and returns whether the answer is yes.
 pub(crate) fn is_confirmed(question: &str) -> Result<bool, CliError> {

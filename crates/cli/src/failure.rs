@@ -99,7 +99,6 @@ impl CliError {
         self.exit
     }
 
-    #[cfg(test)]
     pub(crate) fn reason(&self) -> &str {
         &self.reason
     }

@@ -3,14 +3,17 @@
 //! [`arguments`] defines the command line, [`commands`] has one module per command, and [`output`] and [`failure`]
 //! print results and errors.
 
+mod amqp_table;
 mod arguments;
 mod commands;
 mod confirm;
 mod failure;
 mod output;
 mod progress;
+mod queue_rights;
 mod retry;
 mod session;
+mod signals;
 mod target;
 mod time;
 mod waiting;

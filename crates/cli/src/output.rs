@@ -66,6 +66,26 @@ pub(crate) fn table_text<const COLUMNS: usize>(
     lines.join("\n")
 }
 
+/// A number with its noun: `1 message`, `2 messages`.
+pub(crate) fn quantity(number: u64, noun: &str) -> String {
+    match number {
+        1 => format!("1 {noun}"),
+        _ => format!("{number} {noun}s"),
+    }
+}
+
+/// Text that others wrote, with its control characters escaped for a terminal.
+pub(crate) fn escaped(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for character in text.chars() {
+        match character.is_control() {
+            true => shown.extend(character.escape_debug()),
+            false => shown.push(character),
+        }
+    }
+    shown
+}
+
 /// Writes a line to stderr, for people.
 pub(crate) fn notice(line: &str) {
     // A write error on stderr cannot be reported.

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::pin::pin;
 use std::time::Duration;
 
-use strandline_client::Trouble;
+use strandline_client::{CallError, Trouble};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -63,6 +63,25 @@ pub(crate) async fn retry_transient<T, E: Into<CliError>>(
             Ok(answer) => return answer.map_err(Into::into),
             Err(_) => return Err(last.unwrap_or_else(|| unanswered(retry_for))),
         }
+    }
+}
+
+/// Retries for `retry_for` from the first failure, without a notice: for long polls, and for many calls at once.
+pub(crate) async fn retry_quietly<T, F>(
+    retry_for: Duration,
+    ask: impl Fn() -> F,
+) -> Result<T, CallError>
+where
+    F: Future<Output = Result<T, CallError>>,
+{
+    let mut failing_since = None;
+    loop {
+        let answer = ask().await;
+        let since = *failing_since.get_or_insert_with(Instant::now);
+        if !answer.as_ref().is_err_and(CallError::is_passing) || since.elapsed() >= retry_for {
+            return answer;
+        }
+        sleep(RETRY_DELAY).await;
     }
 }
 

@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use model::spelling::closest;
+use serde_json::Value;
 use strandline_client::{Admin, Client, Profile};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::arguments::OutputFormat;
 use crate::failure::CliError;
-use crate::output::notice;
+use crate::output::{notice, write_json, write_line};
 
 /// How long an address may take to accept a connection before the next one is tried.
 const CONNECT_WAIT: Duration = Duration::from_millis(300);
@@ -50,6 +51,14 @@ impl CliSession {
 
     pub(crate) fn json(&self) -> bool {
         self.format == OutputFormat::Json
+    }
+
+    /// Writes a result in the format asked for.
+    pub(crate) fn write(&self, json: &Value, line: &str) -> Result<(), CliError> {
+        match self.json() {
+            true => write_json(json),
+            false => write_line(line),
+        }
     }
 }
 

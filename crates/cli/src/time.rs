@@ -119,7 +119,7 @@ fn why_not(text: &str) -> String {
     }
 }
 
-fn millis_of(duration: Duration) -> i64 {
+pub(crate) fn millis_of(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
 

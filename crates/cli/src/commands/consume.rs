@@ -1,11 +1,11 @@
 //! `strand consume`: reads records.
 
-mod format;
+pub(crate) mod format;
 mod group;
 mod pipe;
 pub(crate) mod plan;
 mod run;
-mod sink;
+pub(crate) mod sink;
 
 use std::time::Duration;
 

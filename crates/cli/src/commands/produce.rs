@@ -1,12 +1,12 @@
 //! `strand produce`: writes lines as records.
 
 mod batches;
-mod input;
-mod lines;
+pub(crate) mod input;
+pub(crate) mod lines;
 mod placement;
 mod record;
 mod tally;
-mod text;
+pub(crate) mod text;
 mod writer;
 
 use std::num::NonZeroU32;

@@ -61,7 +61,7 @@ enum SecurityAction {
     #[command(after_help = report::AFTER_HELP)]
     Report,
     User(user::UserCommand),
-    /// Allow operations on topics, groups or the cluster
+    /// Allow operations on topics, groups, queues, exchanges or the cluster
     #[command(after_help = rules::ALLOW_HELP)]
     Allow(rules::RuleArgs),
     /// Deny operations, whatever other rules allow

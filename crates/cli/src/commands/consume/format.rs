@@ -17,6 +17,13 @@ struct RecordJson<'a> {
     offset: u64,
     timestamp: i64,
     #[serde(flatten)]
+    contents: ContentsJson<'a>,
+}
+
+/// The key, value and headers of a record or a queue's message.
+#[derive(Serialize)]
+pub(crate) struct ContentsJson<'a> {
+    #[serde(flatten)]
     key: KeyJson<'a>,
     #[serde(flatten)]
     value: ValueJson<'a>,
@@ -47,6 +54,24 @@ enum ValueJson<'a> {
     Text(Option<&'a str>),
     #[serde(rename = "value_base64")]
     Base64(String),
+}
+
+impl<'a> ContentsJson<'a> {
+    pub(crate) fn of(
+        key: Option<&'a Bytes>,
+        value: Option<&'a Bytes>,
+        headers: &'a [RecordHeader],
+    ) -> Self {
+        let header = |header: &'a RecordHeader| HeaderJson {
+            key: KeyJson::of(Some(&header.key)),
+            value: ValueJson::of(header.value.as_ref()),
+        };
+        Self {
+            key: KeyJson::of(key),
+            value: ValueJson::of(value),
+            headers: headers.iter().map(header).collect(),
+        }
+    }
 }
 
 impl<'a> KeyJson<'a> {
@@ -92,23 +117,11 @@ pub(super) fn put_record(
 }
 
 fn put_json(out: &mut Vec<u8>, partition: PartitionIndex, record: &Record) {
-    let header = |header: &'_ RecordHeader| -> (Bytes, Option<Bytes>) {
-        (header.key.clone(), header.value.clone())
-    };
-    let headers: Vec<_> = record.headers.iter().map(header).collect();
     let json = RecordJson {
         partition: partition.get(),
         offset: record.offset.get(),
         timestamp: record.timestamp.as_millis(),
-        key: KeyJson::of(record.key.as_ref()),
-        value: ValueJson::of(record.value.as_ref()),
-        headers: headers
-            .iter()
-            .map(|(key, value)| HeaderJson {
-                key: KeyJson::of(Some(key)),
-                value: ValueJson::of(value.as_ref()),
-            })
-            .collect(),
+        contents: ContentsJson::of(record.key.as_ref(), record.value.as_ref(), &record.headers),
     };
     // Writing text and numbers to memory cannot fail.
     let _ = serde_json::to_writer(out, &json);

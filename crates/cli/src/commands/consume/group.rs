@@ -11,7 +11,6 @@ use strandline_client::{
     ConsumeError, ConsumedRecord, Consumer, ConsumerSettings, OffsetPosition, OffsetsError,
     StartAt, Subscription, TopicPartition,
 };
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
 use super::format::put_record;
@@ -20,6 +19,7 @@ use super::{ConsumeArgs, RecordFormat};
 use crate::failure::{CliError, ExitKind};
 use crate::retry::{report_retries, retry_transient};
 use crate::session::CliSession;
+use crate::signals::interrupted;
 
 /// Approximate size of one write, if enough records are buffered.
 const PIECE_BYTES: usize = 64 << 10;
@@ -119,20 +119,6 @@ async fn ends(
         Ok(Some(partitions.into_iter().zip(ends).collect()))
     };
     retry_transient(args.timeout, OffsetsError::is_passing, ask).await
-}
-
-/// Waits for Ctrl-C or SIGTERM, so that the member can leave its group cleanly.
-async fn interrupted() {
-    let terminated = async {
-        match signal(SignalKind::terminate()) {
-            Ok(mut signal) => drop(signal.recv().await),
-            Err(_) => std::future::pending().await,
-        }
-    };
-    tokio::select! {
-        _ = tokio::signal::ctrl_c() => {}
-        () = terminated => {}
-    }
 }
 
 impl GroupPrinter {

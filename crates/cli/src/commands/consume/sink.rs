@@ -15,33 +15,33 @@ type OutputChunk = (Vec<u8>, Option<(usize, oneshot::Sender<()>)>);
 
 /// Handle to the thread that writes stdout. It flushes whenever its queue is empty.
 #[derive(Debug)]
-pub(super) struct Sink {
+pub(crate) struct Sink {
     pieces: mpsc::Sender<OutputChunk>,
     writer: JoinHandle<io::Result<()>>,
 }
 
 impl Sink {
     /// `ends` is true if the run is finite.
-    pub(super) fn open(ends: bool) -> Self {
+    pub(crate) fn open(ends: bool) -> Self {
         let (pieces, queue) = mpsc::channel(PIECES_AHEAD);
         let writer = std::thread::spawn(move || write_all(queue, ends));
         Self { pieces, writer }
     }
 
     /// Queues bytes; returns `false` if stdout is closed or a write failed.
-    pub(super) async fn write(&self, piece: Vec<u8>) -> bool {
+    pub(crate) async fn write(&self, piece: Vec<u8>) -> bool {
         self.pieces.send((piece, None)).await.is_ok()
     }
 
     /// Writes records, the last of which starts at `last`, and waits until the reader has read them all. Returns
     /// `false` if the reader exits first or a write fails.
-    pub(super) async fn write_through(&self, piece: Vec<u8>, last: usize) -> bool {
+    pub(crate) async fn write_through(&self, piece: Vec<u8>, last: usize) -> bool {
         let (done, taken) = oneshot::channel();
         self.pieces.send((piece, Some((last, done)))).await.is_ok() && taken.await.is_ok()
     }
 
     /// Waits until everything is written. A closed pipe is not an error.
-    pub(super) async fn close(self) -> io::Result<()> {
+    pub(crate) async fn close(self) -> io::Result<()> {
         drop(self.pieces);
         let joined = tokio::task::spawn_blocking(|| self.writer.join()).await;
         match joined {

@@ -16,17 +16,26 @@ const CHUNK_BYTES: usize = 256 << 10;
 const CHUNKS_AHEAD: usize = 2;
 
 #[derive(Debug)]
-pub(super) struct InputReader {
+pub(crate) struct InputReader {
     chunks: mpsc::Receiver<io::Result<Bytes>>,
     /// The input's size in bytes, if known.
-    pub(super) length: Option<u64>,
+    pub(crate) length: Option<u64>,
     /// Whether the input is a terminal.
-    pub(super) is_typed: bool,
+    pub(crate) is_typed: bool,
 }
 
 impl InputReader {
     /// Starts reading `file`, or stdin.
-    pub(super) fn open(file: Option<&Path>, text: TextArgs) -> Result<Self, CliError> {
+    pub(crate) fn open(file: Option<&Path>, text: TextArgs) -> Result<Self, CliError> {
+        Self::open_with(file, Some(text))
+    }
+
+    /// Like [`Self::open`], without conversions or warnings.
+    pub(crate) fn open_raw(file: Option<&Path>) -> Result<Self, CliError> {
+        Self::open_with(file, None)
+    }
+
+    fn open_with(file: Option<&Path>, text: Option<TextArgs>) -> Result<Self, CliError> {
         let Some(path) = file else {
             let stdin = io::stdin();
             let is_typed = stdin.is_terminal();
@@ -50,13 +59,13 @@ impl InputReader {
 
     fn read(
         source: impl Read + Send + 'static,
-        text: TextArgs,
+        text: Option<TextArgs>,
         length: Option<u64>,
         is_typed: bool,
     ) -> Self {
         let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
         // Not a runtime thread, because a terminal read can block indefinitely.
-        std::thread::spawn(move || read_all(source, Recoder::new(text), &sender));
+        std::thread::spawn(move || read_all(source, text.map(Recoder::new), &sender));
         Self {
             chunks,
             length,
@@ -65,12 +74,16 @@ impl InputReader {
     }
 
     /// The next chunk; `None` at the end. Cancel safe.
-    pub(super) async fn next(&mut self) -> Option<io::Result<Bytes>> {
+    pub(crate) async fn next(&mut self) -> Option<io::Result<Bytes>> {
         self.chunks.recv().await
     }
 }
 
-fn read_all(mut source: impl Read, mut recoder: Recoder, chunks: &mpsc::Sender<io::Result<Bytes>>) {
+fn read_all(
+    mut source: impl Read,
+    mut recoder: Option<Recoder>,
+    chunks: &mpsc::Sender<io::Result<Bytes>>,
+) {
     let mut buffer = vec![0; CHUNK_BYTES];
     loop {
         let read = match source.read(&mut buffer) {
@@ -78,8 +91,11 @@ fn read_all(mut source: impl Read, mut recoder: Recoder, chunks: &mpsc::Sender<i
             read => read.map(|length| buffer.get(..length).unwrap_or_default()),
         };
         let is_end = read.as_ref().is_ok_and(|read| read.is_empty());
-        let chunk = read.and_then(|read| recoder.recode(read, is_end));
-        for warning in recoder.take_warnings() {
+        let chunk = read.and_then(|read| match &mut recoder {
+            Some(recoder) => recoder.recode(read, is_end),
+            None => Ok(read.to_vec()),
+        });
+        for warning in recoder.iter_mut().flat_map(Recoder::take_warnings) {
             notice(&format!("warning: {warning}"));
         }
         let is_last = is_end || chunk.is_err();

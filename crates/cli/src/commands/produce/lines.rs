@@ -6,19 +6,19 @@ use thiserror::Error;
 /// A line that is longer than a record may be.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 #[error("the line has more than {limit} bytes, which is the limit of a record")]
-pub(super) struct LineTooLong {
-    pub(super) limit: usize,
+pub(crate) struct LineTooLong {
+    pub(crate) limit: usize,
 }
 
 /// Buffers at most one incomplete line.
 #[derive(Debug)]
-pub(super) struct LineSplitter {
+pub(crate) struct LineSplitter {
     unended: BytesMut,
     line_bytes_max: usize,
 }
 
 impl LineSplitter {
-    pub(super) fn new(line_bytes_max: usize) -> Self {
+    pub(crate) fn new(line_bytes_max: usize) -> Self {
         Self {
             unended: BytesMut::new(),
             line_bytes_max,
@@ -26,7 +26,7 @@ impl LineSplitter {
     }
 
     /// Splits the next complete line, possibly empty, off `chunk`; `None` if the chunk ends inside a line.
-    pub(super) fn next(&mut self, chunk: &mut Bytes) -> Result<Option<Bytes>, LineTooLong> {
+    pub(crate) fn next(&mut self, chunk: &mut Bytes) -> Result<Option<Bytes>, LineTooLong> {
         let end = chunk.iter().position(|byte| *byte == b'\n');
         let part = end.unwrap_or(chunk.len());
         if self.unended.len() + part > self.line_bytes_max {
@@ -48,7 +48,7 @@ impl LineSplitter {
     }
 
     /// Returns the last line if it has no line feed.
-    pub(super) fn finish(self) -> Option<Bytes> {
+    pub(crate) fn finish(self) -> Option<Bytes> {
         (!self.unended.is_empty()).then(|| self.unended.freeze())
     }
 }

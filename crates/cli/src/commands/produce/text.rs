@@ -15,7 +15,7 @@ const HEAD_BYTES: usize = 4;
 
 /// Input conversions.
 #[derive(Clone, Copy, Debug, Default, Args)]
-pub(super) struct TextArgs {
+pub(crate) struct TextArgs {
     /// Strip a leading UTF-8 byte order mark
     #[arg(long)]
     strip_bom: bool,
@@ -27,9 +27,32 @@ pub(super) struct TextArgs {
     utf16: bool,
 }
 
+impl TextArgs {
+    /// Every conversion that text beginning with `head` needs.
+    pub(crate) fn for_text(head: &[u8]) -> Self {
+        Self {
+            strip_bom: true,
+            crlf: true,
+            utf16: looks_like_utf16(head),
+        }
+    }
+}
+
+fn has_utf16_mark(head: &[u8]) -> bool {
+    head.starts_with(LITTLE_ENDIAN_MARK) || head.starts_with(BIG_ENDIAN_MARK)
+}
+
+fn looks_like_utf16(head: &[u8]) -> bool {
+    has_utf16_mark(head)
+        || matches!(
+            head,
+            [1..128, 0, 1..128, 0, ..] | [0, 1..128, 0, 1..128, ..]
+        )
+}
+
 /// Converts input independently of chunk boundaries.
 #[derive(Debug, Default)]
-pub(super) struct Recoder {
+pub(crate) struct Recoder {
     args: TextArgs,
     /// The first bytes until the encoding is detected; then an incomplete UTF-16 character.
     held: Vec<u8>,
@@ -42,14 +65,14 @@ pub(super) struct Recoder {
 }
 
 impl Recoder {
-    pub(super) fn new(args: TextArgs) -> Self {
+    pub(crate) fn new(args: TextArgs) -> Self {
         Self {
             args,
             ..Self::default()
         }
     }
 
-    pub(super) fn recode(&mut self, chunk: &[u8], is_end: bool) -> io::Result<Vec<u8>> {
+    pub(crate) fn recode(&mut self, chunk: &[u8], is_end: bool) -> io::Result<Vec<u8>> {
         let mut bytes = mem::take(&mut self.held);
         bytes.extend_from_slice(chunk);
         if !self.is_past_head {
@@ -75,23 +98,18 @@ impl Recoder {
     }
 
     /// Returns each warning once.
-    pub(super) fn take_warnings(&mut self) -> Vec<&'static str> {
+    pub(crate) fn take_warnings(&mut self) -> Vec<&'static str> {
         mem::take(&mut self.warnings)
     }
 
     /// Detects the encoding and returns the number of leading bytes to strip.
     fn read_head(&mut self, head: &[u8]) -> usize {
-        let has_mark = head.starts_with(LITTLE_ENDIAN_MARK) || head.starts_with(BIG_ENDIAN_MARK);
+        let has_mark = has_utf16_mark(head);
         if self.args.utf16 {
             self.is_big_endian = head.starts_with(BIG_ENDIAN_MARK) || head.starts_with(&[0]);
             return if has_mark { BIG_ENDIAN_MARK.len() } else { 0 };
         }
-        if has_mark
-            || matches!(
-                head,
-                [1..128, 0, 1..128, 0, ..] | [0, 1..128, 0, 1..128, ..]
-            )
-        {
+        if looks_like_utf16(head) {
             self.is_warned = true;
             let warning = "the input looks like UTF-16, whose characters are cut at line feeds; --utf16 converts it to UTF-8";
             self.warnings.push(warning);

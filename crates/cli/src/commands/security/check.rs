@@ -10,12 +10,14 @@ use super::rules::rule_json;
 use super::{usage, words};
 use crate::failure::{CliError, ExitKind};
 use crate::output::{write_json, write_line};
+use crate::queue_rights::QueueResourceArgs;
 use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
 Examples:
   strand security check app write topic orders
+  strand security check app read --queue mail
   strand security check anonymous describe cluster --host 10.0.0.7
 
 The exit code is 0 if the rules allow the request and 4 if not, also while the cluster is open.";
@@ -30,10 +32,12 @@ pub(super) struct CheckAccessArgs {
     /// read, write, create, delete, alter, describe, describe-configs or alter-configs
     operation: Operation,
     /// topic, group, transactional-id or cluster
-    #[arg(value_name = "TYPE")]
-    kind: ResourceType,
+    #[arg(value_name = "TYPE", required_unless_present_any = ["queues", "exchanges"])]
+    kind: Option<ResourceType>,
     /// The resource's name; none for the cluster
     name: Option<String>,
+    #[command(flatten)]
+    queueing: QueueResourceArgs,
     /// The client's address [default: only the rules for every host apply]
     #[arg(long, value_name = "IP", value_parser = words::host)]
     host: Option<IpAddr>,
@@ -50,10 +54,16 @@ fn principal(text: &str) -> Result<Principal, String> {
 }
 
 pub(super) async fn run(args: CheckAccessArgs, session: &CliSession) -> Result<(), CliError> {
-    let (principal, operation, kind) = (&args.principal, args.operation, args.kind);
-    let names = words::names(kind, args.name.as_slice()).map_err(usage)?;
-    let name = names.first().copied().unwrap_or_default();
-    let resource = Resource { kind, name };
+    let (principal, operation) = (&args.principal, args.operation);
+    let resources =
+        words::resources(args.kind, args.name.as_slice(), &args.queueing).map_err(usage)?;
+    let [(kind, name)] = resources.as_slice() else {
+        return Err(usage("a request has one resource; check each on its own"));
+    };
+    let resource = Resource {
+        kind: *kind,
+        name: name.as_str(),
+    };
     let admin = session.admin();
     let verdict = answered(admin.check_access(principal, args.host, operation, resource)).await?;
     let cause = match &verdict.rule {

@@ -10,6 +10,7 @@ use strandline_client::{AccessRule, Grantee, Operation, Permission, ResourceType
 use super::{usage, words};
 use crate::failure::{CliError, ExitKind};
 use crate::output::{notice, write_json, write_line, write_table};
+use crate::queue_rights::QueueResourceArgs;
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -20,9 +21,13 @@ Examples:
   strand security allow app read group billing                 to consume in a group
   strand security allow role:readers read topic 'events-*'     every topic with this prefix
   strand security allow app create,delete topic 'app-*'
+  strand security allow app read --queue mail                  to receive and settle
+  strand security allow app write --exchange 'shop.*' --vhost eu       to publish
   strand security allow anonymous describe cluster --host 10.0.0.7     to scrape /metrics
 
-Allowing read, write, delete or alter also allows describe; alter-configs also allows describe-configs.";
+Allowing read, write, delete or alter also allows describe; alter-configs also allows describe-configs.
+A queue counts as the topic /queues/NAME, an exchange as /exchanges/NAME; other vhosts than / add /vhosts/VHOST in front.
+So a rule for the topics '*' also covers all queues and exchanges.";
 
 pub(super) const DENY_HELP: &str = "\
 Examples:
@@ -46,11 +51,13 @@ pub(super) struct RuleArgs {
     #[arg(value_name = "OPERATION,..", value_parser = operations)]
     operations: BTreeSet<Operation>,
     /// topic, group, transactional-id or cluster
-    #[arg(value_name = "TYPE")]
-    kind: ResourceType,
+    #[arg(value_name = "TYPE", required_unless_present_any = ["queues", "exchanges"])]
+    kind: Option<ResourceType>,
     /// A name, a prefix as in 'orders-*', or '*' for all; none for the cluster
     #[arg(value_name = "NAME")]
     names: Vec<String>,
+    #[command(flatten)]
+    queueing: QueueResourceArgs,
     /// Only for clients with this address [default: every host]
     #[arg(long, value_name = "IP", value_parser = words::host)]
     host: Option<IpAddr>,
@@ -86,11 +93,11 @@ fn operations(text: &str) -> Result<BTreeSet<Operation>, String> {
 impl RuleArgs {
     fn rules(&self, permission: Permission) -> Result<Vec<AccessRule>, String> {
         let mut rules = BTreeSet::new();
-        for name in words::names(self.kind, &self.names)? {
-            let (pattern, name) = words::pattern(name)?;
+        for (kind, name) in words::resources(self.kind, &self.names, &self.queueing)? {
+            let (pattern, name) = words::pattern(&name)?;
             rules.extend(self.operations.iter().map(|operation| AccessRule {
                 grantee: self.grantee.clone(),
-                resource_type: self.kind,
+                resource_type: kind,
                 pattern,
                 name: name.to_owned(),
                 host: self.host,
@@ -212,7 +219,8 @@ mod tests {
         let args = RuleArgs {
             grantee: words::grantee("app").unwrap(),
             operations: operations("write, Read,read").unwrap(),
-            kind: ResourceType::Topic,
+            kind: Some(ResourceType::Topic),
+            queueing: QueueResourceArgs::default(),
             names: ["a", "b-*", "a"].map(str::to_owned).to_vec(),
             host: None,
         };

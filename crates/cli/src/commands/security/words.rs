@@ -8,6 +8,8 @@ use strandline_client::{
     AccessRule, CLUSTER_RESOURCE, Grantee, PatternType, PrincipalError, ResourceType, WILDCARD,
 };
 
+use crate::queue_rights::QueueResourceArgs;
+
 /// Parses `app`, `User:app`, `role:readers`, `anonymous` or `everyone`.
 pub(super) fn grantee(text: &str) -> Result<Grantee, PrincipalError> {
     let is = |word: &str, name: &str| word.eq_ignore_ascii_case(name);
@@ -38,8 +40,27 @@ pub(super) fn lifetime(text: &str) -> Result<Duration, String> {
     }
 }
 
+/// The resources of a command line: those after a type, then the queues and exchanges.
+pub(super) fn resources(
+    kind: Option<ResourceType>,
+    given: &[String],
+    queueing: &QueueResourceArgs,
+) -> Result<Vec<(ResourceType, String)>, String> {
+    let mut resources = Vec::new();
+    if let Some(kind) = kind {
+        resources.extend(
+            names(kind, given)?
+                .into_iter()
+                .map(|name| (kind, name.to_owned())),
+        );
+    }
+    let topics = queueing.resource_names()?.into_iter();
+    resources.extend(topics.map(|name| (ResourceType::Topic, name)));
+    Ok(resources)
+}
+
 /// The resources' names. The cluster has none on the command line.
-pub(super) fn names(kind: ResourceType, given: &[String]) -> Result<Vec<&str>, String> {
+fn names(kind: ResourceType, given: &[String]) -> Result<Vec<&str>, String> {
     let given: Vec<_> = given.iter().map(String::as_str).collect();
     match (kind, given.as_slice()) {
         (ResourceType::Cluster, [] | [CLUSTER_RESOURCE]) => Ok(vec![CLUSTER_RESOURCE]),

@@ -1,0 +1,52 @@
+//! `strand exchange import`: the definitions that RabbitMQ exports.
+//!
+//! `file` reads them, `plan` decides what can be imported, `apply` sends it, and `report` prints the outcome.
+
+mod apply;
+mod file;
+mod plan;
+mod report;
+#[cfg(test)]
+mod tests;
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::failure::CliError;
+use crate::session::CliSession;
+use plan::ImportPlan;
+
+const AFTER_HELP: &str = "\
+Imports vhosts, policies, exchanges, queues and bindings from RabbitMQ 3.8 to 4.x; no messages. Nothing is deleted, and a
+policy replaces the one of its name, so the import can be repeated. What has no counterpart here, such as users and
+shovels, is listed with what to do. The command fails if the broker refuses a definition, after trying all the others.
+
+With the export of one vhost, --vhost says where to import it. With that of a whole broker, it selects one vhost.
+
+Examples:
+  strand exchange import definitions.json --dry-run
+  rabbitmqctl export_definitions - | strand exchange import -
+  strand exchange import shop.json --vhost shop";
+
+/// Import the definitions that RabbitMQ exports
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(super) struct ImportArgs {
+    /// The JSON file, or - for stdin
+    file: PathBuf,
+    /// Only show what would be created. Queues and exchanges are compared by name, and arguments are not checked
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub(super) async fn run(
+    args: ImportArgs,
+    vhost: Option<&str>,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    let definitions = file::read(&args.file).await?;
+    let ImportPlan { items, mut report } = ImportPlan::of(definitions, vhost)?;
+    apply::run(&items, args.dry_run, &session.admin(), &mut report).await?;
+    report.finish(args.dry_run, session)
+}

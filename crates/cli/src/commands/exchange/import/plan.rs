@@ -1,0 +1,411 @@
+//! Decides what a definitions file creates, and what is left out. No I/O.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use strandline_client::{
+    AmqpTable, AmqpValue, BindingDescription, BindingDestination, ExchangeDescription, NewQueue,
+    PolicyDescription,
+};
+
+use super::file::{
+    DefinitionsFile, ExportedBinding, ExportedDestinationType, ExportedExchange, ExportedOther,
+    ExportedPolicy, ExportedQueue,
+};
+use super::report::{ImportKind, ImportReport};
+use crate::commands::exchange::bindings::binding_text;
+use crate::commands::exchange::manage::EXCHANGE_TYPES;
+use crate::commands::exchange::type_and_name;
+use crate::failure::{CliError, ExitKind};
+
+const DEFAULT_VHOST: &str = "/";
+
+/// The exchanges that every vhost has.
+const BUILT_IN: [&str; 7] = [
+    "",
+    "amq.direct",
+    "amq.fanout",
+    "amq.headers",
+    "amq.match",
+    "amq.rabbitmq.trace",
+    "amq.topic",
+];
+
+/// Beyond this, not every integer is a double.
+const EXACT_DOUBLE_MAX: f64 = (1_u64 << 53) as f64;
+
+/// One thing to create.
+#[derive(Debug)]
+pub(super) struct ImportItem {
+    pub(super) vhost: String,
+    pub(super) definition: ImportDefinition,
+}
+
+#[derive(Debug)]
+pub(super) enum ImportDefinition {
+    Vhost,
+    Policy(PolicyDescription),
+    Exchange(ExchangeDescription),
+    Queue(Box<NewQueue>),
+    Binding(BindingDescription),
+}
+
+impl ImportItem {
+    pub(super) fn kind(&self) -> ImportKind {
+        match self.definition {
+            ImportDefinition::Vhost => ImportKind::Vhosts,
+            ImportDefinition::Policy(_) => ImportKind::Policies,
+            ImportDefinition::Exchange(_) => ImportKind::Exchanges,
+            ImportDefinition::Queue(_) => ImportKind::Queues,
+            ImportDefinition::Binding(_) => ImportKind::Bindings,
+        }
+    }
+
+    pub(super) fn label(&self) -> String {
+        match &self.definition {
+            ImportDefinition::Vhost => self.vhost.clone(),
+            ImportDefinition::Policy(policy) => label(&self.vhost, &policy.name),
+            ImportDefinition::Exchange(exchange) => label(&self.vhost, &exchange.name),
+            ImportDefinition::Queue(queue) => label(&self.vhost, &queue.name),
+            ImportDefinition::Binding(binding) => label(&self.vhost, &binding_text(binding)),
+        }
+    }
+}
+
+fn label(vhost: &str, name: &str) -> String {
+    match vhost {
+        DEFAULT_VHOST => name.to_owned(),
+        _ => format!("{name} in {vhost}"),
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct ImportPlan {
+    /// In the order of their kinds.
+    pub(super) items: Vec<ImportItem>,
+    /// So far, what is left out.
+    pub(super) report: ImportReport,
+}
+
+#[derive(Default)]
+struct ImportPlanner<'a> {
+    /// `--vhost`.
+    chosen: Option<&'a str>,
+    is_whole_broker: bool,
+    vhosts: BTreeSet<String>,
+    /// The vhost, type and name of each queue and exchange that is left out.
+    left_out: BTreeSet<(String, &'static str, String)>,
+    items: Vec<ImportItem>,
+    report: ImportReport,
+}
+
+impl ImportPlan {
+    pub(super) fn of(file: DefinitionsFile, chosen: Option<&str>) -> Result<Self, CliError> {
+        let mut planner = ImportPlanner {
+            chosen,
+            is_whole_broker: file.vhosts.is_some(),
+            ..ImportPlanner::default()
+        };
+        if !planner.is_whole_broker {
+            planner.note_default_type(chosen.unwrap_or(DEFAULT_VHOST), None, &file.metadata);
+        }
+        for entry in file.vhosts.into_iter().flatten() {
+            if let Some(vhost) = planner.target(Some(entry.name)) {
+                planner.note_default_type(
+                    &vhost,
+                    entry.default_queue_type.as_deref(),
+                    &entry.metadata,
+                );
+                planner.vhosts.insert(vhost);
+            }
+        }
+        file.policies
+            .into_iter()
+            .flatten()
+            .for_each(|entry| planner.policy(entry));
+        file.exchanges
+            .into_iter()
+            .flatten()
+            .for_each(|entry| planner.exchange(entry));
+        file.queues
+            .into_iter()
+            .flatten()
+            .for_each(|entry| planner.queue(entry));
+        file.bindings
+            .into_iter()
+            .flatten()
+            .for_each(|entry| planner.binding(entry));
+        if let Some(chosen) =
+            chosen.filter(|_| planner.is_whole_broker && planner.vhosts.is_empty())
+        {
+            let message = format!(
+                "the file is the export of a whole broker and has no vhost {chosen}; omit --vhost to import all"
+            );
+            return Err(CliError::new(ExitKind::NotFound, "UNKNOWN_VHOST", message));
+        }
+        for (kind, entries) in [
+            (ImportKind::Users, file.users),
+            (ImportKind::Permissions, file.permissions),
+            (ImportKind::TopicPermissions, file.topic_permissions),
+            (ImportKind::Parameters, file.parameters),
+            (ImportKind::Parameters, file.global_parameters),
+        ] {
+            entries
+                .into_iter()
+                .flatten()
+                .for_each(|entry| planner.other(kind, entry));
+        }
+        let vhosts = planner.vhosts.into_iter().map(|vhost| ImportItem {
+            vhost,
+            definition: ImportDefinition::Vhost,
+        });
+        Ok(Self {
+            items: vhosts.chain(planner.items).collect(),
+            report: planner.report,
+        })
+    }
+}
+
+impl ImportPlanner<'_> {
+    /// The vhost that an entry goes to; `None` if `--vhost` selects another.
+    fn target(&self, named: Option<String>) -> Option<String> {
+        let named = named.unwrap_or_else(|| DEFAULT_VHOST.to_owned());
+        match self.chosen {
+            None => Some(named),
+            Some(chosen) => (!self.is_whole_broker || chosen == named).then(|| chosen.to_owned()),
+        }
+    }
+
+    fn add(&mut self, vhost: String, definition: ImportDefinition) {
+        self.vhosts.insert(vhost.clone());
+        self.items.push(ImportItem { vhost, definition });
+    }
+
+    fn note_default_type(&mut self, vhost: &str, given: Option<&str>, metadata: &Value) {
+        if let Some(kind @ ("quorum" | "stream")) =
+            given.or(metadata["default_queue_type"].as_str())
+        {
+            let reason = format!(
+                "a queue that is declared without x-queue-type is classic here, not {kind}"
+            );
+            let remedy =
+                "have clients declare x-queue-type, or they cannot redeclare the imported queues";
+            self.report.leave_out(
+                ImportKind::DefaultQueueTypes,
+                vhost.to_owned(),
+                &reason,
+                remedy,
+            );
+        }
+    }
+
+    fn policy(&mut self, entry: ExportedPolicy) {
+        let Some(vhost) = self.target(entry.vhost) else {
+            return;
+        };
+        let (federation, definition): (AmqpTable, AmqpTable) = entry
+            .definition
+            .into_iter()
+            .partition(|(key, _)| key.starts_with("federation-upstream"));
+        if !federation.is_empty() {
+            let (reason, remedy) = parameter_advice("federation-upstream");
+            self.report.leave_out(
+                ImportKind::FederationPolicies,
+                label(&vhost, &entry.name),
+                reason,
+                remedy,
+            );
+            if definition.is_empty() {
+                return;
+            }
+        }
+        let policy = PolicyDescription {
+            name: entry.name,
+            pattern: entry.pattern,
+            apply_to: entry.apply_to.unwrap_or_else(|| "all".to_owned()),
+            priority: entry.priority.unwrap_or(0),
+            definition: with_integers(definition),
+        };
+        self.add(vhost, ImportDefinition::Policy(policy));
+    }
+
+    fn exchange(&mut self, entry: ExportedExchange) {
+        let Some(vhost) = self.target(entry.vhost) else {
+            return;
+        };
+        let (reason, remedy) = if BUILT_IN.contains(&entry.name.as_str()) {
+            return;
+        } else if entry.name.starts_with("amq.") {
+            (
+                "they belong to RabbitMQ itself".to_owned(),
+                "use the broker's log and metrics instead".to_owned(),
+            )
+        } else if !EXCHANGE_TYPES.contains(&entry.kind.as_str()) {
+            let remedy = format!(
+                "create them with `strand exchange create` as one of {}",
+                EXCHANGE_TYPES.join(", ")
+            );
+            (format!("the type {} is not supported", entry.kind), remedy)
+        } else {
+            let exchange = ExchangeDescription {
+                name: entry.name,
+                kind: entry.kind,
+                is_transient: entry.durable == Some(false),
+                is_auto_delete: entry.auto_delete == Some(true),
+                is_internal: entry.internal == Some(true),
+                arguments: entry.arguments,
+            };
+            return self.add(vhost, ImportDefinition::Exchange(exchange));
+        };
+        self.report.leave_out(
+            ImportKind::Exchanges,
+            label(&vhost, &entry.name),
+            &reason,
+            &remedy,
+        );
+        self.left_out.insert((vhost, "exchange", entry.name));
+    }
+
+    fn queue(&mut self, entry: ExportedQueue) {
+        let Some(vhost) = self.target(entry.vhost) else {
+            return;
+        };
+        if entry.name.starts_with("amq.") {
+            let reason = "RabbitMQ made up their names for one client each";
+            let remedy = "nothing; the clients declare new ones";
+            self.report.leave_out(
+                ImportKind::Queues,
+                label(&vhost, &entry.name),
+                reason,
+                remedy,
+            );
+            self.left_out.insert((vhost, "queue", entry.name));
+            return;
+        }
+        let mut arguments = with_integers(entry.arguments);
+        // Some versions name the type's module: `rabbit_quorum_queue`.
+        let kind = entry.kind.as_deref().unwrap_or("classic");
+        let kind = kind
+            .trim_start_matches("rabbit_")
+            .trim_end_matches("_queue");
+        if kind != "classic" {
+            arguments
+                .entry("x-queue-type".to_owned())
+                .or_insert_with(|| kind.into());
+        }
+        let queue = NewQueue {
+            name: entry.name,
+            arguments,
+            amqp_defaults: true,
+            is_transient: entry.durable == Some(false),
+            is_auto_delete: entry.auto_delete == Some(true),
+            ..NewQueue::default()
+        };
+        self.add(vhost, ImportDefinition::Queue(Box::new(queue)));
+    }
+
+    fn binding(&mut self, entry: ExportedBinding) {
+        // The default exchange's bindings are implicit.
+        let Some(vhost) = self
+            .target(entry.vhost)
+            .filter(|_| !entry.source.is_empty())
+        else {
+            return;
+        };
+        let binding = BindingDescription {
+            source: entry.source,
+            destination: match entry.destination_type {
+                ExportedDestinationType::Queue => BindingDestination::Queue(entry.destination),
+                ExportedDestinationType::Exchange => {
+                    BindingDestination::Exchange(entry.destination)
+                }
+            },
+            key: entry.routing_key.unwrap_or_default(),
+            arguments: entry.arguments,
+        };
+        let ends = [
+            ("exchange", binding.source.as_str()),
+            type_and_name(&binding.destination),
+        ];
+        let lacks_an_end = ends.into_iter().any(|(kind, name)| {
+            self.left_out
+                .contains(&(vhost.clone(), kind, name.to_owned()))
+        });
+        if !lacks_an_end {
+            return self.add(vhost, ImportDefinition::Binding(binding));
+        }
+        let reason = "their exchange or queue is not imported";
+        let remedy = "bind its replacement with `strand exchange bind`";
+        self.report.leave_out(
+            ImportKind::Bindings,
+            label(&vhost, &binding_text(&binding)),
+            reason,
+            remedy,
+        );
+    }
+
+    fn other(&mut self, kind: ImportKind, entry: ExportedOther) {
+        let mut name = entry.name.or(entry.user).unwrap_or_default();
+        if entry.vhost.is_some() {
+            let Some(vhost) = self.target(entry.vhost) else {
+                return;
+            };
+            name = label(&vhost, &name);
+        }
+        let (reason, remedy) = match kind {
+            ImportKind::Users => (
+                "RabbitMQ's password hashes cannot be converted",
+                "create each with `strand security user add NAME`",
+            ),
+            ImportKind::Permissions => (
+                "rules match names and prefixes, not regular expressions",
+                "grant them as in `strand security allow USER read --queue 'PREFIX*' --vhost VHOST`",
+            ),
+            ImportKind::TopicPermissions => (
+                "rules do not look at routing keys",
+                "use an exchange for each right, and `strand security allow USER write --exchange NAME`",
+            ),
+            _ => parameter_advice(entry.component.as_deref().unwrap_or_default()),
+        };
+        self.report.leave_out(kind, name, reason, remedy);
+    }
+}
+
+/// Why a parameter is not imported, and what to do. A global parameter has no component.
+fn parameter_advice(component: &str) -> (&'static str, &'static str) {
+    match component {
+        "shovel" => (
+            "there are no shovels",
+            "run each on a RabbitMQ node with this cluster's AMQP address; within a vhost, use a binding",
+        ),
+        "federation" | "federation-upstream" | "federation-upstream-set" => (
+            "there is no federation",
+            "connect the clients to one cluster, or copy the messages with a shovel on a RabbitMQ node",
+        ),
+        "operator_policy" => (
+            "there are no operator policies",
+            "add their limits to the policies with `strand exchange policy set`",
+        ),
+        "vhost-limits" => (
+            "a vhost has no limits of its own",
+            "limit users with `strand security quota set`",
+        ),
+        _ => (
+            "they configure RabbitMQ or one of its plugins",
+            "nothing, unless your clients depend on them",
+        ),
+    }
+}
+
+/// A queue's numeric settings are all integers, but tools that pass JSON through doubles write `60000.0`.
+fn with_integers(mut table: AmqpTable) -> AmqpTable {
+    for value in table.values_mut() {
+        if let AmqpValue::Number(number) = *value
+            && number.fract() == 0.0
+            && number.abs() <= EXACT_DOUBLE_MAX
+        {
+            *value = AmqpValue::Integer(number as i64);
+        }
+    }
+    table
+}

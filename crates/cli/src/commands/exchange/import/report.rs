@@ -1,0 +1,177 @@
+//! The summary of an import. The names in JSON are part of the command line's contract.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use serde_json::json;
+use strandline_client::{Reason, Refusal};
+
+use crate::failure::CliError;
+use crate::output::{escaped, quantity, write_json, write_line, write_table};
+use crate::session::CliSession;
+
+/// Text shows this many names for one reason, and this many refusals. JSON has all.
+const SHOWN_MAX: usize = 10;
+
+/// In the order of the import. Policies precede queues, so that no queue has to be configured twice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ImportKind {
+    Vhosts,
+    Policies,
+    Exchanges,
+    Queues,
+    Bindings,
+    DefaultQueueTypes,
+    FederationPolicies,
+    Users,
+    Permissions,
+    TopicPermissions,
+    Parameters,
+}
+
+impl ImportKind {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Vhosts => "vhosts",
+            Self::Policies => "policies",
+            Self::Exchanges => "exchanges",
+            Self::Queues => "queues",
+            Self::Bindings => "bindings",
+            Self::DefaultQueueTypes => "default_queue_types",
+            Self::FederationPolicies => "federation_in_policies",
+            Self::Users => "users",
+            Self::Permissions => "permissions",
+            Self::TopicPermissions => "topic_permissions",
+            Self::Parameters => "parameters",
+        }
+    }
+
+    fn words(self) -> String {
+        self.name().replace('_', " ")
+    }
+}
+
+#[derive(Debug, Default, Serialize)]
+struct ImportCounts {
+    created: u64,
+    existed: u64,
+    not_imported: u64,
+    refused: u64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct ImportReport {
+    counts: BTreeMap<ImportKind, ImportCounts>,
+    /// Names by kind, reason and remedy.
+    pub(super) left_out: BTreeMap<(ImportKind, String, String), Vec<String>>,
+    refused: Vec<(ImportKind, String, CliError)>,
+}
+
+impl ImportReport {
+    pub(super) fn count(&mut self, kind: ImportKind, is_new: bool) {
+        let counts = self.counts.entry(kind).or_default();
+        counts.created += u64::from(is_new);
+        counts.existed += u64::from(!is_new);
+    }
+
+    /// Notes what has no counterpart here.
+    pub(super) fn leave_out(&mut self, kind: ImportKind, name: String, reason: &str, remedy: &str) {
+        self.counts.entry(kind).or_default().not_imported += 1;
+        let group = (kind, reason.to_owned(), remedy.to_owned());
+        self.left_out.entry(group).or_default().push(name);
+    }
+
+    pub(super) fn refuse(&mut self, kind: ImportKind, name: String, refusal: Refusal) {
+        self.counts.entry(kind).or_default().refused += 1;
+        let error = match refusal.is(Reason::DeclaredDifferently) {
+            true => {
+                CliError::from(refusal).followed_by("delete the existing one, or change the file")
+            }
+            false => CliError::from(refusal),
+        };
+        self.refused.push((kind, name, error));
+    }
+
+    /// Prints the summary. The first refusal fails the command.
+    pub(super) fn finish(mut self, is_dry_run: bool, session: &CliSession) -> Result<(), CliError> {
+        self.refused.sort_by(|a, b| (a.0, &a.1).cmp(&(b.0, &b.1)));
+        match session.json() {
+            true => self.write_as_json(is_dry_run)?,
+            false => self.write_as_text(is_dry_run)?,
+        }
+        let Some((_, _, first)) = self.refused.first() else {
+            return Ok(());
+        };
+        let refused = quantity(self.refused.len() as u64, "definition");
+        let message =
+            format!("the broker refused {refused}; correct that and import the file again");
+        Err(CliError::new(first.exit(), first.reason(), message))
+    }
+
+    fn write_as_json(&self, is_dry_run: bool) -> Result<(), CliError> {
+        let counts: BTreeMap<_, _> = self
+            .counts
+            .iter()
+            .map(|(kind, counts)| (kind.name(), counts))
+            .collect();
+        let left_out = self.left_out.iter().map(|((kind, reason, remedy), names)| {
+            json!({"kind": kind.name(), "names": names, "why": reason, "remedy": remedy})
+        });
+        let refused = self.refused.iter().map(|(kind, name, error)| {
+            json!({"kind": kind.name(), "name": name, "error": error.message(), "reason": error.reason()})
+        });
+        let (left_out, refused): (Vec<_>, Vec<_>) = (left_out.collect(), refused.collect());
+        write_json(
+            &json!({"dry_run": is_dry_run, "counts": counts, "not_imported": left_out, "refused": refused}),
+        )
+    }
+
+    fn write_as_text(&self, is_dry_run: bool) -> Result<(), CliError> {
+        let rows = self.counts.iter().map(|(kind, counts)| {
+            [
+                kind.words(),
+                counts.created.to_string(),
+                counts.existed.to_string(),
+                counts.not_imported.to_string(),
+                counts.refused.to_string(),
+            ]
+        });
+        let created = if is_dry_run { "TO CREATE" } else { "CREATED" };
+        write_table(
+            ["KIND", created, "EXISTED", "NOT IMPORTED", "REFUSED"],
+            rows,
+        )?;
+        for ((kind, reason, remedy), names) in &self.left_out {
+            let shown = escaped(&names.get(..SHOWN_MAX).unwrap_or(names).join(", "));
+            let (kind, more, reason) =
+                (kind.words(), more_than_shown(names.len()), escaped(reason));
+            write_line(&format!(
+                "\n{kind} not imported: {shown}{more}\n  why: {reason}\n  to do: {remedy}"
+            ))?;
+        }
+        if !self.refused.is_empty() {
+            write_line("\nrefused:")?;
+        }
+        for (kind, name, error) in self.refused.iter().take(SHOWN_MAX) {
+            write_line(&escaped(&format!(
+                "  {}: {name}: {}",
+                kind.words(),
+                error.message()
+            )))?;
+        }
+        if self.refused.len() > SHOWN_MAX {
+            write_line(&format!(" {}", more_than_shown(self.refused.len())))?;
+        }
+        match is_dry_run {
+            true => write_line("\ndry run: nothing was changed"),
+            false => Ok(()),
+        }
+    }
+}
+
+fn more_than_shown(total: usize) -> String {
+    match total.saturating_sub(SHOWN_MAX) {
+        0 => String::new(),
+        more => format!(" and {more} more, which --json lists"),
+    }
+}

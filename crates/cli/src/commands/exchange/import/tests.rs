@@ -1,0 +1,77 @@
+//! Tests of reading and planning an import.
+
+use strandline_client::AmqpValue;
+
+use super::file::parse;
+use super::plan::{ImportDefinition, ImportItem, ImportPlan};
+
+fn plan(text: &str, vhost: Option<&str>) -> ImportPlan {
+    ImportPlan::of(parse(text.as_bytes()).unwrap(), vhost).unwrap()
+}
+
+fn labels(plan: &ImportPlan) -> Vec<String> {
+    plan.items.iter().map(ImportItem::label).collect()
+}
+
+#[test]
+fn a_queue_gets_the_arguments_that_its_clients_declare() {
+    let text = r#"{"queues": [{"name": "q", "type": "rabbit_quorum_queue",
+        "arguments": {"x-message-ttl": 6e4, "x-max-length": 5000000000, "weight": 0.5, "code": "7"}}]}"#;
+    let items = plan(text, None).items;
+    let ImportDefinition::Queue(queue) = &items[1].definition else {
+        panic!("{items:?}");
+    };
+    assert!(queue.amqp_defaults && !queue.is_transient);
+    assert_eq!(queue.arguments["x-queue-type"], AmqpValue::from("quorum"));
+    assert_eq!(queue.arguments["x-message-ttl"], AmqpValue::Integer(60_000));
+    assert_eq!(
+        queue.arguments["x-max-length"],
+        AmqpValue::Integer(5_000_000_000)
+    );
+    assert_eq!(queue.arguments["weight"], AmqpValue::Number(0.5));
+    assert_eq!(queue.arguments["code"], AmqpValue::from("7"));
+}
+
+#[test]
+fn the_vhost_option_selects_from_a_broker_and_places_a_single_vhost() {
+    let whole = r#"{"vhosts": [{"name": "/"}, {"name": "a"}],
+        "queues": [{"name": "p", "vhost": "/"}, {"name": "q", "vhost": "a", "arguments": []}]}"#;
+    assert_eq!(labels(&plan(whole, None)), ["/", "a", "p", "q in a"]);
+    assert_eq!(labels(&plan(whole, Some("a"))), ["a", "q in a"]);
+    assert!(ImportPlan::of(parse(whole.as_bytes()).unwrap(), Some("b")).is_err());
+    let single = r#"{"queues": [{"name": "q"}], "policies": null}"#;
+    assert_eq!(labels(&plan(single, Some("b"))), ["b", "q in b"]);
+}
+
+#[test]
+fn built_in_things_are_skipped_and_a_binding_shares_the_fate_of_its_ends() {
+    let text = r#"{"exchanges": [{"name": "amq.topic", "type": "topic"}, {"name": "h", "type": "x-random"}],
+        "queues": [{"name": "h"}],
+        "bindings": [{"source": "", "destination": "h", "destination_type": "queue"},
+            {"source": "h", "destination": "h", "destination_type": "queue"},
+            {"source": "amq.topic", "destination": "h", "destination_type": "queue"}]}"#;
+    let plan = plan(text, None);
+    assert_eq!(labels(&plan), ["/", "h", "amq.topic -> queue h (key '')"]);
+    let left_out: Vec<_> = plan.report.left_out.into_values().flatten().collect();
+    assert_eq!(left_out, ["h", "h -> queue h (key '')"]);
+}
+
+#[test]
+fn another_kind_of_file_is_refused_with_the_place_of_the_fault() {
+    for (bytes, problem) in [
+        (&b""[..], "line 1"),
+        (b"{}", "it has no vhosts"),
+        (
+            b"{\"queues\": [\r\n{\"durable\": true}]}",
+            "missing field `name` at line 2",
+        ),
+        (
+            b"{\"queues\": [\n{\"name\": \"\xfc\"}]}",
+            "line 2 is not UTF-8",
+        ),
+        (b"\xff\xfe{\0}", "UTF-16"),
+    ] {
+        let found = parse(bytes).unwrap_err();
+        assert!(found.contains(problem), "{found}");
+    }
+}

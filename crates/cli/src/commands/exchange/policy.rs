@@ -1,0 +1,133 @@
+//! `strand exchange policy`.
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use strandline_client::{Admin, PolicyDescription};
+
+use crate::amqp_table;
+use crate::arguments::{KeyValueArg, assignment};
+use crate::failure::CliError;
+use crate::output::{escaped, write_json, write_line, write_table};
+use crate::session::CliSession;
+use crate::waiting::answered;
+
+const AFTER_HELP: &str = "\
+A policy gives settings to the queues or exchanges whose names match, also to existing ones. Its keys are AMQP arguments
+without their `x-`; times are in milliseconds. Of the matching policies only the one with the highest priority applies.
+
+Examples:
+  strand exchange policy set short-lived '^tmp\\.' message-ttl=60000 max-length=1000 --apply-to queues
+  strand exchange policy list
+  strand exchange policy delete short-lived";
+
+const APPLY_TO: [&str; 6] = [
+    "all",
+    "queues",
+    "exchanges",
+    "classic_queues",
+    "quorum_queues",
+    "streams",
+];
+
+/// Set, list and delete policies
+#[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = AFTER_HELP)]
+pub(super) struct PolicyCommand {
+    #[command(subcommand)]
+    action: PolicyAction,
+}
+
+#[derive(Debug, Subcommand)]
+enum PolicyAction {
+    Set(SetPolicyArgs),
+    /// List the policies
+    List,
+    /// Delete a policy
+    Delete {
+        /// The policy
+        name: String,
+    },
+}
+
+/// Create or replace a policy
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+struct SetPolicyArgs {
+    /// The policy's name
+    name: String,
+    /// A regular expression for the names of the queues or exchanges
+    pattern: String,
+    /// The settings; a value that is valid JSON has that type, any other is text
+    #[arg(value_name = "K=V", required = true, value_parser = assignment)]
+    definition: Vec<KeyValueArg>,
+    /// What it applies to
+    #[arg(long, value_name = "KIND", default_value = "all", value_parser = APPLY_TO)]
+    apply_to: String,
+    /// The higher one wins
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 0,
+        allow_negative_numbers = true
+    )]
+    priority: i32,
+}
+
+pub(super) async fn run(
+    command: PolicyCommand,
+    admin: &Admin,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    match command.action {
+        PolicyAction::Set(args) => {
+            let policy = PolicyDescription {
+                name: args.name,
+                pattern: args.pattern,
+                apply_to: args.apply_to,
+                priority: args.priority,
+                definition: amqp_table::from_pairs(args.definition),
+            };
+            answered(admin.set_policy(policy.clone())).await?;
+            session.write(&policy_json(&policy), &format!("{} set", policy.name))
+        }
+        PolicyAction::List => {
+            let policies = answered(admin.list_policies()).await?;
+            if session.json() {
+                return policies
+                    .iter()
+                    .try_for_each(|policy| write_json(&policy_json(policy)));
+            }
+            if policies.is_empty() {
+                return write_line("no policies");
+            }
+            write_table(
+                ["POLICY", "PATTERN", "APPLIES TO", "PRIORITY", "DEFINITION"],
+                policies.iter().map(row),
+            )
+        }
+        PolicyAction::Delete { name } => {
+            admin.delete_policy(&name).await?;
+            session.write(&json!({"name": name}), &format!("{name} deleted"))
+        }
+    }
+}
+
+fn policy_json(policy: &PolicyDescription) -> Value {
+    json!({
+        "name": policy.name,
+        "pattern": policy.pattern,
+        "apply_to": policy.apply_to,
+        "priority": policy.priority,
+        "definition": amqp_table::to_json(&policy.definition),
+    })
+}
+
+fn row(policy: &PolicyDescription) -> [String; 5] {
+    [
+        escaped(&policy.name),
+        escaped(&policy.pattern),
+        policy.apply_to.clone(),
+        policy.priority.to_string(),
+        amqp_table::to_text(&policy.definition),
+    ]
+}

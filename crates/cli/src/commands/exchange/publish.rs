@@ -1,0 +1,159 @@
+//! `strand exchange publish`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use clap::Args;
+use serde_json::json;
+use strandline_client::{Admin, AmqpProperties, AmqpValue, ExchangeMessage};
+
+use super::route::RoutingArgs;
+use super::shown_name;
+use crate::amqp_table;
+use crate::arguments::duration;
+use crate::commands::queue::source::{BodiesArgs, StoredCount};
+use crate::failure::{CliError, ExitKind};
+use crate::output::{notice, quantity};
+use crate::session::CliSession;
+use crate::time::millis_of;
+
+const AFTER_HELP: &str = "\
+Each argument is a message. Without any, each line of the input is one, its bytes untouched.
+A message that reaches no queue is dropped with a warning.
+
+Examples:
+  strand exchange publish events --key user.created '{\"id\":7}' --content-type application/json
+  strand exchange publish amq.headers --header format=pdf --file jobs.txt --mandatory";
+
+const NO_ROUTE: &str =
+    "no queue is bound for this key and these headers (`strand exchange route` shows why)";
+
+/// AMQP's delivery mode for a persistent message.
+const PERSISTENT: u8 = 2;
+
+/// Publish messages to an exchange
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(super) struct PublishArgs {
+    #[command(flatten)]
+    routing: RoutingArgs,
+    #[command(flatten)]
+    bodies: BodiesArgs,
+    /// Fail if a message reaches no queue
+    #[arg(long)]
+    mandatory: bool,
+    #[command(flatten)]
+    properties: PropertyArgs,
+}
+
+#[derive(Debug, Args)]
+struct PropertyArgs {
+    /// Higher priorities are delivered first, up to the queue's --max-priority
+    #[arg(long, value_name = "N")]
+    priority: Option<u8>,
+    /// The wait in its queues before a message is ready
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    delay: Option<Duration>,
+    /// How long a message may be ready before it dies [default: the queue's limit]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    ttl: Option<Duration>,
+    /// The body's MIME type
+    #[arg(long, value_name = "TYPE")]
+    content_type: Option<String>,
+    /// The application's id for the message
+    #[arg(long, value_name = "ID")]
+    message_id: Option<String>,
+    /// Relates a reply to its request
+    #[arg(long, value_name = "ID")]
+    correlation_id: Option<String>,
+    /// The queue for the reply
+    #[arg(long, value_name = "QUEUE")]
+    reply_to: Option<String>,
+}
+
+impl PropertyArgs {
+    fn into_properties(self, routing: &RoutingArgs) -> AmqpProperties {
+        let mut headers = amqp_table::from_pairs(routing.headers.clone());
+        if let Some(delay) = self.delay {
+            headers.insert(
+                "x-strandline-delay".to_owned(),
+                AmqpValue::Integer(millis_of(delay)),
+            );
+        }
+        AmqpProperties {
+            headers,
+            delivery_mode: Some(PERSISTENT),
+            priority: self.priority,
+            expiration: self.ttl.map(|ttl| ttl.as_millis().to_string()),
+            content_type: self.content_type,
+            message_id: self.message_id,
+            correlation_id: self.correlation_id,
+            reply_to: self.reply_to,
+            ..AmqpProperties::default()
+        }
+    }
+}
+
+pub(super) async fn run(
+    args: PublishArgs,
+    admin: &Admin,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    let routing = &args.routing;
+    let properties = args.properties.into_properties(routing);
+    let message = |body: Bytes| ExchangeMessage {
+        routing_key: routing.key.clone(),
+        properties: properties.clone(),
+        body,
+    };
+    let (mut batches, mut count) = (args.bodies.open()?, StoredCount::default());
+    let (mut unrouted, mut queues) = (0, BTreeMap::<String, u64>::new());
+    loop {
+        let messages: Vec<_> = match batches.next().await {
+            Ok(Some(bodies)) => bodies.into_iter().map(&message).collect(),
+            Ok(None) => break,
+            Err(error) => return count.failed(error),
+        };
+        let outcomes = match admin.publish(&routing.exchange, messages).await {
+            Ok(outcomes) => outcomes,
+            Err(error) => return count.failed(error.into()),
+        };
+        for outcome in outcomes {
+            count.note(match outcome {
+                Err(refusal) => Err(refusal.into()),
+                Ok(routed) if routed.routed == 0 && args.mandatory => {
+                    Err(CliError::new(ExitKind::NotFound, "NO_ROUTE", NO_ROUTE))
+                }
+                Ok(routed) => {
+                    unrouted += u64::from(routed.routed == 0);
+                    routed
+                        .queues
+                        .into_iter()
+                        .for_each(|queue| *queues.entry(queue).or_default() += 1);
+                    Ok(())
+                }
+            });
+        }
+        count.check()?;
+    }
+    if unrouted > 0 {
+        notice(&format!(
+            "warning: {} dropped: {NO_ROUTE}",
+            quantity(unrouted, "message")
+        ));
+    }
+    let mut line = format!(
+        "{} published to {}",
+        quantity(count.stored, "message"),
+        shown_name(&routing.exchange)
+    );
+    if !queues.is_empty() {
+        line = format!(
+            "{line}, reaching {}",
+            quantity(queues.len() as u64, "queue")
+        );
+    }
+    let shown = json!({"exchange": routing.exchange, "published": count.stored, "unrouted": unrouted, "queues": queues});
+    session.write(&shown, &line)
+}

@@ -1,0 +1,98 @@
+//! `strand queue connections`: one broker's AMQP connections.
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use strandline_client::{AmqpValue, ConnectionDescription};
+
+use crate::amqp_table;
+use crate::failure::CliError;
+use crate::output::{escaped, write_json, write_line, write_table};
+use crate::session::CliSession;
+use crate::waiting::answered;
+
+const AFTER_HELP: &str = "\
+Each broker has its own connections and ids; --server selects the broker. Without --vhost, all vhosts are listed.
+
+Examples:
+  strand queue connections list --server broker-2:7700
+  strand queue connections close 17 --server broker-2:7700 --reason 'moving to broker 3'";
+
+/// List and close a broker's AMQP connections
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(super) struct ConnectionsCommand {
+    #[command(subcommand)]
+    action: Option<ConnectionsAction>,
+}
+
+#[derive(Debug, Subcommand)]
+enum ConnectionsAction {
+    /// List the connections; the default
+    List,
+    /// Close a connection; its unacknowledged messages return and its exclusive queues are deleted
+    Close {
+        /// The connection's id
+        id: u64,
+        /// The text that its client gets
+        #[arg(
+            long,
+            value_name = "TEXT",
+            default_value = "closed by an administrator"
+        )]
+        reason: String,
+    },
+}
+
+pub(super) async fn run(
+    command: ConnectionsCommand,
+    vhost: Option<&str>,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    let admin = session.admin();
+    if let Some(ConnectionsAction::Close { id, reason }) = command.action {
+        admin.close_connection(id, &reason).await?;
+        return session.write(&json!({"id": id}), &format!("connection {id} closed"));
+    }
+    let connections = answered(admin.list_connections(vhost)).await?;
+    if session.json() {
+        return connections
+            .iter()
+            .try_for_each(|connection| write_json(&connection_json(connection)));
+    }
+    if connections.is_empty() {
+        return write_line(&format!(
+            "no AMQP connections at {}",
+            session.client.address()
+        ));
+    }
+    write_table(
+        ["ID", "USER", "VHOST", "FROM", "CLIENT", "NAME"],
+        connections.iter().map(row),
+    )
+}
+
+fn connection_json(connection: &ConnectionDescription) -> Value {
+    json!({
+        "id": connection.id,
+        "name": connection.name,
+        "user": connection.user,
+        "vhost": connection.vhost,
+        "peer_address": connection.peer_address,
+        "client_properties": amqp_table::to_json(&connection.client_properties),
+    })
+}
+
+fn row(connection: &ConnectionDescription) -> [String; 6] {
+    let property = |key: &str| match connection.client_properties.get(key) {
+        Some(AmqpValue::Text(text)) => escaped(text),
+        _ => String::new(),
+    };
+    [
+        connection.id.to_string(),
+        escaped(&connection.user),
+        escaped(&connection.vhost),
+        connection.peer_address.clone(),
+        format!("{} {}", property("product"), property("version")),
+        property("connection_name"),
+    ]
+}

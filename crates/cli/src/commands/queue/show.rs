@@ -1,0 +1,260 @@
+//! `strand queue list` and `describe`. The names in JSON are part of the command line's contract.
+
+use std::time::Duration;
+
+use clap::Args;
+use serde_json::{Value, json};
+use strandline_client::{
+    Admin, DeadLetterAction, MessageCounts, OverflowAction, QueueDescription, QueueOptions,
+    QueuePartitionDescription,
+};
+
+use crate::amqp_table;
+use crate::failure::CliError;
+use crate::output::{escaped, notice, write_json, write_line, write_table};
+use crate::session::CliSession;
+use crate::time::millis_of;
+use crate::waiting::answered;
+
+const LIST_HELP: &str = "\
+Examples:
+  strand queue list
+  strand queue list --vhost shop --prefix mail. --json";
+
+const DESCRIBE_HELP: &str = "\
+Examples:
+  strand queue describe mail
+  strand queue describe billing:orders --json        the share group billing, in the topic orders";
+
+const HEADINGS: [&str; 8] = [
+    "QUEUE",
+    "KIND",
+    "READY",
+    "DELAYED",
+    "HELD",
+    "DEAD",
+    "CONSUMERS",
+    "OLDEST",
+];
+
+/// List the queues
+#[derive(Debug, Args)]
+#[command(after_help = LIST_HELP)]
+pub(super) struct ListQueuesArgs {
+    /// Only queues whose names start with this prefix
+    #[arg(long, default_value = "", hide_default_value = true)]
+    prefix: String,
+}
+
+/// Show a queue's counts and settings
+#[derive(Debug, Args)]
+#[command(after_help = DESCRIBE_HELP)]
+pub(super) struct DescribeQueueArgs {
+    /// The queue
+    name: String,
+}
+
+pub(super) async fn list(
+    args: ListQueuesArgs,
+    admin: &Admin,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    let queues = answered(admin.list_queues(&args.prefix)).await?;
+    if queues.iter().any(|queue| queue.counts.is_none()) {
+        notice("warning: some counts are missing, because a leader did not answer");
+    }
+    if session.json() {
+        return queues
+            .iter()
+            .try_for_each(|queue| write_json(&queue_json(queue)));
+    }
+    if queues.is_empty() {
+        return write_line("no queues");
+    }
+    write_table(HEADINGS, queues.iter().map(queue_row))
+}
+
+pub(super) async fn describe(
+    args: DescribeQueueArgs,
+    admin: &Admin,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    let queue = answered(admin.describe_queue(&args.name)).await?;
+    if session.json() {
+        let mut shown = queue_json(&queue);
+        shown["partitions"] = Value::Array(queue.partitions.iter().map(partition_json).collect());
+        return write_json(&shown);
+    }
+    write_table(HEADINGS, [queue_row(&queue)])?;
+    if let Some(counts) = &queue.counts {
+        write_line(&format!(
+            "\nin total: {} delivered, {} redelivered, {} acknowledged, {} died",
+            counts.delivered_total,
+            counts.redelivered_total,
+            counts.acknowledged_total,
+            counts.dead_total
+        ))?;
+    }
+    if !queue.partitions.is_empty() {
+        write_line("")?;
+        let headings = ["PARTITION", "START", "READY", "DELAYED", "HELD", "DEAD"];
+        write_table(headings, queue.partitions.iter().map(partition_row))?;
+    }
+    write_line("")?;
+    write_table(["SETTING", "VALUE"], setting_rows(&queue))
+}
+
+fn queue_row(queue: &QueueDescription) -> [String; 8] {
+    let count = |pick: fn(MessageCounts) -> u64| or_dash(queue.counts.map(pick));
+    let oldest = queue.counts.and_then(|counts| counts.oldest_age);
+    [
+        escaped(&queue.name),
+        queue.kind.clone(),
+        count(|counts| counts.ready),
+        count(|counts| counts.delayed),
+        count(|counts| counts.held),
+        count(|counts| counts.dead),
+        count(|counts| counts.consumers),
+        or_dash(oldest.map(|age| format!("{}s", age.as_secs()))),
+    ]
+}
+
+fn partition_row(partition: &QueuePartitionDescription) -> [String; 6] {
+    [
+        partition.partition.to_string(),
+        or_dash(partition.start),
+        partition.counts.ready.to_string(),
+        partition.counts.delayed.to_string(),
+        partition.counts.held.to_string(),
+        partition.counts.dead.to_string(),
+    ]
+}
+
+fn or_dash(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}
+
+/// The settings that have a value, named as the options of `create`.
+fn setting_rows(queue: &QueueDescription) -> Vec<[String; 2]> {
+    let options = &queue.options;
+    let time = |time: Option<Duration>| time.map(|time| format!("{time:?}"));
+    let number = |number: Option<u64>| number.map(|number| number.to_string());
+    let flag = |is_set: bool| is_set.then(|| "yes".to_owned());
+    let arguments = Some(amqp_table::to_text(&queue.arguments)).filter(|text| !text.is_empty());
+    let settings = [
+        ("vhost", Some(queue.vhost.clone())),
+        ("topic", queue.topic.clone()),
+        ("share-group", queue.share_group.clone()),
+        ("lease", time(options.lease)),
+        ("attempts", number(options.attempts)),
+        ("backoff", time(options.backoff)),
+        ("max-backoff", time(options.backoff_max)),
+        ("ttl", time(options.message_ttl)),
+        ("max-priority", number(options.priority_max)),
+        ("max-length", number(options.length_max)),
+        ("max-bytes", number(options.bytes_max)),
+        (
+            "overflow",
+            options.overflow.map(overflow_name).map(str::to_owned),
+        ),
+        ("max-held", number(options.held_max)),
+        (
+            "dead-letters",
+            options
+                .dead_letters
+                .map(dead_letters_name)
+                .map(str::to_owned),
+        ),
+        ("dead-letter-exchange", options.dead_letter_exchange.clone()),
+        (
+            "dead-letter-routing-key",
+            options.dead_letter_routing_key.clone(),
+        ),
+        ("amqp-type", Some(queue.amqp_type.clone())),
+        ("transient", flag(!queue.is_durable)),
+        ("auto-delete", flag(queue.is_auto_delete)),
+        ("exclusive", flag(queue.is_exclusive)),
+        ("policy", queue.policy.clone()),
+        ("arguments", arguments),
+    ];
+    let settings = settings.into_iter();
+    settings
+        .filter_map(|(name, value)| Some([name.to_owned(), escaped(&value?)]))
+        .collect()
+}
+
+fn overflow_name(action: OverflowAction) -> &'static str {
+    match action {
+        OverflowAction::DropHead => "drop-head",
+        OverflowAction::Reject => "reject",
+        OverflowAction::RejectAndDeadLetter => "reject-and-dead-letter",
+    }
+}
+
+fn dead_letters_name(action: DeadLetterAction) -> &'static str {
+    match action {
+        DeadLetterAction::Keep => "keep",
+        DeadLetterAction::Discard => "discard",
+        DeadLetterAction::Forward => "forward",
+    }
+}
+
+pub(super) fn queue_json(queue: &QueueDescription) -> Value {
+    json!({
+        "vhost": queue.vhost,
+        "name": queue.name,
+        "kind": queue.kind,
+        "amqp_type": queue.amqp_type,
+        "topic": queue.topic,
+        "share_group": queue.share_group,
+        "durable": queue.is_durable,
+        "auto_delete": queue.is_auto_delete,
+        "exclusive": queue.is_exclusive,
+        "settings": options_json(&queue.options),
+        "arguments": amqp_table::to_json(&queue.arguments),
+        "policy": queue.policy,
+        "counts": queue.counts.as_ref().map(counts_json),
+    })
+}
+
+fn options_json(options: &QueueOptions) -> Value {
+    json!({
+        "lease_ms": options.lease.map(millis_of),
+        "attempts": options.attempts,
+        "backoff_ms": options.backoff.map(millis_of),
+        "max_backoff_ms": options.backoff_max.map(millis_of),
+        "ttl_ms": options.message_ttl.map(millis_of),
+        "max_priority": options.priority_max,
+        "max_length": options.length_max,
+        "max_bytes": options.bytes_max,
+        "overflow": options.overflow.map(overflow_name),
+        "max_held": options.held_max,
+        "dead_letters": options.dead_letters.map(dead_letters_name),
+        "dead_letter_exchange": options.dead_letter_exchange,
+        "dead_letter_routing_key": options.dead_letter_routing_key,
+    })
+}
+
+fn counts_json(counts: &MessageCounts) -> Value {
+    json!({
+        "ready": counts.ready,
+        "delayed": counts.delayed,
+        "held": counts.held,
+        "dead": counts.dead,
+        "bytes": counts.bytes,
+        "consumers": counts.consumers,
+        "delivered_total": counts.delivered_total,
+        "redelivered_total": counts.redelivered_total,
+        "acknowledged_total": counts.acknowledged_total,
+        "dead_total": counts.dead_total,
+        "oldest_age_ms": counts.oldest_age.map(millis_of),
+    })
+}
+
+fn partition_json(partition: &QueuePartitionDescription) -> Value {
+    json!({
+        "partition": partition.partition.get(),
+        "start": partition.start.map(|offset| offset.get()),
+        "counts": counts_json(&partition.counts),
+    })
+}
