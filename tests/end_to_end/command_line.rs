@@ -1,9 +1,13 @@
 //! The command line's contract: what goes in comes out, field names, exit codes, pipes.
 
 mod consume;
+mod definitions;
+mod exchanges;
 mod others;
 mod pipes;
 mod produce;
+mod queues;
+mod queues_running;
 mod topics;
 mod words;
 
