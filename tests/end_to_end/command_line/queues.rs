@@ -135,7 +135,7 @@ fn bad_names_and_options_have_their_exit_codes() {
         typed(&broker, line).exits(2);
     }
     // A stream would be a topic of its name.
-    typed(&broker, "topic create orders").ok();
+    piped(&broker, "produce orders", b"a\n").ok();
     assert_fails(
         &broker,
         "queue create orders --argument x-queue-type=stream",
