@@ -42,6 +42,7 @@ pub use connections::{QueueConnection, QueueConnectionDetails, QueueConnectionEv
 pub(crate) use enable::TopologyGroup;
 pub use logs::{DeadLetter, QueueFigures};
 pub(crate) use logs::{QueueLogs, run_logs};
+pub(crate) use machine::QueueMachine;
 pub(crate) use orphans::run_topology;
 pub use publish::{MESSAGE_BYTES_MAX, PublishTicket};
 pub use settle::{MessageLease, SettleTicket};
@@ -145,7 +146,7 @@ fn deleted(queue: &QueueDefinition) -> QueueError {
 }
 
 fn not_enabled_here() -> QueueError {
-    QueueError::unavailable("this broker has not yet learned that queues are in use")
+    QueueError::unavailable("this broker has not yet learned that queues are in use; try again")
 }
 
 fn refused(queue: &QueueDefinition, refusal: OperationRefusal) -> QueueError {

@@ -39,7 +39,7 @@ pub enum QueueError {
     #[error("this broker lost contact with the queue's leader; consume again")]
     SessionLost,
     /// The request had no effect.
-    #[error("{reason}; try again")]
+    #[error("{reason}")]
     Unavailable { reason: String },
     /// The request may have taken effect.
     #[error("the outcome is unknown: {reason}")]

@@ -24,13 +24,12 @@ impl Broker {
     ) -> Result<(Arc<QueueDefinition>, bool), QueueError> {
         self.refresh_topology().await?;
         if let Some(queue) = self.topology(|known| known.redeclared(&declaration))?
-            && self.survives(&queue).await?
+            && Box::pin(self.survives(&queue)).await?
         {
             return Ok((queue, false));
         }
         let wanted = declaration.wanted_storage()?;
-        self.enable_queues().await.map_err(QueueError::NotEnabled)?;
-        let storage = self.provide_storage(wanted).await?;
+        let storage = Box::pin(self.provide_storage(wanted)).await?;
         let path = declaration.path.clone();
         let change = TopologyChange::DeclareQueue {
             declaration,
@@ -86,6 +85,7 @@ impl Broker {
         self: &Arc<Self>,
         wanted: WantedStorage,
     ) -> Result<QueueStorage, QueueError> {
+        self.enable_queues().await.map_err(QueueError::NotEnabled)?;
         Ok(match wanted {
             WantedStorage::List => {
                 let logs = self.queue_logs().ok_or_else(not_enabled_here)?;

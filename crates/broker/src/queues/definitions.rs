@@ -42,7 +42,7 @@ impl Broker {
             group.catch_up(REFRESH_WAIT_MAX).await;
             return Ok(());
         }
-        let first = timeout(LEADER_WAIT_MAX, self.catch_up_after_start()).await;
+        let first = timeout(LEADER_WAIT_MAX, Box::pin(self.catch_up_after_start())).await;
         first.map_err(|_| no_leader())
     }
 
@@ -94,7 +94,7 @@ impl Broker {
         if let Some(answer) = self.topology(|known| known.answer_without_change(&change)) {
             return Ok(answer?);
         }
-        self.enable_queues().await.map_err(QueueError::NotEnabled)?;
+        Box::pin(self.enable_queues()).await.map_err(QueueError::NotEnabled)?;
         self.propose_topology(&change).await
     }
 
@@ -142,7 +142,7 @@ impl Broker {
 }
 
 fn no_leader() -> QueueError {
-    QueueError::unavailable("no quorum of the brokers that keep queues and exchanges answers")
+    QueueError::unavailable("no quorum of the brokers that keep queues and exchanges answers; try again")
 }
 
 fn not_changed(error: &ProposeError, may_be_written: bool) -> QueueError {

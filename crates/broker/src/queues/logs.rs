@@ -135,8 +135,11 @@ impl Broker {
             }
         };
         let Some(count) = self.state(|state| Some(state.topic(id)?.partition_count())) else {
-            self.joined()
-                .map_err(|error| unavailable(error.to_string()))?;
+            // A topic that is merely absent may be newer than the local metadata.
+            if !self.state(|state| state.was_deleted(id)) {
+                let reason = format!("this broker does not know topic `{topic}` yet; try again");
+                return Err(unavailable(reason));
+            }
             let queue = queue.path().clone();
             return Err(QueueError::Deleted { queue });
         };

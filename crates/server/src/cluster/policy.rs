@@ -31,9 +31,9 @@ impl PeerPolicy for MetadataPeerPolicy {
         let (reads, needed) = (metadata_format(peer), broker.metadata_version());
         if reads < needed {
             let cause = match needed {
-                ..FORMAT_VERSION_OF_SECURITY => "a throttle or a further Kafka listener was set",
+                FORMAT_VERSION_OF_SECURITY => "it was closed or got its first user, rule or quota",
                 QUEUES_SINCE => "its first queue, exchange or share group was declared",
-                _ => "it was closed or got its first user, rule or quota",
+                _ => "a throttle or a further Kafka listener was set",
             };
             return Err(format!(
                 "broker {} reads version {reads} of the metadata's format, and the cluster uses version {needed} since \

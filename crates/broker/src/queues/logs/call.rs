@@ -152,7 +152,7 @@ pub(super) async fn ask(
     let deadline = Instant::now() + ANSWER_WAIT_MAX;
     let mut pause = RetryPause::default();
     loop {
-        match send(broker, log, request.clone(), None).await.await {
+        match Box::pin(send(broker, log, request.clone(), None)).await.await {
             Err(LeaderFault::Unavailable(reason) | LeaderFault::Unknown(reason)) => {
                 if Instant::now() >= deadline || broker.is_stopping() {
                     return Err(LeaderFault::Unavailable(reason));

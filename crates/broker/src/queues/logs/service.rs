@@ -205,7 +205,9 @@ async fn append(served: ServedLog, batch: Batch) -> LeaderResult {
         ProduceBatchError::Invalid {
             reason: InvalidBatch::TooLarge { bytes, limit },
         } => LeaderFault::TooLarge { bytes, limit },
-        ProduceBatchError::Invalid { .. } | ProduceBatchError::Refused(_) => {
+        ProduceBatchError::Invalid { .. }
+        | ProduceBatchError::Refused(_)
+        | ProduceBatchError::InternalTopic => {
             LeaderFault::Refused(reason)
         }
         ProduceBatchError::Partition(_) | ProduceBatchError::NotCreated { .. } => {
