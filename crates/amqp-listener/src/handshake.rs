@@ -19,12 +19,14 @@ use tokio::time::{sleep, timeout};
 use crate::client::{AmqpClient, CONSUMERS_MAX};
 use crate::connection::shutting_down;
 use crate::fault::{AmqpConnectionEnd, AmqpFault};
-use crate::input::{AmqpInput, FRAME_BYTES_MIN};
+use crate::input::AmqpInput;
 use crate::listener::AmqpProtocolListener;
 use crate::login::{AmqpLogin, log_in, mechanisms};
 use crate::output::AmqpOutput;
 
 const CHANNEL_MAX: u16 = 2047;
+/// The specification's minimum, and the default of amqplib 0.10.5 and earlier. RabbitMQ 4.1 refuses those clients.
+const FRAME_BYTES_MIN: u32 = 4 << 10;
 const FRAME_BYTES_MAX: u32 = 128 << 10;
 const HEARTBEAT_SECONDS: u16 = 60;
 

@@ -12,8 +12,8 @@ const FIRST_READ_BYTES: usize = 4 << 10;
 /// The size of a read while the client sends much.
 pub(crate) const READ_BYTES: usize = 64 << 10;
 
-/// The lowest `frame_max` that a client may choose, and the limit until it has chosen.
-pub(crate) const FRAME_BYTES_MIN: u32 = 8 << 10;
+/// The limit for a frame until the client has chosen `frame_max`. A login with a JWT needs this much.
+const FIRST_FRAME_BYTES_MAX: u32 = 8 << 10;
 
 pub(crate) struct AmqpInput<'a> {
     pub(crate) socket: &'a Socket,
@@ -27,7 +27,7 @@ impl<'a> AmqpInput<'a> {
     pub(crate) fn new(socket: &'a Socket) -> Self {
         Self {
             socket,
-            frame_bytes_max: FRAME_BYTES_MIN,
+            frame_bytes_max: FIRST_FRAME_BYTES_MAX,
             buffer: BytesMut::new(),
             read_bytes: FIRST_READ_BYTES,
         }

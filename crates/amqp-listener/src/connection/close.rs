@@ -25,6 +25,9 @@ use crate::settings::AmqpListenerSettings;
 /// How long a client has to answer `connection.close`.
 const CLOSE_OK_WAIT: Duration = Duration::from_secs(1);
 
+/// How long a client has to close its socket after the broker's `connection.close-ok`.
+const DISCONNECT_WAIT: Duration = Duration::from_secs(3);
+
 impl AmqpConnection<'_, '_> {
     /// Closes the channels and deletes the exclusive queues. Returns `end`, or a failure that the client must learn of.
     pub(crate) async fn close(
@@ -82,7 +85,11 @@ pub(crate) async fn finish(
     settings: &AmqpListenerSettings,
 ) {
     match end {
-        AmqpConnectionEnd::ClosedByClient => output.send(0, &AmqpMethod::ConnectionCloseOk),
+        AmqpConnectionEnd::ClosedByClient => {
+            output.send(0, &AmqpMethod::ConnectionCloseOk);
+            // amqplib writes its channels' buffered frames after `connection.close`, and fails if that is refused.
+            let _ = timeout(DISCONNECT_WAIT, discard_until_disconnected(input)).await;
+        }
         AmqpConnectionEnd::Closed(fault) => {
             meters::errors(fault.code).increment(1);
             output.send(0, &fault.to_connection_close());
@@ -97,6 +104,13 @@ pub(crate) async fn finish(
         socket.flushed().await
     };
     let _ = timeout(settings.silence_max(), flushed).await;
+}
+
+async fn discard_until_disconnected(input: &mut AmqpInput<'_>) {
+    while input.read().await.is_ok() {
+        input.discard();
+        yield_now().await;
+    }
 }
 
 async fn discard_until_closed(input: &mut AmqpInput<'_>, output: &AmqpOutput) -> io::Result<()> {

@@ -6,7 +6,9 @@ use amqp_wire::{AmqpMethod, FieldValue, FramePayload, PROTOCOL_HEADER};
 use broker::TopologyChange;
 
 use crate::client::FRAME_MAX;
-use crate::methods::{Flag, close_channel, consume, declare, declare_as, passive};
+use crate::methods::{
+    Flag, close_channel, close_connection, consume, declare, declare_as, passive,
+};
 use crate::stage::{Stage, eventually};
 
 const GUEST: &str = "\0guest\0guest";
@@ -60,7 +62,7 @@ async fn an_unknown_vhost_or_limits_beyond_ours_are_not_allowed() {
     let stage = Stage::open().await;
     for (frame_max, channel_max, vhost, culprit) in [
         (FRAME_MAX, 1, "other", (10, 40)),
-        (8191, 1, "/", (10, 31)),
+        (4095, 1, "/", (10, 31)),
         (FRAME_MAX + 1, 1, "/", (10, 31)),
         (0, 1, "/", (10, 31)),
         (FRAME_MAX, 2048, "/", (10, 31)),
@@ -73,6 +75,33 @@ async fn an_unknown_vhost_or_limits_beyond_ours_are_not_allowed() {
         let refusal = client.refusal().await;
         assert_eq!((refusal.code, refusal.ids), (530, culprit), "{refusal:?}");
     }
+}
+
+#[tokio::test]
+async fn the_smallest_frame_limit_of_the_specification_is_allowed() {
+    let stage = Stage::open().await;
+    let mut client = stage.connect().await;
+    client.frame_max = 4096;
+    let mut client = client.opened_as("guest", "guest").await;
+    client.call(declare("q")).await;
+    let body = "x".repeat(10_000);
+    client.put("q", &[&body]).await;
+    assert_eq!(client.get("q", true).await.unwrap().body, body);
+}
+
+#[tokio::test]
+async fn frames_after_a_connection_close_are_dropped_without_a_reset() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    client.channel = 0;
+    client.call(close_connection()).await;
+    client.channel = 1;
+    for _ in 0..20 {
+        client.put("q", &["late"; 100]).await;
+        tokio::task::yield_now().await;
+    }
+    assert!(client.rest().await.is_empty());
+    assert_eq!(stage.counts("q").await.ready, 0);
 }
 
 #[tokio::test]
