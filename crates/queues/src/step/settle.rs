@@ -35,6 +35,11 @@ impl QueueStep<'_> {
                 ids.start = run.end();
             }
         }
+        if matches!(how, Settlement::Fail(_) | Settlement::Requeue) {
+            // Returned messages count towards the length limits again.
+            self.dispatch();
+            self.drop_head();
+        }
         faults
     }
 

@@ -112,6 +112,17 @@ fn a_full_queue_follows_its_overflow_policy_after_serving_consumers() {
 }
 
 #[test]
+fn a_message_that_returns_to_a_full_queue_is_its_head_and_is_dropped() {
+    let mut log = TestLog::list(|settings| settings.length_max = Some(2));
+    log.enqueue(plain(2));
+    let serial = log.take(1)[0].serial;
+    log.enqueue(plain(1));
+    log.op(Op::Settle(vec![lease(0, 1, serial)], Settlement::Requeue));
+    assert_eq!(log.dead(Q), [(0, Overflow)]);
+    assert_eq!(ids(&log.take(9)), [1, 2]);
+}
+
+#[test]
 fn delayed_messages_count_towards_the_length() {
     for (overflow, accepted) in [(QueueOverflow::Reject, 2), (QueueOverflow::DropHead, 3)] {
         let mut log = TestLog::list(|settings| {

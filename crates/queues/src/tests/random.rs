@@ -237,6 +237,10 @@ impl RandomWorld {
         let wanted =
             each(lease.messages).filter_map(|id| Some((id, queue.settle(id, lease.claim, how)?)));
         assert_eq!(found.collect::<Vec<_>>(), wanted.collect::<Vec<_>>());
+        if index == 0 && matches!(how, Settlement::Fail(_) | Settlement::Requeue) {
+            self.receive();
+            self.queues[0].drop_head();
+        }
     }
 
     fn attach(&mut self, session: QueueSessionId, index: usize) {
