@@ -150,7 +150,8 @@ impl AmqpChannel {
         };
         if (queue.declared.owner).is_some_and(|owner| owner != self.client.owner) {
             let text = format!(
-                "cannot obtain exclusive access to locked {path}; another connection has declared it exclusive"
+                "cannot obtain exclusive access to locked {path}. It could be originally declared on another \
+                 connection or the exclusive property value does not match that of the original declaration."
             );
             return Err(AmqpFault::new(ReplyCode::ResourceLocked, text));
         }
