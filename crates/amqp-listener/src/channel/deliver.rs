@@ -5,7 +5,7 @@ use std::sync::Arc;
 use amqp_wire::{
     AmqpMethod, BasicProperties, FieldValue, ReplyCode, ShortText, put_content, put_method,
 };
-use broker::{AmqpMessage, Caller, QueueDefinition, QueueError, Settlement};
+use broker::{AmqpMessage, Caller, LeaseClaim, QueueDefinition, QueueError, Settlement};
 use bytes::Bytes;
 use model::access::{Operation, QuotaKey};
 use tokio::time::Instant;
@@ -165,10 +165,21 @@ pub(super) fn short_text(bytes: &[u8]) -> ShortText {
 
 fn to_message(outgoing: &AmqpDelivery, queue: &QueueDefinition, is_quorum: bool) -> AmqpMessage {
     let mut message = AmqpMessage::from_record(&outgoing.record, &queue.path().name);
-    if outgoing.lease.is_none() {
+    let Some(lease) = outgoing.lease else {
         let offset = outgoing.record.offset.get() as i64;
         message.properties = with_header(&message.properties, "x-stream-offset", offset);
-    } else if is_quorum && outgoing.failures > 0 {
+        return message;
+    };
+    // Earlier leases, however they ended; JMS clients derive `JMSXDeliveryCount` from it. A window's serials may skip.
+    if is_quorum
+        && outgoing.is_redelivered
+        && queue.topic().is_none()
+        && let LeaseClaim::Serial(serial) = lease.claim
+    {
+        let count = serial.saturating_sub(1).into();
+        message.properties = with_header(&message.properties, "x-acquired-count", count);
+    }
+    if is_quorum && outgoing.failures > 0 {
         let count = outgoing.failures.into();
         message.properties = with_header(&message.properties, "x-delivery-count", count);
     }

@@ -157,15 +157,17 @@ async fn only_reject_and_a_lost_connection_count_as_failed_deliveries() {
     client.put("q", &["a"]).await;
     client.get("q", false).await.unwrap();
     let recover = AmqpMethod::BasicRecoverAsync { requeue: true };
-    for (method, count) in [
-        (nack(1, true), None),
-        (recover, None),
-        (reject(3, true), Some(1)),
+    for (method, count, acquired) in [
+        (nack(1, true), None, 1),
+        (recover, None, 2),
+        (reject(3, true), Some(1), 3),
     ] {
         client.send(method).await;
         let got = client.get("q", false).await.unwrap();
         assert!(got.delivery().1);
         assert_eq!(got.header("x-delivery-count"), count.map(FieldValue::I64));
+        let acquired = Some(FieldValue::I64(acquired));
+        assert_eq!(got.header("x-acquired-count"), acquired);
     }
     client.reopen().await;
     client.get("q", false).await.unwrap();
