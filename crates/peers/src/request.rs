@@ -48,7 +48,8 @@ pub enum RequestKind {
     Hibernate,
     /// A broker-level heartbeat for all hibernating groups that the sender leads.
     Pulse,
-    /// Reads the leader's applied index. The reply's head is that index plus one, as a big-endian u64.
+    /// Reads the leader's applied index. The reply's head is that index plus one, as a big-endian u64. Newer
+    /// brokers add a byte: 1 if the replica serves the group under its lease, else 0.
     AppliedIndex,
     /// A request to the broker itself, at [`GroupId::SERVICE`]. It may stay unanswered for seconds.
     Service,

@@ -162,8 +162,12 @@ impl Worker {
                 reply.settle(answer.map(|answer| PeerReply::of_head(answer.encode())));
             }
             RequestKind::AppliedIndex => {
+                // A new or a deposed leader may lack acknowledged commands.
+                let is_current = group.serves() && group.is_confirmed();
                 let index = group.shared.applied.read().position.next().get();
-                reply.answer(PeerReply::of_head(index.to_be_bytes().to_vec()));
+                let mut head = index.to_be_bytes().to_vec();
+                head.push(u8::from(is_current));
+                reply.answer(PeerReply::of_head(head));
             }
             RequestKind::Pulse => reply.refuse("a pulse is not for a group"),
             RequestKind::Service => reply.refuse("a service request is not for a group"),

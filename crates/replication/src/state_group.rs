@@ -81,13 +81,15 @@ impl<M: StateMachine> StateGroup<M> {
 
     /// Waits up to `within` until this replica has applied what the leader had at the time of the call. Returns at once
     /// if there is no contact with a leader, or its version lacks this request.
-    pub async fn catch_up(&self, within: Duration) {
+    ///
+    /// Returns whether that has succeeded under the leader's lease, so that all acknowledged commands are applied here.
+    pub async fn catch_up(&self, within: Duration) -> bool {
         let here = self.group.replica;
         let Some(leader) = self
             .leader()
             .filter(|leader| *leader != here && self.hears_leader())
         else {
-            return;
+            return self.serves() && self.is_confirmed();
         };
         let request = PeerRequest {
             group: self.group.id,
@@ -108,9 +110,10 @@ impl<M: StateMachine> StateGroup<M> {
             while self.applied_index() < index {
                 sleep(CATCH_UP_INTERVAL).await;
             }
-            Some(())
+            // Older versions send only the index.
+            Some(reply.head.get(size_of::<u64>()) != Some(&0))
         };
-        let _ = timeout(within, caught_up).await;
+        timeout(within, caught_up).await == Ok(Some(true))
     }
 
     /// Has a quorum confirm that this replica leads, so its applied state is at least as new as anything a leader has
