@@ -13,6 +13,7 @@ mod declare;
 mod definitions;
 mod delete;
 mod enable;
+mod freshness;
 mod logs;
 mod machine;
 mod orphans;
@@ -24,10 +25,11 @@ mod status;
 mod stream;
 mod subscription;
 mod take;
+mod transaction;
 mod unread;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::atomic::AtomicU32;
 
 use model::PartitionIndex;
 use queues::{OperationRefusal, OperationReply, QueueOperation};
@@ -35,6 +37,7 @@ use topology::{QueueDefinition, QueueStorage, TopologyErrorKind};
 
 use crate::{Broker, QueueError};
 use connections::ConnectionRegistry;
+use freshness::TopologyFreshness;
 use logs::QueueLogId;
 use publish::DiskAlarm;
 
@@ -56,8 +59,7 @@ pub use unread::QueueDelivery;
 #[derive(Default)]
 pub(crate) struct QueueClients {
     connections: ConnectionRegistry,
-    /// Whether the local topology has caught up with its leader since the start.
-    is_current: AtomicBool,
+    freshness: TopologyFreshness,
     /// Spreads keyless messages and takes over a topic's partitions.
     turn: AtomicU32,
     disk: DiskAlarm,
@@ -143,6 +145,13 @@ fn check_not_stream(queue: &QueueDefinition, what: &'static str) -> Result<(), Q
 fn deleted(queue: &QueueDefinition) -> QueueError {
     let queue = queue.path().clone();
     QueueError::Deleted { queue }
+}
+
+fn metadata_lags(queue: &QueueDefinition) -> QueueError {
+    let queue = queue.path();
+    QueueError::unavailable(format!(
+        "this broker does not know the partitions of {queue} yet; try again"
+    ))
 }
 
 fn not_enabled_here() -> QueueError {

@@ -74,7 +74,7 @@ impl PendingPublishes {
     /// Confirms the leading publishes that have an outcome.
     ///
     /// # Errors
-    /// One without a confirm has failed. Only a full queue drops such a message silently, as in RabbitMQ.
+    /// One without a confirm has failed. Only a full or deleted queue drops such a message silently, as in RabbitMQ.
     pub(super) fn report(&mut self, client: &AmqpClient, channel: u16) -> Result<(), AmqpFault> {
         let send = |run: ConfirmRun| client.output.send(channel, &run.method());
         let mut run: Option<ConfirmRun> = None;
@@ -100,7 +100,8 @@ impl PendingPublishes {
                         is_multiple,
                     });
                 }
-                (None, Ok(()) | Err(QueueError::QueueFull { .. })) => {}
+                (None, Ok(()) | Err(QueueError::QueueFull { .. } | QueueError::Deleted { .. })) => {
+                }
                 // No run is unsent: publishes without a number precede those with one.
                 (None, Err(error)) => return Err(AmqpFault::from(error).caused_by(PUBLISH_IDS)),
             }

@@ -32,7 +32,7 @@ pub enum QueueError {
     TooLarge { bytes: u64, limit: u64 },
     #[error("{reason}")]
     NoSpace { reason: String },
-    /// The topic behind the queue refused the request.
+    /// The log or the topic behind the queue refused the request.
     #[error("{reason}")]
     Refused { reason: String },
     /// The log's leader ended this broker's session, and with it its consumers.

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
-use metadata::MetadataRefusal;
+use metadata::config::in_stored_form;
+use metadata::{MetadataRefusal, TopicSpec};
 use model::{Offset, PartitionIndex, TopicId, TopicName};
 use queues::QueueOperation;
+use tokio::time::Instant;
 use topology::{
     QueueDeclaration, QueueDefinition, QueueStorage, TopologyChange, TopologyErrorKind,
     WantedStorage, WindowStart,
@@ -14,7 +16,8 @@ use topology::{
 
 use super::logs::{LogPoint, QueueLogId};
 use super::{is_stream, not_enabled_here};
-use crate::{Broker, ChangeError, CreateTopic, QueueError};
+use crate::topics::BROKERS_WAIT_MAX;
+use crate::{Broker, ChangeError, QueueError};
 
 impl Broker {
     /// Creates a queue, or checks that the existing one is equivalent. Also returns whether it is new.
@@ -22,10 +25,11 @@ impl Broker {
         self: &Arc<Self>,
         declaration: QueueDeclaration,
     ) -> Result<(Arc<QueueDefinition>, bool), QueueError> {
-        self.refresh_topology().await?;
+        self.confirm_topology().await?;
         if let Some(queue) = self.topology(|known| known.redeclared(&declaration))?
             && Box::pin(self.survives(&queue)).await?
         {
+            Box::pin(self.spread_topology()).await;
             return Ok((queue, false));
         }
         let wanted = declaration.wanted_storage()?;
@@ -103,10 +107,10 @@ impl Broker {
                 is_own,
                 configs,
             } => {
-                if is_own {
-                    self.create_stream_topic(&topic, configs).await?;
-                }
-                let (id, _) = self.partitions_of(&topic).await?;
+                let id = match is_own {
+                    true => self.provide_stream_topic(&topic, configs).await?,
+                    false => self.partitions_of(&topic).await?.0,
+                };
                 QueueStorage::Stream { topic, id, is_own }
             }
         })
@@ -150,38 +154,64 @@ impl Broker {
         Ok((id, (0..count).map(log).collect()))
     }
 
-    /// Creates a stream's topic. An unwritten one counts as that of a concurrent or interrupted declaration.
-    async fn create_stream_topic(
+    /// Creates a stream's topic, or adopts the unwritten one of a concurrent or interrupted declaration.
+    async fn provide_stream_topic(
         self: &Arc<Self>,
         topic: &TopicName,
         configs: BTreeMap<String, String>,
-    ) -> Result<(), QueueError> {
-        let wanted = CreateTopic {
-            name: topic.clone(),
-            partitions: Some(1),
-            replication_factor: None,
-            placement: None,
-            configs,
-            validate_only: false,
-        };
-        match self.create_topic(wanted).await {
-            Ok(_) => return Ok(()),
-            Err(ChangeError::Refused(MetadataRefusal::TopicExists { .. })) => {}
+    ) -> Result<TopicId, QueueError> {
+        let is_new = match self.create_stream_topic(topic, configs).await {
+            Ok(()) => true,
+            Err(ChangeError::Refused(MetadataRefusal::TopicExists { .. })) => false,
             Err(ChangeError::Refused(refusal)) => {
                 let reason = refusal.to_string();
                 return Err(QueueError::Refused { reason });
             }
             Err(error) => return Err(QueueError::unavailable(error)),
-        }
-        let (_, logs) = self.partitions_of(topic).await?;
-        if let [log] = &logs[..]
-            && self.offset_in(log, LogPoint::End).await? == Offset::ZERO
+        };
+        let (id, logs) = self.partitions_of(topic).await?;
+        if id == stream_topic_id(id)
+            && let [log] = &logs[..]
+            && (is_new || self.offset_in(log, LogPoint::End).await? == Offset::ZERO)
         {
-            return Ok(());
+            return Ok(id);
         }
         let text = format!(
             "the name `{topic}` is in use by a topic; choose another, or read that topic with the argument x-strandline-topic"
         );
         Err(QueueError::of_kind(TopologyErrorKind::OtherKind, text))
     }
+
+    async fn create_stream_topic(
+        &self,
+        topic: &TopicName,
+        configs: BTreeMap<String, String>,
+    ) -> Result<(), ChangeError> {
+        let new = TopicSpec {
+            name: topic.clone(),
+            partitions: 1,
+            replication_factor: None,
+            placement: None,
+            configs: in_stored_form(configs).map_err(MetadataRefusal::from)?,
+        };
+        let deadline = Instant::now() + BROKERS_WAIT_MAX;
+        let planned = self.plan_placed(deadline, |state, known, id| {
+            state.plan_topic(known, stream_topic_id(id), &new)
+        });
+        let (plan, pending) = planned.await?;
+        self.change(plan.command).await?;
+        drop(pending);
+        self.caught_up().await;
+        self.wait_for_leaders(topic).await;
+        Ok(())
+    }
+}
+
+/// Marks a random id as that of a stream's own topic: its second half follows from its first. Any other topic's id has
+/// this form with a chance of 2^-64.
+fn stream_topic_id(random: TopicId) -> TopicId {
+    const FACTOR: u64 = u64::from_be_bytes(*b"streams!");
+    let first = (u128::from_be_bytes(*random.as_bytes()) >> 64) as u64;
+    let marked = (u128::from(first) << 64) | u128::from(first.wrapping_mul(FACTOR));
+    TopicId::from_bytes(marked.to_be_bytes())
 }

@@ -1,25 +1,15 @@
 //! Reads and changes the topology.
 
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, LazyLock};
-use std::time::Duration;
 
-use replication::{ProposeError, StateGroup};
-use tokio::time::{Instant, sleep, timeout};
+use replication::ProposeError;
+use tokio::time::{Instant, sleep};
 use topology::{
     QueueDefinition, QueuePath, Topology, TopologyChange, TopologyOutcome, decode_topology_answer,
 };
 
-use super::machine::TopologyMachine;
+use super::freshness::{LEADER_RETRY, LEADER_WAIT_MAX, no_leader};
 use crate::{Broker, QueueError};
-
-/// How long a change, or the first read after a start, waits for the topology's leader.
-const LEADER_WAIT_MAX: Duration = Duration::from_secs(10);
-
-const LEADER_RETRY: Duration = Duration::from_millis(20);
-
-/// After this long, clients are served from the local copy.
-const REFRESH_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// The topology of a cluster that has never used queues.
 static UNUSED: LazyLock<Topology> = LazyLock::new(Topology::default);
@@ -33,68 +23,36 @@ impl Broker {
         }
     }
 
-    /// Waits briefly until all acknowledged changes of the topology are applied here.
-    ///
-    /// # Errors
-    /// The local copy dates from before this start, and no leader is in reach.
-    pub async fn refresh_topology(&self) -> Result<(), QueueError> {
-        if let Some(group) = self.current_topology() {
-            group.catch_up(REFRESH_WAIT_MAX).await;
-            return Ok(());
-        }
-        let first = timeout(LEADER_WAIT_MAX, Box::pin(self.catch_up_after_start())).await;
-        first.map_err(|_| no_leader())
-    }
-
-    /// The topology's group, once it has caught up since this start.
-    pub(super) fn current_topology(&self) -> Option<&StateGroup<TopologyMachine>> {
-        let is_current = self.queue_clients.is_current.load(Ordering::Acquire);
-        self.topology_group().filter(|_| is_current)
-    }
-
-    async fn catch_up_after_start(&self) {
-        self.registered().await;
-        if !self.queues_enabled() {
-            self.refresh_metadata().await;
-            if !self.queues_enabled() {
-                return;
-            }
-        }
-        let group = self.topology_opened().await;
-        let follows = || group.hears_leader() && group.leader() != Some(self.replica());
-        while !(group.serves() || follows()) {
-            sleep(LEADER_RETRY).await;
-        }
-        // The caller's timeout comes first, so that an unfinished catch-up is not taken for success.
-        group.catch_up(LEADER_WAIT_MAX * 2).await;
-        self.queue_clients.is_current.store(true, Ordering::Release);
-    }
-
     /// A queue by its name, also if it was just declared at another broker.
     pub async fn find_queue(
         self: &Arc<Self>,
         path: &QueuePath,
     ) -> Result<Arc<QueueDefinition>, QueueError> {
         let find = || self.topology(|known| known.queue(&path.vhost, &path.name).cloned());
-        if self.current_topology().is_some()
+        if self.caught_up_topology().is_some()
             && let Ok(queue) = find()
         {
             return Ok(queue);
         }
-        self.refresh_topology().await?;
+        self.confirm_topology().await?;
         Ok(find()?)
     }
 
-    /// Changes the topology, and waits until the change is applied here. The first change switches queues on.
+    /// Changes the topology, and waits until the reachable brokers have applied it. The first change enables queues.
     pub async fn change_topology(
         self: &Arc<Self>,
         change: TopologyChange,
     ) -> Result<TopologyOutcome, QueueError> {
-        self.refresh_topology().await?;
+        self.confirm_topology().await?;
         if let Some(answer) = self.topology(|known| known.answer_without_change(&change)) {
-            return Ok(answer?);
+            let outcome = answer?;
+            // Another client may have made the same change just now.
+            Box::pin(self.spread_topology()).await;
+            return Ok(outcome);
         }
-        Box::pin(self.enable_queues()).await.map_err(QueueError::NotEnabled)?;
+        Box::pin(self.enable_queues())
+            .await
+            .map_err(QueueError::NotEnabled)?;
         self.propose_topology(&change).await
     }
 
@@ -128,21 +86,14 @@ impl Broker {
         let answer = decode_topology_answer(&answer);
         let outcome =
             answer.ok_or_else(|| unknown("malformed answer of the topology's leader"))??;
-        let mut applied = group.applied();
-        let shows = async {
-            while self.topology(Topology::version) < outcome.version {
-                // A snapshot install sends no notification.
-                let _ = timeout(REFRESH_WAIT_MAX, applied.changed()).await;
-            }
-        };
-        let shown = timeout(LEADER_WAIT_MAX, shows).await;
-        shown.map_err(|_| unknown("the change was made, but has not reached this broker"))?;
+        if !self.await_topology(outcome.version, LEADER_WAIT_MAX).await {
+            return Err(unknown(
+                "the change was made, but has not reached this broker",
+            ));
+        }
+        Box::pin(self.spread_topology()).await;
         Ok(outcome)
     }
-}
-
-fn no_leader() -> QueueError {
-    QueueError::unavailable("no quorum of the brokers that keep queues and exchanges answers; try again")
 }
 
 fn not_changed(error: &ProposeError, may_be_written: bool) -> QueueError {

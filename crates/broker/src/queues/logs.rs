@@ -20,6 +20,7 @@ mod leader;
 mod ledger;
 mod link;
 mod maintain;
+mod missed;
 mod mover;
 mod protocol;
 mod read;

@@ -24,6 +24,7 @@ pub(crate) async fn run_topology(broker: Arc<Broker>) {
     tokio::select! {
         biased;
         () = broker.wait_for_shutdown() => {}
+        () = broker.watch_topology_leader() => {}
         () = sweep(&broker) => {}
     }
 }

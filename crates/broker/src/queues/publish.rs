@@ -9,13 +9,11 @@ use std::time::Duration;
 use model::PartitionIndex;
 use model::partitioner::partition_for_key;
 use parking_lot::Mutex;
-use queues::{QueueOperation, Settlement};
 use tokio::time::Instant;
 use topology::{AmqpMessage, Publication, QueueDefinition, QueueStorage};
 
 use super::logs::{QueueLogId, RoundTicket};
-use super::settle::runs_by_partition;
-use super::{MessageLease, deleted};
+use super::metadata_lags;
 use crate::{Broker, QueueError};
 
 /// The largest body.
@@ -29,7 +27,7 @@ const FREE_BYTES_MIN: u64 = 8 << 20;
 
 const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-type Queues = Vec<Arc<QueueDefinition>>;
+pub(super) type Queues = Vec<Arc<QueueDefinition>>;
 
 /// The writes of one message. Dropping it does not cancel them.
 #[derive(Default)]
@@ -68,7 +66,7 @@ impl PublishTicket {
         self.first.iter().chain(&self.others)
     }
 
-    fn push(&mut self, write: RoundTicket) {
+    pub(super) fn push(&mut self, write: RoundTicket) {
         match self.first {
             None => self.first = Some(write),
             Some(_) => self.others.push(write),
@@ -80,27 +78,21 @@ impl PublishTicket {
 #[derive(Default)]
 pub(super) struct DiskAlarm(Mutex<Option<(Instant, Option<u64>)>>);
 
-/// A transaction's share of one log.
-#[derive(Default)]
-struct TransactionPart<'a> {
-    enqueues: Vec<(Queues, &'a Publication)>,
-    operations: Vec<(Arc<QueueDefinition>, QueueOperation)>,
-}
-
 impl Broker {
-    /// Where a message goes. It is declared unroutable only by an up-to-date topology.
+    /// Where a message goes. It is declared unroutable only by a current topology, and is not routed by one that has
+    /// lost its leader.
     pub async fn route(
         self: &Arc<Self>,
         vhost: &str,
         message: &AmqpMessage,
     ) -> Result<Vec<Publication>, QueueError> {
-        if let Some(group) = self.current_topology()
+        if let Some(group) = self.following_topology()
             && let Ok(found) = group.read(|machine| machine.0.route(vhost, message))
             && !found.is_empty()
         {
             return Ok(found);
         }
-        Box::pin(self.refresh_topology()).await?;
+        Box::pin(self.confirm_topology_to_route()).await?;
         Ok(self.topology(|known| known.route(vhost, message))?)
     }
 
@@ -135,7 +127,7 @@ impl Broker {
         Ok(())
     }
 
-    fn lists_by_log(
+    pub(super) fn lists_by_log(
         &self,
         publication: &Publication,
     ) -> Result<BTreeMap<QueueLogId, Queues>, QueueError> {
@@ -149,7 +141,7 @@ impl Broker {
         Ok(lists)
     }
 
-    async fn write_to_topics(
+    pub(super) async fn write_to_topics(
         self: &Arc<Self>,
         publication: &Publication,
         ticket: &mut PublishTicket,
@@ -157,7 +149,12 @@ impl Broker {
         let mut written = BTreeSet::new();
         for queue in &publication.queues {
             if queue.topic().is_some_and(|(_, id)| written.insert(id)) {
-                match self.partition_for(queue, publication) {
+                let mut log = self.partition_for(queue, publication);
+                if log.is_err() {
+                    Box::pin(self.refresh_metadata()).await;
+                    log = self.partition_for(queue, publication);
+                }
+                match log {
                     Ok(log) => ticket.push(self.append_to(&log, publication).await),
                     Err(error) => ticket.refusal = Some(Box::new(error)),
                 }
@@ -172,7 +169,13 @@ impl Broker {
     ) -> Result<QueueLogId, QueueError> {
         let count = |(_, id)| self.state(|state| Some(state.topic(id)?.partition_count()));
         let count = queue.topic().and_then(count).and_then(NonZeroU32::new);
-        let count = count.ok_or_else(|| deleted(queue))?;
+        let Some(count) = count else {
+            return match self.logs_of(queue) {
+                // The appender decides whether a record for a deleted topic counts as stored.
+                Err(QueueError::Deleted { .. }) => self.log_of(queue, PartitionIndex::new(0)),
+                _ => Err(metadata_lags(queue)),
+            };
+        };
         let key = publication.partition_key.as_ref();
         let partition = match key.or(publication.key.as_ref()) {
             Some(key) => partition_for_key(key, count),
@@ -182,57 +185,6 @@ impl Broker {
             }
         };
         self.log_of(queue, partition)
-    }
-
-    /// Writes messages and settlements: atomically within each queue log, but not across logs or into topics.
-    pub async fn commit_queue_transaction(
-        self: &Arc<Self>,
-        publications: &[Publication],
-        settles: Vec<(Arc<QueueDefinition>, Vec<MessageLease>, Settlement)>,
-    ) -> Result<(), QueueError> {
-        let mut parts = BTreeMap::<QueueLogId, TransactionPart<'_>>::new();
-        for publication in publications {
-            check(publication)?;
-            for (log, queues) in self.lists_by_log(publication)? {
-                let part = parts.entry(log).or_default();
-                part.enqueues.push((queues, publication));
-            }
-        }
-        for (queue, leases, how) in settles {
-            for (partition, runs) in runs_by_partition(&leases) {
-                let part = parts.entry(self.log_of(&queue, partition)?).or_default();
-                let settle = QueueOperation::Settle(runs, how);
-                part.operations.push((queue.clone(), settle));
-            }
-        }
-        // Settlements wait for the messages of other logs: a failure in between repeats work instead of losing it.
-        let (settling, publishing): (Vec<_>, Vec<_>) = parts
-            .into_iter()
-            .partition(|(_, part)| !part.operations.is_empty());
-        let mut ticket = PublishTicket::default();
-        for publication in publications {
-            self.write_to_topics(publication, &mut ticket).await;
-        }
-        let published = self.commit_parts(publishing, ticket).await;
-        if !matches!(published, Ok(()) | Err(QueueError::QueueFull { .. })) {
-            return published;
-        }
-        let settled = self.commit_parts(settling, PublishTicket::default()).await;
-        settled.and(published)
-    }
-
-    async fn commit_parts(
-        self: &Arc<Self>,
-        parts: Vec<(QueueLogId, TransactionPart<'_>)>,
-        mut ticket: PublishTicket,
-    ) -> Result<(), QueueError> {
-        for (log, part) in parts {
-            let link = self.queue_link(&log);
-            for write in link.transact(&part.enqueues, part.operations).await? {
-                ticket.push(write);
-            }
-        }
-        ticket.wait().await
     }
 
     /// Why publishers should pause, if this broker's disk is nearly full.
@@ -246,7 +198,7 @@ impl Broker {
     }
 }
 
-fn check(publication: &Publication) -> Result<(), QueueError> {
+pub(super) fn check(publication: &Publication) -> Result<(), QueueError> {
     let length =
         |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, |bytes| bytes.len() as u64);
     let body = length(&publication.value);

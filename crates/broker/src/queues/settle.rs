@@ -8,10 +8,11 @@ use queues::{
     LeaseClaim, LeaseFault, LeaseRun, MessageId, MessageRun, OperationReply, OwnerTag,
     QueueOperation, Settlement,
 };
-use topology::QueueDefinition;
+use topology::{QueueDefinition, QueueStorage};
 
+use super::freshness::REFRESH_WAIT_MAX;
 use super::logs::RoundTicket;
-use super::refused;
+use super::{metadata_lags, refused};
 use crate::{Broker, QueueError};
 
 /// A lease on one message of a queue.
@@ -23,10 +24,14 @@ pub struct MessageLease {
     pub claim: LeaseClaim,
 }
 
+type DeferredOperations = Vec<(PartitionIndex, QueueOperation)>;
+
 /// A settlement that is on its way. Dropping it does not cancel it.
 pub struct SettleTicket {
     queue: Arc<QueueDefinition>,
     pending: Vec<(PartitionIndex, RoundTicket)>,
+    /// Operations in partitions that the local metadata lacks. Only `wait` sends them.
+    deferred: Option<(Arc<Broker>, DeferredOperations)>,
     faults: Vec<(PartitionIndex, MessageRun, LeaseFault)>,
     error: Option<QueueError>,
 }
@@ -36,6 +41,18 @@ impl SettleTicket {
     pub async fn wait(
         mut self,
     ) -> Result<Vec<(PartitionIndex, MessageRun, LeaseFault)>, QueueError> {
+        if let Some((broker, deferred)) = self.deferred.take() {
+            let is_current = Box::pin(broker.metadata.catch_up(REFRESH_WAIT_MAX)).await;
+            for (partition, what) in deferred {
+                if broker.has_partition(&self.queue, partition) {
+                    self.submit(&broker, partition, what);
+                } else if is_current {
+                    self.note_absent(partition, what);
+                } else {
+                    self.error = Some(metadata_lags(&self.queue));
+                }
+            }
+        }
         for (partition, ticket) in self.pending {
             ticket.wait().await;
             match ticket.reply()? {
@@ -54,6 +71,7 @@ impl SettleTicket {
         Self {
             queue: queue.clone(),
             pending: Vec::new(),
+            deferred: None,
             faults: Vec::new(),
             error: None,
         }
@@ -61,9 +79,13 @@ impl SettleTicket {
 
     fn submit(&mut self, broker: &Arc<Broker>, partition: PartitionIndex, what: QueueOperation) {
         if !broker.has_partition(&self.queue, partition) {
-            if let QueueOperation::Settle(runs, _) = what {
-                let unknown = |run: LeaseRun| (partition, run.messages, LeaseFault::Unknown);
-                self.faults.extend(runs.into_iter().map(unknown));
+            let may_be_new = |id| !broker.state(|state| state.was_deleted(id));
+            if matches!(self.queue.storage, QueueStorage::Window { id, .. } if may_be_new(id)) {
+                let new = || (broker.clone(), Vec::new());
+                let (_, deferred) = self.deferred.get_or_insert_with(new);
+                deferred.push((partition, what));
+            } else {
+                self.note_absent(partition, what);
             }
             return;
         }
@@ -73,6 +95,14 @@ impl SettleTicket {
                 self.pending.push((partition, ticket));
             }
             Err(error) => self.error = Some(error),
+        }
+    }
+
+    /// Reports the leases of a partition that the queue does not have.
+    fn note_absent(&mut self, partition: PartitionIndex, what: QueueOperation) {
+        if let QueueOperation::Settle(runs, _) = what {
+            let unknown = |run: LeaseRun| (partition, run.messages, LeaseFault::Unknown);
+            self.faults.extend(runs.into_iter().map(unknown));
         }
     }
 }

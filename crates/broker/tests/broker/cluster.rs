@@ -14,4 +14,5 @@ mod repairs;
 mod restarts;
 mod security;
 mod stage;
+mod stale_topology;
 mod topology_group;

@@ -1,8 +1,10 @@
 //! Work queues on one broker, and what the tests of queues share.
 
 mod lists;
+mod removal;
 mod space;
 mod topics;
+mod transactions;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,15 +7,17 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ::queues::QueueNumber;
 use model::batch::{Batch, ProducerStamp};
 use parking_lot::Mutex;
 use replication::ByteBudget;
 use replication::process::spawn_on;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
-use topology::Publication;
+use topology::{Publication, QueueDefinition};
 
 use super::call::{RetryPause, error_of, send};
+use super::missed::check_not_replaced;
 use super::protocol::{LeaderFault, LeaderRequest};
 use super::records::{
     BATCH_BYTES_MAX, LOG_BYTES_MAX, RecordDraft, RecordMemory, check_size, record_bytes,
@@ -44,6 +46,8 @@ struct TopicAppender {
 
 struct AppendDraft {
     records: RecordDraft,
+    /// The queues to which the records were sent.
+    queues: BTreeMap<QueueNumber, Arc<QueueDefinition>>,
     outcome: Arc<TicketOutcome>,
     created: Instant,
     bytes_max: usize,
@@ -129,6 +133,11 @@ impl TopicAppender {
         if let Some(memory) = memory.take() {
             draft.records.add_memory(memory);
         }
+        for queue in &publication.queues {
+            if queue.topic().is_some_and(|(_, id)| id == log.id) {
+                (draft.queues.entry(queue.number)).or_insert_with(|| queue.clone());
+            }
+        }
         let index = draft.records.push(publication, broker.clock.now());
         Some(RoundTicket {
             outcome: draft.outcome.clone(),
@@ -158,6 +167,7 @@ impl AppendDraft {
         let (bytes_max, needs_keys) = limits.unwrap_or((u64::MAX, false));
         Self {
             records: RecordDraft::default(),
+            queues: BTreeMap::new(),
             outcome: Arc::default(),
             created: Instant::now(),
             bytes_max: match needs_keys && first.key.is_none() {
@@ -190,10 +200,14 @@ async fn run(broker: Arc<Broker>, log: QueueLogId, appender: Arc<TopicAppender>)
             Some(batch) => write(&broker, &log, batch, &mut producer, deadline).await,
             None => Ok(()),
         };
-        draft.outcome.finish(match written {
-            Ok(()) | Err(LeaderFault::TopicDeleted) => Ok(RoundReplies::default()),
+        let stored = match written {
+            Ok(()) => Ok(()),
+            Err(LeaderFault::TopicDeleted) => broker.confirm_topology().await.and_then(|()| {
+                (draft.queues.values()).try_for_each(|queue| check_not_replaced(&broker, queue))
+            }),
             Err(fault) => Err(error_of(&broker, &log, None, fault)),
-        });
+        };
+        (draft.outcome).finish(stored.map(|()| RoundReplies::default()));
     }
 }
 

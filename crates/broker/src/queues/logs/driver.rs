@@ -7,6 +7,7 @@ use std::time::Duration;
 use ::queues::{QueueAction, QueueSessionId};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use replication::process::spawn;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -14,7 +15,7 @@ use super::call::{RetryPause, ask, send};
 use super::ledger::IDLE_MAX;
 use super::protocol::{LeaderFault, LeaderReply, LeaderRequest};
 use super::service::skip_deleted;
-use super::{QueueLink, shutting_down};
+use super::{QueueLink, missed, shutting_down};
 use crate::Broker;
 
 const TICK_INTERVAL: Duration = Duration::from_secs(1);
@@ -128,7 +129,13 @@ async fn poll_events(broker: &Arc<Broker>, link: &QueueLink, opened: &Notify) {
         match answer.map(|answer| answer.reply) {
             Ok(LeaderReply::Events(events)) => {
                 pause = RetryPause::default();
-                link.update(|ledger| ledger.receive((session, after), events));
+                let undecided = link.update(|ledger| {
+                    ledger.receive((session, after), events);
+                    std::mem::take(&mut ledger.missed)
+                });
+                if !undecided.is_empty() {
+                    spawn(missed::decide(broker.clone(), undecided));
+                }
             }
             // An event that cannot be transferred would block the session for ever.
             Ok(LeaderReply::SessionEnded) | Err(LeaderFault::TooLarge { .. }) => {

@@ -111,11 +111,8 @@ impl DeadLetterForwarder<'_> {
             return Ok(false);
         }
         // A stale topology could lack the binding, and an unroutable letter is dropped.
-        broker.refresh_topology().await?;
-        let has_target = |queue: &Arc<QueueDefinition>| {
-            queue.dead_letter_target.is_some() || queue.delays_for.is_some()
-        };
-        let Some(queue) = self.definition().filter(has_target) else {
+        broker.confirm_topology().await?;
+        let Some(queue) = self.definition().filter(|queue| has_target(queue)) else {
             // The log will follow the topology.
             sleep(RETRY_PAUSE_MIN).await;
             return Ok(false);
@@ -210,6 +207,11 @@ impl DeadLetterForwarder<'_> {
         let is_same = find()?.id() == log.id;
         Ok(if is_same { outcomes } else { Vec::new() })
     }
+}
+
+/// Whether the queue's dead letters have a place to go.
+pub(super) fn has_target(queue: &QueueDefinition) -> bool {
+    queue.dead_letter_target.is_some() || queue.delays_for.is_some()
 }
 
 /// A record for a dead-letter topic, with the headers of KIP-1191.

@@ -15,6 +15,7 @@ use topology::QueueDefinition;
 
 use super::ANSWER_WAIT_MAX;
 use super::consumer::ConsumerInbox;
+use super::missed::MissedRecords;
 use super::protocol::LeaderFault;
 use super::records::check_size;
 use super::round::{LinkRound, operation_bytes};
@@ -31,6 +32,8 @@ const SETTLE_RUNS_MAX: usize = 1 << 17;
 /// Beyond this many bytes of unsent operations the link gives up its session.
 const BACKLOG_BYTES_MAX: usize = 64 << 20;
 
+const ENDED: &str = "this broker's session with the queue's log has ended; try again";
+
 #[derive(Debug)]
 pub(super) struct LinkLedger {
     partition: PartitionIndex,
@@ -44,6 +47,10 @@ pub(super) struct LinkLedger {
     pub(super) last_consumer: u64,
     /// The queues in which the session may hold messages, and when it last received one.
     pub(super) holding: BTreeMap<QueueNumber, Instant>,
+    /// The driver takes these to have them decided.
+    pub(super) missed: Vec<MissedRecords>,
+    /// How many sessions have ended.
+    pub(super) ended_sessions: u64,
     used: Instant,
     /// Why the last attempt failed.
     problem: Option<String>,
@@ -60,6 +67,8 @@ impl LinkLedger {
             consumers: BTreeMap::new(),
             last_consumer: 0,
             holding: BTreeMap::new(),
+            missed: Vec::new(),
+            ended_sessions: 0,
             used: Instant::now(),
             problem: None,
         }
@@ -271,7 +280,7 @@ impl LinkLedger {
                 _ => {}
             }
         }
-        round.complete(replies);
+        self.missed.extend(round.complete(replies));
     }
 
     /// Ends the session's consumers and fails its rounds. Unsent operations go to the next session.
@@ -280,7 +289,7 @@ impl LinkLedger {
             return;
         };
         for mut sent in session.rounds {
-            let reason = "this broker's session with the queue's log has ended; try again".into();
+            let reason = ENDED.into();
             sent.round.fail(failure(reason, sent.may_have_applied()));
             for one in &sent.round.operations {
                 if let QueueOperation::Detach(consumer) = &one.operation {
@@ -288,6 +297,8 @@ impl LinkLedger {
                 }
             }
         }
+        self.ended_sessions += 1;
+        self.fail_rounds(|round, _| round.is_pinned.then(|| failure(ENDED.into(), false)));
         // A consumer whose `Attach` is unsent attaches in the next session.
         self.consumers.retain(|_, inbox| {
             if inbox.session.is_some() {

@@ -17,6 +17,7 @@ use super::ledger::LinkLedger;
 use super::records::{LOG_BYTES_MAX, RecordMemory, check_size, record_bytes};
 use super::round::{OPERATION_BYTES, operation_bytes};
 use super::{QueueLogId, RoundTicket, driver, runtime_of, shutting_down};
+use crate::queues::transaction::leases_ended;
 use crate::{Broker, QueueError};
 
 /// It has a task and a session only while it is in use, so it may be kept.
@@ -91,12 +92,18 @@ impl QueueLink {
         })
     }
 
+    /// How many of its sessions have ended.
+    pub(crate) fn ended_sessions(&self) -> u64 {
+        self.ledger.lock().ended_sessions
+    }
+
     /// Adds records and operations that apply together or not at all. Returns the records' tickets, then the
-    /// operations'.
+    /// operations'. Given an earlier result of [`Self::ended_sessions`], they apply only in the session of that time.
     pub(crate) async fn transact(
         &self,
         enqueues: &[(Vec<Arc<QueueDefinition>>, &Publication)],
         operations: Vec<(Arc<QueueDefinition>, QueueOperation)>,
+        ended_sessions: Option<u64>,
     ) -> Result<Vec<RoundTicket>, QueueError> {
         let mut bytes = 0;
         let mut before: &[Arc<QueueDefinition>] = &[];
@@ -117,8 +124,12 @@ impl QueueLink {
         }
         let memory = RecordMemory::reserve(&self.memory, &self.broker_memory, bytes).await;
         let now = self.clock.now();
-        Ok(self.update(|ledger| {
+        self.update(|ledger| {
+            if ended_sessions.is_some_and(|ended| ended != ledger.ended_sessions) {
+                return Err(leases_ended());
+            }
             let round = ledger.round_for(bytes);
+            round.is_pinned |= ended_sessions.is_some();
             round.records.add_memory(memory);
             let mut tickets = Vec::new();
             for (queues, publication) in enqueues {
@@ -131,8 +142,8 @@ impl QueueLink {
             for (queue, operation) in operations {
                 tickets.push(round.push((queue.number, Some(&queue)), operation, needs_batch));
             }
-            tickets
-        }))
+            Ok(tickets)
+        })
     }
 
     /// Takes messages, and reports how many are still ready. Dropping the future returns them as unsent.

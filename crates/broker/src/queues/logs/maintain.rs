@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::queues::{QueueAction, QueueEngine, QueueOperation};
+use ::queues::{QueueAction, QueueEngine, QueueNumber, QueueOperation};
 use tokio::time::{Instant, sleep};
 
 use super::leader::{LedLog, time_between};
@@ -182,18 +182,31 @@ async fn follow_topology(led: &LedLog) {
 /// Deletes auto-delete and expired queues from the topology; `follow_topology` then removes them here.
 async fn delete_unused(led: &LedLog) {
     let broker = &led.served.broker;
+    let mut topology_changes = broker.topology_opened().await.applied();
     let mut changes = led.served.partition.group.attached_changes();
+    let has_target = |number: &QueueNumber| {
+        let queue = broker.topology(|topology| topology.queue_by_number(*number).cloned());
+        queue.is_some_and(|queue| forward::has_target(&queue))
+    };
     loop {
-        let unused = led.served.engine(|engine| {
-            // Dead letters are forwarded first.
-            let (mut unused, forwarding) = (engine.unused(), engine.to_forward());
-            unused.retain(|queue| !forwarding.contains(queue));
-            unused
-        });
-        let mut unused = unused.unwrap_or_default();
+        let found = (led.served).engine(|engine| (engine.unused(), engine.to_forward()));
+        let (mut unused, mut forwarding) = found.unwrap_or_default();
         unused.retain(|queue| !broker.topology(|topology| topology.was_deleted(*queue)));
+        forwarding.retain(|queue| unused.contains(queue));
+        // Dead letters are forwarded first, unless their target was removed: an unused queue takes no new settings.
+        if !forwarding.iter().all(has_target) {
+            if broker.confirm_topology().await.is_err() {
+                continue;
+            }
+            forwarding.retain(has_target);
+        }
+        unused.retain(|queue| !forwarding.contains(queue));
         if unused.is_empty() {
-            changed(&mut changes).await;
+            tokio::select! {
+                biased;
+                () = changed(&mut changes) => {}
+                () = changed(&mut topology_changes), if !forwarding.is_empty() => {}
+            }
         } else if let Err(error) = broker.delete_unused_queues(unused).await {
             tracing::debug!(%error, "unused queues are not deleted, retrying");
             sleep(RETRY_PAUSE).await;

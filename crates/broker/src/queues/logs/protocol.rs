@@ -32,6 +32,8 @@ pub(super) enum QueueCall {
     Log(QueueLogId, LeaderRequest),
     /// A direct reply for a connection of the called broker: its replica, start and number, and the channel.
     Reply((ReplicaId, u64, u64), u16),
+    /// Waits briefly until the called broker has applied this version of the topology.
+    AwaitTopology(u64),
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

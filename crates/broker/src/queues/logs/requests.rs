@@ -8,7 +8,7 @@ use ::queues::{
     QueueSessionId, Settlement,
 };
 use model::batch::Record;
-use model::{Offset, PartitionIndex, Timestamp};
+use model::{Offset, PartitionIndex, ReplicaId, Timestamp};
 use replication::ServiceMessage;
 use tokio::time::Instant;
 use topology::{AmqpMessage, ConnectionOwner};
@@ -19,6 +19,7 @@ use super::protocol::{
     LeaderAnswer, LeaderFault, LeaderReply, LeaderRequest, QueueCall, decode_answer, encode_head,
 };
 use super::{LogPoint, QueueLogId};
+use crate::queues::freshness::SPREAD_WAIT_MAX;
 use crate::{Broker, QueueError};
 
 /// The most runs or queues in one request.
@@ -201,6 +202,18 @@ impl Broker {
         match answer.reply {
             LeaderReply::Offset(offset) => Ok(offset),
             _ => Err(malformed()),
+        }
+    }
+
+    /// Waits until another broker has applied this version of the topology, or the call has failed.
+    pub(crate) async fn await_topology_at(&self, other: ReplicaId, version: u64) {
+        let message = ServiceMessage {
+            head: encode_head(&QueueCall::AwaitTopology(version)),
+            bodies: Vec::new(),
+        };
+        let queued = (self.replication).call_service(other, message, SPREAD_WAIT_MAX);
+        if let Ok(replied) = queued.await {
+            let _ = replied.await;
         }
     }
 

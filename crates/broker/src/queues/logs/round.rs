@@ -13,6 +13,7 @@ use model::{Offset, PartitionIndex, Timestamp};
 use tokio::time::Instant;
 use topology::{Publication, QueueDefinition, QueueStorage};
 
+use super::missed::MissedRecords;
 use super::records::{BATCH_BYTES_MAX, RecordDraft};
 use super::ticket::{RoundReplies, RoundTicket, TicketOutcome, TicketPosition};
 use crate::QueueError;
@@ -32,6 +33,8 @@ pub(super) struct LinkRound {
     pub(super) created: Instant,
     /// Whether operations may still be added.
     pub(super) is_open: bool,
+    /// Whether it has a transaction that must not pass to the next session.
+    pub(super) is_pinned: bool,
     pub(super) operations: Vec<RoundOperation>,
     pub(super) records: RecordDraft,
     /// The records, once the round is sealed.
@@ -68,6 +71,7 @@ impl LinkRound {
             outcome: Arc::default(),
             created,
             is_open: true,
+            is_pinned: false,
             operations: Vec::new(),
             records: RecordDraft::default(),
             batch: None,
@@ -202,9 +206,10 @@ impl LinkRound {
         !self.outcome.is_done() || self.operations.iter().any(RoundOperation::is_lasting)
     }
 
-    /// Gives the tickets their replies, one per operation.
-    pub(super) fn complete(self, replies: Vec<OperationReply>) {
+    /// Gives the tickets their replies, one per operation. Returns the records that still need a verdict.
+    pub(super) fn complete(self, replies: Vec<OperationReply>) -> Vec<MissedRecords> {
         let mut outcome = RoundReplies::default();
+        let mut missed = Vec::new();
         for (one, reply) in self.operations.iter().zip(replies) {
             let reply = match (reply, &self.no_space) {
                 (OperationReply::Skipped, Some(reason)) if one.needs_batch => {
@@ -220,9 +225,20 @@ impl LinkRound {
                 outcome.refused.resize(outcome.refused.len().max(end), None);
                 outcome.refused[first + accepted..end].fill(Some(Arc::new(error)));
             }
+            if let QueueOperation::Enqueue(run) = &one.operation
+                && let Ok(OperationReply::Refused(OperationRefusal::UnknownQueue)) = &reply
+                && let Some(used) = self.queues.get(&one.queue)
+                && let Some(queue) = used.definition.clone()
+            {
+                let verdict = Arc::new(TicketOutcome::default());
+                let records = run.first..run.first + run.count;
+                outcome.missed.push((records, verdict.clone()));
+                missed.push(MissedRecords { queue, verdict });
+            }
             outcome.replies.push(reply);
         }
         self.outcome.finish(Ok(outcome));
+        missed
     }
 
     /// How many leading records of a run were stored, and why the others were not.

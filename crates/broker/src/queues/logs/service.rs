@@ -22,6 +22,7 @@ use super::protocol::{
     encode_answer,
 };
 use super::{QueueLogId, QueueLogKey, runtime_of};
+use crate::queues::freshness::SPREAD_WAIT_MAX;
 use crate::{Broker, Destination, ProduceBatchError};
 
 struct QueuePeerService(Weak<Broker>);
@@ -53,6 +54,9 @@ impl PeerService for QueuePeerService {
                 let answer = deliver(&broker, to, channel, bodies);
                 return reply.send(encode_answer(answer));
             }
+            Some(QueueCall::AwaitTopology(version)) => {
+                return answer_once_applied(broker, version, reply);
+            }
             None => return reply.send(encode_answer(Err(LeaderFault::malformed()))),
         };
         let Some(runtime) = runtime_of(&broker, &log) else {
@@ -77,6 +81,17 @@ impl PeerService for QueuePeerService {
             reply.send(encode_answer(answering.await));
         });
     }
+}
+
+fn answer_once_applied(broker: Arc<Broker>, version: u64, reply: ServiceReply) {
+    let Some(runtime) = broker.queue_logs.runtime.get().cloned() else {
+        return;
+    };
+    spawn_on(&runtime, async move {
+        if broker.await_topology(version, SPREAD_WAIT_MAX).await {
+            reply.send(encode_answer(Ok(LeaderReply::Done.into())));
+        }
+    });
 }
 
 fn deliver(
@@ -207,9 +222,7 @@ async fn append(served: ServedLog, batch: Batch) -> LeaderResult {
         } => LeaderFault::TooLarge { bytes, limit },
         ProduceBatchError::Invalid { .. }
         | ProduceBatchError::Refused(_)
-        | ProduceBatchError::InternalTopic => {
-            LeaderFault::Refused(reason)
-        }
+        | ProduceBatchError::InternalTopic => LeaderFault::Refused(reason),
         ProduceBatchError::Partition(_) | ProduceBatchError::NotCreated { .. } => {
             LeaderFault::Unavailable(reason)
         }

@@ -312,6 +312,19 @@ fn an_ended_session_fails_what_was_sent_and_passes_the_rest_on() {
 }
 
 #[test]
+fn an_unsent_transaction_does_not_pass_to_the_next_session() {
+    let mut bench = LinkBench::holding(1);
+    let unsent = bench.publish();
+    bench.ledger.round_for(0).is_pinned = true;
+    let (session, _) = bench.ledger.poll_position().unwrap();
+    bench.command(QueueAction::End(session));
+    bench.drain();
+    let stored = unsent.stored();
+    assert!(matches!(stored, Err(QueueError::Unavailable { .. })));
+    assert_eq!(bench.counts().ready, 1);
+}
+
+#[test]
 fn a_dropped_consumer_and_a_dropped_take_return_their_messages() {
     let mut bench = LinkBench::holding(0);
     let consumer = bench.attach(1);

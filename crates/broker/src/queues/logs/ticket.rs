@@ -7,6 +7,7 @@ use ::queues::{LeaseFault, MessageId, MessageRun, OperationReply};
 use tokio::sync::Notify;
 
 use crate::QueueError;
+use crate::queues::transaction::leases_ended;
 
 /// The outcome of one operation or record. Dropping it does not cancel anything.
 #[derive(Clone, Debug)]
@@ -40,6 +41,8 @@ pub(super) struct RoundReplies {
     pub(super) replies: Vec<Result<OperationReply, QueueError>>,
     /// Why a record was not stored, by its index. Empty if all were.
     pub(super) refused: Vec<Option<Arc<QueueError>>>,
+    /// The records that have met a deleted queue, and whether they count as stored, which is decided later.
+    pub(super) missed: Vec<(Range<u32>, Arc<TicketOutcome>)>,
 }
 
 impl TicketOutcome {
@@ -84,10 +87,31 @@ impl RoundTicket {
     /// Waits for the outcome. Cancel-safe.
     pub(crate) async fn wait(&self) {
         self.outcome.wait().await;
+        while let Some(verdict) = self.pending_verdict() {
+            verdict.wait().await;
+        }
     }
 
     pub(crate) fn is_done(&self) -> bool {
-        self.outcome.is_done()
+        self.outcome.is_done() && self.pending_verdict().is_none()
+    }
+
+    fn pending_verdict(&self) -> Option<&TicketOutcome> {
+        self.verdicts().find(|verdict| !verdict.is_done())
+    }
+
+    /// One for each deleted queue that the record has met.
+    fn verdicts(&self) -> impl Iterator<Item = &TicketOutcome> {
+        let missed = match self.outcome.result.get() {
+            Some(Ok(replies)) => replies.missed.as_slice(),
+            _ => &[],
+        };
+        missed
+            .iter()
+            .filter_map(move |(records, verdict)| match self.position {
+                TicketPosition::Record(index) if records.contains(&index) => Some(&**verdict),
+                _ => None,
+            })
     }
 
     /// The reply to an operation, once done.
@@ -115,12 +139,18 @@ impl RoundTicket {
         }
     }
 
-    /// Whether a record was stored, or an operation of a transaction applied, once done. A record for a deleted queue
-    /// counts as stored.
+    /// Whether a record was stored, or a settlement of a transaction applied, once done. A deleted queue fails only a
+    /// record, and only if its name has a newer queue.
     pub(crate) fn stored(&self) -> Result<(), QueueError> {
         let TicketPosition::Record(index) = self.position else {
-            return self.reply().map(drop);
+            return match self.reply()? {
+                OperationReply::Settled(faults) if !faults.is_empty() => Err(leases_ended()),
+                _ => Ok(()),
+            };
         };
+        for verdict in self.verdicts() {
+            verdict.replies()?;
+        }
         match self.outcome.replies()?.refused.get(index as usize) {
             Some(Some(error)) => Err(QueueError::clone(error)),
             _ => Ok(()),
