@@ -68,6 +68,11 @@ impl GroupShared {
     /// id until the log is purged up to it, even across a restart.
     pub(crate) fn advance_snapshot(&self) -> Result<Option<RaftLogId>, CheckpointError> {
         if let Some(newer) = self.newer_snapshot()? {
+            // An attached machine refers to records. After a power cut it must not lack the commands that freed them.
+            let applied = self.applied.read().position.next();
+            if self.has_attached() && self.log.ends().durable_index < applied {
+                self.log.sync()?;
+            }
             self.keep_snapshot(newer)?;
         }
         let last = self.snapshot.lock().as_ref().and_then(|s| s.position.last);

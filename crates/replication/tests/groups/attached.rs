@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
 use model::batch::BatchHeader;
-use model::{Offset, Timestamp};
+use model::{Durability, Offset, Timestamp};
 use replication::{AttachedMachine, LogGroup, ProposeError};
 use segment_log::LogSettings;
 use segment_log::disk::SimulatedDisk;
@@ -174,6 +174,36 @@ async fn the_machine_holds_the_log_start_through_hibernation_and_restarts() {
     assert_eq!(set_log_start(&group, 60).await, 60);
     drop(group);
     process.stop().await;
+}
+
+#[tokio::test]
+async fn after_a_power_cut_the_machine_needs_no_purged_record() {
+    let settings = LogSettings {
+        durability: Durability::PageCache,
+        ..small_segments()
+    };
+    // The counts vary where in its segment the last command lies.
+    for count in 60..68 {
+        let disk = SimulatedDisk::new(count);
+        let process = Process::start(disk.mount());
+        let group = process.serve(&settings).await;
+        run(&group, b'f', 1).await;
+        claim(&group, "value", count as usize).await;
+        let last = *group.log().segment_bases().last().unwrap();
+        until(|| group.log().checkpoints().unwrap().contains(&last)).await;
+        run(&group, b'f', 0).await;
+        assert_eq!(set_log_start(&group, count).await, count);
+        until(|| group.log().ends().first_offset > Offset::new(30)).await;
+        drop(group);
+        disk.crash();
+        process.vanish().await;
+
+        let process = Process::start(disk.mount());
+        let group = process.serve(&settings).await;
+        assert_eq!(state(&group).unwrap().floor, 0, "after {count} batches");
+        drop(group);
+        process.stop().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
