@@ -35,6 +35,11 @@ impl EngineSession {
         self.outbox.push_back(Arc::new(event));
     }
 
+    /// The number of the last event.
+    pub(crate) fn last_event(&self) -> u64 {
+        self.events_seen.saturating_add(self.outbox.len() as u64)
+    }
+
     /// Drops the events up to this number.
     pub(crate) fn acknowledge(&mut self, seen: u64) {
         while self.events_seen < seen && self.outbox.pop_front().is_some() {

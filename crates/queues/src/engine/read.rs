@@ -30,6 +30,12 @@ impl QueueEngine {
         open.map(|session| session.id).collect()
     }
 
+    /// Whether the session is open, and has had this round and this event. A log that lost entries may lack them.
+    pub fn has_reached(&self, session: QueueSessionId, round: u64, event: u64) -> bool {
+        let session = self.session(session);
+        session.is_some_and(|session| session.sequence >= round && session.last_event() >= event)
+    }
+
     /// At most `most` events from number `after + 1` on, or `None` if the session is not open. The list is empty if the
     /// session has already reported that event as seen.
     pub fn events(

@@ -123,6 +123,7 @@ async fn poll_events(broker: &Arc<Broker>, link: &QueueLink, opened: &Notify) {
         let request = LeaderRequest::Poll {
             session,
             after,
+            applied: link.update(|ledger| ledger.last_applied()),
             wait: POLL_WAIT,
         };
         let answer = send(broker, &link.log, request, None).await.await;

@@ -218,6 +218,11 @@ impl LinkLedger {
         Some((session.id, session.events_seen))
     }
 
+    /// The session's last round that is known to be applied.
+    pub(super) fn last_applied(&self) -> u64 {
+        self.session.as_ref().map_or(0, |it| it.last_applied)
+    }
+
     /// Handles the events that follow a poll position.
     pub(super) fn receive(&mut self, polled: (QueueSessionId, u64), events: Vec<SessionEvent>) {
         if self.poll_position() != Some(polled) || events.is_empty() {

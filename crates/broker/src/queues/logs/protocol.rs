@@ -44,6 +44,8 @@ pub(super) enum LeaderRequest {
     Poll {
         session: QueueSessionId,
         after: u64,
+        /// The last round that the sender knows to be applied.
+        applied: u64,
         wait: Duration,
     },
     Read {

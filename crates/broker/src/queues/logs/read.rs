@@ -32,9 +32,13 @@ impl ServedLog {
         self,
         session: QueueSessionId,
         after: u64,
+        applied: u64,
         wait: Duration,
     ) -> LeaderResult {
         self.lead().heard(session);
+        if self.has_lost(session, applied, after).await? {
+            return Ok(LeaderReply::SessionEnded.into());
+        }
         let look = || (self.engine(|engine| engine.events(session, after, EVENTS_MAX))).flatten();
         let is_ready = |events: &Option<Vec<_>>| events.as_ref().is_none_or(|it| !it.is_empty());
         let mut events = self.wait_until(wait, look, is_ready).await?;
@@ -53,6 +57,23 @@ impl ServedLog {
         let count = fitting.count().max(1);
         events.truncate(count);
         Ok(LeaderReply::Events(events).into())
+    }
+
+    /// Whether the session has ended, or the log has lost a round or an event that its link knows of, as a power cut can
+    /// cause without syncs. The link cannot continue that session.
+    pub(super) async fn has_lost(
+        &self,
+        session: QueueSessionId,
+        round: u64,
+        event: u64,
+    ) -> Result<bool, LeaderFault> {
+        let lacks =
+            || self.engine(|engine| engine.has_reached(session, round, event)) != Some(true);
+        if !lacks() {
+            return Ok(false);
+        }
+        self.confirm().await?;
+        Ok(lacks())
     }
 
     pub(super) async fn takeable(

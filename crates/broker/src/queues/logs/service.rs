@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use ::queues::{QueueAction, QueueOperation};
+use ::queues::{ActionOutcome, QueueAction, QueueOperation};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use model::batch::{Batch, InvalidBatch};
@@ -133,8 +133,9 @@ pub(super) async fn begin(
         LeaderRequest::Poll {
             session,
             after,
+            applied,
             wait,
-        } => served.poll(session, after, wait).boxed(),
+        } => served.poll(session, after, applied, wait).boxed(),
         LeaderRequest::Read {
             queue,
             runs,
@@ -172,6 +173,13 @@ async fn command(
         QueueAction::Open(session) => led.heard(*session),
         QueueAction::Round(round) => led.heard(round.session),
         _ => {}
+    }
+    if let QueueAction::Round(round) = &action
+        && served.has_lost(round.session, 0, round.events_seen).await?
+    {
+        // Its replies would get the number of an event that the link has seen.
+        let ended = LeaderReply::Outcome(ActionOutcome::SessionEnded);
+        return Ok(Box::pin(async move { Ok(ended.into()) }));
     }
     skip_deleted(&served.broker, &mut action);
     let outcome = led.propose(batch, action).await?;

@@ -27,6 +27,8 @@ pub(super) struct LinkSession {
     opening: SendState,
     pub(super) rounds: VecDeque<SentRound>,
     last_sequence: u64,
+    /// The last round that is known to be applied.
+    pub(super) last_applied: u64,
     /// Counts the restarts of sending, so that one failure of several rounds causes one.
     pass: u64,
     pub(super) events_seen: u64,
@@ -77,6 +79,7 @@ impl LinkSession {
             opening: SendState::Due,
             rounds: VecDeque::new(),
             last_sequence: 0,
+            last_applied: 0,
             pass: 0,
             events_seen: 0,
             unacknowledged: 0,
@@ -153,6 +156,7 @@ impl LinkSession {
     /// Notes that an attempt was applied, and so all rounds before it.
     pub(super) fn applied(&mut self, tag: AttemptTag) {
         self.opening = SendState::Applied;
+        self.last_applied = self.last_applied.max(tag.sequence.unwrap_or(0));
         let is_earlier = |sent: &SentRound| Some(sent.sequence) <= tag.sequence;
         for sent in self.rounds.iter_mut().filter(|sent| is_earlier(sent)) {
             sent.state = SendState::Applied;
@@ -202,6 +206,7 @@ impl LinkSession {
         sequence: u64,
         replies: &mut Vec<OperationReply>,
     ) -> Option<LinkRound> {
+        self.last_applied = self.last_applied.max(sequence);
         // Earlier rounds that are still here have no operations.
         self.rounds.retain(|sent| sent.sequence >= sequence);
         let sent = self.rounds.pop_front_if(|sent| sent.sequence == sequence)?;

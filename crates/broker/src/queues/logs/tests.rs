@@ -138,7 +138,12 @@ impl LinkBench {
 
     fn poll(&mut self) {
         if let Some((session, after)) = self.ledger.poll_position() {
-            match self.engine.events(session, after, 100) {
+            let is_intact = (self.engine).has_reached(session, self.ledger.last_applied(), after);
+            match self
+                .engine
+                .events(session, after, 100)
+                .filter(|_| is_intact)
+            {
                 Some(events) => self.ledger.receive((session, after), events),
                 None => self.ledger.lose_session(session),
             }
@@ -322,6 +327,26 @@ fn an_unsent_transaction_does_not_pass_to_the_next_session() {
     let stored = unsent.stored();
     assert!(matches!(stored, Err(QueueError::Unavailable { .. })));
     assert_eq!(bench.counts().ready, 1);
+}
+
+#[test]
+fn a_log_that_has_lost_an_applied_round_gets_a_new_session() {
+    for sees_replies in [false, true] {
+        let mut bench = LinkBench::holding(0);
+        let before = (bench.engine.clone(), bench.end);
+        bench.publish();
+        let attempt = bench.next().unwrap();
+        let outcome = bench.apply(&attempt);
+        bench.ledger.answered(attempt.tag, Ok(outcome));
+        if sees_replies {
+            bench.poll();
+        }
+        (bench.engine, bench.end) = before;
+        let published = bench.publish();
+        bench.drain();
+        published.stored().unwrap();
+        assert_eq!((bench.sessions, bench.counts().ready), (2, 1));
+    }
 }
 
 #[test]
