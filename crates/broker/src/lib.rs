@@ -96,7 +96,8 @@ pub use produce::{
 pub use queues::{
     DeadLetter, MESSAGE_BYTES_MAX, MessageLease, PublishTicket, QueueConnection,
     QueueConnectionDetails, QueueConnectionEvent, QueueDelivery, QueueFigures, QueueStatus,
-    QueueSubscription, SettleTicket, StreamCursor, StreamStart, TakeMessages, TakenMessages,
+    QueueSubscription, SessionLosses, SettleTicket, StreamCursor, StreamStart, TakeMessages,
+    TakenMessages,
 };
 pub use readiness::{NotReady, NotReadyReason, Readiness};
 pub use security::{

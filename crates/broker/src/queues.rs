@@ -43,7 +43,7 @@ use publish::DiskAlarm;
 
 pub use connections::{QueueConnection, QueueConnectionDetails, QueueConnectionEvent};
 pub(crate) use enable::TopologyGroup;
-pub use logs::{DeadLetter, QueueFigures};
+pub use logs::{DeadLetter, QueueFigures, SessionLosses};
 pub(crate) use logs::{QueueLogs, run_logs};
 pub(crate) use machine::QueueMachine;
 pub(crate) use orphans::run_topology;

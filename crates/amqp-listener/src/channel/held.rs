@@ -9,7 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_wire::ShortText;
-use broker::{Broker, MessageLease, QueueDefinition, QueueError, SettleTicket, Settlement};
+use broker::{
+    Broker, MessageLease, QueueDefinition, QueueError, SessionLosses, SettleTicket, Settlement,
+};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -50,6 +52,7 @@ pub(super) struct HeldDelivery {
 
 pub(super) struct HeldDeliveries {
     client: Arc<AmqpClient>,
+    losses: SessionLosses,
     last_tag: u64,
     unacked: BTreeMap<u64, HeldDelivery>,
     /// Deliveries without acknowledgement. They are accepted once the socket has taken them.
@@ -65,6 +68,7 @@ pub(super) struct HeldDeliveries {
 impl HeldDeliveries {
     pub(super) fn new(client: Arc<AmqpClient>) -> Self {
         Self {
+            losses: client.broker().session_losses(),
             client,
             last_tag: 0,
             unacked: BTreeMap::new(),
@@ -202,7 +206,7 @@ impl HeldDeliveries {
     }
 
     /// Waits until the oldest delivery times out, and returns its source. Meanwhile accepts what is written, and
-    /// watches the submitted settlements. Cancel safe.
+    /// watches the submitted settlements. Fails if a delivery's session is lost. Cancel safe.
     pub(super) async fn next_timeout(
         &mut self,
         channel: u16,
@@ -213,6 +217,7 @@ impl HeldDeliveries {
             let unwritten = self.unwritten.front().filter(|_| !output.is_closed());
             let unwritten = unwritten.map(|first| first.end);
             let oldest = self.unacked.range(self.first_timed_tag..).next();
+            let holds_any = !self.unacked.is_empty() || !self.uncommitted.is_empty();
             let timed_out = async move {
                 let Some((tag, delivery)) = oldest else {
                     return pending().await;
@@ -223,6 +228,7 @@ impl HeldDeliveries {
             tokio::select! {
                 Some(applied) = self.submitted.next() => applied?,
                 () = output.written_up_to(channel, unwritten.unwrap_or_default()), if unwritten.is_some() => {}
+                () = self.losses.next(), if holds_any => self.check_sessions()?,
                 (tag, source) = timed_out => {
                     self.first_timed_tag = tag + 1;
                     if let Some(source) = source {
@@ -230,6 +236,19 @@ impl HeldDeliveries {
                     }
                 }
             }
+        }
+    }
+
+    /// Only the end of the connection tells a client that its deliveries go to others.
+    fn check_sessions(&self) -> Result<(), QueueError> {
+        let has_ended = |held: &HeldDelivery| {
+            let (queue, since) = (&held.source.queue, held.since);
+            (held.lease).is_some_and(|lease| self.losses.has_ended(queue, lease.partition, since))
+        };
+        let uncommitted = self.uncommitted.iter().map(|(_, held, _)| held);
+        match self.unacked.values().chain(uncommitted).any(has_ended) {
+            true => Err(QueueError::SessionLost),
+            false => Ok(()),
         }
     }
 

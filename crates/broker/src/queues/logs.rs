@@ -19,6 +19,7 @@ mod forward;
 mod leader;
 mod ledger;
 mod link;
+mod losses;
 mod maintain;
 mod missed;
 mod mover;
@@ -50,6 +51,7 @@ use topology::{QueueDefinition, QueueStorage};
 pub(crate) use consumer::{ConsumerEvent, LinkConsumer};
 pub use figures::QueueFigures;
 pub(crate) use link::QueueLink;
+pub use losses::SessionLosses;
 pub(crate) use protocol::LogPoint;
 pub use requests::DeadLetter;
 pub(crate) use requests::LeasedRecords;
@@ -93,6 +95,7 @@ pub(crate) struct QueueLogs {
     closing: watch::Sender<bool>,
     /// The serial of the last session.
     sessions: AtomicU64,
+    losses: losses::SessionLossTable,
     appenders: append::TopicAppenders,
     led: Mutex<BTreeMap<QueueLogKey, Arc<leader::LedLog>>>,
     turns: service::ProposalTurns,

@@ -20,8 +20,9 @@ use crate::Broker;
 
 const TICK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a poll waits for events. Each poll shows the leader that the session lives.
-const POLL_WAIT: Duration = Duration::from_secs(2);
+/// How long a poll waits for events. Each poll shows the leader that the session lives. An outage may begin two
+/// waits after the last answered poll was sent, which shortens what `UNHEARD_MAX` leaves for a failover.
+const POLL_WAIT: Duration = Duration::from_secs(1);
 
 /// How long a shutdown waits for operations in flight, and then for the session's end.
 const CLOSE_STEP_WAIT_MAX: Duration = Duration::from_millis(500);
@@ -56,6 +57,8 @@ pub(super) async fn run(broker: Arc<Broker>, link: Arc<QueueLink>) {
                 ledger.topic_deleted();
             }
             ledger.is_running = false;
+            // Clients learn of a shutdown or a deletion in other ways.
+            ledger.holding.clear();
             ledger.reset(&shutting_down())
         }),
     };
@@ -114,6 +117,7 @@ async fn send_rounds(broker: &Arc<Broker>, link: &QueueLink, opened: &Notify) {
 /// Reads the session's outbox from whichever broker leads. Returns if the topic is deleted.
 async fn poll_events(broker: &Arc<Broker>, link: &QueueLink, opened: &Notify) {
     let mut pause = RetryPause::default();
+    let mut wait = POLL_WAIT;
     loop {
         let Some((session, after)) = link.update(|ledger| ledger.poll_position()) else {
             // The sender runs in the same task, so it cannot notify in between.
@@ -124,13 +128,17 @@ async fn poll_events(broker: &Arc<Broker>, link: &QueueLink, opened: &Notify) {
             session,
             after,
             applied: link.update(|ledger| ledger.last_applied()),
-            wait: POLL_WAIT,
+            wait,
         };
+        let sent = Instant::now();
         let answer = send(broker, &link.log, request, None).await.await;
+        // After a failure the next leader answers at once, so that the link keeps its session.
+        wait = answer.as_ref().map_or(Duration::ZERO, |_| POLL_WAIT);
         match answer.map(|answer| answer.reply) {
             Ok(LeaderReply::Events(events)) => {
                 pause = RetryPause::default();
                 let undecided = link.update(|ledger| {
+                    ledger.heard(session, sent);
                     ledger.receive((session, after), events);
                     std::mem::take(&mut ledger.missed)
                 });
@@ -140,7 +148,7 @@ async fn poll_events(broker: &Arc<Broker>, link: &QueueLink, opened: &Notify) {
             }
             // An event that cannot be transferred would block the session for ever.
             Ok(LeaderReply::SessionEnded) | Err(LeaderFault::TooLarge { .. }) => {
-                tracing::warn!(topic = %link.log.topic, partition = %link.log.partition, "queue session lost, cancelling its consumers");
+                log_loss(link);
                 link.update(|ledger| ledger.lose_session(session));
             }
             Err(LeaderFault::TopicDeleted) => return,
@@ -149,10 +157,17 @@ async fn poll_events(broker: &Arc<Broker>, link: &QueueLink, opened: &Notify) {
     }
 }
 
+fn log_loss(link: &QueueLink) {
+    tracing::warn!(topic = %link.log.topic, partition = %link.log.partition, "queue session lost, cancelling its consumers");
+}
+
 /// Returns the session to end. The check and the reset share one lock, so no operation is left without a driver.
 async fn tick_until_idle(link: &QueueLink) -> Option<QueueSessionId> {
     loop {
         sleep(TICK_INTERVAL).await;
+        if link.update(|ledger| ledger.fence(Instant::now())) {
+            log_loss(link);
+        }
         let stopped = link.update(|ledger| {
             ledger.tick(Instant::now()).then(|| {
                 ledger.is_running = false;

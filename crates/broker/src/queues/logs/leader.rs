@@ -25,7 +25,7 @@ use crate::{Broker, Explain, PartitionError};
 const QUORUM_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// A session that sends nothing for this long is ended.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
+pub(super) const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// A longer gap between two checks of the sessions means that this process was paused.
 const CHECK_GAP_MAX: Duration = Duration::from_secs(3);

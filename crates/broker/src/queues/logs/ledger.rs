@@ -16,6 +16,7 @@ use topology::QueueDefinition;
 use super::ANSWER_WAIT_MAX;
 use super::consumer::ConsumerInbox;
 use super::missed::MissedRecords;
+use super::leader::SILENCE_MAX;
 use super::protocol::LeaderFault;
 use super::records::check_size;
 use super::round::{LinkRound, operation_bytes};
@@ -25,6 +26,9 @@ use crate::QueueError;
 
 /// How long a link stays open without a consumer, an operation or a held message.
 pub(super) const IDLE_MAX: Duration = Duration::from_secs(30);
+
+/// How long a session with consumers or leases may go unanswered. The margin covers a tick, and notifying the clients.
+pub(super) const UNHEARD_MAX: Duration = SILENCE_MAX.saturating_sub(Duration::from_secs(2));
 
 /// A longer `Settle` is split.
 const SETTLE_RUNS_MAX: usize = 1 << 17;
@@ -41,6 +45,8 @@ pub(super) struct LinkLedger {
     pub(super) is_running: bool,
     /// Whether the driver may have something new to send.
     pub(super) has_news: bool,
+    /// Whether a session that may have held messages was lost, and the clients are not notified yet.
+    pub(super) has_lost_leases: bool,
     waiting: VecDeque<LinkRound>,
     session: Option<LinkSession>,
     pub(super) consumers: BTreeMap<ConsumerNumber, ConsumerInbox>,
@@ -62,6 +68,7 @@ impl LinkLedger {
             partition,
             is_running: false,
             has_news: false,
+            has_lost_leases: false,
             waiting: VecDeque::new(),
             session: None,
             consumers: BTreeMap::new(),
@@ -311,8 +318,30 @@ impl LinkLedger {
             }
             !(inbox.is_leaving && inbox.session.is_some())
         });
+        self.has_lost_leases |= !self.holding.is_empty();
         self.holding.clear();
         self.has_news = true;
+    }
+
+    /// Notes that a leader has answered a poll that was sent at `sent`.
+    pub(super) fn heard(&mut self, id: QueueSessionId, sent: Instant) {
+        if let Some(session) = self.session.as_mut().filter(|it| it.id == id) {
+            session.heard = session.heard.max(sent);
+        }
+    }
+
+    /// Gives up a session with consumers or leases before its leader can end it and pass them on. Returns whether it did.
+    pub(super) fn fence(&mut self, now: Instant) -> bool {
+        let is_unheard = |it: &&LinkSession| now >= it.heard + UNHEARD_MAX;
+        let Some(id) = self.session.as_ref().filter(is_unheard).map(|it| it.id) else {
+            return false;
+        };
+        let is_attached = |inbox: &ConsumerInbox| inbox.session == Some(id) && inbox.end.is_none();
+        let is_needed = !self.holding.is_empty() || self.consumers.values().any(is_attached);
+        if is_needed {
+            self.lose_session(id);
+        }
+        is_needed
     }
 
     /// Fails what has waited too long. Called every second; returns whether the link is idle.

@@ -14,6 +14,7 @@ use tokio::sync::Notify;
 use topology::{Publication, QueueDefinition};
 
 use super::ledger::LinkLedger;
+use super::losses::SessionLossTable;
 use super::records::{LOG_BYTES_MAX, RecordMemory, check_size, record_bytes};
 use super::round::{OPERATION_BYTES, operation_bytes};
 use super::{QueueLogId, RoundTicket, driver, runtime_of, shutting_down};
@@ -29,6 +30,7 @@ pub(crate) struct QueueLink {
     memory: ByteBudget,
     broker_memory: ByteBudget,
     clock: Arc<dyn Clock>,
+    losses: SessionLossTable,
     broker: Weak<Broker>,
     this: Weak<Self>,
 }
@@ -42,6 +44,7 @@ impl QueueLink {
             memory: ByteBudget::new(LOG_BYTES_MAX),
             broker_memory: broker.produce_budget.clone(),
             clock: broker.clock.clone(),
+            losses: broker.queue_logs.losses.clone(),
             broker: Arc::downgrade(broker),
             this: this.clone(),
         })
@@ -178,6 +181,9 @@ impl QueueLink {
     pub(super) fn update<R>(&self, change: impl FnOnce(&mut LinkLedger) -> R) -> R {
         let mut ledger = self.ledger.lock();
         let result = change(&mut ledger);
+        if std::mem::take(&mut ledger.has_lost_leases) {
+            self.losses.record(&self.log);
+        }
         if std::mem::take(&mut ledger.has_news) {
             let was_running = std::mem::replace(&mut ledger.is_running, true);
             drop(ledger);

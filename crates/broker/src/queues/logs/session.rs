@@ -11,6 +11,7 @@ use ::queues::{
 };
 use model::PartitionIndex;
 use model::batch::Batch;
+use tokio::time::Instant;
 
 use super::protocol::LeaderFault;
 use super::round::{LinkRound, configure};
@@ -33,6 +34,8 @@ pub(super) struct LinkSession {
     pass: u64,
     pub(super) events_seen: u64,
     unacknowledged: usize,
+    /// When the last request that a leader has answered was sent. No leader counts silence from an earlier time.
+    pub(super) heard: Instant,
     /// The revisions that recent rounds have configured.
     pub(super) configured: BTreeMap<QueueNumber, u64>,
 }
@@ -70,6 +73,7 @@ pub(super) struct AttemptTag {
     /// `None` for `Open`.
     sequence: Option<u64>,
     pub(super) has_batch: bool,
+    sent: Instant,
 }
 
 impl LinkSession {
@@ -83,6 +87,7 @@ impl LinkSession {
             pass: 0,
             events_seen: 0,
             unacknowledged: 0,
+            heard: Instant::now(),
             configured: BTreeMap::new(),
         }
     }
@@ -131,6 +136,7 @@ impl LinkSession {
             pass: self.pass,
             sequence: None,
             has_batch: false,
+            sent: Instant::now(),
         };
         if self.opening == SendState::Due {
             self.opening = SendState::Sent;
@@ -156,6 +162,7 @@ impl LinkSession {
     /// Notes that an attempt was applied, and so all rounds before it.
     pub(super) fn applied(&mut self, tag: AttemptTag) {
         self.opening = SendState::Applied;
+        self.heard = self.heard.max(tag.sent);
         self.last_applied = self.last_applied.max(tag.sequence.unwrap_or(0));
         let is_earlier = |sent: &SentRound| Some(sent.sequence) <= tag.sequence;
         for sent in self.rounds.iter_mut().filter(|sent| is_earlier(sent)) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use broker::{LeaseTerm, QueueError, QueueStorage, Settlement};
 use model::name::QUEUE_LOGS_TOPIC;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::stage::Stage;
 use crate::harness::{PATIENCE, numbered};
@@ -84,14 +84,17 @@ async fn a_broker_that_is_cut_off_loses_its_session_and_a_silent_consumer_elsewh
     let kept = other.take(1, LeaseTerm::Session).await;
     let mut subscription = lost.subscribe(1).await;
     let held = receive(&mut subscription, 1).await;
+    let (losses, since) = (stage.broker(first).session_losses(), Instant::now());
     stage.cut_off(first);
     let again = other.take(2, LeaseTerm::Session).await;
     assert_eq!((bodies(&again), again[0].failures), (bodies(&held), 1));
     other.settle(&kept, Settlement::Accept).await;
 
-    stage.network.heal();
+    // The first holder already knows, although it is still cut off.
+    assert!(losses.has_ended(&lost.queue, held[0].lease.partition, since));
     let ended = timeout(PATIENCE, subscription.next(1, 1)).await.unwrap();
     assert!(matches!(ended, Err(QueueError::SessionLost)));
+    stage.network.heal();
     lost.publish(&numbered("new", 1)).await;
     assert_eq!(lost.consume(1).await, ["new0"]);
 }
