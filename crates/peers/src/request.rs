@@ -53,11 +53,13 @@ pub enum RequestKind {
     AppliedIndex,
     /// A request to the broker itself, at [`GroupId::SERVICE`]. It may stay unanswered for seconds.
     Service,
+    /// A small service request that must not wait behind the others, and may overtake them.
+    UrgentService,
 }
 
 impl RequestKind {
     /// Every kind, indexed by its number on the wire.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::Append,
         Self::Heartbeat,
         Self::Vote,
@@ -70,6 +72,7 @@ impl RequestKind {
         Self::Pulse,
         Self::AppliedIndex,
         Self::Service,
+        Self::UrgentService,
     ];
 
     /// The number on the wire.
@@ -87,12 +90,12 @@ impl RequestKind {
         match self {
             Self::Hibernate | Self::Pulse => 1,
             Self::AppliedIndex => 2,
-            Self::Service => 3,
+            Self::Service | Self::UrgentService => 3,
             _ => 0,
         }
     }
 
-    /// Whether this kind is sent before all others: it is small, and elections depend on it.
+    /// Whether this kind is sent before all others: it is small, and elections or sessions depend on it.
     pub const fn is_urgent(self) -> bool {
         match self {
             Self::Heartbeat
@@ -101,7 +104,8 @@ impl RequestKind {
             | Self::TransferLeader
             | Self::Hibernate
             | Self::Pulse
-            | Self::AppliedIndex => true,
+            | Self::AppliedIndex
+            | Self::UrgentService => true,
             Self::Append | Self::Snapshot | Self::Propose | Self::ReadEntries | Self::Service => {
                 false
             }

@@ -170,7 +170,9 @@ impl Worker {
                 reply.answer(PeerReply::of_head(head));
             }
             RequestKind::Pulse => reply.refuse("a pulse is not for a group"),
-            RequestKind::Service => reply.refuse("a service request is not for a group"),
+            RequestKind::Service | RequestKind::UrgentService => {
+                reply.refuse("a service request is not for a group")
+            }
             RequestKind::Vote | RequestKind::PreVote => {
                 process::spawn(others::vote(group, from, request, reply));
             }

@@ -77,9 +77,30 @@ impl Replication {
         request: ServiceMessage,
         timeout: Duration,
     ) -> BoxFuture<'static, Result<ServiceReplied, ServiceCallError>> {
+        self.call_service_as(RequestKind::Service, to, request, timeout)
+    }
+
+    /// Like [`Self::call_service`], but overtakes those requests and is exempt from their limit of bytes. The caller keeps
+    /// such requests few and small.
+    pub fn call_service_urgently(
+        &self,
+        to: ReplicaId,
+        request: ServiceMessage,
+        timeout: Duration,
+    ) -> BoxFuture<'static, Result<ServiceReplied, ServiceCallError>> {
+        self.call_service_as(RequestKind::UrgentService, to, request, timeout)
+    }
+
+    fn call_service_as(
+        &self,
+        kind: RequestKind,
+        to: ReplicaId,
+        request: ServiceMessage,
+        timeout: Duration,
+    ) -> BoxFuture<'static, Result<ServiceReplied, ServiceCallError>> {
         let request = PeerRequest {
             group: GroupId::SERVICE,
-            kind: RequestKind::Service,
+            kind,
             head: request.head,
             entries: request.bodies,
         };
@@ -120,7 +141,8 @@ struct ServiceInbox(Arc<dyn PeerService>);
 
 impl GroupInbox for ServiceInbox {
     fn deliver(&self, from: Option<ReplicaId>, request: PeerRequest, reply: ReplySlot) {
-        let (Some(from), RequestKind::Service) = (from, request.kind) else {
+        let (Some(from), RequestKind::Service | RequestKind::UrgentService) = (from, request.kind)
+        else {
             return reply.refuse("the service takes only service requests, and only from members");
         };
         let request = ServiceMessage {

@@ -236,7 +236,7 @@ fn deliver(
     let (kind, bytes) = (request.kind, request.payload_bytes());
     let slot = || match kind {
         RequestKind::Heartbeat => replies.heartbeat_slot(number, bytes),
-        RequestKind::Service => replies.bulk_slot(number, bytes),
+        RequestKind::Service | RequestKind::UrgentService => replies.bulk_slot(number, bytes),
         _ => replies.slot(number, bytes),
     };
     let from = sender(shared, hello.standing);

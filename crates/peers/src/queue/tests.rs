@@ -182,4 +182,9 @@ fn a_large_service_request_waits_for_other_large_ones_but_not_for_long_polls() {
     assert_eq!(requests.map(|one| test.has_room(one)), [true, true, false]);
     let append = test.append(1, LIMIT);
     assert!(test.has_room(append));
+    let poll = test.push(service, RequestKind::UrgentService, 10);
+    assert_eq!(
+        test.queue.next_urgent().map(|(number, _)| number),
+        Some(poll)
+    );
 }

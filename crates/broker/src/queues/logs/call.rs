@@ -82,16 +82,20 @@ async fn call(
         true => LeaderFault::Unavailable(error.to_string()),
         false => LeaderFault::Unknown(error.to_string()),
     };
-    let wait_max = request.wait()
-        + match request {
-            LeaderRequest::Poll { .. } => POLL_CALL_WAIT_MAX,
-            _ => CALL_WAIT_MAX,
-        };
+    let (wait, is_poll) = (
+        request.wait(),
+        matches!(request, LeaderRequest::Poll { .. }),
+    );
     let message = ServiceMessage {
         head: encode_head(&QueueCall::Log(log.clone(), request)),
         bodies: encode_batch(batch),
     };
-    let queued = broker.replication.call_service(leader, message, wait_max);
+    let replication = &broker.replication;
+    // A poll keeps its session alive, so it must not wait behind the rounds of a slow log.
+    let queued = match is_poll {
+        true => replication.call_service_urgently(leader, message, wait + POLL_CALL_WAIT_MAX),
+        false => replication.call_service(leader, message, wait + CALL_WAIT_MAX),
+    };
     // The queue to a peer that is cut off may be full.
     let reply = tokio::select! {
         biased;
@@ -152,7 +156,10 @@ pub(super) async fn ask(
     let deadline = Instant::now() + ANSWER_WAIT_MAX;
     let mut pause = RetryPause::default();
     loop {
-        match Box::pin(send(broker, log, request.clone(), None)).await.await {
+        match Box::pin(send(broker, log, request.clone(), None))
+            .await
+            .await
+        {
             Err(LeaderFault::Unavailable(reason) | LeaderFault::Unknown(reason)) => {
                 if Instant::now() >= deadline || broker.is_stopping() {
                     return Err(LeaderFault::Unavailable(reason));
