@@ -46,6 +46,8 @@ pub(super) struct LedLog {
     pub(super) sessions: Mutex<SessionLiveness>,
     /// The offset and time of each window's oldest record, as last read from the disk.
     pub(super) window_times: Mutex<BTreeMap<QueueNumber, (Offset, Timestamp)>>,
+    /// Each request that waits for messages holds a clone.
+    pub(super) waiters: Arc<()>,
     /// Notified when a later term has replaced it.
     pub(super) replaced: Notify,
 }
@@ -119,6 +121,7 @@ impl ServedLog {
             clock: LeaderClock::new(engine_time, self.broker.clock.now(), now),
             sessions: Mutex::new(SessionLiveness::new(now)),
             window_times: Mutex::default(),
+            waiters: Arc::default(),
             replaced: Notify::new(),
         });
         if let Some(earlier) = all.insert(self.id.key(), led.clone()) {

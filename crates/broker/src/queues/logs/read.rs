@@ -1,5 +1,6 @@
 //! The leader's answers to requests that change nothing.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ::queues::{
@@ -24,6 +25,11 @@ const EVENTS_WEIGHT_MAX: usize = 1 << 16;
 /// How often a waiting request checks the leader's lease.
 const LEASE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
+/// What each request that waits for messages adds to the pause of all those of its log, and the bounds of that pause.
+const PAUSE_PER_WAITER: Duration = Duration::from_micros(50);
+const WAITER_PAUSE_MIN: Duration = Duration::from_millis(1);
+const WAITER_PAUSE_MAX: Duration = Duration::from_millis(250);
+
 /// How often a read looks again for records that the mover or the log start has moved.
 const RELOCATIONS_MAX: usize = 4;
 
@@ -41,7 +47,7 @@ impl ServedLog {
         }
         let look = || (self.engine(|engine| engine.events(session, after, EVENTS_MAX))).flatten();
         let is_ready = |events: &Option<Vec<_>>| events.as_ref().is_none_or(|it| !it.is_empty());
-        let mut events = self.wait_until(wait, look, is_ready).await?;
+        let mut events = self.wait_until(wait, None, look, is_ready).await?;
         if events.is_none() {
             self.confirm().await?;
             events = look();
@@ -84,32 +90,44 @@ impl ServedLog {
     ) -> LeaderResult {
         let look = || self.engine(|engine| engine.takeable(queue, by)).flatten();
         let is_ready = |count: &Option<u64>| *count != Some(0);
-        let count = self.wait_until(wait, look, is_ready).await?;
+        let mut count = look();
+        if !is_ready(&count) && !wait.is_zero() {
+            let waiters = self.lead().waiters.clone();
+            count = self.wait_until(wait, Some(waiters), look, is_ready).await?;
+        }
         Ok(LeaderReply::Takeable(count.unwrap_or(1)).into())
     }
 
     /// Looks after every change of the log until the result is ready or `wait` has passed. Fails without a lease.
+    /// One of many `waiters` pauses after a change that brought it nothing.
     async fn wait_until<T>(
         &self,
         wait: Duration,
+        waiters: Option<Arc<()>>,
         look: impl Fn() -> T,
         is_ready: impl Fn(&T) -> bool,
     ) -> Result<T, LeaderFault> {
         let began = Instant::now();
         let group = &self.partition.group;
         let (mut commands, mut ends) = (group.attached_changes(), group.watch());
+        let mut has_changed = false;
         loop {
             let left = wait.saturating_sub(began.elapsed());
             let found = look();
             if is_ready(&found) || left.is_zero() || self.broker.is_stopping() {
                 return Ok(found);
             }
-            tokio::select! {
-                biased;
-                () = changed(&mut commands) => {}
-                () = changed(&mut ends) => {}
-                () = sleep(left.min(LEASE_CHECK_INTERVAL)) => {}
+            let count = waiters.as_ref().map_or(0, Arc::strong_count);
+            if let Some(pause) = waiter_pause(count).filter(|_| has_changed) {
+                sleep(pause.min(left)).await;
             }
+            let left = wait.saturating_sub(began.elapsed());
+            has_changed = tokio::select! {
+                biased;
+                () = changed(&mut commands) => true,
+                () = changed(&mut ends) => true,
+                () = sleep(left.min(LEASE_CHECK_INTERVAL)) => false,
+            };
             self.check_lease().await?;
         }
     }
@@ -217,7 +235,7 @@ impl ServedLog {
             (from, ends.high_watermark.since(from))
         };
         let is_ready = |found: &(Offset, u64)| found.1 > 0;
-        let (from, count) = self.wait_until(wait, look, is_ready).await?;
+        let (from, count) = self.wait_until(wait, None, look, is_ready).await?;
         let count = u32::try_from(count).unwrap_or(u32::MAX);
         let read = self.read_records(vec![(from, count)], bytes_max).await?;
         let read = read.ok_or_else(keeps_moving)?;
@@ -254,6 +272,13 @@ impl ServedLog {
         };
         Ok(LeaderReply::Offset(found.unwrap_or(ends.high_watermark)).into())
     }
+}
+
+/// Every commit of a shared log wakes all its waiters. This pause bounds their looks per second, and spares a few
+/// waiters any delay.
+fn waiter_pause(waiters: usize) -> Option<Duration> {
+    let pause = PAUSE_PER_WAITER.saturating_mul(u32::try_from(waiters).unwrap_or(u32::MAX));
+    (pause >= WAITER_PAUSE_MIN).then_some(pause.min(WAITER_PAUSE_MAX))
 }
 
 /// Matches the records that were read with the held messages of each run.
@@ -311,4 +336,19 @@ fn offsets_of(run: &LocatedRun) -> (Offset, u32) {
 
 fn keeps_moving() -> LeaderFault {
     LeaderFault::Unavailable("the log start has passed the records; try again".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_few_waiters_never_pause_and_many_look_20_000_times_a_second() {
+        assert_eq!(waiter_pause(19), None);
+        for waiters in [20, 1000, 5000] {
+            let pause = waiter_pause(waiters).unwrap();
+            assert_eq!(waiters as u128 * 1_000_000 / pause.as_micros(), 20_000);
+        }
+        assert_eq!(waiter_pause(usize::MAX), Some(WAITER_PAUSE_MAX));
+    }
 }
