@@ -157,6 +157,10 @@ impl RunState for HeldState {
         };
         iter::once(term).chain(owner)
     }
+
+    fn weight(&self) -> u32 {
+        self.message.size
+    }
 }
 
 /// A dead letter.
@@ -169,4 +173,8 @@ pub(crate) struct DeadState {
 
 impl RunState for DeadState {
     type Key = ();
+
+    fn weight(&self) -> u32 {
+        self.message.size
+    }
 }

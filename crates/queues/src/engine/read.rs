@@ -133,6 +133,14 @@ impl QueueEngine {
         Some(Offset::new(first.first))
     }
 
+    /// The bodies' bytes of all lists' messages, held and dead ones included. A record counts once for each of its
+    /// queues. Takes one step per queue.
+    pub fn list_bytes(&self) -> u64 {
+        let lists = self.queues.values().filter(|queue| queue.window.is_none());
+        let bytes = lists.flat_map(|list| [list.bytes(), list.held.weight(), list.dead.weight()]);
+        bytes.fold(0, u64::saturating_add)
+    }
+
     /// How many list messages have their records at these offsets. A record counts once for each of its queues.
     pub fn live_estimate(&self, offsets: Range<Offset>) -> u64 {
         let offsets = offsets.start.get()..offsets.end.get();

@@ -13,6 +13,19 @@ fn four_billion_messages_in_a_run_cost_as_much_as_one() {
 }
 
 #[test]
+fn the_bytes_of_lists_include_held_and_dead_messages() {
+    let mut log = TestLog::list(|_| {});
+    log.enqueue(EnqueueRun {
+        bytes: 400,
+        ..plain(4)
+    });
+    log.take(3);
+    log.settle(lease(0, 1, 1), Settlement::Reject);
+    log.settle(lease(1, 1, 1), Settlement::Accept);
+    assert_eq!(log.engine.list_bytes(), 300);
+}
+
+#[test]
 fn overdue_timers_take_several_commands_and_nothing_is_late_meanwhile() {
     let mut log = TestLog::list(|settings| settings.dead_letters = DeadLetterPolicy::Discard);
     log.is_unchecked = true;

@@ -49,16 +49,19 @@ struct SpaceHistory {
     high_watermark: Option<Offset>,
     /// The end of the oldest segment, and its live messages.
     oldest: Option<(Offset, u64)>,
+    /// What a record of the last copy took beside its body. The engine knows only the bodies' sizes.
+    overhead: u64,
 }
 
 impl SpaceHistory {
-    /// `floor` is the lowest offset of a live message; `live` counts those of a range.
+    /// `floor` is the lowest offset of a live message; `live` counts those of a range; `bodies` sums up their sizes.
     fn decide(
         &mut self,
         segments: &[SegmentInfo],
         ends: GroupEnds,
         floor: Option<Offset>,
         live: impl Fn(Range<Offset>) -> u64,
+        bodies: impl FnOnce() -> u64,
     ) -> SpaceStep {
         let is_idle = self.high_watermark.replace(ends.high_watermark) == Some(ends.high_watermark);
         let before = self.oldest.take();
@@ -76,15 +79,17 @@ impl SpaceHistory {
                 false => SpaceStep::Rest,
             };
         };
-        let (mut bytes, mut live_bytes) = (0, 0);
+        let (mut bytes, mut live_bytes, mut overheads) = (0_u128, 0_u128, 0_u128);
         let is_worthwhile = sealed().any(|segment| {
             let records = segment.end_offset.since(segment.base_offset).max(1);
             let alive = live(segment.base_offset..segment.end_offset).min(records);
             bytes += u128::from(segment.bytes);
             live_bytes += u128::from(segment.bytes) * u128::from(alive) / u128::from(records);
+            overheads += u128::from(alive) * u128::from(self.overhead);
             live_bytes * 2 <= bytes
         });
-        if !is_worthwhile {
+        // Counting records overrates small live ones among large dead ones.
+        if !is_worthwhile && (u128::from(bodies()) + overheads) * 2 > bytes {
             return SpaceStep::Rest;
         }
         let (end, alive) = (oldest.end_offset, live(ends.log_start..oldest.end_offset));
@@ -112,13 +117,15 @@ pub(super) async fn run(led: &LedLog) {
         // A clone, so that applying does not wait for the counts.
         let engine = served.engine(QueueEngine::clone).unwrap_or_default();
         let live = |offsets| live_records(&engine, offsets);
-        let step = history.decide(&segments, ends, engine.list_floor(), live);
+        let step = history.decide(&segments, ends, engine.list_floor(), live, || {
+            engine.list_bytes()
+        });
         drop(engine);
         let pause = match step {
             SpaceStep::Watch | SpaceStep::Rest => PASS_INTERVAL,
             _ => PASS_INTERVAL / 10,
         };
-        match perform(led, step).await {
+        match perform(led, step, &mut history.overhead).await {
             Ok(has_more) => {
                 has_failed = false;
                 sleep(pause).await;
@@ -146,7 +153,7 @@ fn live_records(engine: &QueueEngine, offsets: Range<Offset>) -> u64 {
 }
 
 /// Returns whether there may be more to do without a further change of the log.
-async fn perform(led: &LedLog, step: SpaceStep) -> Result<bool, LeaderFault> {
+async fn perform(led: &LedLog, step: SpaceStep, overhead: &mut u64) -> Result<bool, LeaderFault> {
     let (broker, partition) = (&led.served.broker, &led.served.partition);
     match step {
         SpaceStep::Advance(to) => {
@@ -159,15 +166,19 @@ async fn perform(led: &LedLog, step: SpaceStep) -> Result<bool, LeaderFault> {
             broker.roll(partition).await;
             Ok(true)
         }
-        SpaceStep::Copy(offsets) => copy_all(led, offsets).await,
+        SpaceStep::Copy(offsets) => copy_all(led, offsets, overhead).await,
         SpaceStep::Watch => Ok(true),
         SpaceStep::Rest => Ok(false),
     }
 }
 
-/// Copies the live records of a range. Returns whether there were any.
-async fn copy_all(led: &LedLog, mut offsets: Range<Offset>) -> Result<bool, LeaderFault> {
-    let mut had_any = false;
+/// Copies the live records of a range, and measures their `overhead`. Returns whether there were any.
+async fn copy_all(
+    led: &LedLog,
+    mut offsets: Range<Offset>,
+    overhead: &mut u64,
+) -> Result<bool, LeaderFault> {
+    let (mut copied, mut beside_bodies) = (0_u64, 0_u64);
     loop {
         let runs = (led.served).engine(|engine| engine.live_records(offsets.clone(), RECORDS_MAX));
         let runs = runs.unwrap_or_default();
@@ -175,20 +186,25 @@ async fn copy_all(led: &LedLog, mut offsets: Range<Offset>) -> Result<bool, Lead
         let records = records.await?.unwrap_or_default();
         let from = leading(runs, records.len() as u32);
         let Some(&(last, count)) = from.last() else {
-            return Ok(had_any);
+            return Ok(copied > 0);
         };
-        (had_any, offsets.start) = (true, last.plus(count.into()));
+        offsets.start = last.plus(count.into());
+        copied += records.len() as u64;
+        let mut bodies = 0;
         let mut builder = BatchBuilder::new(Codec::None);
         for record in &records {
             let record = record.as_ref().ok_or_else(|| {
                 LeaderFault::Refused("a message's record cannot be decoded".to_owned())
             })?;
             let (key, value) = (record.key.as_deref(), record.value.as_deref());
+            bodies += value.map_or(0, <[u8]>::len);
             builder.push(record.timestamp, key, value, &record.headers);
         }
         drop(records);
         let copies = (builder.build()).map_err(|error| LeaderFault::Refused(error.to_string()))?;
         let (batch, bytes) = (claim_of(&copies), copies.total_bytes());
+        beside_bodies += bytes.saturating_sub(bodies) as u64;
+        *overhead = beside_bodies.div_ceil(copied);
         let moved = QueueAction::Moved { batch, from };
         if led.apply(Some(copies), moved).await? != ActionOutcome::Applied {
             return Ok(true);
@@ -219,6 +235,10 @@ mod tests {
     /// Decides on segments of 1,000 records and 2 MiB with these live messages, each at its segment's end. The last
     /// one is active.
     fn decide(history: &mut SpaceHistory, live: &[u64]) -> SpaceStep {
+        decide_sized(history, live, 2000)
+    }
+
+    fn decide_sized(history: &mut SpaceHistory, live: &[u64], body: u64) -> SpaceStep {
         let segment = |number: u64| SegmentInfo {
             base_offset: Offset::new(number * 1000),
             base_index: LogIndex::ZERO,
@@ -239,7 +259,8 @@ mod tests {
         let first = (1..).zip(live).find(|(_, live)| **live > 0);
         let floor = first.map(|(end, live)| Offset::new(end * 1000 - live));
         let count = |offsets: Range<Offset>| live[offsets.start.get() as usize / 1000];
-        history.decide(&segments, ends, floor, count)
+        let bodies = || live.iter().sum::<u64>() * body;
+        history.decide(&segments, ends, floor, count, bodies)
     }
 
     fn second_step(first: &[u64], second: &[u64]) -> SpaceStep {
@@ -263,6 +284,19 @@ mod tests {
         assert_eq!(second_step(&[1000, 0, 0], &[1000, 0, 0]), copy);
         let backlog = decide(&mut SpaceHistory::default(), &[1000, 900, 0]);
         assert_eq!(backlog, SpaceStep::Rest);
+    }
+
+    #[test]
+    fn many_small_messages_among_large_dead_ones_are_copied_unless_their_headers_are_large() {
+        let mut history = SpaceHistory::default();
+        let steps = [(); 2].map(|()| decide_sized(&mut history, &[750, 750, 0], 100));
+        let copy = SpaceStep::Copy(Offset::ZERO..Offset::new(1000));
+        assert_eq!(steps, [SpaceStep::Watch, copy]);
+        history.overhead = 2000;
+        assert_eq!(
+            decide_sized(&mut history, &[750, 750, 0], 100),
+            SpaceStep::Rest
+        );
     }
 
     #[test]
