@@ -13,6 +13,8 @@ pub(super) struct RetentionInputs {
     pub(super) log_start: Offset,
     pub(super) high_watermark: Offset,
     pub(super) now: Timestamp,
+    /// Whether a window has written commands into the partition.
+    pub(super) has_commands: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,9 +42,16 @@ pub(super) fn decide(
     }
     // What lies below the log start has been deleted, even where its file is still there.
     let kept = || segments.iter().filter(|s| s.end_offset > facts.log_start);
-    let mut left: u64 = kept().map(|segment| segment.bytes).sum();
+    // Otherwise a window's consumers could push out the records of a quiet topic.
+    let size = |segment: &SegmentInfo| match facts.has_commands
+        && segment.end_offset == segment.base_offset
+    {
+        true => 0,
+        false => segment.bytes,
+    };
+    let mut left: u64 = kept().map(size).sum();
     for segment in kept() {
-        let without = left.saturating_sub(segment.bytes);
+        let without = left.saturating_sub(size(segment));
         let is_surplus = config.retention_bytes.is_some_and(|most| without >= most);
         let goes = is_surplus || is_expired(segment, config, facts.now);
         if !goes || segment.end_offset > facts.high_watermark {

@@ -47,6 +47,7 @@ fn at(now: i64, high_watermark: u64) -> RetentionInputs {
         log_start: Offset::ZERO,
         high_watermark: Offset::new(high_watermark),
         now: Timestamp::from_millis(now),
+        has_commands: false,
     }
 }
 
@@ -172,6 +173,26 @@ fn segments_go_while_enough_bytes_stay() {
         ..TopicConfig::default()
     };
     assert_eq!(decide(&log, &keeps_all, at(0, 30)), starts_at(0));
+}
+
+#[test]
+fn segments_with_only_a_windows_commands_push_out_no_records() {
+    let config = TopicConfig {
+        retention_bytes: Some(100),
+        ..TopicConfig::default()
+    };
+    let commands = SegmentInfo {
+        end_offset: Offset::new(10),
+        max_timestamp: None,
+        ..active(segment(1, 500, 0))
+    };
+    let log = [segment(0, 60, 0), commands];
+    let facts = RetentionInputs {
+        has_commands: true,
+        ..at(0, 10)
+    };
+    assert_eq!(decide(&log, &config, facts), starts_at(0));
+    assert_eq!(decide(&log, &config, at(0, 10)), starts_at(10));
 }
 
 #[test]
