@@ -8,7 +8,7 @@ mod snapshot;
 use std::ops::Range;
 use std::sync::Arc;
 
-use imbl::{OrdMap, OrdSet};
+use imbl::{OrdMap, OrdSet, Vector};
 use model::{Offset, ReplicaId, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,7 @@ use self::index::{QueueIndexes, QueueMarks};
 use crate::planted::{self, QueueBug};
 use crate::queue::{EngineQueue, WindowCursor};
 use crate::records::RecordTable;
+use crate::runs::ALL_IDS;
 use crate::session::{ConsumerNotices, EngineSession};
 use crate::step::QueueStep;
 use crate::{
@@ -34,6 +35,8 @@ pub struct QueueEngine {
     sessions: OrdMap<ReplicaId, Arc<EngineSession>>,
     queues: OrdMap<QueueNumber, Arc<EngineQueue>>,
     records: RecordTable,
+    /// Messages that lists have dropped all at once, and whose records are not released yet. None of them is held.
+    dropped: Vector<Arc<EngineQueue>>,
     indexes: QueueIndexes,
     /// At least the queues that the end of each replica's session changes.
     visited: OrdSet<(ReplicaId, QueueNumber)>,
@@ -85,6 +88,7 @@ impl QueueEngine {
         let mut notices = ConsumerNotices::new();
         self.follow_log_start(command.log_start, &mut notices);
         self.run_timers(&mut notices);
+        let dropped = self.dropped.len();
         let outcome = match &command.action {
             QueueAction::Tick => ActionOutcome::Applied,
             QueueAction::Open(session) => self.open(*session, &mut notices),
@@ -95,6 +99,9 @@ impl QueueEngine {
             }
             QueueAction::Moved { batch, from } => self.moved(*batch, from),
         };
+        if self.dropped.len() > dropped || matches!(command.action, QueueAction::Tick) {
+            self.release_dropped();
+        }
         self.post(notices);
         outcome
     }
@@ -133,6 +140,22 @@ impl QueueEngine {
             }
             self.change(number, notices, |step| step.run_timers(&mut budget));
             budget = budget.saturating_sub(1);
+        }
+    }
+
+    /// Releases the records of a bounded number of dropped runs. Ticks release the rest.
+    fn release_dropped(&mut self) {
+        for _ in 0..TIMER_STEPS_MAX {
+            let Some(first) = self.dropped.front_mut().map(Arc::make_mut) else {
+                return;
+            };
+            let waiting = first
+                .cut_waiting(ALL_IDS, |_| u64::MAX)
+                .map(|run| run.ids());
+            match waiting.or_else(|| Some(first.dead.cut(ALL_IDS)?.ids())) {
+                Some(ids) => self.records.release(ids),
+                None => drop(self.dropped.pop_front()),
+            }
         }
     }
 
@@ -309,6 +332,7 @@ impl QueueEngine {
             number,
             queue,
             records: &mut self.records,
+            dropped: &mut self.dropped,
             notices,
             now: self.position.now,
             log_start: self.position.log_start,

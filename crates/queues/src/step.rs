@@ -7,7 +7,9 @@ mod removal;
 mod settle;
 
 use std::ops::Range;
+use std::sync::Arc;
 
+use imbl::Vector;
 use model::Timestamp;
 
 use crate::consumers::ConsumerKey;
@@ -26,6 +28,7 @@ pub(crate) struct QueueStep<'a> {
     pub(crate) number: QueueNumber,
     pub(crate) queue: &'a mut EngineQueue,
     pub(crate) records: &'a mut RecordTable,
+    pub(crate) dropped: &'a mut Vector<Arc<EngineQueue>>,
     pub(crate) notices: &'a mut ConsumerNotices,
     pub(crate) now: Timestamp,
     pub(crate) log_start: u64,

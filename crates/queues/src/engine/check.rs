@@ -24,7 +24,12 @@ impl QueueEngine {
             indexes.add(*number, queue);
         }
         require(indexes == self.indexes, "the indexes match the queues")?;
+        for dropped in &self.dropped {
+            self.check_messages(dropped)?;
+            require(dropped.held.count() == 0, "no dropped message is held")?;
+        }
         let lists = self.queues.values().filter(|queue| queue.window.is_none());
+        let lists = lists.chain(&self.dropped);
         let messages = lists.flat_map(|queue| queue.runs().map(|run| run.ids()));
         require(
             self.records.matches(messages, position.unclaimed().start),

@@ -21,7 +21,9 @@ impl QueueEngine {
 
     /// When a `Tick` would next change something. It can be in the past.
     pub fn next_timer(&self) -> Option<Timestamp> {
-        self.indexes.timers.get_min().map(|(at, _)| *at)
+        let timer = self.indexes.timers.get_min().map(|(at, _)| *at);
+        let release = (!self.dropped.is_empty()).then_some(self.position.now);
+        timer.into_iter().chain(release).min()
     }
 
     /// The open sessions.

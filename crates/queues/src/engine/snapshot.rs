@@ -1,7 +1,8 @@
 //! The stored form of the engine: the version byte of `format.rs`, then these values in postcard.
 //!
 //! ```text
-//! snapshot = now, log start, high watermark, batch end, (crc, records)?, [session], [number, queue], runs<record>
+//! snapshot = now, log start, high watermark, batch end, (crc, records)?, [session], [number, queue],
+//!            [queue of dropped messages] by age, runs<record>
 //! session  = id, is open, last round, events seen, [event]
 //! queue    = revision, settings, window?, [runs<message>] by priority, runs<message, due>, runs<held>, runs<dead>,
 //!            [consumer], clock, last served?, delivered, redelivered, accepted, died, used at, is unused
@@ -33,6 +34,7 @@ struct EngineSnapshot {
     position: EnginePosition,
     sessions: Vec<Arc<EngineSession>>,
     queues: Vec<(QueueNumber, Arc<EngineQueue>)>,
+    dropped: Vec<Arc<EngineQueue>>,
     records: RunMap<RecordUse>,
 }
 
@@ -43,6 +45,7 @@ impl QueueEngine {
             position: self.position,
             sessions: self.sessions.values().cloned().collect(),
             queues: self.queues.clone().into_iter().collect(),
+            dropped: self.dropped.iter().cloned().collect(),
             records: self.records.live().clone(),
         })
     }
@@ -54,6 +57,7 @@ impl QueueEngine {
         let records = RecordTable::restore(snapshot.records);
         let mut engine = Self {
             position: snapshot.position,
+            dropped: snapshot.dropped.into_iter().collect(),
             records: records.ok_or(QueueFormatError::Inconsistent { invariant })?,
             ..Self::default()
         };

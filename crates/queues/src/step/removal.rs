@@ -1,12 +1,14 @@
 //! The ways in which messages leave a queue without being accepted.
 
+use std::mem::take;
 use std::ops::Range;
+use std::sync::Arc;
 
 use model::Offset;
 
 use super::{OperationResult, QueueStep, add_to};
 use crate::message::DeadState;
-use crate::queue::WINDOW_DEAD_MAX;
+use crate::queue::{EngineQueue, WINDOW_DEAD_MAX};
 use crate::ready::ReadyRun;
 use crate::runs::ALL_IDS;
 use crate::{DeadLetterPolicy, DeathReason, OperationRefusal, OperationReply};
@@ -48,9 +50,21 @@ impl QueueStep<'_> {
         }
     }
 
+    /// Like `forget` for any number of runs, in constant time. The engine releases their records in steps.
+    fn forget_all(&mut self, messages: EngineQueue) {
+        if self.queue.window.is_none() && messages.runs().next().is_some() {
+            self.dropped.push_back(Arc::new(messages));
+        }
+    }
+
     pub(super) fn purge(&mut self) -> u64 {
         let count = self.queue.length(self.high_watermark);
-        self.drop_waiting(ALL_IDS);
+        let waiting = EngineQueue {
+            ready: take(&mut self.queue.ready),
+            delayed: take(&mut self.queue.delayed),
+            ..EngineQueue::default()
+        };
+        self.forget_all(waiting);
         if let Some(window) = &mut self.queue.window {
             window.next = self.high_watermark;
         }
@@ -66,7 +80,7 @@ impl QueueStep<'_> {
         if if_empty && count > 0 {
             return Err(OperationRefusal::NotEmpty);
         }
-        let consumers = std::mem::take(&mut self.queue.consumers);
+        let consumers = take(&mut self.queue.consumers);
         for consumer in consumers.all().iter() {
             self.notice(consumer.key).is_cancelled = true;
         }
@@ -93,6 +107,15 @@ impl QueueStep<'_> {
 
     /// Returns the number of messages dropped.
     pub(super) fn drop_dead(&mut self, ids: Range<u64>) -> u64 {
+        if ids == ALL_IDS {
+            let dead = take(&mut self.queue.dead);
+            let count = dead.count();
+            self.forget_all(EngineQueue {
+                dead,
+                ..EngineQueue::default()
+            });
+            return count;
+        }
         let mut count = 0;
         while let Some(run) = self.queue.dead.cut(ids.clone()) {
             count += u64::from(run.count);

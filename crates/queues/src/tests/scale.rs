@@ -26,6 +26,33 @@ fn the_bytes_of_lists_include_held_and_dead_messages() {
 }
 
 #[test]
+fn a_purge_empties_a_list_at_once_and_ticks_release_its_records() {
+    let mut log = TestLog::list(|_| {});
+    log.is_unchecked = true;
+    let steps = crate::engine::TIMER_STEPS_MAX;
+    let count = 2 * steps + 1;
+    let every_other = |index: u32| EnqueueRun {
+        first: index * 2,
+        ..plain(1)
+    };
+    let runs = (0..count).map(|index| (Q, Op::Enqueue(every_other(index))));
+    let batch = Some(log.batch(2 * count));
+    log.round(A, batch, runs.collect());
+    assert_eq!(log.op(Op::Purge), Reply::Count(count.into()));
+    assert_eq!(log.states(), [0, 0, 0, 0]);
+    log.is_unchecked = false;
+    for released in [steps, 2 * steps] {
+        let floor = Offset::new(u64::from(released) * 2);
+        assert_eq!(
+            (log.engine.list_floor(), log.next_timer()),
+            (Some(floor), Some(0))
+        );
+        log.tick(0);
+    }
+    assert_eq!((log.engine.list_floor(), log.next_timer()), (None, None));
+}
+
+#[test]
 fn overdue_timers_take_several_commands_and_nothing_is_late_meanwhile() {
     let mut log = TestLog::list(|settings| settings.dead_letters = DeadLetterPolicy::Discard);
     log.is_unchecked = true;
