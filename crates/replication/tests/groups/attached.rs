@@ -189,8 +189,8 @@ async fn after_a_power_cut_the_machine_needs_no_purged_record() {
         let group = process.serve(&settings).await;
         run(&group, b'f', 1).await;
         claim(&group, "value", count as usize).await;
-        let last = *group.log().segment_bases().last().unwrap();
-        until(|| group.log().checkpoints().unwrap().contains(&last)).await;
+        let late = *group.log().segment_bases().iter().nth_back(1).unwrap();
+        until(|| group.log().checkpoints().unwrap().last() >= Some(&late)).await;
         run(&group, b'f', 0).await;
         assert_eq!(set_log_start(&group, count).await, count);
         until(|| group.log().ends().first_offset > Offset::new(30)).await;
