@@ -142,6 +142,14 @@ impl QueueDefinition {
         }
     }
 
+    /// The topic that is created and deleted with a stream.
+    pub fn own_topic(&self) -> Option<&TopicName> {
+        match &self.storage {
+            QueueStorage::Stream { topic, is_own, .. } => is_own.then_some(topic),
+            QueueStorage::List { .. } | QueueStorage::Window { .. } => None,
+        }
+    }
+
     /// `classic`, `quorum` or `stream`.
     pub fn type_name(&self) -> &'static str {
         self.queue_type().name()

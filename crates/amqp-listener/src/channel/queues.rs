@@ -77,6 +77,7 @@ impl AmqpChannel {
         let Ok(queue) = self.usable_queue(caller, Operation::Delete, name).await? else {
             return Ok(0);
         };
+        caller.check_deleted_with(&queue)?;
         let broker = self.client.broker();
         let deleted = broker.delete_queue(&queue, if_unused, if_empty).await;
         if !is_temporary(&queue.declared) {

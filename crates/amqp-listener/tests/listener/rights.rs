@@ -78,6 +78,10 @@ fn cases() -> Vec<(AmqpMethod, Rights)> {
             &[(Create, "/exchanges/z"), (Read, "/exchanges/z"), (Write, Y)],
         ),
         case(delete_exchange("y", false), &[(Delete, Y)]),
+        case(
+            delete("s", false, false),
+            &[(Delete, STREAM), (Delete, TOPIC)],
+        ),
     ]
 }
 

@@ -47,6 +47,17 @@ impl Caller {
         }
     }
 
+    /// Checks for Delete on what ends with a queue: its own topic, or its share group's progress.
+    pub fn check_deleted_with(&self, queue: &QueueDefinition) -> Result<(), AccessDenied> {
+        if let Some(group) = &queue.declared.share_group {
+            self.check(Operation::Delete, Resource::group(group))?;
+        }
+        match queue.own_topic() {
+            Some(topic) => self.check(Operation::Delete, Resource::topic(topic.as_str())),
+            None => Ok(()),
+        }
+    }
+
     /// Checks for Create on the queue, and for the rights that its arguments use.
     pub fn check_declare(&self, declaration: &QueueDeclaration) -> Result<(), AccessDenied> {
         let path = &declaration.path;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use broker::{QueueDeclaration, QueueDefinition, QueueStorage, WantedStorage};
-use model::access::{Operation, Resource};
+use broker::{QueueDeclaration, QueueDefinition, WantedStorage};
+use model::access::Operation;
 use rpc::{Reason, v1};
 
 use super::arguments::RequestedArguments;
@@ -70,16 +70,8 @@ impl QueueService {
         let queue = self
             .find(caller, Operation::Delete, &request.vhost, &request.queue)
             .await?;
-        if let Some(group) = &queue.declared.share_group {
-            caller.check_now(Operation::Delete, Resource::group(group))?;
-        }
-        if let QueueStorage::Stream {
-            topic,
-            is_own: true,
-            ..
-        } = &queue.storage
-        {
-            caller.check_now(Operation::Delete, Resource::topic(topic.as_str()))?;
+        caller.require(|who| who.check_deleted_with(&queue))?;
+        if queue.own_topic().is_some() {
             caller.charge_topic_change(1)?;
         }
         let change = caller.begin_change(format!("deleted {}", audited(&queue.declared)));
