@@ -175,7 +175,7 @@ impl AmqpChannel {
         if path.name.is_empty() {
             path.name = generated_name("amq.gen").as_str().into();
         }
-        let declaration = QueueDeclaration {
+        let mut declaration = QueueDeclaration {
             path: path.clone(),
             is_durable: wanted.is_durable,
             is_auto_delete: wanted.is_auto_delete,
@@ -183,7 +183,7 @@ impl AmqpChannel {
             arguments: wanted.table.clone(),
             share_group: None,
         };
-        caller.check_declare(&declaration)?;
+        caller.check_declare(&mut declaration)?;
         let is_audited = !is_temporary(&declaration);
         let declared = self.client.broker().declare_queue(declaration).await;
         if is_audited && !matches!(declared, Ok((_, false))) {

@@ -13,7 +13,7 @@ use crate::methods::{
     Flag, bind, bind_exchange, consume, declare, declare_as, declare_exchange, declare_typed,
     delete, delete_exchange, get, passive, publish, purge, table, text, unbind, unbind_exchange,
 };
-use crate::stage::Stage;
+use crate::stage::{Stage, eventually};
 
 const Q: &str = "/queues/q";
 const NEW: &str = "/queues/new";
@@ -188,4 +188,44 @@ async fn a_running_consumer_gets_nothing_after_it_has_lost_its_right() {
     admin.put("q", &["secret"]).await;
     assert_eq!(client.refusal().await.code, 403);
     assert_eq!(admin.get("q", true).await.unwrap().delivery(), (1, false));
+}
+
+#[tokio::test]
+async fn dead_letters_through_the_default_exchange_wait_for_their_declarers_rights() {
+    for has_key in [true, false] {
+        let (stage, mut admin) = prepared().await;
+        let own = [(All, NEW), (All, "/queues/late"), (All, X), (Read, TOPIC)];
+        let app = stage.add_user("app", &own).await;
+        let mut client = stage.client_as(&app).await;
+        let mut arguments = vec![
+            ("x-message-ttl", FieldValue::I64(0)),
+            ("x-dead-letter-exchange", text("")),
+            ("x-strandline-declarer", text("User:admin from ")),
+        ];
+        arguments.extend(has_key.then(|| ("x-dead-letter-routing-key", text("late"))));
+        client
+            .call(declare_as("new", &[Flag::Durable], &arguments))
+            .await;
+        let window = [("x-strandline-topic", text(TOPIC))];
+        client
+            .call(declare_as("late", &[Flag::Durable], &window))
+            .await;
+        client.call(bind("new", "x", "")).await;
+        client
+            .send_message(publish("x", "q", false), BasicProperties::default(), b"")
+            .await;
+
+        let (target, missing, remedy) = match has_key {
+            true => ("late", TOPIC, "allow app write topic s"),
+            false => ("q", Q, "allow app write --queue q"),
+        };
+        eventually(async || {
+            let findings = stage.broker.security_report().findings;
+            findings.iter().any(|it| it.remedy.ends_with(remedy))
+        })
+        .await;
+        assert_eq!(admin.depth(target).await, 0);
+        stage.change_rights(&app, &[(Write, missing)], &[]).await;
+        stage.wait_for_counts(target, 1, 0).await;
+    }
 }

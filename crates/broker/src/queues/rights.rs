@@ -5,7 +5,14 @@ use topology::{
     ExchangePath, FieldValue, QueueDeclaration, QueueDefinition, QueuePath, WantedStorage,
 };
 
-use crate::{AccessDenied, Caller};
+use crate::{AccessDenied, Broker, Caller, QueueError};
+
+const DEAD_LETTER_EXCHANGE: &str = "x-dead-letter-exchange";
+const DEAD_LETTER_KEY: &str = "x-dead-letter-routing-key";
+
+/// An argument that only the broker sets, such as `User:app from 10.0.0.7`.
+const DECLARER: &str = "x-strandline-declarer";
+const BEFORE_HOST: &str = " from ";
 
 impl Caller {
     /// Checks a right on a queue.
@@ -59,18 +66,39 @@ impl Caller {
     }
 
     /// Checks for Create on the queue, and for the rights that its arguments use.
-    pub fn check_declare(&self, declaration: &QueueDeclaration) -> Result<(), AccessDenied> {
+    ///
+    /// The default exchange reaches queues and topics that are unknown yet. So a declaration that dead-letters through it
+    /// gets an argument that names the caller, whose rights then apply to each dead letter.
+    pub fn check_declare(&self, declaration: &mut QueueDeclaration) -> Result<(), AccessDenied> {
+        self.check_arguments(declaration)?;
+        let arguments = declaration.arguments.without(DECLARER);
+        let exchange = arguments.get(DEAD_LETTER_EXCHANGE);
+        // Whoever may alter the cluster could set a policy instead. In an open cluster that is every client.
+        let is_limited = exchange.as_ref().and_then(FieldValue::as_str) == Some("")
+            && !self.may(Operation::Alter, Resource::CLUSTER);
+        declaration.arguments = if is_limited {
+            let host = self.host().map(|host| host.to_string()).unwrap_or_default();
+            let declarer = format!("{}{BEFORE_HOST}{host}", self.principal());
+            arguments.with(DECLARER, declarer.as_str().into())
+        } else {
+            arguments
+        };
+        Ok(())
+    }
+
+    fn check_arguments(&self, declaration: &QueueDeclaration) -> Result<(), AccessDenied> {
         let path = &declaration.path;
         self.check_queue(Operation::Create, path)?;
         let argument = |name| declaration.arguments.get(name);
-        let exchange = argument("x-dead-letter-exchange");
+        let exchange = argument(DEAD_LETTER_EXCHANGE);
         if let Some(exchange) = exchange.as_ref().and_then(FieldValue::as_str) {
             self.check_queue(Operation::Read, path)?;
-            let key = argument("x-dead-letter-routing-key");
+            let key = argument(DEAD_LETTER_KEY);
             match key.as_ref().and_then(FieldValue::as_str) {
                 Some(target) if exchange.is_empty() => {
                     self.check_queue(Operation::Write, &QueuePath::new(&*path.vhost, target))?;
                 }
+                None if exchange.is_empty() => {}
                 _ => {
                     let exchange = ExchangePath::new(&*path.vhost, exchange);
                     self.check_exchange(Operation::Write, &exchange)?;
@@ -89,5 +117,34 @@ impl Caller {
             // The declaration itself reports invalid arguments.
             Ok(WantedStorage::List) | Err(_) => Ok(()),
         }
+    }
+}
+
+impl Broker {
+    /// Checks the rights of `queue`'s declarer to the `target` of a dead letter, as far as the declaration could not.
+    pub(crate) fn check_dead_letter(
+        &self,
+        queue: &QueueDefinition,
+        target: &QueueDefinition,
+    ) -> Result<(), QueueError> {
+        let arguments = &queue.declared.arguments;
+        let declarer = arguments.get(DECLARER).and_then(|value| {
+            let (principal, host) = value.as_str()?.rsplit_once(BEFORE_HOST)?;
+            Some(self.stored_caller(principal.parse().ok()?, host.parse().ok()))
+        });
+        let Some(declarer) = declarer else {
+            return Ok(());
+        };
+        let refused = |denied: AccessDenied| QueueError::Refused {
+            reason: denied.to_string(),
+        };
+        if arguments.get(DEAD_LETTER_KEY).is_none() {
+            declarer
+                .check_queue(Operation::Write, target.path())
+                .map_err(refused)?;
+        }
+        declarer
+            .check_queue_topic(Operation::Write, target)
+            .map_err(refused)
     }
 }

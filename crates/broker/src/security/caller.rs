@@ -13,6 +13,7 @@ use super::question::{AccessQuestion, AccessQuestionKind};
 use super::quota;
 use super::session::ClientSession;
 use super::{AccessDenied, LoginError};
+use crate::Broker;
 
 /// The most refusals of one request that are explained, audited and reported.
 const EXPLAINED_REFUSALS_MAX: u32 = 100;
@@ -295,6 +296,16 @@ impl Caller {
     fn mark_asked(&self) {
         if let Some(was_asked) = &self.was_asked {
             was_asked.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Broker {
+    /// The declarer of a queue, for whom the broker forwards dead letters. It has no login that could end.
+    pub(crate) fn stored_caller(&self, principal: Principal, host: Option<IpAddr>) -> Caller {
+        Caller {
+            api: "dead-letter",
+            ..Caller::new(ClientSession::new(&self.security, principal, host))
         }
     }
 }

@@ -35,7 +35,7 @@ impl QueueService {
         let lifts_attempts = existing
             .as_ref()
             .is_some_and(|old| requested.lifts_attempts_of(old));
-        let declaration = QueueDeclaration {
+        let mut declaration = QueueDeclaration {
             path,
             is_durable,
             is_auto_delete,
@@ -43,7 +43,7 @@ impl QueueService {
             arguments: requested.completed(existing.as_ref()),
             share_group: None,
         };
-        caller.require(|who| who.check_declare(&declaration))?;
+        caller.require(|who| who.check_declare(&mut declaration))?;
         if lifts_attempts {
             let message = format!(
                 "{} exists with a limit of attempts; delete it first",

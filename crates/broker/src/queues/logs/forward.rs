@@ -148,6 +148,7 @@ impl DeadLetterForwarder<'_> {
     ) -> Vec<Result<(), QueueError>> {
         let broker = &self.led.served.broker;
         let mut tickets = Vec::new();
+        let mut outcomes = vec![Ok(()); letters.len()];
         for (index, letter) in letters.iter().enumerate() {
             let (record, now) = (&letter.record, broker.clock.now());
             let routed = broker.topology(|it| it.route_dead(queue, record, letter.reason, now));
@@ -155,6 +156,10 @@ impl DeadLetterForwarder<'_> {
                 for target in std::mem::take(&mut publication.queues) {
                     let sent = (letter.id, target.number);
                     if !self.confirmed.contains(&sent) {
+                        if let Err(refused) = broker.check_dead_letter(queue, &target) {
+                            outcomes[index] = Err(refused);
+                            continue;
+                        }
                         publication.queues = vec![target];
                         let ticket = broker.publish(std::slice::from_ref(&publication)).await;
                         tickets.push((index, sent, ticket));
@@ -162,7 +167,6 @@ impl DeadLetterForwarder<'_> {
                 }
             }
         }
-        let mut outcomes = vec![Ok(()); letters.len()];
         for (index, sent, ticket) in tickets {
             match ticket.wait().await {
                 Ok(()) => drop(self.confirmed.insert(sent)),
