@@ -41,33 +41,6 @@ impl QueueResourceArgs {
     }
 }
 
-/// Rewrites a broker's `strand security … topic /queues/mail` with `--queue` or `--exchange`. `None` for other commands.
-pub(crate) fn reworded_remedy(remedy: &str) -> Option<String> {
-    // After a quote, `topic` may be part of a name.
-    let (command, word) = remedy
-        .split_once(" topic ")
-        .filter(|(command, _)| !command.contains('\''))?;
-    let (quote, path) = match word.strip_prefix('\'') {
-        Some(quoted) => ("'", quoted.strip_suffix('\'')?),
-        None => ("", word),
-    };
-    let (vhost, path) = match path.strip_prefix("/vhosts/") {
-        Some(rest) => {
-            let (vhost, path) = rest.split_once('/')?;
-            let vhost = vhost.replace("%2F", "/").replace("%25", "%");
-            (format!(" --vhost {quote}{vhost}{quote}"), path)
-        }
-        None => (String::new(), path.strip_prefix('/')?),
-    };
-    let (option, name) = match path.split_once('/')? {
-        ("queues", name) => ("--queue", name),
-        ("exchanges", name) => ("--exchange", name),
-        _ => return None,
-    };
-    let quote = if name.is_empty() { "'" } else { quote };
-    Some(format!("{command} {option} {quote}{name}{quote}{vhost}"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -87,24 +60,5 @@ mod tests {
             names("a/%"),
             ["/vhosts/a%2F%25/queues/q*", "/vhosts/a%2F%25/exchanges/"]
         );
-    }
-
-    #[test]
-    fn a_remedy_keeps_its_meaning_and_its_quoting() {
-        for (resource, reworded) in [
-            ("topic /queues/a/b", Some("--queue a/b")),
-            ("topic /exchanges/", Some("--exchange ''")),
-            (
-                r"topic '/vhosts/a%2F%252F/queues/it'\''s*'",
-                Some(r"--queue 'it'\''s*' --vhost 'a/%2F'"),
-            ),
-            ("topic orders", None),
-            ("topic '/vhosts/eu/*'", None),
-            ("group 'a topic /queues/b'", None),
-        ] {
-            let command = |words: &str| format!("strand security allow app read {words}");
-            let found = reworded_remedy(&command(resource));
-            assert_eq!(found, reworded.map(command), "{resource}");
-        }
     }
 }

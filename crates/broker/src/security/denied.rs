@@ -10,6 +10,7 @@ use model::access::{
     AccessRule, Grantee, Operation, PatternType, Permission, Principal, Resource, ResourceType,
 };
 use thiserror::Error;
+use topology::DEFAULT_VHOST;
 
 use super::LoginError;
 use super::question::{AccessQuestion, AccessQuestionKind, ClientRights};
@@ -131,12 +132,84 @@ impl AccessDenied {
     }
 }
 
+/// How the random names of server-named queues begin. Only a rule for all of them is of use.
+const GENERATED_PREFIX: &str = "amq.gen-";
+
+/// A queue or an exchange, which rules name as a topic.
+struct AmqpResource<'a> {
+    /// `queue` or `exchange`.
+    noun: &'static str,
+    name: &'a str,
+    /// `None` for the default vhost.
+    vhost: Option<String>,
+}
+
+impl<'a> AmqpResource<'a> {
+    /// Reverses [`topology::QueuePath::resource_name`]. `None` for a name that it never returns.
+    fn of(kind: ResourceType, name: &'a str) -> Option<Self> {
+        let path = name
+            .strip_prefix('/')
+            .filter(|_| kind == ResourceType::Topic)?;
+        let (vhost, path) = match path.strip_prefix("vhosts/") {
+            Some(rest) => {
+                let (encoded, path) = rest.split_once('/')?;
+                let vhost = encoded.replace("%2F", "/").replace("%25", "%");
+                let is_canonical = vhost.replace('%', "%25").replace('/', "%2F") == encoded;
+                if !is_canonical || vhost.is_empty() || vhost == DEFAULT_VHOST {
+                    return None;
+                }
+                (Some(vhost), path)
+            }
+            None => (None, path),
+        };
+        let (noun, name) = match path.split_once('/')? {
+            ("queues", name) => ("queue", name),
+            ("exchanges", name) => ("exchange", name),
+            _ => return None,
+        };
+        Some(Self { noun, name, vhost })
+    }
+
+    /// The random end of a server-named queue's name.
+    fn generated_part(&self) -> Option<&'a str> {
+        self.name
+            .strip_prefix(GENERATED_PREFIX)
+            .filter(|_| self.noun == "queue")
+    }
+
+    fn description(&self) -> String {
+        let name = match self.generated_part() {
+            Some(_) => format!("{GENERATED_PREFIX}*"),
+            None => printable(self.name, NAME_BYTES_MAX),
+        };
+        let in_vhost = |vhost: &str| format!(" in vhost `{}`", printable(vhost, NAME_BYTES_MAX));
+        let vhost = self.vhost.as_deref().map(in_vhost).unwrap_or_default();
+        format!("{} `{name}`{vhost}", self.noun)
+    }
+
+    /// The flags that name it to `strand security`.
+    fn flags(&self) -> Option<String> {
+        let name = match self.name {
+            "" => "''".into(),
+            name => shell_word(name)?,
+        };
+        let vhost = match &self.vhost {
+            Some(vhost) => format!(" --vhost {}", shell_word(vhost)?),
+            None => String::new(),
+        };
+        Some(format!("--{} {name}{vhost}", self.noun))
+    }
+}
+
 fn resource_of(question: AccessQuestion<'_>) -> String {
     let name = printable(question.name, NAME_BYTES_MAX);
     match (question.kind, question.right().1.kind) {
         (AccessQuestionKind::Pattern, _) => format!("every topic that can match `{name}`"),
         (_, ResourceType::Cluster) => Resource::CLUSTER.to_string(),
-        (_, kind) => format!("{kind} `{name}`"),
+        (_, kind) => match AmqpResource::of(kind, question.name) {
+            Some(resource) => resource.description(),
+            None => format!("{kind} `{name}`"),
+        },
     }
 }
 
@@ -147,6 +220,13 @@ fn remedy(rights: ClientRights<'_>, question: AccessQuestion<'_>) -> Option<Stri
         (PatternType::Prefixed, rights.hidden_prefix(question.name)?)
     } else if let AccessDecision::Denied(rule) = state.decide(user, host, operation, resource) {
         return command(rule);
+    } else if let Some(amqp) = AmqpResource::of(resource.kind, resource.name)
+        && let Some(random) = amqp.generated_part()
+    {
+        (
+            PatternType::Prefixed,
+            resource.name.strip_suffix(random)?.to_owned(),
+        )
     } else if resource.name.ends_with('*') {
         // The command would read the name as a prefix, and grant more than was refused.
         return None;
@@ -175,16 +255,22 @@ fn command(rule: &AccessRule) -> Option<String> {
     let grantee = grantee_argument(&rule.grantee);
     let grantee = shell_word(&grantee)?;
     let (operation, kind) = (rule.operation, rule.resource_type);
-    let command = format!("strand security {verb}{host} {grantee} {operation} {kind}");
+    let command = format!("strand security {verb}{host} {grantee} {operation}");
     if kind == ResourceType::Cluster {
-        return Some(command);
+        return Some(format!("{command} {kind}"));
     }
     let name = match rule.pattern {
         PatternType::Literal => rule.name.clone(),
         PatternType::Prefixed => format!("{}*", rule.name),
     };
+    if let Some(resource) = AmqpResource::of(kind, &name) {
+        return Some(format!("{command} {}", resource.flags()?));
+    }
     let end_of_flags = if name.starts_with('-') { " --" } else { "" };
-    Some(format!("{command}{end_of_flags} {}", shell_word(&name)?))
+    Some(format!(
+        "{command} {kind}{end_of_flags} {}",
+        shell_word(&name)?
+    ))
 }
 
 fn grantee_argument(grantee: &Grantee) -> String {
@@ -211,13 +297,17 @@ mod tests {
     use super::*;
 
     fn refusal(user: &str, group: &str) -> AccessDenied {
+        refusal_of(user, Resource::group(group))
+    }
+
+    fn refusal_of(user: &str, resource: Resource<'_>) -> AccessDenied {
         let (state, user) = (AccessState::default(), UserName::new(user).unwrap());
         let rights = ClientRights {
             state: &state,
             user: Some(&user),
             host: None,
         };
-        let question = AccessQuestion::of(Operation::Read, Resource::group(group));
+        let question = AccessQuestion::of(Operation::Read, resource);
         AccessDenied::by_rules(rights, question)
     }
 
@@ -230,6 +320,36 @@ mod tests {
         );
         assert_eq!(remedy("app", "*"), "");
         assert_eq!(remedy("app", "a\nb"), "");
+    }
+
+    #[test]
+    fn queues_and_exchanges_are_named_as_such() {
+        for (topic, shown, words) in [
+            ("/queues/a/b", "queue `a/b`", "--queue a/b"),
+            ("/exchanges/", "exchange ``", "--exchange ''"),
+            (
+                "/queues/amq.gen-x7",
+                "queue `amq.gen-*`",
+                "--queue 'amq.gen-*'",
+            ),
+            (
+                "/vhosts/a%2F%252F/queues/it's",
+                "queue `it's` in vhost `a/%2F`",
+                r"--queue 'it'\''s' --vhost 'a/%2F'",
+            ),
+            (
+                "/vhosts/%2F/queues/q",
+                "topic `/vhosts/%2F/queues/q`",
+                "topic '/vhosts/%2F/queues/q'",
+            ),
+        ] {
+            let refused = refusal_of("app", Resource::topic(topic));
+            assert_eq!(refused.detail(), format!("read {shown}"));
+            assert_eq!(
+                refused.remedy(),
+                format!("strand security allow app read {words}")
+            );
+        }
     }
 
     #[test]

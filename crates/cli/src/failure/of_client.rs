@@ -8,7 +8,6 @@ use strandline_client::{
 };
 
 use super::{CliError, ExitKind};
-use crate::queue_rights::reworded_remedy;
 
 const START_ONE: &str = "start one with `strand broker` or name another with --server";
 const STILL_STARTING: &str = "it may still be starting or waiting for its cluster: see its log";
@@ -52,13 +51,7 @@ impl From<ProfileError> for CliError {
 }
 
 impl From<Refusal> for CliError {
-    fn from(mut refusal: Refusal) -> Self {
-        if let Some(remedy) = refusal.metadata.get_mut("remedy")
-            && let Some(reworded) = reworded_remedy(remedy)
-        {
-            refusal.message = refusal.message.replace(remedy.as_str(), &reworded);
-            *remedy = reworded;
-        }
+    fn from(refusal: Refusal) -> Self {
         Self::new(refusal.exit_class.into(), refusal.reason, refusal.message)
             .with_all(refusal.metadata)
     }

@@ -10,7 +10,6 @@ use strandline_client::{AccessReport, Finding, FindingKind, Timestamp};
 use super::words::listed;
 use crate::failure::CliError;
 use crate::output::{table_text, write_json, write_line};
-use crate::queue_rights::reworded_remedy;
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -151,10 +150,6 @@ fn merged(report: &AccessReport) -> Vec<MergedFinding<'_>> {
 }
 
 impl MergedFinding<'_> {
-    fn remedy(&self) -> String {
-        reworded_remedy(&self.sample.remedy).unwrap_or_else(|| self.sample.remedy.clone())
-    }
-
     fn refusal(&self, now: Timestamp) -> String {
         let (first, last) = (ago(self.first, now), ago(self.last, now));
         let times = match self.count {
@@ -164,7 +159,7 @@ impl MergedFinding<'_> {
         let (who, what) = (&self.sample.principal, printable(&self.sample.detail));
         let mut text = format!("{who}: {what}\n  {times}, from {}", self.shown_hosts());
         if !self.sample.remedy.is_empty() {
-            text = format!("{text}\n  to allow it: {}", printable(&self.remedy()));
+            text = format!("{text}\n  to allow it: {}", printable(&self.sample.remedy));
         }
         text
     }
@@ -193,7 +188,7 @@ impl MergedFinding<'_> {
             "kind": self.sample.kind.as_str(),
             "principal": self.sample.principal.to_string(),
             "detail": self.sample.detail,
-            "remedy": self.remedy(),
+            "remedy": self.sample.remedy,
             "hosts": self.hosts,
             "brokers": self.brokers,
             "count": self.count,
