@@ -115,6 +115,7 @@ fn not_read(failed: &At<impl Explain>, error: &FetchError) -> v1::Error {
     let said = |reason| located(reason, failed);
     match error {
         FetchError::Partition(error) => not_serving(failed, error),
+        FetchError::InternalTopic => said(Reason::InvalidTopicName),
         FetchError::BelowLogStart { wanted, log_start } => said(Reason::OffsetBelowLogStart)
             .with("offset", wanted)
             .with("log_start", log_start),

@@ -78,6 +78,8 @@ pub(crate) const fn batch(reason: &InvalidBatch) -> ErrorCode {
 pub(crate) const fn fetch(error: &FetchError) -> ErrorCode {
     match error {
         FetchError::Partition(reason) => partition(reason),
+        // Consumers retry most codes forever, but report this one.
+        FetchError::InternalTopic => ErrorCode::TopicAuthorizationFailed,
         FetchError::BelowLogStart { .. } | FetchError::AboveLogEnd { .. } => {
             ErrorCode::OffsetOutOfRange
         }

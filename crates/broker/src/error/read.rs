@@ -13,6 +13,8 @@ use super::{Explain, PartitionError};
 pub enum FetchError {
     /// The partition does not serve.
     Partition(PartitionError),
+    /// The topic holds the messages of queues.
+    InternalTopic,
     /// The records were deleted.
     BelowLogStart { wanted: Offset, log_start: Offset },
     /// The records do not exist.
@@ -36,6 +38,9 @@ impl Explain for FetchError {
     fn explain(&self, topic: &TopicName, partition: PartitionIndex) -> String {
         match self {
             Self::Partition(error) => error.explain(topic, partition),
+            Self::InternalTopic => format!(
+                "topic `{topic}` holds the messages of queues, and cannot be read; receive from the queues instead"
+            ),
             Self::BelowLogStart { wanted, log_start } => format!(
                 "offset {wanted} of partition {partition} of topic `{topic}` is below its log start {log_start}; read from there"
             ),

@@ -63,6 +63,9 @@ impl TopicHandles {
                 None => broker.locate(&wanted.topic, wanted.partition).await?,
             };
             located.check_id(wanted.id)?;
+            if broker.is_queue_logs(&located.topic.topic) {
+                return Err(FetchError::InternalTopic);
+            }
             Ok(located)
         }));
         let located: Vec<Result<Located, FetchError>> = located.await;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::command::UpdateTopicConfigs;
-use metadata::config::in_stored_form;
+use metadata::config::{ConfigError, in_stored_form};
 use metadata::{ClusterState, Command, MetadataRefusal};
 use model::TopicName;
 
@@ -24,6 +24,9 @@ impl Broker {
     ) -> Result<TopicDetails, ChangeError> {
         let topic = self.state(|state| state.require_topic(name).cloned())?;
         let id = topic.id();
+        if self.is_queue_logs(&topic) {
+            check_no_retention(&set).map_err(MetadataRefusal::from)?;
+        }
         let command = Command::UpdateTopicConfigs(UpdateTopicConfigs {
             topic: id,
             set: in_stored_form(set).map_err(MetadataRefusal::from)?,
@@ -42,4 +45,23 @@ impl Broker {
         self.caught_up().await;
         self.topic(name)
     }
+}
+
+/// Refuses the configs that would have no effect on the queue logs.
+fn check_no_retention(set: &BTreeMap<String, String>) -> Result<(), ConfigError> {
+    let neutral = [
+        ("retention.ms", "-1"),
+        ("retention.bytes", "-1"),
+        ("cleanup.policy", "delete"),
+    ];
+    for (name, allowed) in neutral {
+        if let Some(value) = set.get(name).filter(|value| value.trim() != allowed) {
+            return Err(ConfigError::Refused {
+                name: name.to_owned(),
+                value: value.clone(),
+                reason: "retention does not apply to the queue logs; give the queues a TTL or a length limit".to_owned(),
+            });
+        }
+    }
+    Ok(())
 }

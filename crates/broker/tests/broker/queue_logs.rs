@@ -1,6 +1,6 @@
 //! Enabling queues, and what clients may do with the topic of their logs.
 
-use broker::{ChangeError, DeleteRecordsError, MetadataRefusal, ProduceBatchError};
+use broker::{ChangeError, DeleteRecordsError, FetchError, MetadataRefusal, ProduceBatchError};
 use model::PartitionIndex;
 use model::name::QUEUE_LOGS_TOPIC;
 use segment_log::disk::SimulatedDisk;
@@ -37,6 +37,14 @@ async fn the_queue_logs_are_protected_and_unlisted_also_after_a_restart() {
         refused.unwrap_err().error,
         DeleteRecordsError::InternalTopic
     );
+    let refused = node.fetch(QUEUE_LOGS_TOPIC, 0).await.partitions.remove(0);
+    assert_eq!(refused.unwrap_err().error, FetchError::InternalTopic);
+    for config in ["retention.ms", "retention.bytes"] {
+        let set = [(config.to_owned(), "1000000".to_owned())].into();
+        let refused = broker.update_topic(&logs, set, [].into(), false).await;
+        let refused = refused.map(drop).unwrap_err().to_string();
+        assert!(refused.contains("retention does not apply"), "{refused}");
+    }
     let internal = MetadataRefusal::InternalTopic { name: logs.clone() };
     assert_eq!(
         broker.delete_topic(&logs).await,
@@ -55,6 +63,7 @@ async fn a_users_topic_of_that_name_stays_ordinary() {
     let refused = node.broker.enable_queues().await.unwrap_err().to_string();
     assert!(refused.contains("an ordinary topic has"), "{refused}");
     node.produce(QUEUE_LOGS_TOPIC, batch(&["v"])).await.unwrap();
+    assert_eq!(node.values(QUEUE_LOGS_TOPIC).await, ["v"]);
     assert_eq!(node.broker.topics(None, "", 10).topics.len(), 1);
     node.broker
         .delete_topic(&name(QUEUE_LOGS_TOPIC))
