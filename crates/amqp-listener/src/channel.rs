@@ -86,7 +86,8 @@ impl AmqpChannel {
             let may_deliver = !self.held.is_full();
             tokio::select! {
                 batch = inbox.take() => {
-                    if Box::pin(self.execute(batch)).await?.is_break() {
+                    let client = self.client.clone();
+                    if Box::pin(client.metered(Box::pin(self.execute(batch)))).await?.is_break() {
                         return Ok(());
                     }
                 }

@@ -4,10 +4,11 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{Broker, Caller, ConnectionOwner, ExchangePath, QueuePath};
+use broker::{Broker, Caller, ConnectionOwner, ExchangePath, QueuePath, with_busy_time};
 use model::access::QuotaKey;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
+use tokio::time::sleep;
 
 use crate::fault::AmqpFault;
 use crate::listener::AmqpProtocolListener;
@@ -58,6 +59,23 @@ impl AmqpClient {
     pub(crate) fn charge(&self, key: QuotaKey, bytes: usize) -> Option<Duration> {
         let session = self.session.lock();
         Some(session.charge(&self.client_id, key, bytes as u64)).filter(|pause| !pause.is_zero())
+    }
+
+    /// Charges a quota, and waits as long as it demands.
+    pub(crate) async fn throttle(&self, key: QuotaKey, amount: usize) {
+        if let Some(pause) = self.charge(key, amount) {
+            sleep(pause).await;
+        }
+    }
+
+    /// Runs `work` once the quota of request time allows it, and charges the time spent polling it.
+    pub(crate) async fn metered<F: Future>(&self, work: F) -> F::Output {
+        let session = self.session.lock().clone();
+        self.throttle(QuotaKey::RequestTime, 0).await;
+        let (output, busy) = with_busy_time(&session, work).await;
+        let nanos = u64::try_from(busy.as_nanos()).unwrap_or(u64::MAX);
+        session.charge(&self.client_id, QuotaKey::RequestTime, nanos);
+        output
     }
 
     pub(crate) fn queue_path(&self, name: &str) -> QueuePath {

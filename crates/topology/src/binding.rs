@@ -12,6 +12,7 @@ use std::{iter, mem};
 
 use serde::{Deserialize, Serialize};
 
+use crate::route::budget::RouteBudget;
 use crate::route::headers::HeadersMode;
 use crate::selector::JmsSelector;
 use crate::{ExchangeKind, ExchangePath, FieldTable, TopologyError};
@@ -106,12 +107,13 @@ impl StoredBinding {
         Ok(stored)
     }
 
-    /// Whether the binding's arguments let a message with these headers pass.
-    pub(crate) fn accepts(&self, headers: &FieldTable) -> bool {
+    /// Whether the binding's arguments let the budget's message pass.
+    pub(crate) fn accepts(&self, budget: &RouteBudget<'_>) -> bool {
         self.arguments.as_ref().is_none_or(|own| match &own.filter {
             HeaderFilter::Nothing => true,
-            HeaderFilter::Arguments(mode) => mode.matches(&own.sorted, headers),
-            HeaderFilter::Selector(selector) => selector.accepts(headers),
+            _ if !budget.spend(own.sorted.as_bytes().len() / 4) => false,
+            HeaderFilter::Arguments(mode) => mode.matches(&own.sorted, budget),
+            HeaderFilter::Selector(selector) => selector.accepts(budget),
         })
     }
 

@@ -3,12 +3,14 @@
 //! Each exchange is visited once, so loops end, and each queue gets the message once. An exchange passes a message to
 //! its alternate if none of its own bindings matches, wherever those would have led.
 
+pub(crate) mod budget;
 mod dead;
 pub(crate) mod headers;
 mod parsed;
 pub(crate) mod publication;
 mod topic;
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +20,7 @@ use crate::state::{StoredExchange, VirtualHost};
 use crate::{
     AmqpMessage, BindingTarget, ExchangeKind, Publication, QueueDefinition, Topology, TopologyError,
 };
+use budget::{RouteBudget, SEARCH_STEPS};
 use parsed::ParsedMessage;
 
 /// One hop of a message.
@@ -39,7 +42,8 @@ impl Topology {
     /// The records to write for a client's message; none if it is unroutable.
     ///
     /// # Errors
-    /// The exchange is missing or internal, or the expiration, `CC`, `BCC` or `x-strandline-delay` is invalid.
+    /// The exchange is missing or internal, or the expiration, `CC`, `BCC` or `x-strandline-delay` is invalid,
+    /// or matching the bindings takes too many steps.
     pub fn route(
         &self,
         vhost: &str,
@@ -47,7 +51,7 @@ impl Topology {
     ) -> Result<Vec<Publication>, TopologyError> {
         let (host, exchange) = self.entry_exchange(vhost, message)?;
         let parsed = ParsedMessage::published(message)?;
-        let queues = RouteWalk::new(host, &parsed).queues_from(exchange);
+        let queues = RouteWalk::new(host, &parsed).queues_from(exchange)?;
         Ok(parsed.publications(queues, None))
     }
 
@@ -61,7 +65,7 @@ impl Topology {
         let parsed = ParsedMessage::published(message)?;
         let mut walk = RouteWalk::new(host, &parsed);
         walk.steps = Some(Vec::new());
-        walk.run(exchange);
+        walk.run(exchange, &RouteBudget::new(&parsed.headers))?;
         Ok(walk.steps.unwrap_or_default())
     }
 
@@ -93,6 +97,8 @@ struct RouteWalk<'a> {
     /// The exchanges after the first, in the order of discovery.
     reached: Vec<&'a StoredExchange>,
     seen: BTreeSet<&'a str>,
+    /// The message's wait in a delayed exchange.
+    delay: OnceCell<Option<Duration>>,
     /// Set when explaining.
     steps: Option<Vec<RouteStep>>,
 }
@@ -105,37 +111,55 @@ impl<'a> RouteWalk<'a> {
             queues: Vec::new(),
             reached: Vec::new(),
             seen: BTreeSet::new(),
+            delay: OnceCell::new(),
             steps: None,
         }
     }
 
     /// The queues that the message reaches, each once, by number.
-    fn queues_from(mut self, first: &'a StoredExchange) -> Vec<Arc<QueueDefinition>> {
-        self.run(first);
+    fn queues_from(
+        mut self,
+        first: &'a StoredExchange,
+    ) -> Result<Vec<Arc<QueueDefinition>>, TopologyError> {
+        let message = self.message;
+        self.run(first, &RouteBudget::new(&message.headers))?;
         self.queues.sort_unstable_by_key(|queue| queue.number);
         self.queues.dedup_by_key(|queue| queue.number);
-        self.queues
+        Ok(self.queues)
     }
 
-    fn run(&mut self, first: &'a StoredExchange) {
-        self.visit(first);
+    fn run(
+        &mut self,
+        first: &'a StoredExchange,
+        budget: &RouteBudget<'_>,
+    ) -> Result<(), TopologyError> {
+        self.visit(first, budget);
         let mut next = 0;
-        while let Some(&exchange) = self.reached.get(next) {
+        while let Some(&exchange) = self.reached.get(next)
+            && budget.spend(SEARCH_STEPS * self.message.keys().count())
+        {
             next += 1;
             if !std::ptr::eq(exchange, first) {
-                self.visit(exchange);
+                self.visit(exchange, budget);
             }
         }
+        budget.check()
     }
 
-    fn visit(&mut self, exchange: &'a StoredExchange) {
+    /// How long this exchange holds the message, if at all.
+    fn delay_in(&self, exchange: &StoredExchange) -> Option<Duration> {
+        exchange.delay_queue.as_ref()?;
+        *self.delay.get_or_init(|| self.message.exchange_delay())
+    }
+
+    fn visit(&mut self, exchange: &'a StoredExchange, budget: &RouteBudget<'_>) {
         let (message, bindings) = (self.message, &exchange.bindings);
         if exchange.definition.path.name.is_empty() {
             return self.visit_default(exchange);
         }
         if let Some(hidden) = &exchange.delay_queue
             && self.steps.is_none()
-            && message.exchange_delay().is_some()
+            && self.delay_in(exchange).is_some()
         {
             return self.queues.push(hidden.clone());
         }
@@ -145,7 +169,7 @@ impl<'a> RouteWalk<'a> {
                 message.keys().flat_map(|key| bindings.with_key(key)),
             ),
             ExchangeKind::Topic => {
-                let patterns = topic::matching_patterns(bindings, message.keys());
+                let patterns = topic::matching_patterns(bindings, message.keys(), budget);
                 self.follow(
                     exchange,
                     patterns.into_iter().flat_map(|key| bindings.with_key(key)),
@@ -153,9 +177,7 @@ impl<'a> RouteWalk<'a> {
             }
             _ => self.follow(
                 exchange,
-                bindings
-                    .iter()
-                    .filter(|binding| binding.accepts(&message.headers)),
+                bindings.iter().filter(|binding| binding.accepts(budget)),
             ),
         };
         if !is_routed
@@ -211,16 +233,14 @@ impl<'a> RouteWalk<'a> {
         target: &BindingTarget,
         key: Option<&Arc<str>>,
     ) {
+        let delay = self.delay_in(exchange);
         if let Some(steps) = &mut self.steps {
             steps.push(RouteStep {
                 exchange: exchange.definition.path.name.clone(),
                 target: target.clone(),
                 key: key.cloned().unwrap_or_default(),
                 is_alternate: key.is_none(),
-                delay: exchange
-                    .delay_queue
-                    .as_ref()
-                    .and(self.message.exchange_delay()),
+                delay,
             });
         }
     }

@@ -10,6 +10,7 @@ mod term;
 
 use bytes::Bytes;
 
+use crate::route::budget::RouteBudget;
 use crate::{FieldTable, FieldValue, TopologyError};
 use evaluate::SelectorValue;
 use like::LikePattern;
@@ -62,8 +63,8 @@ impl JmsSelector {
     }
 
     /// Whether the selector is true, rather than false or unknown.
-    pub(crate) fn accepts(&self, headers: &FieldTable) -> bool {
-        self.evaluate(headers) == SelectorValue::Bool(true)
+    pub(crate) fn accepts(&self, budget: &RouteBudget<'_>) -> bool {
+        self.evaluate(budget) == SelectorValue::Bool(true)
     }
 
     fn from_term(term: &ErlangTerm) -> Result<Self, String> {

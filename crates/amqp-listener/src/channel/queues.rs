@@ -7,7 +7,7 @@ use broker::{
     BindingTarget, Caller, ExchangeBinding, QueueDeclaration, QueueDefinition, QueueError,
     QueuePath, TopologyChange,
 };
-use model::access::Operation;
+use model::access::{Operation, QuotaKey};
 
 use super::exchanges::{audit, describe_binding};
 use super::{AmqpChannel, generated_name};
@@ -82,6 +82,9 @@ impl AmqpChannel {
         let deleted = broker.delete_queue(&queue, if_unused, if_empty).await;
         if !is_temporary(&queue.declared) {
             audit(caller, &deleted, format_args!("deleted {}", queue.path()));
+        }
+        if deleted.is_ok() && queue.own_topic().is_some() {
+            self.client.throttle(QuotaKey::TopicChanges, 1).await;
         }
         match deleted {
             Err(error) if is_missing_queue(&error) => Ok(0),
@@ -189,7 +192,11 @@ impl AmqpChannel {
         if is_audited && !matches!(declared, Ok((_, false))) {
             audit(caller, &declared, format_args!("declared {path}"));
         }
-        Ok(declared?)
+        let (queue, is_new) = declared?;
+        if is_new && queue.own_topic().is_some() {
+            self.client.throttle(QuotaKey::TopicChanges, 1).await;
+        }
+        Ok((queue, is_new))
     }
 
     /// An empty name stands for the channel's last declared queue.

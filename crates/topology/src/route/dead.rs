@@ -24,7 +24,7 @@ const DEATHS: &str = "x-death";
 
 impl Topology {
     /// The records to write for a message that died in `queue`. There are none if the queue's dead-letter exchange is
-    /// missing, routes it nowhere, or only back into a cycle without a rejection.
+    /// missing, routes it nowhere or only back into a cycle without a rejection, or takes too many steps.
     ///
     /// A message from the hidden queue of a delayed exchange is due, and is routed unchanged.
     pub fn route_dead(
@@ -62,7 +62,7 @@ impl Topology {
                 .or_else(|_| ParsedMessage::new(&message, properties));
             let mut parsed = parsed.ok()?;
             parsed.was_delayed = true;
-            let queues = RouteWalk::new(host, &parsed).queues_from(exchange);
+            let queues = RouteWalk::new(host, &parsed).queues_from(exchange).ok()?;
             return Some(parsed.publications(queues, Some(record)));
         }
 
@@ -89,7 +89,7 @@ impl Topology {
             message.routing_key = Bytes::copy_from_slice(key.as_bytes());
         }
         let parsed = ParsedMessage::new(&message, properties).ok()?;
-        let mut queues = RouteWalk::new(host, &parsed).queues_from(exchange);
+        let mut queues = RouteWalk::new(host, &parsed).queues_from(exchange).ok()?;
         // A window also gets what is written to its topic through another queue.
         let own_topic = queue.topic().filter(|_| reason != DeathReason::Rejected);
         queues.retain(|target| {

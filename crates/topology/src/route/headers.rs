@@ -1,5 +1,6 @@
 //! Matches a message's headers against a binding's arguments.
 
+use super::budget::RouteBudget;
 use crate::equivalence::is_same_value;
 use crate::{FieldTable, FieldValue, TopologyError};
 
@@ -38,12 +39,12 @@ impl HeadersMode {
     }
 
     /// An argument without a value asks only that the header be present.
-    pub(crate) fn matches(self, arguments: &FieldTable, headers: &FieldTable) -> bool {
+    pub(crate) fn matches(self, arguments: &FieldTable, budget: &RouteBudget<'_>) -> bool {
         let mut results = arguments
             .iter()
             .filter(|(key, _)| key != MODE && (self.is_with_x || !key.starts_with(b"x-")))
             .map(|(key, wanted)| {
-                let found = headers.get_by_bytes(&key);
+                let found = budget.header(&key);
                 found.is_some_and(|found| {
                     wanted == FieldValue::Void || is_same_value(&wanted, &found)
                 })

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::mem;
 
+use super::budget::{RouteBudget, SEARCH_STEPS};
 use crate::binding::BindingIndex;
 
 /// The first words of a pattern; `None` is the root. The empty key has no words, so `Some("")` is one empty word.
@@ -16,6 +17,7 @@ type PatternNode<'a> = Option<&'a str>;
 pub(super) fn matching_patterns<'a, 'k>(
     bindings: &'a BindingIndex,
     keys: impl Iterator<Item = &'k str>,
+    budget: &RouteBudget<'_>,
 ) -> BTreeSet<&'a str> {
     let mut search = PatternSearch {
         bindings,
@@ -24,10 +26,14 @@ pub(super) fn matching_patterns<'a, 'k>(
     };
     let mut patterns = BTreeSet::new();
     for key in keys {
+        if !budget.spend(SEARCH_STEPS) {
+            break;
+        }
         search.enter(None);
         if !key.is_empty() {
-            key.split('.').for_each(|word| search.advance(word));
+            key.split('.').for_each(|word| search.advance(word, budget));
         }
+        budget.spend(SEARCH_STEPS * search.nodes.len());
         let ends = mem::take(&mut search.nodes).into_iter();
         patterns.extend(
             ends.filter(|node| *node != Some(""))
@@ -45,8 +51,11 @@ struct PatternSearch<'a> {
 }
 
 impl<'a> PatternSearch<'a> {
-    fn advance(&mut self, word: &str) {
+    fn advance(&mut self, word: &str, budget: &RouteBudget<'_>) {
         for node in mem::take(&mut self.nodes) {
+            if !budget.spend(3 * SEARCH_STEPS) {
+                return;
+            }
             if node.is_some_and(|words| words == "#" || words.ends_with(".#")) {
                 self.enter(node);
             }

@@ -5,7 +5,8 @@ use std::cmp::Ordering;
 use bytes::Bytes;
 
 use super::{JmsSelector, SelectorOperator};
-use crate::{FieldTable, FieldValue};
+use crate::FieldValue;
+use crate::route::budget::RouteBudget;
 use SelectorValue::{Bool, Float, Integer, Other, Text, Unknown};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -20,35 +21,33 @@ pub(crate) enum SelectorValue {
 }
 
 impl JmsSelector {
-    pub(super) fn evaluate(&self, headers: &FieldTable) -> SelectorValue {
+    pub(super) fn evaluate(&self, budget: &RouteBudget<'_>) -> SelectorValue {
         match self {
             Self::Literal(value) => value.clone(),
-            Self::Header(name) => headers
-                .get_by_bytes(name)
-                .map_or(Unknown, SelectorValue::from),
-            Self::Not(inner) => match inner.evaluate(headers) {
+            Self::Header(name) => budget.header(name).map_or(Unknown, SelectorValue::from),
+            Self::Not(inner) => match inner.evaluate(budget) {
                 Bool(value) => Bool(!value),
                 _ => Unknown,
             },
-            Self::IsNull(inner) => Bool(inner.evaluate(headers) == Unknown),
+            Self::IsNull(inner) => Bool(inner.evaluate(budget) == Unknown),
             Self::Binary(operator, operands) => {
-                let [left, right] = operands.each_ref().map(|operand| operand.evaluate(headers));
+                let [left, right] = operands.each_ref().map(|operand| operand.evaluate(budget));
                 operator.apply(&left, &right)
             }
             Self::Between(operands) => {
                 let [value, least, most] =
-                    operands.each_ref().map(|operand| operand.evaluate(headers));
+                    operands.each_ref().map(|operand| operand.evaluate(budget));
                 let is_above = SelectorOperator::AtLeast.apply(&value, &least);
                 let is_below = SelectorOperator::AtMost.apply(&value, &most);
                 SelectorOperator::And.apply(&is_above, &is_below)
             }
-            Self::In(inner, items) => match inner.evaluate(headers) {
+            Self::In(inner, items) => match inner.evaluate(budget) {
                 Unknown => Unknown,
                 value => Bool(items.iter().any(|item| value.equals(item) == Some(true))),
             },
-            Self::Like(inner, pattern) => match inner.evaluate(headers) {
+            Self::Like(inner, pattern) => match inner.evaluate(budget) {
                 Unknown => Unknown,
-                Text(text) => Bool(pattern.matches(&text)),
+                Text(text) => Bool(pattern.matches(&text, budget)),
                 _ => Bool(false),
             },
         }

@@ -1,5 +1,7 @@
 //! SQL's `LIKE`: `_` stands for one character and `%` for any number.
 
+use crate::route::budget::RouteBudget;
+
 /// Matching costs at most the pattern's length times the text's.
 const PATTERN_BYTES_MAX: usize = 1024;
 
@@ -42,12 +44,13 @@ impl LikePattern {
         Ok(Self(tokens))
     }
 
-    pub(super) fn matches(&self, text: &[u8]) -> bool {
+    pub(super) fn matches(&self, text: &[u8], budget: &RouteBudget<'_>) -> bool {
+        budget.spend(text.len() / 4);
         let text = String::from_utf8_lossy(text);
         let (mut tokens, mut characters) = (self.0.iter(), text.chars());
         // Only the latest `%` needs to take more: it can take whatever an earlier one could.
         let mut after_any = None;
-        loop {
+        while budget.spend(1) {
             let token = tokens.next();
             if let Some(LikeToken::Any) = token {
                 after_any = Some((tokens.clone(), characters.clone()));
@@ -67,5 +70,6 @@ impl LikePattern {
                 }
             }
         }
+        false
     }
 }

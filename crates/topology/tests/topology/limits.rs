@@ -71,3 +71,47 @@ fn names_must_fit_amqp() {
         assert_eq!(topology.refusal(change).0, InvalidArgument);
     }
 }
+
+#[test]
+fn the_work_of_routing_a_message_is_limited() {
+    let names = |prefix: &str| -> Vec<_> { (0..5000).map(|at| format!("{prefix}{at}")).collect() };
+    let (wanted, sent) = (names("a"), names("b"));
+    let mut arguments: Vec<_> = wanted
+        .iter()
+        .map(|name| (name.as_str(), FieldValue::Void))
+        .collect();
+    arguments.push(("x-match", "any".into()));
+    let headers: Vec<_> = sent
+        .iter()
+        .map(|name| (name.as_str(), FieldValue::Void))
+        .collect();
+    let like = format!(
+        r#"{{like,{{ident,<<"h">>}},<<"%{}b">>,no_escape}}."#,
+        "a".repeat(1000)
+    );
+    let keys = (0..400).map(|at| format!("{}{at}", "a.".repeat(120)).as_str().into());
+
+    let mut topology = with_queues(&["q"]);
+    topology.add_exchange("jms", ExchangeKind::JmsTopic, &[]);
+    topology.bind("amq.headers", "q", "", &arguments);
+    topology.bind(
+        "jms",
+        "q",
+        "",
+        &[("rjms_erlang_selector", like.as_str().into())],
+    );
+    topology.bind("amq.topic", "q", &format!("{}b", "#.a.".repeat(60)), &[]);
+    for costly in [
+        message("amq.headers", "", &headers),
+        message("jms", "", &[("h", "a".repeat(50_000).as_str().into())]),
+        message(
+            "amq.topic",
+            "",
+            &[("CC", FieldValue::Array(keys.collect()))],
+        ),
+    ] {
+        assert_eq!(topology.route("/", &costly).unwrap_err().kind, OverLimit);
+    }
+    let cheap = message("amq.headers", "", &[("a4999", 1.into())]);
+    assert_eq!(topology.reached(&cheap), "q");
+}
