@@ -13,6 +13,8 @@ const BACKOFF: &str = "x-strandline-backoff";
 const BACKOFF_MAX: &str = "x-strandline-backoff-max";
 const DEAD_LETTERS: &str = "x-strandline-dead-letters";
 const DEAD_LETTER_EXCHANGE: &str = "x-dead-letter-exchange";
+/// Lists the arguments that are only defaults, which a policy overrides.
+const DEFAULTS: &str = "x-strandline-defaults";
 
 /// What a request sets. The topology validates most values.
 pub(super) struct RequestedArguments {
@@ -67,15 +69,20 @@ impl RequestedArguments {
             (BACKOFF_MAX, FieldValue::I64(60_000), "x-delayed-retry-type"),
             (DEAD_LETTERS, FieldValue::from("keep"), DEAD_LETTER_EXCHANGE),
         ];
+        let mut added = Vec::new();
         for (key, value, other) in defaults {
             let is_off = key == ATTEMPTS && self.has_endless_attempts;
             let is_open = !is_off && table.get(key).or(table.get(other)).is_none();
             let value = existing.map_or(Some(value), |existing| existing.get(key));
             if is_open && let Some(value) = value {
                 table = table.with(key, value);
+                added.push(key);
             }
         }
-        table
+        match added.is_empty() {
+            true => table,
+            false => table.with(DEFAULTS, added.join(",").as_str().into()),
+        }
     }
 }
 

@@ -3,7 +3,8 @@
 mod leases;
 mod receive;
 
-use broker::{QueueDeclaration, QueuePath};
+use amqp_wire::FieldValue;
+use broker::{QueueDeclaration, QueuePath, TopologyChange, TopologyPolicy};
 use rpc::v1;
 use rpc::v1::amqp_value::Kind;
 use rpc::v1::queue_client::QueueClient;
@@ -193,6 +194,34 @@ async fn an_amqp_client_can_redeclare_it_as_a_plain_durable_queue() {
     };
     let (queue, is_new) = stage.broker.declare_queue(declaration).await.unwrap();
     assert_eq!((is_new, queue.settings.failures_max), (false, Some(5)));
+}
+
+#[tokio::test]
+async fn a_policy_overrides_the_defaults_but_not_what_was_chosen() {
+    let stage = Stage::with_queue(Default::default()).await;
+    stage
+        .create_queue(list("chosen", attempts(5)))
+        .await
+        .unwrap();
+    let definition = [
+        ("strandline-attempts", FieldValue::I64(9)),
+        ("strandline-backoff", FieldValue::I64(7)),
+    ];
+    let policy = TopologyChange::SetPolicy(TopologyPolicy {
+        vhost: "/".into(),
+        name: "p".into(),
+        pattern: ".*".to_owned(),
+        apply_to: "queues".to_owned(),
+        priority: 0,
+        definition: definition.into_iter().collect(),
+    });
+    stage.broker.change_topology(policy).await.unwrap();
+    for (name, failures_max) in [("q", 9), ("chosen", 5)] {
+        let path = QueuePath::new("/", name);
+        let queue = stage.broker.find_queue(&path).await.unwrap();
+        assert_eq!(queue.settings.failures_max, Some(failures_max));
+        assert_eq!(queue.settings.backoff.as_millis(), 7);
+    }
 }
 
 #[tokio::test]

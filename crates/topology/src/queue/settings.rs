@@ -1,6 +1,7 @@
 //! Derives the settings in force from a queue's arguments and its policy.
 //!
-//! As in RabbitMQ, the lower of two limits applies, and otherwise the argument overrides the policy.
+//! As in RabbitMQ, the lower of two limits applies, and otherwise the argument overrides the policy. An argument that
+//! `x-strandline-defaults` lists was not chosen by the declarer, and always yields to the policy.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -162,7 +163,15 @@ impl ArgumentsAndPolicy<'_> {
     /// The argument's value, then the policy's.
     fn values(&self, key: &str) -> impl Iterator<Item = FieldValue> + use<> {
         let of_policy = self.policy.and_then(|policy| policy.get(policy_key(key)));
-        self.arguments.get(key).into_iter().chain(of_policy)
+        let is_overridden = of_policy.is_some() && self.is_default(key);
+        let own = self.arguments.get(key).filter(|_| !is_overridden);
+        own.into_iter().chain(of_policy)
+    }
+
+    fn is_default(&self, key: &str) -> bool {
+        let listed = self.arguments.get("x-strandline-defaults");
+        let listed = listed.as_ref().and_then(FieldValue::as_str);
+        listed.is_some_and(|keys| keys.split(',').any(|listed| listed == key))
     }
 
     fn integers(&self, key: &str) -> impl Iterator<Item = i64> + use<> {
