@@ -99,6 +99,9 @@ class Settings(unittest.TestCase):
             self.assertEqual(key, f"key:{pathlib.PurePath(settings['cluster_key']).parent}:ro")
             self.assertEqual(variables["STRAND_SERVER"], f"{settings['data']}/admin.sock")
 
+    def test_the_image_leaves_amqp_at_its_default_which_need_not_be_free(self):
+        self.assertNotIn("amqp", self.in_force("host-0", ["broker"], variables_of_the_image()))
+
     def test_systemd(self):
         lines = (manifests.DEPLOY / "systemd/strand.env").read_text().splitlines()
         variables = dict(line.split("=", 1) for line in lines if line and not line.startswith("#"))

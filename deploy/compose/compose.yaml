@@ -24,6 +24,7 @@ x-container: &container
 
 x-environment: &environment
   STRAND_SERVER: /var/lib/strandline/data/admin.sock
+  STRAND_AMQP: "0.0.0.0:5672"
 
 # The image has the health check.
 x-broker: &broker

@@ -61,6 +61,8 @@ pub struct Settings {
     pub kafka: ListenAddress,
     /// `None` for the default address, which the broker does without if it is taken.
     pub amqp: Option<ListenAddress>,
+    /// Whether not even the default address is tried.
+    pub is_amqp_off: bool,
     pub advertise_grpc: Option<ListenAddress>,
     pub advertise_peer: Option<ListenAddress>,
     pub advertise_kafka: Option<ListenAddress>,
@@ -136,7 +138,8 @@ impl Settings {
             peer: sources.value(&table::PEER)?,
             http: sources.value(&table::HTTP)?,
             kafka: sources.value(&table::KAFKA)?,
-            amqp: sources.optional(&table::AMQP)?,
+            amqp: sources.optional(&table::AMQP)?.flatten(),
+            is_amqp_off: sources.optional(&table::AMQP)? == Some(None),
             advertise_grpc: own.address(sources, &table::ADVERTISE_GRPC)?,
             advertise_peer: own.address(sources, &table::ADVERTISE_PEER)?,
             advertise_kafka: own.address(sources, &table::ADVERTISE_KAFKA)?,

@@ -92,6 +92,9 @@ spec:
               value: >-
                 strandline, strandline.$(POD_NAMESPACE), strandline.$(POD_NAMESPACE).svc,
                 strandline.$(POD_NAMESPACE).svc.cluster.local, strandline-brokers, strandline-brokers.$(POD_NAMESPACE).svc
+            # A variable, because an earlier release would refuse the flag or the key.
+            - name: STRAND_AMQP
+              value: 0.0.0.0:5672
             # The preStop hook and `kubectl exec` use the admin socket, which needs no login.
             - name: STRAND_SERVER
               value: /var/lib/strandline/data/admin.sock

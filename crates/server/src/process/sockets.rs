@@ -23,7 +23,7 @@ pub(super) struct ClientListeners {
     pub(super) kafka: BoundListener,
     /// Additional Kafka listeners, by name.
     pub(super) further: BTreeMap<String, BoundListener>,
-    /// `None` if the default port was taken.
+    /// `None` if AMQP is off, or the default port was taken.
     pub(super) amqp: Option<BoundListener>,
 }
 
@@ -77,6 +77,9 @@ impl ClientListeners {
 
 /// Only a configured address must be free: several brokers, or RabbitMQ, may share a machine.
 fn bind_amqp(settings: &Settings) -> Result<Option<BoundListener>, RunError> {
+    if settings.is_amqp_off {
+        return Ok(None);
+    }
     if let Some(address) = &settings.amqp {
         return Ok(Some(bind(table::AMQP.name, address)?));
     }

@@ -10,7 +10,7 @@ mod template;
 mod words;
 
 pub use address::ListenAddress;
-pub(crate) use address::{Address, AddressListKind, HostNames};
+pub(crate) use address::{Address, AddressListKind, AddressOrOff, HostNames};
 pub(crate) use amount::{Bytes, Count, Interval};
 pub(crate) use broker_number::{BrokerNumber, ChosenNumber, ordinal};
 pub(crate) use named::Named;

@@ -13,8 +13,8 @@ pub(crate) use security::*;
 
 use super::LogFormat;
 use super::kind::{
-    Address, AddressListKind, BrokerNumber, Bytes, Count, Directives, Directory, Interval,
-    LOG_LEVEL_DEFAULT, Name, Named, Switch, Template, Words,
+    Address, AddressListKind, AddressOrOff, BrokerNumber, Bytes, Count, Directives, Directory,
+    Interval, LOG_LEVEL_DEFAULT, Name, Named, Switch, Template, Words,
 };
 use super::setting::{AnySetting, Default, SWITCH, Setting};
 
@@ -141,13 +141,13 @@ pub(crate) static KAFKA: Setting<Address> = Setting {
     help: "Where Kafka's clients and tools connect. Port 0 lets the system choose.",
 };
 
-pub(crate) static AMQP: Setting<Address> = Setting {
+pub(crate) static AMQP: Setting<AddressOrOff> = Setting {
     name: "amqp",
     placeholder: "HOST:PORT",
-    kind: Address { least_port: 0 },
+    kind: AddressOrOff(Address { least_port: 0 }),
     default: Default::Unset("127.0.0.1:5672, or no AMQP port if that one is taken"),
     variable_too: None,
-    help: "Where AMQP 0-9-1 clients connect, such as those of RabbitMQ. Port 0 lets the system choose.",
+    help: "Where AMQP 0-9-1 clients connect, such as those of RabbitMQ. Port 0 lets the system choose; `off` opens no port.",
 };
 
 pub(crate) static ADVERTISE_GRPC: Setting<Template> = Setting {

@@ -42,6 +42,33 @@ pub(crate) struct Address {
     pub(crate) least_port: u16,
 }
 
+/// The kind `HOST:PORT` or `off`.
+pub(crate) struct AddressOrOff(pub(crate) Address);
+
+const OFF: &str = "off";
+
+impl Kind for AddressOrOff {
+    type Value = Option<ListenAddress>;
+
+    fn parse(&self, text: &str) -> Result<Option<ListenAddress>, String> {
+        if text.trim() == OFF {
+            return Ok(None);
+        }
+        let refused = |_| format!("it must be {}", self.bounds());
+        self.0.parse(text).map(Some).map_err(refused)
+    }
+
+    fn toml(&self, value: &Option<ListenAddress>) -> String {
+        value
+            .as_ref()
+            .map_or_else(|| quoted(OFF), |address| self.0.toml(address))
+    }
+
+    fn bounds(&self) -> String {
+        format!("{OFF}, or {}", self.0.bounds())
+    }
+}
+
 /// The longest name DNS allows, in bytes.
 const HOST_BYTES_MAX: usize = 253;
 
