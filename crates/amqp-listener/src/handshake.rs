@@ -14,6 +14,7 @@ use broker::{ClientOrigin, QueueConnection, QueueConnectionDetails};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
+use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
 use crate::client::{AmqpClient, CONSUMERS_MAX};
@@ -224,6 +225,8 @@ impl AmqpHandshake<'_, '_> {
     async fn next_method(&mut self) -> Result<AmqpMethod, AmqpConnectionEnd> {
         loop {
             let Some(frame) = self.input.frame().map_err(AmqpFault::from)? else {
+                // A socket that is always ready must not starve the timeout and the core's other tasks.
+                yield_now().await;
                 self.input.read().await?;
                 continue;
             };

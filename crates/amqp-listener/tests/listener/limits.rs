@@ -1,10 +1,13 @@
 //! Limits of size, memory, time and rate.
 
+use std::io::Write;
+use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-use amqp_wire::{AmqpMethod, BasicProperties};
+use amqp_wire::{AmqpMethod, BasicProperties, PROTOCOL_HEADER};
 use broker::{AccessChange, ByteBudget, RequestMemoryPool};
 use model::access::{QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate};
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use crate::methods::{consume_as, declare, publish};
@@ -166,4 +169,22 @@ async fn a_handshake_must_complete_in_time() {
     let mut client = stage.connect().await;
     client.write(b"AMQP").await;
     assert_eq!(client.rest().await, "");
+}
+
+#[tokio::test]
+async fn endless_heartbeats_do_not_prolong_a_handshake() {
+    let stage = Stage::open_with(|settings| settings.stall_max = Duration::from_millis(200)).await;
+    let address = stage.address;
+    let is_closed = spawn_blocking(move || {
+        let heartbeats = [8_u8, 0, 0, 0, 0, 0, 0, 206].repeat(1 << 17);
+        let (mut stream, began) = (TcpStream::connect(address).unwrap(), Instant::now());
+        stream.write_all(&PROTOCOL_HEADER).unwrap();
+        while began.elapsed() < PATIENCE {
+            if stream.write_all(&heartbeats).is_err() {
+                return true;
+            }
+        }
+        false
+    });
+    assert!(is_closed.await.unwrap());
 }

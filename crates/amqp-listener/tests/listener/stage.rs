@@ -45,7 +45,7 @@ pub(crate) struct Stage {
     disk: SimulatedDisk,
     mounted: Arc<dyn Disk>,
     tls: BrokerTls,
-    address: SocketAddr,
+    pub(crate) address: SocketAddr,
     _cores: Arc<Cores>,
 }
 
