@@ -187,7 +187,7 @@ fn settlement_of(method: &AmqpMethod) -> Option<(u64, bool, Settlement)> {
             delivery_tag,
             requeue,
         } => match requeue {
-            true => Some((delivery_tag, false, held::FAILED)),
+            true => Some((delivery_tag, false, Settlement::Fail(None))),
             false => Some((delivery_tag, false, Settlement::Reject)),
         },
         _ => None,

@@ -20,9 +20,6 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::client::AmqpClient;
 use crate::fault::{AmqpFault, is_missing_queue};
 
-/// Counts towards the delivery limit, and redelivers at once.
-pub(super) const FAILED: Settlement = Settlement::Fail(Some(Duration::ZERO));
-
 /// A channel gets no further delivery while it holds this many.
 pub(super) const HELD_MAX: usize = 1_000_000;
 
@@ -181,7 +178,7 @@ impl HeldDeliveries {
         let unacked = mem::take(&mut self.unacked).into_values();
         for delivery in unacked.chain(mem::take(&mut self.unwritten)) {
             let how = match delivery.end <= written {
-                true => FAILED,
+                true => Settlement::Fail(None),
                 false => Settlement::Unsent,
             };
             add_settlement(&mut self.unsubmitted, &delivery, how);

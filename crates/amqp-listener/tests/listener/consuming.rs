@@ -279,3 +279,21 @@ async fn a_stream_needs_prefetch_and_acknowledgements_and_has_no_get_or_purge() 
         assert_eq!(client.refused(method).await.code, code);
     }
 }
+
+#[tokio::test]
+async fn a_failed_delivery_waits_for_the_backoff_of_its_queue() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let backoff = [("x-strandline-backoff", FieldValue::I32(3_600_000))];
+    client
+        .call(declare_as("q", &[Flag::Durable], &backoff))
+        .await;
+    client.put("q", &["rejected", "lost"]).await;
+    client.get("q", false).await.unwrap();
+    client.get("q", false).await.unwrap();
+    client.send(reject(1, true)).await;
+    stage.wait_for_counts("q", 0, 1).await;
+    drop(client);
+    stage.wait_for_counts("q", 0, 0).await;
+    assert_eq!(stage.counts("q").await.delayed, 2);
+}
