@@ -251,6 +251,12 @@ impl Topology {
             .collect()
     }
 
+    /// The policy that applies to a queue.
+    pub fn policy_of(&self, queue: &QueueDefinition) -> Option<&TopologyPolicy> {
+        let host = self.vhosts.get(&queue.path().vhost)?;
+        Some(&host.policies.get(queue.policy.as_ref()?)?.policy)
+    }
+
     /// A virtual host's policies, by name.
     pub fn policies(&self, vhost: &str) -> Vec<TopologyPolicy> {
         let policies = self.vhosts.get(vhost).map(|host| &host.policies);

@@ -63,7 +63,7 @@ impl AmqpChannel {
             _ => self.subscribe(&queue, &wanted).await?,
         };
         let source = DeliverySource {
-            timeout: self.consumer_timeout(&[wanted.table, &queue.declared.arguments]),
+            timeout: self.consumer_timeout(&queue, Some(wanted.table)),
             queue,
             consumer: Some(tag.clone()),
             is_no_ack: wanted.is_no_ack,
@@ -108,7 +108,7 @@ impl AmqpChannel {
             return Ok(());
         }
         let source = Arc::new(DeliverySource {
-            timeout: self.consumer_timeout(&[&queue.declared.arguments]),
+            timeout: self.consumer_timeout(&queue, None),
             queue,
             consumer: None,
             is_no_ack,
@@ -212,16 +212,18 @@ impl AmqpChannel {
         Ok((ConsumerFeed::Stream(Box::new(cursor)), credit))
     }
 
-    /// The first `x-consumer-timeout` in `tables`, or the listener's default.
-    fn consumer_timeout(&self, tables: &[&FieldTable]) -> Duration {
-        let millis = tables.iter().find_map(|table| {
-            let millis = table.get("x-consumer-timeout")?.as_i64()?;
-            u64::try_from(millis).ok()
+    /// The timeout in the consumer's arguments, or the lower of the queue's and its policy's, or the listener's default.
+    fn consumer_timeout(&self, queue: &QueueDefinition, consumer: Option<&FieldTable>) -> Duration {
+        let millis = |table: &FieldTable, key: &str| u64::try_from(table.get(key)?.as_i64()?).ok();
+        let of_consumer = consumer.and_then(|table| millis(table, "x-consumer-timeout"));
+        let of_queue = millis(&queue.declared.arguments, "x-consumer-timeout");
+        let of_policy = self.client.broker().topology(|topology| {
+            millis(&topology.policy_of(queue)?.definition, "consumer-timeout")
         });
+        let chosen = of_consumer.or(of_queue.into_iter().chain(of_policy).min());
         let default = self.client.listener.settings.consumer_timeout;
-        millis
-            .map_or(default, Duration::from_millis)
-            .min(TIMEOUT_MAX)
+        let timeout = chosen.map_or(default, Duration::from_millis);
+        timeout.min(TIMEOUT_MAX)
     }
 }
 

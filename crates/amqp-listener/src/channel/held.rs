@@ -25,6 +25,9 @@ pub(super) const HELD_MAX: usize = 1_000_000;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The least time between two searches for a timeout, per held delivery. It bounds their share of the core.
+const SEARCH_PAUSE: Duration = Duration::from_micros(1);
+
 /// Leases of one queue that end in the same way.
 pub(super) type LeaseSettlement = (Arc<QueueDefinition>, Vec<MessageLease>, Settlement);
 
@@ -56,10 +59,17 @@ pub(super) struct HeldDeliveries {
     unwritten: VecDeque<HeldDelivery>,
     /// What the open transaction has settled, with the tags.
     uncommitted: Vec<(u64, HeldDelivery, Settlement)>,
-    /// Lower tags have had their timeout.
-    first_timed_tag: u64,
+    /// When to look for a delivery that has timed out. `None` if no lease is held.
+    next_search: Option<Instant>,
     unsubmitted: Vec<LeaseSettlement>,
     submitted: FuturesUnordered<BoxFuture<'static, Result<(), AmqpFault>>>,
+}
+
+impl HeldDelivery {
+    /// `None` without a lease.
+    fn deadline(&self) -> Option<Instant> {
+        self.lease.map(|_| self.since + self.source.timeout)
+    }
 }
 
 impl HeldDeliveries {
@@ -71,7 +81,7 @@ impl HeldDeliveries {
             unacked: BTreeMap::new(),
             unwritten: VecDeque::new(),
             uncommitted: Vec::new(),
-            first_timed_tag: 0,
+            next_search: None,
             unsubmitted: Vec::new(),
             submitted: FuturesUnordered::new(),
         }
@@ -90,6 +100,11 @@ impl HeldDeliveries {
         if delivery.source.is_no_ack {
             self.unwritten.push_back(delivery);
         } else {
+            self.next_search = self
+                .next_search
+                .into_iter()
+                .chain(delivery.deadline())
+                .min();
             self.unacked.insert(tag, delivery);
         }
     }
@@ -161,7 +176,8 @@ impl HeldDeliveries {
 
     /// Returns the deliveries of one source. Their tags stay valid, so a late acknowledgement is no error.
     pub(super) fn requeue_from(&mut self, source: &Arc<DeliverySource>) {
-        for delivery in self.unacked.values_mut() {
+        let uncommitted = self.uncommitted.iter_mut().map(|(_, delivery, _)| delivery);
+        for delivery in self.unacked.values_mut().chain(uncommitted) {
             if Arc::ptr_eq(&delivery.source, source) {
                 add_settlement(&mut self.unsubmitted, delivery, Settlement::Requeue);
                 delivery.lease = None;
@@ -202,7 +218,7 @@ impl HeldDeliveries {
         Ok(())
     }
 
-    /// Waits until the oldest delivery times out, and returns its source. Meanwhile accepts what is written, and
+    /// Waits until a delivery times out, and returns its source. Meanwhile accepts what is written, and
     /// watches the submitted settlements. Fails if a delivery's session is lost. Cancel safe.
     pub(super) async fn next_timeout(
         &mut self,
@@ -213,22 +229,20 @@ impl HeldDeliveries {
             let output = &self.client.output;
             let unwritten = self.unwritten.front().filter(|_| !output.is_closed());
             let unwritten = unwritten.map(|first| first.end);
-            let oldest = self.unacked.range(self.first_timed_tag..).next();
             let holds_any = !self.unacked.is_empty() || !self.uncommitted.is_empty();
-            let timed_out = async move {
-                let Some((tag, delivery)) = oldest else {
-                    return pending().await;
-                };
-                sleep_until(delivery.since + delivery.source.timeout).await;
-                (*tag, delivery.lease.map(|_| delivery.source.clone()))
+            let search = self.next_search;
+            let is_due = async move {
+                match search {
+                    Some(at) => sleep_until(at).await,
+                    None => pending().await,
+                }
             };
             tokio::select! {
                 Some(applied) = self.submitted.next() => applied?,
                 () = output.written_up_to(channel, unwritten.unwrap_or_default()), if unwritten.is_some() => {}
                 () = self.losses.next(), if holds_any => self.check_sessions()?,
-                (tag, source) = timed_out => {
-                    self.first_timed_tag = tag + 1;
-                    if let Some(source) = source {
+                () = is_due => {
+                    if let Some(source) = self.find_timed_out() {
                         return Ok(source);
                     }
                 }
@@ -247,6 +261,24 @@ impl HeldDeliveries {
             true => Err(QueueError::SessionLost),
             false => Ok(()),
         }
+    }
+
+    /// The source of a delivery that has timed out, even if the open transaction has settled it. If there is none,
+    /// schedules the next search.
+    fn find_timed_out(&mut self) -> Option<Arc<DeliverySource>> {
+        let uncommitted = self.uncommitted.iter().map(|(_, delivery, _)| delivery);
+        let first = (self.unacked.values().chain(uncommitted))
+            .filter_map(|delivery| Some((delivery.deadline()?, &delivery.source)))
+            .min_by_key(|(deadline, _)| *deadline);
+        let now = Instant::now();
+        if let Some((deadline, source)) = first
+            && deadline <= now
+        {
+            return Some(source.clone());
+        }
+        let pause = SEARCH_PAUSE * (self.unacked.len() + self.uncommitted.len()) as u32;
+        self.next_search = first.map(|(deadline, _)| deadline.max(now + pause));
+        None
     }
 
     fn accept_written(&mut self) {

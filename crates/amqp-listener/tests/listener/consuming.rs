@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, FieldValue};
+use broker::{TopologyChange, TopologyPolicy};
 
 use crate::methods::{
     Flag, ack, cancel, consume, consume_as, declare, declare_as, declare_typed, delete, get, nack,
-    purge, qos, reject, text,
+    purge, qos, reject, table, text,
 };
 use crate::stage::Stage;
 
@@ -296,4 +297,28 @@ async fn a_failed_delivery_waits_for_the_backoff_of_its_queue() {
     drop(client);
     stage.wait_for_counts("q", 0, 0).await;
     assert_eq!(stage.counts("q").await.delayed, 2);
+}
+
+#[tokio::test]
+async fn the_short_timeout_of_a_policy_does_not_wait_for_an_older_delivery() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    client.call(declare("short")).await;
+    let policy = TopologyChange::SetPolicy(TopologyPolicy {
+        vhost: "/".into(),
+        name: "p".into(),
+        pattern: "^short".to_owned(),
+        apply_to: "queues".to_owned(),
+        priority: 0,
+        definition: table(&[("consumer-timeout", FieldValue::I32(200))]),
+    });
+    stage.broker.change_topology(policy).await.unwrap();
+    client.put("q", &["older"]).await;
+    client.put("short", &["newer"]).await;
+    client.get("q", false).await.unwrap();
+    client.call(consume("short", "c")).await;
+    client.next().await.delivery();
+    assert_eq!(client.next().await.method, cancel("c", true));
+    stage.wait_for_counts("short", 1, 0).await;
+    assert_eq!(stage.counts("q").await.held, 1);
 }
