@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use amqp_wire::ShortText;
 use broker::{
-    Broker, MessageLease, QueueDefinition, QueueError, SessionLosses, SettleTicket, Settlement,
+    Broker, LeaseFault, MessageLease, QueueDefinition, QueueError, QueueStorage, SessionLosses,
+    SettleTicket, Settlement,
 };
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
@@ -149,12 +150,20 @@ impl HeldDeliveries {
         }
     }
 
-    pub(super) fn uncommitted(&self) -> Vec<LeaseSettlement> {
+    /// The settlements of the open transaction. Fails if it would remove a message that has returned after its timeout.
+    pub(super) fn uncommitted(&self) -> Result<Vec<LeaseSettlement>, AmqpFault> {
         let mut settlements = Vec::new();
         for (_, delivery, how) in &self.uncommitted {
+            let queue = &delivery.source.queue;
+            if delivery.lease.is_none()
+                && matches!(how, Settlement::Accept | Settlement::Reject)
+                && !matches!(queue.storage, QueueStorage::Stream { .. })
+            {
+                return Err(lost_lease(queue));
+            }
             add_settlement(&mut settlements, delivery, *how);
         }
-        settlements
+        Ok(settlements)
     }
 
     pub(super) fn forget_uncommitted(&mut self) {
@@ -296,22 +305,41 @@ impl HeldDeliveries {
     }
 }
 
-/// Waits for a settlement, and repeats it while the queue has no leader: these leases do not time out.
+/// Waits for a settlement, and repeats it while the queue has no leader: these leases do not time out. Fails if
+/// a message that it was to remove has returned to its queue.
 async fn apply(
     broker: Arc<Broker>,
     mut ticket: SettleTicket,
     (queue, leases, how): LeaseSettlement,
 ) -> Result<(), AmqpFault> {
+    let mut removes = matches!(how, Settlement::Accept | Settlement::Reject);
     loop {
         match ticket.wait().await {
+            Ok(faults)
+                if removes
+                    && faults
+                        .iter()
+                        .any(|(_, _, fault)| *fault == LeaseFault::Ended) =>
+            {
+                return Err(lost_lease(&queue));
+            }
             Err(QueueError::Unavailable { .. } | QueueError::OutcomeUnknown { .. }) => {}
             Err(error) if !is_missing_queue(&error) => return Err(error.into()),
             // A lease also ends when its queue is deleted or its record expires.
             _ => return Ok(()),
         }
+        // An earlier attempt to reject may have ended the lease itself, and left a dead letter.
+        removes = how == Settlement::Accept;
         sleep(RETRY_INTERVAL).await;
         ticket = broker.settle(&queue, &leases, how);
     }
+}
+
+fn lost_lease(queue: &QueueDefinition) -> AmqpFault {
+    AmqpFault::precondition(format!(
+        "a delivery had returned to {} before it was settled; another consumer may have received it",
+        queue.path()
+    ))
 }
 
 fn add_settlement(

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, FieldValue};
-use broker::{TopologyChange, TopologyPolicy};
+use broker::{QueuePath, TopologyChange, TopologyPolicy};
+use model::{Offset, PartitionIndex};
 
 use crate::methods::{
     Flag, ack, cancel, consume, consume_as, declare, declare_as, declare_typed, delete, get, nack,
@@ -321,4 +322,22 @@ async fn the_short_timeout_of_a_policy_does_not_wait_for_an_older_delivery() {
     assert_eq!(client.next().await.method, cancel("c", true));
     stage.wait_for_counts("short", 1, 0).await;
     assert_eq!(stage.counts("q").await.held, 1);
+}
+
+#[tokio::test]
+async fn acknowledging_a_lost_lease_closes_the_channel() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    client.call(declare_typed("t", "stream")).await;
+    let over = [("x-strandline-topic", text("t"))];
+    client.call(declare_as("w", &[Flag::Durable], &over)).await;
+    client.put("w", &["a"]).await;
+    client.reopen().await;
+    client.get("w", false).await.unwrap();
+    let (broker, path) = (&stage.broker, QueuePath::new("/", "w"));
+    let window = broker.find_queue(&path).await.unwrap();
+    let reset = broker.reset_window(&window, PartitionIndex::new(0), Offset::ZERO);
+    reset.await.unwrap();
+    assert_eq!(client.refused(ack(1, false)).await.code, 406);
+    assert_eq!(client.get("w", true).await.unwrap().body, "a");
 }

@@ -1,9 +1,11 @@
 //! Transactional channels.
 
+use std::time::Duration;
+
 use amqp_wire::AmqpMethod::{TxCommit, TxRollback, TxSelect};
 use amqp_wire::FieldValue;
 
-use crate::methods::{ack, confirm_select, declare_as, publish, text};
+use crate::methods::{ack, cancel, confirm_select, consume, declare_as, publish, text};
 use crate::stage::Stage;
 
 #[tokio::test]
@@ -70,4 +72,20 @@ async fn a_commit_into_a_full_queue_fails() {
         refusal.text.contains("partial tx completion"),
         "{refusal:?}"
     );
+}
+
+#[tokio::test]
+async fn an_uncommitted_acknowledgement_times_out_and_fails_the_commit() {
+    let limit = Duration::from_millis(500);
+    let stage = Stage::open_with(|settings| settings.consumer_timeout = limit).await;
+    let mut client = stage.client_of_q().await;
+    client.put("q", &["a"]).await;
+    client.call(TxSelect).await;
+    client.call(consume("q", "c")).await;
+    client.next().await.delivery();
+    client.send(ack(1, false)).await;
+    assert_eq!(client.next().await.method, cancel("c", true));
+    client.put("q", &["result"]).await;
+    assert_eq!(client.refused(TxCommit).await.code, 406);
+    assert_eq!(client.depth("q").await, 1);
 }
