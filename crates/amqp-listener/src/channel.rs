@@ -84,6 +84,7 @@ impl AmqpChannel {
     async fn serve(&mut self, inbox: &ChannelInbox) -> Result<(), AmqpFault> {
         loop {
             let may_deliver = !self.held.is_full();
+            let began = self.transaction.as_ref().and_then(|open| open.began);
             tokio::select! {
                 batch = inbox.take() => {
                     let client = self.client.clone();
@@ -95,6 +96,7 @@ impl AmqpChannel {
                     self.publishes.report(&self.client, self.number)?;
                 }
                 read = self.consumers.next(&self.client, self.number), if may_deliver => self.deliver(read)?,
+                fault = transaction::overdue(began, &self.client), if began.is_some() => return Err(fault),
                 source = self.held.next_timeout(self.number) => {
                     let source = source?;
                     Box::pin(self.time_out(source)).await?;
@@ -142,6 +144,7 @@ impl AmqpChannel {
 
     async fn close(&mut self) -> Result<(), AmqpFault> {
         self.reply_consumer = None;
+        self.transaction = None;
         self.consumers.pause();
         self.held.submit();
         self.held.wait_until_written(self.number).await;

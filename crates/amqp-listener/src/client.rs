@@ -37,6 +37,8 @@ pub(crate) struct AmqpClient {
     pub(crate) takes_cancel: bool,
     /// Whether it understands `connection.blocked`.
     pub(crate) takes_blocked: bool,
+    /// The longest consumer timeout that it has used, and at least the listener's.
+    pub(crate) longest_timeout: Mutex<Duration>,
     /// One permit per consumer.
     pub(crate) consumers: Arc<Semaphore>,
 }

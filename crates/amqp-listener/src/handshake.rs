@@ -114,6 +114,7 @@ impl AmqpHandshake<'_, '_> {
             heartbeat: (heartbeat > 0).then(|| Duration::from_secs(heartbeat.into())),
             takes_cancel: has_capability(&properties, "consumer_cancel_notify"),
             takes_blocked: has_capability(&properties, "connection.blocked"),
+            longest_timeout: Mutex::new(self.listener.settings.consumer_timeout),
             consumers: Arc::new(Semaphore::new(CONSUMERS_MAX)),
         });
         self.output.send(0, &AmqpMethod::ConnectionOpenOk);

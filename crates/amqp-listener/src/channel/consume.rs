@@ -222,8 +222,12 @@ impl AmqpChannel {
         });
         let chosen = of_consumer.or(of_queue.into_iter().chain(of_policy).min());
         let default = self.client.listener.settings.consumer_timeout;
-        let timeout = chosen.map_or(default, Duration::from_millis);
-        timeout.min(TIMEOUT_MAX)
+        let timeout = chosen
+            .map_or(default, Duration::from_millis)
+            .min(TIMEOUT_MAX);
+        let mut longest = self.client.longest_timeout.lock();
+        *longest = timeout.max(*longest);
+        timeout
     }
 }
 

@@ -1,11 +1,14 @@
 //! Transactions: a channel keeps its publishes and acknowledgements until `tx.commit`.
 
+use std::future::pending;
 use std::mem;
 
 use amqp_wire::ReplyCode;
 use broker::{ByteShare, MESSAGE_BYTES_MAX, Publication, QueueError};
+use tokio::time::{Instant, sleep};
 
 use super::AmqpChannel;
+use crate::client::AmqpClient;
 use crate::fault::AmqpFault;
 use crate::inbox::{PublishCommand, message_bytes};
 use crate::settings::AmqpListenerSettings;
@@ -22,6 +25,8 @@ pub(super) struct AmqpTransaction {
     publications: Vec<Publication>,
     /// Direct replies, and messages to return.
     unqueued: Vec<PublishCommand>,
+    /// The time of the first publish.
+    pub(super) began: Option<Instant>,
     bytes: u64,
     memory: ByteShare,
 }
@@ -33,7 +38,12 @@ impl AmqpTransaction {
         publications: Vec<Publication>,
         settings: &AmqpListenerSettings,
     ) -> Result<(), AmqpFault> {
-        let bytes = message_bytes(&command.message) as u64 + MESSAGE_OVERHEAD_BYTES;
+        let routes = publications
+            .iter()
+            .map(|each| size_of_val(each.queues.as_slice()));
+        let bytes = message_bytes(&command.message) + routes.sum::<usize>();
+        let bytes = bytes as u64 + MESSAGE_OVERHEAD_BYTES;
+        self.began.get_or_insert_with(Instant::now);
         self.bytes += bytes;
         if self.bytes > TRANSACTION_BYTES_MAX {
             return Err(AmqpFault::precondition(format!(
@@ -55,6 +65,27 @@ impl AmqpTransaction {
         }
         self.publications.extend(publications);
         Ok(())
+    }
+}
+
+/// Waits until the publishes of a transaction have held their memory for too long. Cancel safe.
+pub(super) async fn overdue(began: Option<Instant>, client: &AmqpClient) -> AmqpFault {
+    let Some(began) = began else {
+        return pending().await;
+    };
+    let settings = &client.listener.settings;
+    loop {
+        let budget = &settings.uncommitted;
+        let (limit, when) = match budget.held() > budget.bytes_max() / 4 * 3 {
+            true => (settings.stall_max, " while memory is short"),
+            false => (*client.longest_timeout.lock(), ""),
+        };
+        if began.elapsed() >= limit {
+            return AmqpFault::precondition(format!(
+                "the transaction has been open for {limit:?}{when}; commit sooner"
+            ));
+        }
+        Box::pin(sleep(settings.check_interval)).await;
     }
 }
 

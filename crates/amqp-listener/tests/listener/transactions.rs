@@ -4,8 +4,11 @@ use std::time::Duration;
 
 use amqp_wire::AmqpMethod::{TxCommit, TxRollback, TxSelect};
 use amqp_wire::FieldValue;
+use broker::ByteBudget;
 
-use crate::methods::{ack, cancel, confirm_select, consume, declare_as, publish, text};
+use crate::methods::{
+    ack, bind, cancel, confirm_select, consume, declare, declare_as, publish, text,
+};
 use crate::stage::Stage;
 
 #[tokio::test]
@@ -88,4 +91,34 @@ async fn an_uncommitted_acknowledgement_times_out_and_fails_the_commit() {
     client.put("q", &["result"]).await;
     assert_eq!(client.refused(TxCommit).await.code, 406);
     assert_eq!(client.depth("q").await, 1);
+}
+
+#[tokio::test]
+async fn a_transaction_counts_the_queues_of_its_messages() {
+    let budget = ByteBudget::new(1 << 20);
+    let stage = Stage::open_with(|settings| settings.uncommitted = budget.clone()).await;
+    let mut client = stage.client().await;
+    for queue in (0..50).map(|number| format!("q{number}")) {
+        client.call(declare(&queue)).await;
+        client.call(bind(&queue, "amq.fanout", "")).await;
+    }
+    client.call(TxSelect).await;
+    client.send(publish("amq.fanout", "", false)).await;
+    client.round_trip().await;
+    assert!(budget.held() >= 256 + 50 * 8);
+}
+
+#[tokio::test]
+async fn an_idle_transaction_gives_up_its_memory_when_that_is_short() {
+    let budget = ByteBudget::new(10_000);
+    let stage = Stage::open_with(|settings| {
+        settings.uncommitted = budget.clone();
+        settings.stall_max = Duration::from_secs(2);
+    })
+    .await;
+    let mut client = stage.client_of_q().await;
+    client.call(TxSelect).await;
+    client.put("q", &[&"x".repeat(9_000)]).await;
+    assert_eq!(client.refusal().await.code, 406);
+    assert_eq!(budget.held(), 0);
 }
