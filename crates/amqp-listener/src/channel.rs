@@ -130,9 +130,9 @@ impl AmqpChannel {
                     };
                     executed.map_err(|fault| fault.caused_by(ids))?;
                 }
-                ChannelCommand::Reply(message) => {
-                    self.client.output.room(self.number).await;
-                    self.deliver_reply(&message)?;
+                ChannelCommand::Reply(message, memory) => {
+                    self.client.output.room_for_command(self.number).await;
+                    self.deliver_reply(&message, memory)?;
                 }
                 ChannelCommand::Fail(fault) => return Err(fault),
                 ChannelCommand::Close => return Ok(ControlFlow::Break(())),

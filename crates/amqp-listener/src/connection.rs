@@ -12,7 +12,7 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use amqp_wire::{AmqpMethod, ReplyCode};
-use broker::{AmqpMessage, ClientOrigin, MESSAGE_BYTES_MAX, QueueConnection, QueueConnectionEvent};
+use broker::{ClientOrigin, MESSAGE_BYTES_MAX, QueueConnection, QueueConnectionEvent};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -115,7 +115,11 @@ impl<'a, 's> AmqpConnection<'a, 's> {
                     tick.as_mut().reset(Instant::now() + self.ticks.interval);
                 }
                 event = self.registration.next() => match event {
-                    QueueConnectionEvent::Reply { channel, message } => self.pass_reply(channel, message),
+                    QueueConnectionEvent::Reply { channel, message, memory } => {
+                        if let Some(ChannelSlot::Open(inbox, _)) = self.slots.get(&channel) {
+                            inbox.push(ChannelCommand::Reply(message, memory));
+                        }
+                    }
                     QueueConnectionEvent::Close { reason } => {
                         return Err(AmqpFault::new(ReplyCode::ConnectionForced, reason).into());
                     }
@@ -131,15 +135,6 @@ impl<'a, 's> AmqpConnection<'a, 's> {
                     }
                 }
             }
-        }
-    }
-
-    /// Replies are delivered at most once: a client that does not read them loses them.
-    fn pass_reply(&self, channel: u16, message: AmqpMessage) {
-        if let Some(ChannelSlot::Open(inbox, _)) = self.slots.get(&channel)
-            && self.intake.backlog.excess() as u64 <= MESSAGE_BYTES_MAX
-        {
-            inbox.push(ChannelCommand::Reply(message));
         }
     }
 

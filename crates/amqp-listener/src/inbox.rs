@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use amqp_wire::AmqpMethod;
-use broker::{AmqpMessage, RequestMemory};
+use broker::{AmqpMessage, DirectReplyMemory, RequestMemory};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -18,7 +18,7 @@ pub(crate) enum ChannelCommand {
     Method(AmqpMethod),
     Publish(PublishCommand),
     /// A direct reply from another channel.
-    Reply(AmqpMessage),
+    Reply(AmqpMessage, DirectReplyMemory),
     /// Closes the channel with an error that was found while reading.
     Fail(AmqpFault),
     Close,
@@ -62,7 +62,7 @@ impl ChannelCommand {
     /// The memory that it takes, without a method's names.
     fn bytes(&self) -> usize {
         let outside = match self {
-            Self::Publish(PublishCommand { message, .. }) | Self::Reply(message) => {
+            Self::Publish(PublishCommand { message, .. }) | Self::Reply(message, _) => {
                 message_bytes(message)
             }
             Self::Method(

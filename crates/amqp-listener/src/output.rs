@@ -3,13 +3,14 @@
 //! A *position* counts the bytes appended since the connection opened. Appending never waits, so a channel waits for
 //! [`AmqpOutput::room`] first. Channels get room in turn.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::io::{self, ErrorKind, IoSlice};
 use std::mem;
 use std::task::{Poll, Waker};
 
 use amqp_wire::{AmqpMethod, put_method};
+use broker::DirectReplyMemory;
 use bytes::BytesMut;
 use parking_lot::{Mutex, MutexGuard};
 use tls::Socket;
@@ -41,6 +42,10 @@ struct AmqpOutputState {
     /// The channel that used up the room. It is woken last.
     filled_by: u16,
     waiting: BTreeMap<u16, Waker>,
+    /// How many channels are in [`AmqpOutput::room_for_command`].
+    blocked_channels: usize,
+    /// The memory of the unwritten direct replies, each with the position after its frames.
+    replies: VecDeque<(u64, DirectReplyMemory)>,
 }
 
 impl AmqpOutput {
@@ -73,6 +78,31 @@ impl AmqpOutput {
         (self.until(channel, |state| state.buffer.len() < OUTPUT_BYTES)).await;
     }
 
+    /// Like [`AmqpOutput::room`], for a channel that does nothing else meanwhile. Cancel it only with the connection.
+    pub(crate) async fn room_for_command(&self, channel: u16) {
+        self.state.lock().blocked_channels += 1;
+        self.room(channel).await;
+        self.state.lock().blocked_channels -= 1;
+    }
+
+    /// Whether a channel's commands wait for the client to read.
+    pub(crate) fn blocks_commands(&self) -> bool {
+        self.state.lock().blocked_channels > 0
+    }
+
+    /// Keeps the memory of the reply that was just appended.
+    pub(crate) fn keep_until_written(&self, memory: DirectReplyMemory) {
+        let end = self.end();
+        let mut state = self.state.lock();
+        if !state.is_closed {
+            state.replies.push_back((end, memory));
+        }
+    }
+
+    pub(crate) fn has_unwritten_replies(&self) -> bool {
+        !self.state.lock().replies.is_empty()
+    }
+
     /// The position after the last appended byte.
     pub(crate) fn end(&self) -> u64 {
         let state = self.state.lock();
@@ -93,6 +123,7 @@ impl AmqpOutput {
     pub(crate) fn close(&self) {
         let mut state = self.state.lock();
         state.is_closed = true;
+        state.replies.clear();
         state.take();
         wake_in_turn(state);
     }
@@ -166,6 +197,8 @@ impl AmqpOutput {
     fn advance(&self, bytes: usize) {
         let mut state = self.state.lock();
         state.written += bytes as u64;
+        let done = (state.replies).partition_point(|(end, _)| *end <= state.written);
+        state.replies.drain(..done);
         wake_in_turn(state);
     }
 

@@ -94,7 +94,7 @@ pub use produce::{
     CommittedBatch, Destination, OwnSlot, ProduceResult, ProduceResults, ProduceSession,
 };
 pub use queues::{
-    DeadLetter, MESSAGE_BYTES_MAX, MessageLease, PublishTicket, QueueConnection,
+    DeadLetter, DirectReplyMemory, MESSAGE_BYTES_MAX, MessageLease, PublishTicket, QueueConnection,
     QueueConnectionDetails, QueueConnectionEvent, QueueDelivery, QueueFigures, QueueStatus,
     QueueSubscription, SessionLosses, SettleTicket, StreamCursor, StreamStart, TakeMessages,
     TakenMessages,

@@ -41,7 +41,9 @@ use freshness::TopologyFreshness;
 use logs::QueueLogId;
 use publish::DiskAlarm;
 
-pub use connections::{QueueConnection, QueueConnectionDetails, QueueConnectionEvent};
+pub use connections::{
+    DirectReplyMemory, QueueConnection, QueueConnectionDetails, QueueConnectionEvent,
+};
 pub(crate) use enable::TopologyGroup;
 pub use logs::{DeadLetter, QueueFigures, SessionLosses};
 pub(crate) use logs::{QueueLogs, run_logs};

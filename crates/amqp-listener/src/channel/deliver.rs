@@ -5,7 +5,9 @@ use std::sync::Arc;
 use amqp_wire::{
     AmqpMethod, BasicProperties, FieldValue, ReplyCode, ShortText, put_content, put_method,
 };
-use broker::{AmqpMessage, Caller, LeaseClaim, QueueDefinition, QueueError, Settlement};
+use broker::{
+    AmqpMessage, Caller, DirectReplyMemory, LeaseClaim, QueueDefinition, QueueError, Settlement,
+};
 use bytes::Bytes;
 use model::access::{Operation, QuotaKey};
 use tokio::time::Instant;
@@ -99,7 +101,11 @@ impl AmqpChannel {
     }
 
     /// Sends a direct reply, if it has the address of this channel's consumer.
-    pub(super) fn deliver_reply(&mut self, message: &AmqpMessage) -> Result<(), AmqpFault> {
+    pub(super) fn deliver_reply(
+        &mut self,
+        message: &AmqpMessage,
+        memory: DirectReplyMemory,
+    ) -> Result<(), AmqpFault> {
         let (client, channel) = (&self.client, self.number);
         let consumer = self.reply_consumer.as_ref();
         let Some(consumer) = consumer.filter(|own| own.address == message.routing_key) else {
@@ -118,6 +124,7 @@ impl AmqpChannel {
             let (properties, body) = (&message.properties, &message.body);
             put_content(out, channel, properties, body, client.frame_bytes_max);
         });
+        client.output.keep_until_written(memory);
         client.listener.meters.delivered.increment(1);
         Ok(())
     }

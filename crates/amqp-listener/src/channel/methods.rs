@@ -17,7 +17,7 @@ type MethodAnswer = Result<Option<AmqpMethod>, AmqpFault>;
 
 impl AmqpChannel {
     pub(super) async fn execute_method(&mut self, method: AmqpMethod) -> Result<(), AmqpFault> {
-        self.client.output.room(self.number).await;
+        self.client.output.room_for_command(self.number).await;
         let caller = self.client.caller(method.name())?;
         let answer = match method.ids().0 {
             EXCHANGE_CLASS => self.exchange_method(&caller, &method).await?,

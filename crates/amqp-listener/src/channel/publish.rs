@@ -81,7 +81,7 @@ impl AmqpChannel {
         if !command.is_mandatory {
             return;
         }
-        client.output.room(channel).await;
+        client.output.room_for_command(channel).await;
         let method = AmqpMethod::BasicReturn {
             reply_code: ReplyCode::NoRoute.number(),
             reply_text: ReplyCode::NoRoute.name().into(),

@@ -1,7 +1,8 @@
-//! A connection's periodic checks: heartbeats, the login, stalled messages, blocking.
+//! A connection's periodic checks: heartbeats, the login, stalled messages, unread output, blocking.
 //!
 //! Silence is counted in ticks, not read from a clock, so a pause of the broker is not blamed on the client.
 
+use std::mem;
 use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, ReplyCode, put_heartbeat};
@@ -27,6 +28,10 @@ pub(super) struct ConnectionTicks {
     output_end: u64,
     /// How long incomplete messages have held memory, less the time that the completed ones were due.
     arriving: Duration,
+    /// How long the client has read nothing of the waiting output.
+    unread: Duration,
+    /// The time of the last tick, and the position up to which the output was written then.
+    last: (Instant, u64),
 }
 
 impl ConnectionTicks {
@@ -39,6 +44,8 @@ impl ConnectionTicks {
             quiet: Duration::ZERO,
             output_end: 0,
             arriving: Duration::ZERO,
+            unread: Duration::ZERO,
+            last: (Instant::now(), 0),
         }
     }
 
@@ -64,6 +71,7 @@ impl AmqpConnection<'_, '_> {
             let text = format!("vhost '{}' was deleted", client.vhost);
             return Err(AmqpFault::new(ReplyCode::ConnectionForced, text).into());
         }
+        self.check_unread().map_err(AmqpConnectionEnd::Dropped)?;
         self.send_heartbeat();
         match self.resume_at.is_some() || self.intake.is_held_back {
             true => self.ticks.note_read(),
@@ -114,6 +122,36 @@ impl AmqpConnection<'_, '_> {
             ticks.quiet = Duration::ZERO;
         }
         ticks.output_end = output.end();
+    }
+
+    /// A client that does not read can keep its channels from seeing their timeouts, and its heartbeats from being
+    /// checked. The more shared memory it holds, the sooner it is dropped.
+    fn check_unread(&mut self) -> Result<(), String> {
+        let (output, settings) = (&self.client.output, &self.client.listener.settings);
+        let (now, written) = (Instant::now(), output.written());
+        let (then, written_then) = mem::replace(&mut self.ticks.last, (now, written));
+        if written != written_then || written == output.end() {
+            self.ticks.unread = Duration::ZERO;
+            return Ok(());
+        }
+        let unread = self.ticks.unread;
+        // A paused connection ticks more often.
+        self.ticks.unread += self.ticks.interval.min(now - then);
+        let is_blocked = output.blocks_commands();
+        let limit = if is_blocked && settings.arriving.is_short() {
+            settings.silence_max()
+        } else if (is_blocked && self.intake.backlog.excess() > 0) || output.has_unwritten_replies()
+        {
+            settings.stall_max
+        } else {
+            *self.client.longest_timeout.lock()
+        };
+        if unread >= limit {
+            return Err(format!(
+                "the client has read nothing for {unread:?}; the limit is {limit:?}"
+            ));
+        }
+        Ok(())
     }
 
     fn check_silence(&mut self) -> Result<(), String> {

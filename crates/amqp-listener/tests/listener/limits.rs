@@ -188,3 +188,20 @@ async fn endless_heartbeats_do_not_prolong_a_handshake() {
     });
     assert!(is_closed.await.unwrap());
 }
+
+#[tokio::test]
+async fn a_client_that_sends_but_does_not_read_loses_its_deliveries() {
+    let stage = Stage::open_with(|settings| settings.stall_max = Duration::from_secs(2)).await;
+    let mut client = stage.client_of_q().await;
+    client.put("q", &["a"]).await;
+    client.get("q", false).await.unwrap();
+    let body = vec![0; 12 << 20];
+    // The first return is being written, the second fills the output, and the third waits.
+    for _ in 0..3 {
+        let returned = publish("", "missing", true);
+        client
+            .send_message(returned, BasicProperties::default(), &body)
+            .await;
+    }
+    stage.wait_for_counts("q", 1, 0).await;
+}

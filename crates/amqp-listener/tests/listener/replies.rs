@@ -52,3 +52,24 @@ async fn a_request_needs_one_reply_consumer_without_acknowledgements() {
     client.call(consume_replies("first")).await;
     assert_eq!(client.refused(consume_replies("second")).await.code, 406);
 }
+
+#[tokio::test]
+async fn a_reply_counts_against_the_budget_until_it_is_written() {
+    let stage = Stage::open().await;
+    let (mut requester, mut server) = (stage.client_of_q().await, stage.client().await);
+    requester.call(consume_replies("r")).await;
+    requester
+        .send_message(publish("", "q", false), request(), b"")
+        .await;
+    server.call(consume("q", "c")).await;
+    let address = server.next().await.properties.reply_to.unwrap();
+    let reply = publish("", str::from_utf8(&address).unwrap(), true);
+    let (plain, body) = (BasicProperties::default, vec![0; 12 << 20]);
+    server.send_message(reply.clone(), plain(), &body).await;
+    server.round_trip().await;
+    server.send_message(reply.clone(), plain(), &body).await;
+    assert_eq!(server.next().await.method.name(), "basic.return");
+    assert_eq!(requester.next().await.body.len(), body.len());
+    server.send_message(reply, plain(), &body).await;
+    assert_eq!(requester.next().await.body.len(), body.len());
+}

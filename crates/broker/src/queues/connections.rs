@@ -13,8 +13,8 @@ use crate::Broker;
 /// Unsent direct replies of all connections; further ones are dropped, as a direct reply may be.
 const REPLY_BYTES_MAX: usize = 64 << 20;
 
-/// One connection's share of them, which one largest message exceeds.
-const CONNECTION_REPLY_BYTES: usize = 4 << 20;
+/// One connection's share of them. A larger reply takes the whole share.
+const CONNECTION_REPLY_BYTES: usize = 16 << 20;
 
 /// What a waiting reply costs beside its properties and body.
 const REPLY_OVERHEAD_BYTES: usize = 256;
@@ -38,14 +38,21 @@ pub struct QueueConnectionDetails {
 #[derive(Debug)]
 #[allow(missing_docs)]
 pub enum QueueConnectionEvent {
-    /// Deliver a direct reply on this channel.
-    Reply { channel: u16, message: AmqpMessage },
+    /// Deliver a direct reply on this channel, and keep `memory` until it is written.
+    Reply {
+        channel: u16,
+        message: AmqpMessage,
+        memory: DirectReplyMemory,
+    },
     /// An operator closes the connection.
     Close { reason: String },
 }
 
-/// An event, with the memory that it holds of the broker's and of the connection's budget.
-type Mail = (QueueConnectionEvent, Option<[OwnedSemaphorePermit; 2]>);
+/// A direct reply's share of its connection's budget and of the broker's, until this is dropped.
+#[derive(Debug)]
+pub struct DirectReplyMemory {
+    _permits: (OwnedSemaphorePermit, OwnedSemaphorePermit),
+}
 
 pub(super) struct ConnectionRegistry {
     open: Mutex<BTreeMap<u64, RegisteredConnection>>,
@@ -57,7 +64,7 @@ pub(super) struct ConnectionRegistry {
 
 struct RegisteredConnection {
     details: QueueConnectionDetails,
-    mailbox: mpsc::UnboundedSender<Mail>,
+    mailbox: mpsc::UnboundedSender<QueueConnectionEvent>,
     reply_bytes: Arc<Semaphore>,
 }
 
@@ -82,7 +89,7 @@ impl ConnectionRegistry {
 pub struct QueueConnection {
     broker: Arc<Broker>,
     owner: ConnectionOwner,
-    mailbox: mpsc::UnboundedReceiver<Mail>,
+    mailbox: mpsc::UnboundedReceiver<QueueConnectionEvent>,
 }
 
 impl Broker {
@@ -126,7 +133,7 @@ impl Broker {
             reason: reason.to_owned(),
         };
         let open = self.queue_clients.connections.open.lock();
-        (open.get(&number)).is_some_and(|one| one.mailbox.send((close, None)).is_ok())
+        (open.get(&number)).is_some_and(|one| one.mailbox.send(close).is_ok())
     }
 
     /// Sends a direct reply to a connection of any broker. Returns whether that connection has taken it.
@@ -162,8 +169,12 @@ impl Broker {
         let Some(permits) = own.zip(take(&registry.reply_bytes, bytes)) else {
             return false;
         };
-        let reply = QueueConnectionEvent::Reply { channel, message };
-        target.mailbox.send((reply, Some(permits.into()))).is_ok()
+        let reply = QueueConnectionEvent::Reply {
+            channel,
+            message,
+            memory: DirectReplyMemory { _permits: permits },
+        };
+        target.mailbox.send(reply).is_ok()
     }
 
     /// Whether the connection belongs to this start of this broker.
@@ -182,7 +193,7 @@ impl QueueConnection {
     /// The next event. Cancel-safe.
     pub async fn next(&mut self) -> QueueConnectionEvent {
         match self.mailbox.recv().await {
-            Some((event, _)) => event,
+            Some(event) => event,
             None => std::future::pending().await,
         }
     }
