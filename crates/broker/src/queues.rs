@@ -40,6 +40,7 @@ use connections::ConnectionRegistry;
 use freshness::TopologyFreshness;
 use logs::QueueLogId;
 use publish::DiskAlarm;
+use stream::ReadAheadBudget;
 
 pub use connections::{
     DirectReplyMemory, QueueConnection, QueueConnectionDetails, QueueConnectionEvent,
@@ -65,6 +66,7 @@ pub(crate) struct QueueClients {
     /// Spreads keyless messages and takes over a topic's partitions.
     turn: AtomicU32,
     disk: DiskAlarm,
+    read_ahead: ReadAheadBudget,
 }
 
 impl Broker {

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use futures_util::stream::{self, BoxStream, SelectAll};
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
 use model::batch::Record;
 use model::{Offset, PartitionIndex, Timestamp};
+use replication::{ByteBudget, ByteShare};
 use tokio::time::{Instant, sleep, sleep_until};
 use topology::QueueDefinition;
 
@@ -18,6 +20,12 @@ use crate::{Broker, QueueError};
 
 /// A cursor's partitions share this many bytes of read-ahead.
 const FETCH_BYTES: usize = 512 << 10;
+
+/// The size of a fetch that repeats records for which there was no memory.
+const REFETCH_BYTES: usize = 16 << 10;
+
+/// The limit for the records that all cursors of a broker keep between reads.
+const READ_AHEAD_BYTES_MAX: u64 = 64 << 20;
 
 /// One long poll for records.
 const POLL_WAIT: Duration = Duration::from_secs(3);
@@ -42,14 +50,31 @@ pub enum StreamStart {
     Ago(Duration),
 }
 
-type Fetched = Result<(PartitionIndex, Vec<Record>), QueueError>;
+/// Memory for read-ahead. No cursor waits for it, so idle cursors can slow the others down but not stop them.
+pub(super) struct ReadAheadBudget(ByteBudget);
+
+impl Default for ReadAheadBudget {
+    fn default() -> Self {
+        Self(ByteBudget::new(READ_AHEAD_BYTES_MAX))
+    }
+}
+
+/// The unread records of one fetch; at least one.
+struct StreamReadAhead {
+    log: QueueLogId,
+    records: VecDeque<Record>,
+    /// `None` until the first read.
+    memory: Option<ByteShare>,
+}
 
 /// A reader of all partitions of a stream.
 pub struct StreamCursor {
     broker: Arc<Broker>,
     queue: Arc<QueueDefinition>,
-    partitions: SelectAll<BoxStream<'static, Fetched>>,
-    fetched: VecDeque<(PartitionIndex, Record)>,
+    partitions: usize,
+    /// One for each partition, except that of `ahead`.
+    fetches: FuturesUnordered<BoxFuture<'static, Result<StreamReadAhead, QueueError>>>,
+    ahead: Option<StreamReadAhead>,
     next_look: Instant,
 }
 
@@ -67,72 +92,97 @@ impl Broker {
             StreamStart::Time(time) => LogPoint::Time(time),
             StreamStart::Ago(age) => LogPoint::Time(self.clock.now().minus(age)),
         };
+        let logs = self.logs_of(queue)?;
         let mut cursor = StreamCursor {
             broker: self.clone(),
             queue: queue.clone(),
-            partitions: SelectAll::new(),
-            fetched: VecDeque::new(),
+            partitions: logs.len(),
+            fetches: FuturesUnordered::new(),
+            ahead: None,
             next_look: Instant::now() + LOOK_INTERVAL,
         };
-        let logs = self.logs_of(queue)?;
-        let bytes_max = FETCH_BYTES / logs.len().max(1);
         for log in logs {
             let mut from = self.offset_in(&log, point).await?;
             if let StreamStart::Offset(wanted) = start {
                 from = from.min(Offset::new(wanted));
             }
-            cursor.add(log, from, bytes_max);
+            cursor.start_fetch(log, from, FETCH_BYTES);
         }
         Ok(cursor)
     }
 
     async fn fetch_some(
-        self: &Arc<Self>,
-        log: &QueueLogId,
-        from: &mut Offset,
+        self: Arc<Self>,
+        log: QueueLogId,
+        from: Offset,
         bytes_max: usize,
-    ) -> Fetched {
-        loop {
-            match self.fetch_from(log, *from, bytes_max, POLL_WAIT).await {
-                Ok(records) => {
-                    if let Some(last) = records.last() {
-                        *from = last.offset.next();
-                        return Ok((log.partition, records));
-                    }
-                }
+    ) -> Result<StreamReadAhead, QueueError> {
+        let records = loop {
+            match self.fetch_from(&log, from, bytes_max, POLL_WAIT).await {
+                Ok(records) if records.is_empty() => {}
+                Ok(records) => break records,
                 Err(error) if error.is_transient() => sleep(RETRY_INTERVAL).await,
                 Err(error) => return Err(error),
             }
-        }
+        };
+        Ok(StreamReadAhead {
+            log,
+            records: records.into(),
+            memory: None,
+        })
     }
 }
 
 impl StreamCursor {
-    /// Waits for at least one record, and returns up to `count` of about `bytes_max`. Cancel-safe.
+    /// Waits for at least one record, and returns up to `count` of about `bytes_max`. Cancel-safe; an error ends the
+    /// cursor.
     pub async fn next(
         &mut self,
         count: u32,
         bytes_max: usize,
     ) -> Result<Vec<(PartitionIndex, Record)>, QueueError> {
-        while self.fetched.is_empty() {
+        let mut ahead = loop {
+            if let Some(ahead) = self.ahead.take() {
+                break ahead;
+            }
             tokio::select! {
                 biased;
                 () = sleep_until(self.next_look) => self.look()?,
-                Some(fetched) = self.partitions.next() => {
-                    let (partition, records) = fetched?;
-                    self.fetched.extend(records.into_iter().map(|record| (partition, record)));
-                }
+                Some(fetched) = self.fetches.next() => self.ahead = Some(fetched?),
             }
-        }
+        };
         let mut bytes = 0;
-        let fits = |(_, record): &&(_, Record)| {
+        let fits = |record: &&Record| {
             let is_below = bytes < bytes_max;
             bytes += record.value.as_ref().map_or(0, bytes::Bytes::len);
             is_below
         };
-        let wanted = self.fetched.iter().take(count as usize);
+        let wanted = ahead.records.iter().take(count as usize);
         let fitting = wanted.take_while(fits).count().max(1);
-        Ok(self.fetched.drain(..fitting).collect())
+        if ahead.memory.is_none() && fitting < ahead.records.len() {
+            // The records share buffers, so the whole fetch counts.
+            let size = ahead.records.iter().map(memory_of).sum();
+            ahead.memory = self.broker.queue_clients.read_ahead.0.try_take(size);
+        }
+        let partition = ahead.log.partition;
+        let read = ahead.records.drain(..fitting);
+        let read: Vec<_> = read.map(|record| (partition, record)).collect();
+        let from = read
+            .last()
+            .map_or(Offset::ZERO, |(_, last)| last.offset.next());
+        if ahead.records.is_empty() {
+            self.start_fetch(ahead.log, from, FETCH_BYTES);
+        } else if ahead.memory.is_none() {
+            self.start_fetch(ahead.log, from, REFETCH_BYTES);
+        } else {
+            self.ahead = Some(ahead);
+        }
+        Ok(read)
+    }
+
+    /// How many records it keeps for the next read.
+    pub fn buffered(&self) -> usize {
+        self.ahead.as_ref().map_or(0, |ahead| ahead.records.len())
     }
 
     fn look(&mut self) -> Result<(), QueueError> {
@@ -142,19 +192,26 @@ impl StreamCursor {
             return Err(deleted(&self.queue));
         }
         let logs = self.broker.logs_of(&self.queue)?;
-        let bytes_max = FETCH_BYTES / logs.len().max(1);
-        for log in logs.into_iter().skip(self.partitions.len()) {
-            self.add(log, Offset::ZERO, bytes_max);
+        let known = self.partitions;
+        self.partitions = known.max(logs.len());
+        for log in logs.into_iter().skip(known) {
+            self.start_fetch(log, Offset::ZERO, FETCH_BYTES);
         }
         Ok(())
     }
 
-    fn add(&mut self, log: QueueLogId, from: Offset, bytes_max: usize) {
-        let state = (self.broker.clone(), log, from);
-        let fetches = stream::unfold(state, move |(broker, log, mut from)| async move {
-            let fetched = broker.fetch_some(&log, &mut from, bytes_max).await;
-            Some((fetched, (broker, log, from)))
-        });
-        self.partitions.push(fetches.boxed());
+    /// Fetches one partition's part of `bytes_max`, from the next read on.
+    fn start_fetch(&mut self, log: QueueLogId, from: Offset, bytes_max: usize) {
+        let bytes_max = bytes_max.div_ceil(self.partitions.max(1));
+        let fetch = self.broker.clone().fetch_some(log, from, bytes_max);
+        self.fetches.push(Box::pin(fetch));
     }
+}
+
+fn memory_of(record: &Record) -> u64 {
+    let length = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
+    let headers = record.headers.iter();
+    let headers = headers.map(|one| size_of_val(one) + one.key.len() + length(&one.value));
+    let payload = length(&record.key) + length(&record.value);
+    (size_of::<Record>() + payload + headers.sum::<usize>()) as u64
 }

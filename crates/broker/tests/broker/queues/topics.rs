@@ -95,3 +95,29 @@ async fn a_stream_is_read_from_any_offset() {
     }
     node.stop().await;
 }
+
+#[tokio::test]
+async fn idle_cursors_keep_a_bounded_read_ahead_and_stop_no_other() {
+    const RECORD_BYTES: usize = 10_000;
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let kind = [("x-queue-type", "stream".into())];
+    let stream = TestQueue::declare(&node.broker, "s", &kind).await;
+    let sent = numbered(&"x".repeat(RECORD_BYTES), 100);
+    stream.publish(&sent).await;
+    let (mut cursors, mut buffered) = (Vec::new(), 0);
+    for _ in 0..300 {
+        let cursor = node.broker.read_stream(&stream.queue, StreamStart::First);
+        let mut cursor = cursor.await.unwrap();
+        cursor.next(1, 1 << 20).await.unwrap();
+        buffered += cursor.buffered() * RECORD_BYTES;
+        cursors.push(cursor);
+    }
+    assert!((1..=64 << 20).contains(&buffered), "{buffered}");
+    let last = cursors.last_mut().unwrap();
+    for expected in &sent[1..] {
+        let read = timeout(PATIENCE, last.next(1, 1 << 20)).await.unwrap();
+        assert!(text(&read.unwrap()[0].1) == *expected);
+    }
+    drop(cursors);
+    node.stop().await;
+}
