@@ -52,7 +52,7 @@ fn messages_whose_command_does_not_start_keep_their_attempts() {
 }
 
 #[test]
-fn a_signal_waits_for_the_running_commands() {
+fn a_signal_waits_for_the_running_commands_even_if_it_arrives_twice() {
     let broker = broker_with_queue("", "a b c");
     let home = tempfile::tempdir().unwrap();
     let script = "echo started; until test -e go; do sleep 0.02; done";
@@ -64,6 +64,9 @@ fn a_signal_waits_for_the_running_commands() {
     let (mut worker, pipes) = Running::spawn(&mut command);
     let mut started = BufReader::new(pipes.stdout.unwrap()).lines();
     assert_eq!(started.by_ref().take(2).count(), 2);
+    worker.signal(Signal::TERM);
+    // Without a gap, the kernel merges the two.
+    std::thread::sleep(Duration::from_millis(20));
     worker.signal(Signal::TERM);
     let mut said = BufReader::new(pipes.stderr.unwrap()).lines();
     assert!(said.next().unwrap().unwrap().contains("stopping"));

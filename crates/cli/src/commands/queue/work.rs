@@ -17,6 +17,7 @@ use strandline_client::{
 };
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 
 use crate::arguments::duration;
 use crate::failure::{CliError, ExitKind};
@@ -37,6 +38,9 @@ Examples:
 
 /// Each running command can occupy two of the runtime's 512 blocking threads.
 const CONCURRENCY_MAX: i64 = 250;
+
+/// Signals this close together are one: `timeout` signals its child and then its process group.
+const SAME_SIGNAL_WITHIN: Duration = Duration::from_millis(500);
 
 /// Run a command for each message
 #[derive(Debug, Args)]
@@ -101,13 +105,14 @@ pub(super) async fn run(
     let interrupted_twice = async {
         interrupted().await;
         runner.stop.notify_one();
+        sleep(SAME_SIGNAL_WITHIN).await;
         notice("stopping after the running commands; interrupt again to kill them");
         interrupted().await;
     };
     tokio::select! {
         biased;
         () = interrupted_twice => {
-            let message = "the running commands were killed; their messages return when the leases end";
+            let message = "interrupted again: any running commands were killed; their messages return when the leases end";
             return Err(CliError::new(ExitKind::Failed, "INTERRUPTED", message));
         }
         outcome = consumer.run_until(runner.stop.notified(), handler) => outcome?,
