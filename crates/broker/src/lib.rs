@@ -58,8 +58,8 @@ pub use metadata::{
 
 pub use ::queues::{
     ConsumerTerms, DeadLetterPolicy, DeathReason, HandedRun, LeaseClaim, LeaseFault, LeaseRun,
-    LeaseTerm, MessageId, MessageRun, OwnerTag, PRIORITY_MAX, QueueCounts, QueueNumber,
-    QueueOverflow, QueueSettings, Settlement,
+    LeaseTerm, MessageId, MessageRun, OwnerTag, QueueCounts, QueueNumber, QueueOverflow,
+    QueueSettings, Settlement,
 };
 pub use topology::*;
 

@@ -45,7 +45,5 @@ pub use id::{
     ConsumerNumber, HandedRun, LeaseClaim, LeaseRun, MessageId, MessageRun, OwnerTag, QueueNumber,
     QueueSessionId,
 };
-pub use settings::{
-    DeadLetterPolicy, DeathReason, MessageSource, PRIORITY_MAX, QueueOverflow, QueueSettings,
-};
+pub use settings::{DeadLetterPolicy, DeathReason, MessageSource, QueueOverflow, QueueSettings};
 pub use status::{DeadRun, LocatedRun, QueueCounts};

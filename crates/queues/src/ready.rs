@@ -5,7 +5,6 @@ use std::ops::Range;
 use model::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::PRIORITY_MAX;
 use crate::message::QueuedMessage;
 use crate::runs::{RunMap, StateRun};
 
@@ -70,8 +69,8 @@ impl ReadyLevels {
             let fits = |run: ReadyRun| run.state.priority == priority && !run.state.is_immediate();
             level.is_consistent() && level.iter().all(fits)
         };
-        self.0.len() <= usize::from(PRIORITY_MAX) + 1
+        self.0.len() <= usize::from(u8::MAX) + 1
             && self.0.last().is_none_or(|level| level.count() > 0)
-            && self.levels().zip(0..).all(is_level)
+            && self.levels().zip(0..=u8::MAX).all(is_level)
     }
 }

@@ -5,13 +5,10 @@ use std::time::Duration;
 use model::Offset;
 use serde::{Deserialize, Serialize};
 
-/// The highest priority that a queue distinguishes.
-pub const PRIORITY_MAX: u8 = 31;
-
 /// A queue's limits and timers. Lengths, priorities and `message_ttl` apply to lists only.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueueSettings {
-    /// Higher priorities are treated as this one; at most [`PRIORITY_MAX`].
+    /// Higher priorities are treated as this one.
     pub priority_max: u8,
     /// How long a message may be ready, counted from when it is due. Zero delivers at once or never.
     pub message_ttl: Option<Duration>,

@@ -1,7 +1,6 @@
 //! Turns CreateQueue's typed settings into the arguments of an AMQP declaration.
 
 use amqp_wire::{FieldTable, FieldValue};
-use broker::PRIORITY_MAX;
 use rpc::v1::queue_window::Start;
 use rpc::{InvalidField, v1};
 
@@ -105,15 +104,8 @@ fn of_options(options: v1::QueueOptions) -> Result<TypedArguments, InvalidField>
     if let Some(lease) = options.lease_ms {
         fields::lease_length("lease_ms", lease)?;
     }
-    if let Some(priority) = options
-        .max_priority
-        .filter(|max| *max > i64::from(PRIORITY_MAX))
-    {
-        return Err(InvalidField::new(
-            "max_priority",
-            priority,
-            format!("0 to {PRIORITY_MAX}"),
-        ));
+    if let Some(priority) = options.max_priority.filter(|max| *max > i64::from(u8::MAX)) {
+        return Err(InvalidField::new("max_priority", priority, "0 to 255"));
     }
     let overflow = match v1::Overflow::try_from(options.overflow) {
         Ok(v1::Overflow::Unspecified) => None,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::QueueEngine;
 use super::index::QueueIndexes;
 use crate::queue::{EngineQueue, WINDOW_DEAD_MAX};
-use crate::{PRIORITY_MAX, QueueFormatError, QueueNumber};
+use crate::{QueueFormatError, QueueNumber};
 
 impl QueueEngine {
     /// Checks every invariant. It reads the whole state.
@@ -42,8 +42,7 @@ impl QueueEngine {
             queue.ready.is_consistent()
                 && queue.delayed.is_consistent()
                 && queue.held.is_consistent()
-                && queue.dead.is_consistent()
-                && queue.runs().all(|run| run.state.priority <= PRIORITY_MAX),
+                && queue.dead.is_consistent(),
             "a queue's runs match their priorities, timers and totals",
         )?;
         let mut ids: Vec<_> = queue.runs().map(|run| run.ids()).collect();

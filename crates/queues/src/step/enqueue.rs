@@ -7,9 +7,7 @@ use crate::message::{DelayedState, QueuedMessage};
 use crate::queue::EngineQueue;
 use crate::ready::ReadyRun;
 use crate::runs::{ALL_IDS, StateRun, saturate};
-use crate::{
-    DeathReason, EnqueueRun, OperationRefusal, OperationReply, PRIORITY_MAX, QueueOverflow,
-};
+use crate::{DeathReason, EnqueueRun, OperationRefusal, OperationReply, QueueOverflow};
 
 impl QueueStep<'_> {
     pub(super) fn enqueue(&mut self, run: &EnqueueRun, batch: &Range<u64>) -> OperationResult {
@@ -30,7 +28,7 @@ impl QueueStep<'_> {
         let message = QueuedMessage {
             since: self.now.plus(run.delay),
             ttl: ttl.into(),
-            priority: run.priority.min(settings.priority_max).min(PRIORITY_MAX),
+            priority: run.priority.min(settings.priority_max),
             ..QueuedMessage::default()
         };
         // The leading messages count one byte more, so that the sizes add up to the total.

@@ -19,14 +19,16 @@ fn delayed(millis: u64, count: u32) -> EnqueueRun {
 
 #[test]
 fn higher_priorities_go_first_up_to_the_queues_highest() {
-    let mut log = TestLog::list(|settings| settings.priority_max = 2);
-    for priority in [0, 2, 1, 200] {
-        log.enqueue(EnqueueRun {
-            priority,
-            ..plain(1)
-        });
+    for (highest, order) in [(2, [1, 3, 4, 2, 0]), (u8::MAX, [4, 3, 1, 2, 0])] {
+        let mut log = TestLog::list(|settings| settings.priority_max = highest);
+        for priority in [0, 2, 1, 200, 255] {
+            log.enqueue(EnqueueRun {
+                priority,
+                ..plain(1)
+            });
+        }
+        assert_eq!(ids(&log.take(9)), order);
     }
-    assert_eq!(ids(&log.take(9)), [1, 3, 2, 0]);
 }
 
 #[test]

@@ -22,7 +22,7 @@ pub struct QueueOptions {
     pub backoff_max: Option<Duration>,
     /// How long a message may be ready before it dies.
     pub message_ttl: Option<Duration>,
-    /// The highest priority, up to 31. Default 0.
+    /// The highest priority, up to 255. Default 0.
     pub priority_max: Option<u64>,
     /// The limit of messages that are not held.
     pub length_max: Option<u64>,

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use queues::{DeadLetterPolicy, PRIORITY_MAX, QueueNumber, QueueOverflow, QueueSettings};
+use queues::{DeadLetterPolicy, QueueNumber, QueueOverflow, QueueSettings};
 
 use super::arguments::{QueueType, policy_key};
 use crate::{
@@ -17,6 +17,7 @@ use crate::{
 const LEASE_DEFAULT: Duration = Duration::from_secs(30);
 const BACKOFF_MAX_DEFAULT: Duration = Duration::from_secs(300);
 const QUORUM_DELIVERY_LIMIT_DEFAULT: i64 = 20;
+const QUORUM_PRIORITY_MAX: u64 = 31;
 
 impl QueueDefinition {
     /// A new queue with default settings.
@@ -115,11 +116,11 @@ struct ArgumentsAndPolicy<'a> {
 impl ArgumentsAndPolicy<'_> {
     fn list_settings(&self, kind: QueueType) -> QueueSettings {
         let priority_max = match kind {
-            QueueType::Quorum => u64::MAX,
+            QueueType::Quorum => QUORUM_PRIORITY_MAX,
             _ => self.limit("x-max-priority").unwrap_or(0),
         };
         QueueSettings {
-            priority_max: priority_max.min(PRIORITY_MAX.into()) as u8,
+            priority_max: u8::try_from(priority_max).unwrap_or(u8::MAX),
             message_ttl: self.limit("x-message-ttl").map(Duration::from_millis),
             length_max: self.limit("x-max-length"),
             bytes_max: self.limit("x-max-length-bytes"),

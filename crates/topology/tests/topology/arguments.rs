@@ -160,7 +160,7 @@ fn arguments_become_settings() {
     );
     let millis = Duration::from_millis;
     let settings = QueueSettings {
-        priority_max: 31,
+        priority_max: 255,
         message_ttl: Some(Duration::ZERO),
         length_max: Some(2),
         bytes_max: Some(3),

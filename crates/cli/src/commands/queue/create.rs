@@ -72,7 +72,7 @@ struct QueueOptionArgs {
     /// How long a message may be ready before it dies [default: no limit]
     #[arg(long, value_name = "TIME", value_parser = duration, conflicts_with = "topic")]
     ttl: Option<Duration>,
-    /// The highest priority, up to 31 [default: 0]
+    /// The highest priority, up to 255 [default: 0]
     #[arg(long, value_name = "N", conflicts_with = "topic")]
     max_priority: Option<u64>,
     /// The limit of messages that are not held [default: none]
