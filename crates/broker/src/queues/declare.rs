@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 use metadata::config::in_stored_form;
 use metadata::{MetadataRefusal, TopicSpec};
@@ -27,13 +28,13 @@ impl Broker {
     ) -> Result<(Arc<QueueDefinition>, bool), QueueError> {
         self.confirm_topology().await?;
         if let Some(queue) = self.topology(|known| known.redeclared(&declaration))?
-            && Box::pin(self.survives(&queue)).await?
+            && self.survives(&queue).boxed().await?
         {
             Box::pin(self.spread_topology()).await;
             return Ok((queue, false));
         }
         let wanted = declaration.wanted_storage()?;
-        let storage = Box::pin(self.provide_storage(wanted)).await?;
+        let storage = self.provide_storage(wanted).boxed().await?;
         let path = declaration.path.clone();
         let change = TopologyChange::DeclareQueue {
             declaration,

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
+use futures_util::FutureExt;
 use replication::ProposeError;
 use tokio::time::{Instant, sleep};
 use topology::{
@@ -50,7 +51,8 @@ impl Broker {
             Box::pin(self.spread_topology()).await;
             return Ok(outcome);
         }
-        Box::pin(self.enable_queues())
+        self.enable_queues()
+            .boxed()
             .await
             .map_err(QueueError::NotEnabled)?;
         self.propose_topology(&change).await
@@ -66,7 +68,7 @@ impl Broker {
         let deadline = Instant::now() + LEADER_WAIT_MAX;
         let mut may_be_written = false;
         let answer = loop {
-            let error = match group.propose(command.clone()).await {
+            let error = match group.propose(command.clone()).boxed().await {
                 Ok(answer) => break answer,
                 Err(error) => error,
             };

@@ -156,10 +156,8 @@ pub(super) async fn ask(
     let deadline = Instant::now() + ANSWER_WAIT_MAX;
     let mut pause = RetryPause::default();
     loop {
-        match Box::pin(send(broker, log, request.clone(), None))
-            .await
-            .await
-        {
+        // Erases the type, which is too deep for the compiler in the listeners' futures.
+        match send(broker, log, request.clone(), None).boxed().await.await {
             Err(LeaderFault::Unavailable(reason) | LeaderFault::Unknown(reason)) => {
                 if Instant::now() >= deadline || broker.is_stopping() {
                     return Err(LeaderFault::Unavailable(reason));

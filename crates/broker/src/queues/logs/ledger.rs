@@ -15,8 +15,8 @@ use topology::QueueDefinition;
 
 use super::ANSWER_WAIT_MAX;
 use super::consumer::ConsumerInbox;
-use super::missed::MissedRecords;
 use super::leader::SILENCE_MAX;
+use super::missed::MissedRecords;
 use super::protocol::LeaderFault;
 use super::records::check_size;
 use super::round::{LinkRound, operation_bytes};
