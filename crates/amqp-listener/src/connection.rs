@@ -19,7 +19,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use model::access::Principal;
 use tokio::sync::watch;
-use tokio::task::{coop, yield_now};
+use tokio::task::coop;
 use tokio::time::{Instant, sleep};
 
 use crate::client::AmqpClient;
@@ -29,7 +29,7 @@ use crate::inbox::{ChannelCommand, ChannelInbox};
 use crate::input::{AmqpInput, READ_BYTES};
 use crate::login;
 use content::ArrivingContent;
-use intake::AmqpIntake;
+use intake::{AmqpIntake, yield_to_driver};
 use ticks::ConnectionTicks;
 
 pub(crate) use close::finish;
@@ -131,7 +131,7 @@ impl<'a, 's> AmqpConnection<'a, 's> {
                     // A socket that is always ready must not starve the writer and the core's other tasks.
                     match bytes < READ_BYTES / 8 {
                         true => coop::consume_budget().await,
-                        false => yield_now().await,
+                        false => yield_to_driver().await,
                     }
                 }
             }

@@ -4,6 +4,9 @@ use std::io;
 use std::sync::Arc;
 
 use broker::{RequestMemory, RequestMemoryPool};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::task::yield_now;
 
 use crate::inbox::InboxBacklog;
 use crate::input::AmqpInput;
@@ -56,5 +59,43 @@ impl<'a, 's> AmqpIntake<'a, 's> {
     /// Gives the reservation to a complete message, unless other channels still need it.
     pub(super) fn take_memory(&mut self) -> Option<Box<RequestMemory>> {
         (self.memory).take_if(|_| self.arriving_bytes < UNCOUNTED_BYTES)
+    }
+}
+
+/// Yields until the runtime has served the core's timers and sockets.
+///
+/// A bare `yield_now` ends at the task's next poll, and a connection's channels wake it all the time. The runtime would
+/// then serve them only after 61 polls. `FuturesUnordered` polls a future only when that future's own waker is woken.
+pub(super) async fn yield_to_driver() {
+    FuturesUnordered::from_iter([yield_now()]).next().await;
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+    use std::task::Poll;
+    use std::time::Duration;
+
+    use futures_util::FutureExt;
+
+    use super::yield_to_driver;
+
+    #[tokio::test]
+    async fn due_timers_fire_during_a_yield_even_if_the_task_is_already_woken() {
+        let task = tokio::spawn(async {
+            let wait = Duration::from_millis(20);
+            let mut timer = Box::pin(tokio::time::sleep(wait));
+            assert!(timer.as_mut().now_or_never().is_none());
+            // Keeps the runtime from seeing the time pass.
+            std::thread::sleep(2 * wait);
+            poll_fn(|context| {
+                context.waker().wake_by_ref();
+                Poll::Ready(())
+            })
+            .await;
+            yield_to_driver().await;
+            assert!(timer.now_or_never().is_some());
+        });
+        task.await.unwrap();
     }
 }
