@@ -213,6 +213,17 @@ impl LeaderTable {
         state.pending.insert(peer, unsent);
     }
 
+    /// Schedules all of this broker's reports again for a peer. Returns false if there is no stream to it.
+    pub(crate) fn repeat(&self, peer: BrokerId) -> bool {
+        let state = &mut *self.state.lock();
+        let Some(unsent) = state.pending.get_mut(&peer) else {
+            return false;
+        };
+        unsent.groups.extend(state.own.keys());
+        unsent.numbers |= state.numbers.contains_key(&self.me);
+        true
+    }
+
     /// Discards the pending updates of a peer whose stream has ended.
     pub(crate) fn end(&self, peer: BrokerId) {
         self.state.lock().pending.remove(&peer);

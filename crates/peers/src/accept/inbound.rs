@@ -194,6 +194,10 @@ fn take(
             hello.standing = standing;
             shared.check_peer(hello).map_err(InboundEnd::Refused)?;
             shared.record_status(hello, round);
+            // A broker drops the gossip that reaches it before it is a member.
+            if is_of_my_cluster(shared, hello) && shared.leaders.repeat(hello.broker) {
+                link.outbox.gossip();
+            }
         }
         PeerFrame::PromiseAsked { promise, round } => match shared.standing() {
             // This broker has finished bootstrap, so it replies with its membership directly.
