@@ -129,8 +129,8 @@ fn unsafe_code_is_allowed_in_one_file() {
 #[test]
 fn only_tests_can_switch_the_planted_bugs_on() {
     for (path, text) in manifests() {
-        let is_ours =
-            ["replication", "segment-log"].map(|name| format!("crates/{name}/Cargo.toml"));
+        let is_ours = ["queues", "replication", "segment-log"]
+            .map(|name| format!("crates/{name}/Cargo.toml"));
         let may = is_ours.iter().any(|ours| path == Path::new(ours));
         let naming = text.lines().filter(|line| line.contains(TEST_ONLY_FEATURE));
         // A crate that has it may define it, and hand it on to the one below.

@@ -124,9 +124,9 @@ impl From<TopologyError> for AmqpFault {
     fn from(error: TopologyError) -> Self {
         let code = match error.kind {
             TopologyErrorKind::UnknownVhost => ReplyCode::NotAllowed,
-            TopologyErrorKind::UnknownQueue | TopologyErrorKind::UnknownExchange => {
-                ReplyCode::NotFound
-            }
+            TopologyErrorKind::UnknownQueue
+            | TopologyErrorKind::UnknownExchange
+            | TopologyErrorKind::UnknownTopic => ReplyCode::NotFound,
             TopologyErrorKind::Reserved => ReplyCode::AccessRefused,
             TopologyErrorKind::Locked => ReplyCode::ResourceLocked,
             TopologyErrorKind::Inequivalent

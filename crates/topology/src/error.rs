@@ -40,6 +40,8 @@ pub enum TopologyErrorKind {
     OtherKind,
     /// The topology has reached one of its limits.
     OverLimit,
+    /// The topic that a queue is declared over does not exist.
+    UnknownTopic,
 }
 
 impl TopologyError {

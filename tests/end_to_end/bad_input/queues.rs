@@ -152,16 +152,14 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
             send(&at, "narrow", 2_000, 0).await
         })
     }),
-    (
-        "an invalid AMQP argument, or a window over a missing topic",
-        |stage| {
-            let arguments = [("x-message-ttl", "soon"), ("x-strandline-topic", "missing")];
-            let provoke = |argument: (&str, &str)| {
-                seen(stage, async |at| create(&at, "new", &[argument]).await)
-            };
-            arguments.into_iter().flat_map(provoke).collect()
-        },
-    ),
+    ("a window over a topic that does not exist", |stage| {
+        let argument = ("x-strandline-topic", "missing");
+        seen(stage, async |at| create(&at, "new", &[argument]).await)
+    }),
+    ("an invalid AMQP argument", |stage| {
+        let argument = ("x-message-ttl", "soon");
+        seen(stage, async |at| create(&at, "new", &[argument]).await)
+    }),
     ("a queue or exchange exists with other settings", |stage| {
         seen(stage, async |at| {
             create(&at, "classic", &[]).await?;

@@ -140,12 +140,16 @@ impl Broker {
             let found = state.require_topic(topic);
             found.map(|found| (found.id(), found.partition_count()))
         });
-        let invalid = |text| QueueError::of_kind(TopologyErrorKind::InvalidArgument, text);
-        let (id, count) = found.map_err(|missing| invalid(missing.to_string()))?;
+        let (id, count) = found.map_err(|missing| {
+            QueueError::of_kind(TopologyErrorKind::UnknownTopic, missing.to_string())
+        })?;
         if self.queue_logs().is_some_and(|logs| logs.id == id) {
-            return Err(invalid(format!(
-                "topic `{topic}` holds the messages of all queues; name another topic"
-            )));
+            let text =
+                format!("topic `{topic}` holds the messages of all queues; name another topic");
+            return Err(QueueError::of_kind(
+                TopologyErrorKind::InvalidArgument,
+                text,
+            ));
         }
         let log = |index| QueueLogId {
             topic: topic.clone(),

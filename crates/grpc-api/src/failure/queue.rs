@@ -33,6 +33,7 @@ pub(crate) fn topology(error: TopologyError) -> v1::Error {
         TopologyErrorKind::UnknownVhost => Reason::UnknownVhost,
         TopologyErrorKind::UnknownQueue => Reason::UnknownQueue,
         TopologyErrorKind::UnknownExchange => Reason::UnknownExchange,
+        TopologyErrorKind::UnknownTopic => Reason::UnknownTopic,
         TopologyErrorKind::Inequivalent => Reason::DeclaredDifferently,
         TopologyErrorKind::InvalidArgument | TopologyErrorKind::UnknownExchangeType => {
             Reason::InvalidAmqpArgument

@@ -126,6 +126,10 @@ fn by_partition(
     let mut valid = Vec::new();
     for (at, result) in results.iter_mut().enumerate() {
         match fields::parse_lease_id(&result.lease) {
+            // No run of messages can hold the highest id.
+            Some((_, lease)) if lease.message.0 == u64::MAX => {
+                result.error = Some(not_held(queue, LeaseFault::Unknown));
+            }
             Some((number, lease)) if number == queue.number => valid.push((at, lease)),
             Some(_) => result.error = Some(foreign(queue)),
             None => {

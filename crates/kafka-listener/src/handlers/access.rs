@@ -84,13 +84,13 @@ pub(super) async fn apply(
 
 /// What became of a request's entries. An entry succeeds if it has no rejection of its own and the request has none.
 #[derive(Default)]
-pub(super) struct QueueOutcomes {
+pub(super) struct EntryOutcomes {
     /// By index. Empty if the request was refused before its entries were read.
     own: Vec<Option<AccessRejection>>,
     pub(super) shared: Option<AccessRejection>,
 }
 
-impl QueueOutcomes {
+impl EntryOutcomes {
     pub(super) const fn refused(rejection: AccessRejection) -> Self {
         Self {
             own: Vec::new(),

@@ -8,7 +8,7 @@ use kafka_wire::messages::alter_client_quotas::{
 };
 use model::access::{Operation, QuotaChange, QuotaEntity, QuotaKey, QuotaRate};
 
-use super::access::{AccessRejection, QueueOutcomes, apply, check_request};
+use super::access::{AccessRejection, EntryOutcomes, apply, check_request};
 use super::{KafkaHandler, client_quotas};
 use crate::call::KafkaRequestContext;
 
@@ -30,11 +30,11 @@ impl KafkaHandler for AlterClientQuotasRequest {
     }
 }
 
-async fn alter(request: &AlterClientQuotasRequest, call: &KafkaRequestContext) -> QueueOutcomes {
+async fn alter(request: &AlterClientQuotasRequest, call: &KafkaRequestContext) -> EntryOutcomes {
     // Each change repeats its entity in the metadata command.
     let counts = request.entries.iter().map(|entry| entry.ops.len().max(1));
     if let Err(rejection) = check_request(call, Operation::AlterConfigs, counts.sum()) {
-        return QueueOutcomes::refused(rejection);
+        return EntryOutcomes::refused(rejection);
     }
     let (mut outcomes, changes) = validate(request);
     if !request.validate_only && !changes.is_empty() {
@@ -44,7 +44,7 @@ async fn alter(request: &AlterClientQuotasRequest, call: &KafkaRequestContext) -
 }
 
 /// Also returns the changes of the valid entries.
-fn validate(request: &AlterClientQuotasRequest) -> (QueueOutcomes, Vec<QuotaChange>) {
+fn validate(request: &AlterClientQuotasRequest) -> (EntryOutcomes, Vec<QuotaChange>) {
     let entries = request.entries.iter();
     let entities: Vec<_> = entries
         .map(|entry| client_quotas::entity(&entry.entity))
@@ -53,7 +53,7 @@ fn validate(request: &AlterClientQuotasRequest) -> (QueueOutcomes, Vec<QuotaChan
     for entity in entities.iter().flatten() {
         *counts.entry(entity).or_default() += 1;
     }
-    let (mut outcomes, mut all) = (QueueOutcomes::default(), Vec::new());
+    let (mut outcomes, mut all) = (EntryOutcomes::default(), Vec::new());
     for (entry, entity) in request.entries.iter().zip(&entities) {
         let checked = match entity {
             Ok(entity) if counts.get(entity) == Some(&1) => changes(entity, &entry.ops),

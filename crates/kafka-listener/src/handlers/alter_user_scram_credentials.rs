@@ -15,7 +15,7 @@ use kafka_wire::messages::alter_user_scram_credentials::{
 use model::access::{Operation, ScramCredential, ScramMechanism, UserName};
 
 use super::KafkaHandler;
-use super::access::{AccessRejection, QueueOutcomes, check_request};
+use super::access::{AccessRejection, EntryOutcomes, check_request};
 use crate::call::KafkaRequestContext;
 use crate::numbers;
 
@@ -47,7 +47,7 @@ impl KafkaHandler for AlterUserScramCredentialsRequest {
         }
         let outcomes = match check_request(call, Operation::Alter, entries) {
             Ok(()) => alter(&users, call).await,
-            Err(rejection) => QueueOutcomes::refused(rejection),
+            Err(rejection) => EntryOutcomes::refused(rejection),
         };
         let results = users.into_keys().enumerate().map(|(at, user)| {
             let (error_code, error_message) = outcomes.error(at);
@@ -67,8 +67,8 @@ impl KafkaHandler for AlterUserScramCredentialsRequest {
 async fn alter(
     users: &BTreeMap<String, ScramAlterations>,
     call: &KafkaRequestContext,
-) -> QueueOutcomes {
-    let mut outcomes = QueueOutcomes::default();
+) -> EntryOutcomes {
+    let mut outcomes = EntryOutcomes::default();
     // Once the metadata takes no change, the remaining users fail at once rather than each after a timeout.
     let mut outage: Option<AccessRejection> = None;
     for (name, asked) in users {

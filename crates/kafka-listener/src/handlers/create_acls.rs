@@ -6,7 +6,7 @@ use kafka_wire::messages::create_acls::{
 };
 use model::access::Operation;
 
-use super::access::{QueueOutcomes, apply, check_request};
+use super::access::{EntryOutcomes, apply, check_request};
 use super::{KafkaHandler, acls};
 use crate::call::KafkaRequestContext;
 
@@ -27,11 +27,11 @@ impl KafkaHandler for CreateAclsRequest {
     }
 }
 
-async fn create(creations: &[AclCreation], call: &KafkaRequestContext) -> QueueOutcomes {
+async fn create(creations: &[AclCreation], call: &KafkaRequestContext) -> EntryOutcomes {
     if let Err(rejection) = check_request(call, Operation::Alter, creations.len()) {
-        return QueueOutcomes::refused(rejection);
+        return EntryOutcomes::refused(rejection);
     }
-    let (mut outcomes, mut add) = (QueueOutcomes::default(), Vec::new());
+    let (mut outcomes, mut add) = (EntryOutcomes::default(), Vec::new());
     for creation in creations {
         add.extend(outcomes.push(acls::rule(creation)));
     }

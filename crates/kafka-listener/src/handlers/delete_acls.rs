@@ -11,7 +11,7 @@ use kafka_wire::messages::delete_acls::{
 use model::access::{AccessRule, Operation, RuleFilter};
 use tokio::task::yield_now;
 
-use super::access::{AccessRejection, QueueOutcomes, apply, check_request};
+use super::access::{AccessRejection, EntryOutcomes, apply, check_request};
 use super::{KafkaHandler, acls};
 use crate::call::KafkaRequestContext;
 
@@ -44,16 +44,16 @@ impl KafkaHandler for DeleteAclsRequest {
 async fn delete(
     filters: &[DeleteAclsFilter],
     call: &KafkaRequestContext,
-) -> (QueueOutcomes, Vec<Vec<AccessRule>>) {
+) -> (EntryOutcomes, Vec<Vec<AccessRule>>) {
     if let Err(rejection) = check_request(call, Operation::Alter, filters.len()) {
-        return (QueueOutcomes::refused(rejection), Vec::new());
+        return (EntryOutcomes::refused(rejection), Vec::new());
     }
     let mut search = AclSearch {
         rules: call.broker.rules(&RuleFilter::default(), None, usize::MAX),
         comparisons_left: COMPARISONS_MAX,
         matches_left: MATCHES_MAX,
     };
-    let (mut outcomes, mut matches) = (QueueOutcomes::default(), Vec::new());
+    let (mut outcomes, mut matches) = (EntryOutcomes::default(), Vec::new());
     for filter in filters {
         matches.push(outcomes.push(search.find(filter)).unwrap_or_default());
         yield_now().await;
