@@ -37,7 +37,7 @@ KNOWN: dict[str, dict[str, str]] = {
         "unregister unknown broker": UNSUPPORTED,
         **absent_apis("DescribeQuorum", "*RaftVoter", "Unregister*", "UpdateFeatures"),
     },
-    "no `__consumer_offsets`": {"internal topics": EMPTY_LIST},
+    "no `__consumer_offsets`": {"internal topics": "[[]__strandline_queues]"},
     "`DescribeProducers` is not supported": {"describe producers": UNSUPPORTED, **absent_apis("DescribeProducers")},
     "newest version of some requests": {
         "api versions/AlterPartitionReassignments": "0 to 0",
