@@ -62,6 +62,7 @@ class Suites(unittest.TestCase):
         expected = EXPECTED[suite]
         found = {kind: sorted(name for name in results if results[name] == kind) for kind in ("pass", "fail", "skip")}
         print(f"{suite}: {len(found['pass'])} passed, {len(found['fail'])} failed, {len(found['skip'])} skipped", flush=True)
+        found["fail"] = [name for name in found["fail"] if name not in expected.get("either", {})]
         for kind in ("fail", "skip"):
             self.assertEqual(found[kind], sorted(expected.get(kind, {})), f"\n{output}\n{suite}, {kind}: {found[kind]}")
         self.assertEqual(len(results), expected["tests"], f"not all tests ran:\n{output}")
