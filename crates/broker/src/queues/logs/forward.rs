@@ -48,7 +48,8 @@ pub(super) async fn run(led: &LedLog) {
         let mut has_changed = false;
         let pause = sleep(STEP_INTERVAL);
         tokio::pin!(pause);
-        let mut has_paused = false;
+        // Looking costs little while nothing is being forwarded, so a single letter does not wait.
+        let mut has_paused = busy.is_empty();
         while !(has_changed && has_paused) {
             tokio::select! {
                 biased;
