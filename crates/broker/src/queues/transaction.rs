@@ -38,7 +38,10 @@ impl Broker {
         let is_single_log = by_log.len() == 1;
         for (log, operations) in by_log {
             // Only the last round may carry both, and only if no queue can refuse a message of it.
-            let joins = is_single_log && enqueues.get(&log).is_some_and(|own| !may_be_full(own));
+            let joins = is_single_log
+                && enqueues
+                    .get(&log)
+                    .is_some_and(|own| !may_be_full(own) && !self.has_deleted_target(own));
             let own = if joins { enqueues.remove(&log) } else { None };
             let link = self.queue_link(&log);
             // Read before the leases are checked, so that the end of their session cannot pass unnoticed.
@@ -67,6 +70,11 @@ impl Broker {
             }
         }
         settled.wait().await
+    }
+
+    fn has_deleted_target(&self, enqueues: &[(Queues, &Publication)]) -> bool {
+        let mut targets = enqueues.iter().flat_map(|(queues, _)| queues);
+        self.topology(|known| targets.any(|queue| known.was_deleted(queue.number)))
     }
 
     fn settles_by_log(

@@ -71,3 +71,26 @@ async fn a_transaction_with_an_ended_lease_fails_and_stores_nothing() {
     }
     node.stop().await;
 }
+
+#[tokio::test]
+async fn a_target_that_was_declared_again_keeps_a_transaction_from_accepting() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let broker = &node.broker;
+    let input = TestQueue::declare(broker, "in", &[]).await;
+    let output = loop {
+        let output = TestQueue::declare(broker, "out", &[]).await;
+        let deleted = broker.delete_queue(&output.queue, false, false);
+        deleted.await.unwrap();
+        // Only within one log do the message and the acknowledgement share a round.
+        if output.queue.storage == input.queue.storage {
+            break output;
+        }
+    };
+    TestQueue::declare(broker, "out", &[]).await;
+    let settles = vec![hold_one(&input).await];
+    let results = [result_for(&output, 1)];
+    let committed = broker.commit_queue_transaction(&results, settles);
+    assert!(matches!(committed.await, Err(QueueError::Deleted { .. })));
+    assert_eq!(input.counts().await.held, 1);
+    node.stop().await;
+}
