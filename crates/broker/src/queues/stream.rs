@@ -202,9 +202,17 @@ impl StreamCursor {
 
     /// Fetches one partition's part of `bytes_max`, from the next read on.
     fn start_fetch(&mut self, log: QueueLogId, from: Offset, bytes_max: usize) {
-        let bytes_max = bytes_max.div_ceil(self.partitions.max(1));
-        let fetch = self.broker.clone().fetch_some(log, from, bytes_max);
-        self.fetches.push(Box::pin(fetch));
+        let (broker, parts) = (self.broker.clone(), self.partitions.max(1));
+        self.fetches.push(Box::pin(async move {
+            let mut bytes_max = bytes_max.div_ceil(parts);
+            // The reply may wait while another partition is read, so it counts as read-ahead.
+            let budget = &broker.queue_clients.read_ahead.0;
+            let share = (parts > 1).then(|| budget.try_take(bytes_max as u64));
+            if matches!(share, Some(None)) {
+                bytes_max = bytes_max.min(REFETCH_BYTES.div_ceil(parts));
+            }
+            broker.fetch_some(log, from, bytes_max).await
+        }));
     }
 }
 

@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use model::Offset;
 use model::batch::{Batch, BatchHeader, Codec, Record};
 use replication::ReadFromError;
-use replication::process::blocking;
+use replication::process::{blocking, spawn};
 
 use super::cache::{MARK_DISTANCE, MarkedBatch, MarkedCursor};
 use super::leader::{ServedLog, unavailable};
@@ -60,17 +60,23 @@ impl ServedLog {
                     return Err(unavailable(&self.id, &error));
                 }
             };
-            let turn = match effort {
-                ReadEffort::Decompress => self.broker.surveys[1].clone().acquire_owned().await.ok(),
-                _ => None,
-            };
             let (served, runs) = (self.clone(), runs.clone());
-            let reading = blocking(move || {
-                let _turn = turn;
-                OffsetReader::new(&served, effort).read(&runs, bytes_max)
+            // In a task, because a consumer at its limit stops polling, and would keep a turn that producers need.
+            let reading = spawn(async move {
+                let turn = match effort {
+                    ReadEffort::Decompress => {
+                        served.broker.surveys[1].clone().acquire_owned().await.ok()
+                    }
+                    _ => None,
+                };
+                blocking(move || {
+                    let _turn = turn;
+                    OffsetReader::new(&served, effort).read(&runs, bytes_max)
+                })
+                .await
             });
             let stopped = |_| unavailable(&self.id, &PartitionError::ShuttingDown);
-            read = reading.await.map_err(stopped)?;
+            read = reading.await.and_then(|read| read).map_err(stopped)?;
         }
     }
 
