@@ -107,7 +107,7 @@ impl Broker {
         topic: &TopicName,
     ) -> Result<Arc<QueueDefinition>, QueueError> {
         // The start must follow the newest configs.
-        self.refresh_topology().await?;
+        self.confirm_topology().await?;
         if let Some(queue) = self.share_queue(group, topic) {
             return Ok(queue);
         }

@@ -66,7 +66,7 @@ impl Broker {
     }
 
     /// Waits until all acknowledged changes of the topology are applied here, or fails.
-    pub(super) async fn confirm_topology(&self) -> Result<(), QueueError> {
+    pub(crate) async fn confirm_topology(&self) -> Result<(), QueueError> {
         let attempts = Box::pin(async {
             self.registered().await;
             while !self.try_catch_up().await {
