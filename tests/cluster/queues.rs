@@ -93,8 +93,8 @@ fn a_new_broker_serves_queues_and_a_log_that_moves_to_it_carries_their_state() {
     at_new.send(&numbered(30..35), 0).unwrap();
 
     // The new broker's copy becomes the only one.
-    let (partition, replicas) = (log.to_string(), new.to_string());
-    let mut reassign = vec!["topic", "reassign", QUEUE_LOGS, "--partition", &partition];
+    let replicas = new.to_string();
+    let mut reassign = vec!["topic", "reassign", QUEUE_LOGS];
     reassign.extend(["--replicas", &replicas, "--wait", "--timeout", "50s"]);
     cluster.strand(&reassign).ok();
     eventually("the new broker leads", || {

@@ -9,7 +9,7 @@ use tonic::transport::Channel;
 use tonic::{Response, Status};
 
 use super::provocations::Provoke;
-use super::stage::{SMALL, SOUND, Seen, Stage, status_of};
+use super::stage::{SOUND, Seen, Stage, status_of};
 
 /// Calls a method with a request that has these fields.
 macro_rules! call {
@@ -147,9 +147,11 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
         delay.into_iter().chain(lease).collect()
     }),
     ("a message that a window's topic refuses", |stage| {
+        let compact = "--config=cleanup.policy=compact";
+        stage.command(&["topic", "create", "keyed", compact], b"");
         seen(stage, async |at| {
-            create(&at, "narrow", &[("x-strandline-topic", SMALL)]).await?;
-            send(&at, "narrow", 2_000, 0).await
+            create(&at, "keyed", &[("x-strandline-topic", "keyed")]).await?;
+            send(&at, "keyed", 1, 0).await
         })
     }),
     ("a window over a topic that does not exist", |stage| {
