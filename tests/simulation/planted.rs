@@ -184,7 +184,7 @@ found_in_queues! {
 fn bugs_show_in_whole_brokers_too() {
     for (bug, seed) in [
         (Bug::AppendDuplicates, 1),
-        (Bug::RestoreLeader, 5),
+        (Bug::RestoreLeader, 4),
         (Bug::StaleLatest, 15),
     ] {
         let wanted = Wanted {
