@@ -179,7 +179,7 @@ impl Stage {
         stream
     }
 
-    /// Shrinks the disk until so many bytes are free.
+    /// Shrinks the disk until `bytes` are free.
     pub(crate) fn leave_free(&self, bytes: u64) {
         const CAPACITY: u64 = 1 << 40;
         self.disk.set_capacity(CAPACITY);
@@ -231,7 +231,7 @@ impl Stage {
         self.broker.queue_status(&queue).await.unwrap().total
     }
 
-    /// Waits until a queue has so many ready and held messages.
+    /// Waits until a queue has these counts of ready and held messages.
     pub(crate) async fn wait_for_counts(&self, queue: &str, ready: u64, held: u64) {
         eventually(async || {
             let counts = self.counts(queue).await;

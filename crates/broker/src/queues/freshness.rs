@@ -150,8 +150,8 @@ impl Broker {
         is_applied
     }
 
-    /// Waits briefly until every reachable broker has applied the local version, so that a client which is told of a
-    /// change can rely on it at any broker.
+    /// Waits briefly until every reachable broker has applied the local version, so that an acknowledged change is in
+    /// force at every broker.
     pub(super) async fn spread_topology(&self) {
         let version = self.topology(Topology::version);
         let spread = &self.queue_clients.freshness.spread;

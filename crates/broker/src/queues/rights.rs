@@ -73,7 +73,7 @@ impl Caller {
         self.check_arguments(declaration)?;
         let arguments = declaration.arguments.without(DECLARER);
         let exchange = arguments.get(DEAD_LETTER_EXCHANGE);
-        // Whoever may alter the cluster could set a policy instead. In an open cluster that is every client.
+        // A caller with Alter on the cluster could set a policy instead. In an open cluster every caller has it.
         let is_limited = exchange.as_ref().and_then(FieldValue::as_str) == Some("")
             && !self.may(Operation::Alter, Resource::CLUSTER);
         declaration.arguments = if is_limited {

@@ -57,7 +57,7 @@ impl Topology {
         }
         if queue.delays_for.is_some() {
             message.properties = properties.encode();
-            // A dead letter may have come here with a delay that no client's publish would pass with.
+            // A dead letter may carry a delay that would be refused in a client's publish.
             let parsed = ParsedMessage::published(&message)
                 .or_else(|_| ParsedMessage::new(&message, properties));
             let mut parsed = parsed.ok()?;
