@@ -15,7 +15,6 @@ mod retry;
 mod session;
 mod signals;
 mod target;
-mod time;
 mod waiting;
 
 use std::process::ExitCode;

@@ -11,12 +11,12 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use model::{Offset, Timestamp};
+use readable::parse_millis;
 
 use crate::arguments::{OutputFormat, Separator, duration, separator};
 use crate::failure::CliError;
 use crate::output::notice;
 use crate::session::CliSession;
-use crate::time::parse_millis;
 
 use plan::{ConsumePlan, ConsumeSelection, ConsumeStart};
 use run::RecordPrinter;

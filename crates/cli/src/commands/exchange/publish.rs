@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use clap::Args;
+use readable::millis_of;
 use serde_json::json;
 use strandline_client::{Admin, AmqpProperties, AmqpValue, ExchangeMessage};
 
@@ -16,7 +17,6 @@ use crate::commands::queue::source::{BodiesArgs, StoredCount};
 use crate::failure::{CliError, ExitKind};
 use crate::output::{notice, quantity};
 use crate::session::CliSession;
-use crate::time::millis_of;
 
 const AFTER_HELP: &str = "\
 Each argument is a message. Without any, each line of the input is one, its bytes untouched.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
+use readable::millis_of;
 use serde_json::{Value, json};
 use strandline_client::{Admin, AmqpProperties, BindingDestination, CallError, Reason, RouteHop};
 
@@ -12,7 +13,6 @@ use crate::arguments::{KeyValueArg, assignment};
 use crate::failure::CliError;
 use crate::output::{escaped, quantity, write_json, write_line, write_table};
 use crate::session::CliSession;
-use crate::time::millis_of;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

@@ -2,13 +2,13 @@
 
 use clap::{ArgGroup, Args};
 use model::{Offset, Timestamp};
+use readable::{format_millis, parse_millis};
 use serde::Serialize;
 use strandline_client::{ResetOffset, ResetTo};
 
 use crate::failure::CliError;
 use crate::output::{notice, write_json, write_line, write_table};
 use crate::session::CliSession;
-use crate::time::{format_millis, parse_millis};
 
 const AFTER_HELP: &str = "\
 The group must have no members: stop its consumers first. They resume at the new offsets when restarted.

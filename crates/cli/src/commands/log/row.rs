@@ -2,10 +2,9 @@
 
 use model::TimestampType;
 use model::batch::control;
+use readable::format_millis;
 use segment_log::DumpedBatch;
 use serde::Serialize;
-
-use crate::time::format_millis;
 
 #[derive(Debug, Serialize)]
 pub(super) struct DumpRow {

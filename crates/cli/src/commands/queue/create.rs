@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use model::{Timestamp, vocabulary};
+use readable::parse_millis;
 use serde_json::json;
 use strandline_client::{
     Admin, DeadLetterAction, NewQueue, OverflowAction, QueueOptions, QueueStart,
@@ -14,7 +15,6 @@ use crate::amqp_table;
 use crate::arguments::{KeyValueArg, assignment, byte_count, duration};
 use crate::failure::CliError;
 use crate::session::CliSession;
-use crate::time::parse_millis;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

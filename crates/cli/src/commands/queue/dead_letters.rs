@@ -1,6 +1,7 @@
 //! `strand queue dead-letters` and `redrive`.
 
 use clap::{ArgGroup, Args, value_parser};
+use readable::format_millis;
 use serde_json::json;
 use strandline_client::{Admin, DeadMessage, WorkQueue};
 
@@ -9,7 +10,6 @@ use crate::confirm::require_confirmation;
 use crate::failure::{CliError, ExitKind};
 use crate::output::{notice, quantity, write_json, write_line, write_table};
 use crate::session::CliSession;
-use crate::time::format_millis;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

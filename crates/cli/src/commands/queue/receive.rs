@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use clap::{Args, value_parser};
+use readable::millis_of;
 use serde_json::json;
 use strandline_client::{Admin, LeasedMessage, TakeOptions, WorkQueue};
 
@@ -16,7 +17,6 @@ use crate::output::{notice, table_text};
 use crate::retry::retry_quietly;
 use crate::session::CliSession;
 use crate::signals::interrupted;
-use crate::time::millis_of;
 
 const AFTER_HELP: &str = "\
 A message returns to the queue unless it is acknowledged before its lease ends.

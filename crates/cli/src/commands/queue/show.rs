@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use readable::millis_of;
 use serde_json::{Value, json};
 use strandline_client::{
     Admin, DeadLetterAction, MessageCounts, OverflowAction, QueueDescription, QueueOptions,
@@ -13,7 +14,6 @@ use crate::amqp_table;
 use crate::failure::CliError;
 use crate::output::{escaped, notice, write_json, write_line, write_table};
 use crate::session::CliSession;
-use crate::time::millis_of;
 use crate::waiting::answered;
 
 const LIST_HELP: &str = "\

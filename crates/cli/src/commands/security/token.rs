@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use readable::format_millis;
 use serde::Serialize;
 use serde_json::json;
 use strandline_client::{Timestamp, TokenDescription, TokenId, UserName};
@@ -13,7 +14,6 @@ use super::{usage, words};
 use crate::failure::CliError;
 use crate::output::{notice, write_json, write_line, write_table};
 use crate::session::CliSession;
-use crate::time::format_millis;
 use crate::waiting::answered;
 
 const CREATE_HELP: &str = "\

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use chrono::{
-    DateTime, Days, Local, MappedLocalTime, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat,
-    TimeZone, Utc,
+    DateTime, Days, Local, MappedLocalTime, NaiveDate, NaiveDateTime, NaiveTime, TimeZone, Utc,
 };
 use model::vocabulary::{self, WordError};
 
@@ -12,16 +11,14 @@ const EXAMPLES: &str =
     "write 2026-01-31T08:00:00Z, 2026-01-31 08:00, -1h, or seconds or milliseconds since 1970";
 
 /// Parses a time to milliseconds since 1970. A time without a zone is local.
-pub(crate) fn parse_millis(text: &str) -> Result<i64, String> {
+pub fn parse_millis(text: &str) -> Result<i64, String> {
     parse_at(text, &Local::now()).map_err(|reason| format!("`{text}` {reason}"))
 }
 
-/// Formats a time as RFC 3339 in UTC, or as the plain number if it is out of range.
-pub(crate) fn format_millis(millis: i64) -> String {
-    match DateTime::<Utc>::from_timestamp_millis(millis) {
-        Some(time) => time.to_rfc3339_opts(SecondsFormat::Millis, true),
-        None => millis.to_string(),
-    }
+/// The same with `now` in milliseconds since 1970. A time without a zone is in UTC.
+pub fn parse_utc_millis(text: &str, now: i64) -> Result<i64, String> {
+    let now = DateTime::<Utc>::from_timestamp_millis(now).unwrap_or_default();
+    parse_at(text, &now).map_err(|reason| format!("`{text}` {reason}"))
 }
 
 fn parse_at<Z: TimeZone>(text: &str, now: &DateTime<Z>) -> Result<i64, String> {
@@ -119,7 +116,8 @@ fn why_not(text: &str) -> String {
     }
 }
 
-pub(crate) fn millis_of(duration: Duration) -> i64 {
+/// A duration in milliseconds, saturating.
+pub fn millis_of(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
 
@@ -128,6 +126,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::format_millis;
 
     const NOW: i64 = 1_700_000_000_000;
 

@@ -1,0 +1,13 @@
+//! Numbers, sizes, times and names as people read and write them, for the CLI, the findings and the console.
+//!
+//! Times are milliseconds since 1970, and are shown in UTC.
+
+mod format_time;
+mod number;
+mod parse_time;
+mod text;
+
+pub use format_time::{age, clock_time, date_time, exact_time, format_millis, moment, span};
+pub use number::{byte_rate, count, counted, listed, rate, size};
+pub use parse_time::{millis_of, parse_millis, parse_utc_millis};
+pub use text::{is_deceptive, shell_word, visible};
