@@ -5,7 +5,7 @@ use std::{env, fs};
 
 use protox::prost::Message as _;
 
-const FILES: [&str; 10] = [
+const FILES: [&str; 11] = [
     "strandline/v1/common.proto",
     "strandline/v1/producer.proto",
     "strandline/v1/consumer.proto",
@@ -16,6 +16,7 @@ const FILES: [&str; 10] = [
     "strandline/v1/amqp.proto",
     "strandline/v1/queue.proto",
     "strandline/v1/exchange.proto",
+    "strandline/v1/monitor.proto",
 ];
 
 /// Broker-to-broker protocol: messages only, without reflection descriptors or generated services.
