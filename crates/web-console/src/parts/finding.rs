@@ -1,0 +1,83 @@
+//! Boxes that say what is wrong, or that nothing is, and marks of state.
+
+use maud::{Markup, html};
+use readable::listed;
+use rpc::v1;
+
+use super::text::{sentence, with_code};
+use crate::reply::PageError;
+
+/// How a box, a state or a bar looks. Each tone has its own shape besides its colour.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tone {
+    Good,
+    /// Neither good nor bad: a remark, or something idle.
+    Neutral,
+    Warning,
+    Bad,
+}
+
+impl Tone {
+    pub(crate) fn class(self) -> &'static str {
+        match self {
+            Self::Good => "is-good",
+            Self::Neutral => "is-neutral",
+            Self::Warning => "is-warn",
+            Self::Bad => "is-bad",
+        }
+    }
+
+    fn sign(self) -> &'static str {
+        match self {
+            Self::Good => "m5 12.5 4.5 4.5L19 7.5",
+            Self::Neutral => "M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18M12 11v5.5M12 7.7v.1",
+            Self::Warning | Self::Bad => "M12 4 2.8 20h18.4zM12 10v4.5M12 17.3v.1",
+        }
+    }
+}
+
+/// One box. `headline` is a sentence; `detail` and `actions` may be empty.
+pub(crate) fn finding(tone: Tone, headline: Markup, detail: Markup, actions: Markup) -> Markup {
+    html! {
+        div.finding.(tone.class()) {
+            svg.sign viewBox="0 0 24 24" aria-hidden="true" { path d=(tone.sign()) {} }
+            p { strong { (headline) } " " (detail) }
+            @if !actions.0.is_empty() { div.actions { (actions) } }
+        }
+    }
+}
+
+/// A box without actions. Backticks mark code.
+pub(crate) fn remark(tone: Tone, headline: &str, detail: &str) -> Markup {
+    finding(tone, with_code(headline), with_code(detail), html! {})
+}
+
+/// Why a form was refused. `headline` says what did not happen.
+pub(crate) fn refusal(headline: &str, error: &PageError) -> Markup {
+    let detail = sentence(&error.message);
+    html! { div role="alert" { (finding(Tone::Bad, html! { (headline) }, detail, html! {})) } }
+}
+
+/// A word with a coloured mark, for a table.
+pub(crate) fn state(tone: Tone, word: &str) -> Markup {
+    html! { span.state.(tone.class()) { (word) } }
+}
+
+/// Says whose figures are missing from a page, if any. It is a child of `main`.
+pub(crate) fn gaps(coverage: Option<&v1::SampleCoverage>) -> Markup {
+    let missing = coverage.map_or(&[][..], |coverage| &coverage.missing_brokers);
+    let brokers = listed(missing, missing.len() as i64, 5);
+    let detail = match missing.len() {
+        0 if coverage.is_some_and(|coverage| coverage.lacks_coordinator) => {
+            "Some groups have no coordinator and are missing.".to_owned()
+        }
+        0 => String::new(),
+        1 => format!("Broker {brokers} sent no figures: it is down, or runs an older version."),
+        _ => format!("Brokers {brokers} sent no figures: they are down, or run an older version."),
+    };
+    html! {
+        div #gaps .findings {
+            @if !detail.is_empty() { (remark(Tone::Neutral, "This page is incomplete.", &detail)) }
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! Names, values and messages inside a line.
+
+use maud::{Markup, Render, html};
+use readable::{format_millis, visible};
+
+/// A name or other text that somebody else chose. It cannot change the direction of the text around it.
+pub(crate) fn name(text: &str) -> Markup {
+    html! { bdi { (visible(text)) } }
+}
+
+/// A link whose text is a [`name`].
+pub(crate) fn name_link(address: impl Render, text: &str) -> Markup {
+    html! { a href=(address) { (name(text)) } }
+}
+
+/// A value, or a mark that it is unknown, which is not 0.
+pub(crate) fn known(value: Option<impl Render>) -> Markup {
+    html! {
+        @if let Some(value) = value { (value) } @else { span.quiet title="Not known" { "?" } }
+    }
+}
+
+/// Marks a cell that does not apply.
+pub(crate) fn none() -> Markup {
+    html! { span.quiet { "–" } }
+}
+
+/// A time as `shown`, with the exact one as its tooltip.
+pub(crate) fn time(millis: i64, shown: &str) -> Markup {
+    let exact = format_millis(millis);
+    html! { time datetime=(exact) title=(exact) { (shown) } }
+}
+
+/// A message of the API as a sentence. What it has in backticks becomes code.
+pub(crate) fn sentence(message: &str) -> Markup {
+    let mut letters = message.chars();
+    let first = letters.next().map(|first| first.to_ascii_uppercase());
+    let rest = letters.as_str().trim_end_matches('.');
+    let text: String = first.into_iter().chain(rest.chars()).collect();
+    html! { (with_code(&text)) "." }
+}
+
+/// Text in which what stands in backticks becomes code.
+pub(crate) fn with_code(text: &str) -> Markup {
+    html! {
+        @for (index, part) in text.split('`').enumerate() {
+            @if index % 2 == 0 { (visible(part)) } @else { code { (visible(part)) } }
+        }
+    }
+}

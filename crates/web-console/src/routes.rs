@@ -1,0 +1,96 @@
+//! Maps each address to its page. Only [`act`] changes anything.
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+
+use crate::pages::{brokers, find, groups, overview, queues, topic, topics, users};
+use crate::reply::{PageError, PageResult};
+use crate::visit::Visit;
+
+/// Answers a GET.
+pub(crate) fn show<'a>(visit: &'a Visit, path: &[&'a str]) -> BoxFuture<'a, PageResult> {
+    match *path {
+        [] => overview::show(visit).boxed(),
+        ["find"] => find::show(visit).boxed(),
+
+        ["topics"] => topics::list::show(visit).boxed(),
+        ["create-topic"] => topics::create::show(visit).boxed(),
+        ["change-topic"] => topics::change::show(visit).boxed(),
+        ["delete-topic"] => topics::delete::show(visit).boxed(),
+        ["write"] => topic::write::show(visit).boxed(),
+        ["topics", name] => topic::records::show(visit, name).boxed(),
+        ["topics", name, "live"] => topic::live::stream(visit, name).boxed(),
+        ["topics", name, "partitions"] => topic::partitions::show(visit, name).boxed(),
+        ["topics", name, "groups"] => topic::readers::show(visit, name).boxed(),
+        ["topics", name, "settings"] => topic::settings::show(visit, name).boxed(),
+        ["topics", name, partition, offset] => {
+            topic::record::show(visit, name, partition, offset).boxed()
+        }
+        ["topics", name, partition, offset, "value"] => {
+            topic::record::download(visit, name, partition, offset).boxed()
+        }
+
+        ["groups"] => groups::list::show(visit).boxed(),
+        ["group"] => groups::detail::show(visit).boxed(),
+        ["group", "reset"] => groups::reset::show(visit).boxed(),
+        ["group", "delete"] => groups::delete::show(visit).boxed(),
+
+        ["brokers"] => brokers::list::show(visit).boxed(),
+        ["drain"] => brokers::drain::show(visit).boxed(),
+        ["undrain"] => brokers::undrain::show(visit).boxed(),
+        ["rebalance"] => brokers::rebalance::show(visit).boxed(),
+        ["decommission"] => brokers::decommission::show(visit).boxed(),
+
+        ["queues"] => queues::list::show(visit).boxed(),
+        ["queue"] => queues::detail::show(visit).boxed(),
+        ["create-queue"] => queues::create::show(visit).boxed(),
+        ["queue", "send"] => queues::send::show(visit).boxed(),
+        ["queue", "purge"] => queues::purge::show(visit).boxed(),
+        ["queue", "delete"] => queues::delete::show(visit).boxed(),
+        ["dead-letters"] => queues::dead_letters::show(visit).boxed(),
+        ["dead-letters", "redrive"] => queues::redrive::show_redrive(visit).boxed(),
+        ["dead-letters", "delete"] => queues::redrive::show_delete(visit).boxed(),
+        ["exchanges"] => queues::exchanges::show(visit).boxed(),
+        ["exchange"] => queues::exchange::show(visit).boxed(),
+
+        ["users"] => users::list::show(visit).boxed(),
+        ["user"] => users::detail::show(visit).boxed(),
+        ["create-user"] => users::create::show(visit).boxed(),
+        ["user", "rule"] => users::rule::show(visit).boxed(),
+        ["user", "delete"] => users::delete::show(visit).boxed(),
+        _ => unknown(visit, "page").boxed(),
+    }
+}
+
+/// Answers a POST: the button of the preview at the same address.
+pub(crate) fn act<'a>(visit: &'a Visit, path: &[&str]) -> BoxFuture<'a, PageResult> {
+    match *path {
+        ["create-topic"] => topics::create::act(visit).boxed(),
+        ["change-topic"] => topics::change::act(visit).boxed(),
+        ["delete-topic"] => topics::delete::act(visit).boxed(),
+        ["write"] => topic::write::act(visit).boxed(),
+        ["group", "reset"] => groups::reset::act(visit).boxed(),
+        ["group", "delete"] => groups::delete::act(visit).boxed(),
+        ["drain"] => brokers::drain::act(visit).boxed(),
+        ["undrain"] => brokers::undrain::act(visit).boxed(),
+        ["rebalance"] => brokers::rebalance::act(visit).boxed(),
+        ["decommission"] => brokers::decommission::act(visit).boxed(),
+        ["create-queue"] => queues::create::act(visit).boxed(),
+        ["queue", "send"] => queues::send::act(visit).boxed(),
+        ["queue", "purge"] => queues::purge::act(visit).boxed(),
+        ["queue", "delete"] => queues::delete::act(visit).boxed(),
+        ["dead-letters", "redrive"] => queues::redrive::redrive(visit).boxed(),
+        ["dead-letters", "delete"] => queues::redrive::delete(visit).boxed(),
+        ["create-user"] => users::create::act(visit).boxed(),
+        ["user", "rule"] => users::rule::act(visit).boxed(),
+        ["user", "delete"] => users::delete::act(visit).boxed(),
+        _ => unknown(visit, "action").boxed(),
+    }
+}
+
+async fn unknown(visit: &Visit, what: &str) -> PageResult {
+    Err(PageError::not_found(format!(
+        "there is no {what} `{}`; programs use /metrics, /metrics/partitions, /healthz, /startedz or /readyz",
+        visit.address.path()
+    )))
+}
