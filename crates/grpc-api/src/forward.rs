@@ -16,6 +16,7 @@ use model::{BrokerId, PartitionIndex, TopicName};
 use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::consumer_client::ConsumerClient;
 use rpc::v1::group_client::GroupClient;
+use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
@@ -209,6 +210,11 @@ impl Forwarder {
 
     pub(crate) fn cluster(&self, to: &ForwardTarget) -> Result<ClusterClient<Channel>, v1::Error> {
         let client = ClusterClient::new(self.channels.to(to)?);
+        Ok(client.max_decoding_message_size(self.response_bytes_max()))
+    }
+
+    pub(crate) fn monitor(&self, to: &ForwardTarget) -> Result<MonitorClient<Channel>, v1::Error> {
+        let client = MonitorClient::new(self.channels.to(to)?);
         Ok(client.max_decoding_message_size(self.response_bytes_max()))
     }
 

@@ -8,6 +8,7 @@ use crate::cluster::ClusterService;
 use crate::consumer::ConsumerService;
 use crate::exchange::ExchangeService;
 use crate::group::GroupService;
+use crate::monitor::MonitorService;
 use crate::producer::ProducerService;
 use crate::queue::QueueService;
 use crate::security::SecurityService;
@@ -16,13 +17,14 @@ use rpc::v1::cluster_server::ClusterServer;
 use rpc::v1::consumer_server::ConsumerServer;
 use rpc::v1::exchange_server::ExchangeServer;
 use rpc::v1::group_server::GroupServer;
+use rpc::v1::monitor_server::MonitorServer;
 use rpc::v1::producer_server::ProducerServer;
 use rpc::v1::queue_server::QueueServer;
 use rpc::v1::security_server::SecurityServer;
 use rpc::v1::topic_server::TopicServer;
 
 /// The health service names. The empty one means the whole server.
-pub const SERVICES: [&str; 9] = [
+pub const SERVICES: [&str; 10] = [
     "",
     ProducerServer::<ProducerService>::NAME,
     ConsumerServer::<ConsumerService>::NAME,
@@ -32,6 +34,7 @@ pub const SERVICES: [&str; 9] = [
     SecurityServer::<SecurityService>::NAME,
     QueueServer::<QueueService>::NAME,
     ExchangeServer::<ExchangeService>::NAME,
+    MonitorServer::<MonitorService>::NAME,
 ];
 
 /// Health name for liveness probes: SERVING while the process responds.

@@ -9,6 +9,7 @@
 //!   ├─ exchange   AMQP's exchanges, bindings, vhosts, policies, connections
 //!   ├─ topic      topics, partitions, deleting records
 //!   ├─ cluster    the cluster, its brokers, where partitions are
+//!   ├─ monitor    sizes, rates, lag and findings, from every broker's samples
 //!   └─ security   users, tokens, rules, quotas, the report
 //! access ── around every service: the caller, its rights and its quotas
 //! forward ── forwards requests to leaders, one hop at most
@@ -32,6 +33,7 @@ pub mod fuzzing;
 mod group;
 mod health;
 mod meters;
+mod monitor;
 mod permit_body;
 mod producer;
 mod queue;
@@ -44,8 +46,9 @@ mod topic;
 mod transport;
 
 pub use access::GrpcOrigin;
-pub use group::{GroupLag, GroupLags};
+pub use group::GroupLag;
 pub use health::{LIVENESS, SERVICES, STARTUP, set_serving, set_started};
+pub use monitor::GrpcMonitor;
 pub use routes::{GrpcApi, routes};
 pub use settings::GrpcApiSettings;
 pub use stop::StreamStopper;

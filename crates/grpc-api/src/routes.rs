@@ -8,6 +8,7 @@ use rpc::v1::cluster_server::ClusterServer;
 use rpc::v1::consumer_server::ConsumerServer;
 use rpc::v1::exchange_server::ExchangeServer;
 use rpc::v1::group_server::GroupServer;
+use rpc::v1::monitor_server::MonitorServer;
 use rpc::v1::producer_server::ProducerServer;
 use rpc::v1::queue_server::QueueServer;
 use rpc::v1::security_server::SecurityServer;
@@ -24,8 +25,9 @@ use crate::codec_jobs::CodecJobs;
 use crate::consumer::ConsumerService;
 use crate::exchange::ExchangeService;
 use crate::forward::Forwarder;
-use crate::group::{GroupLags, GroupService};
+use crate::group::GroupService;
 use crate::health::set_serving;
+use crate::monitor::{GrpcMonitor, MonitorService};
 use crate::producer::ProducerService;
 use crate::queue::QueueService;
 use crate::security::SecurityService;
@@ -38,12 +40,14 @@ pub struct GrpcApi {
     /// The services, health and reflection, for a [tuned](crate::tuned) server. They authenticate and authorise each
     /// call by its [`GrpcOrigin`](crate::GrpcOrigin).
     pub routes: Routes,
+    /// The same services with their own connections and codec jobs, so that the console never holds up clients.
+    pub console_routes: Routes,
     /// Reports service health. Services start as NOT_SERVING; see [`set_serving`].
     pub health: HealthReporter,
     /// Ends streams and long polls, which would outlast any shutdown timeout.
     pub stop: StreamStopper,
-    /// Reports consumer group lag.
-    pub lags: GroupLags,
+    /// Samples sizes, rates and lag once it is [run](GrpcMonitor::run).
+    pub monitor: GrpcMonitor,
 }
 
 /// Builds the API for a broker. Fails only if the built-in descriptors are invalid.
@@ -58,7 +62,10 @@ pub async fn routes(
         stop: stop.signal(),
         has_cluster_key: settings.tls.has_cluster_key(),
     });
-    let (routes, lags) = services(&access, clock, &settings);
+    let broker = Arc::clone(&access.broker);
+    let monitor = MonitorService::new(broker, Arc::clone(&clock), stop.signal(), &settings);
+    let routes = services(&access, Arc::clone(&clock), &monitor, &settings);
+    let console_routes = services(&access, clock, &monitor, &settings).prepare();
     let (health, health_server) = tonic_health::server::health_reporter();
     set_serving(&health, false).await;
     let routes = routes
@@ -68,9 +75,10 @@ pub async fn routes(
         .prepare();
     Ok(GrpcApi {
         routes,
+        console_routes,
         health,
         stop,
-        lags,
+        monitor: GrpcMonitor(monitor),
     })
 }
 
@@ -78,8 +86,9 @@ pub async fn routes(
 fn services(
     access: &Arc<GrpcAccess>,
     clock: Arc<dyn Clock>,
+    monitor: &Arc<MonitorService>,
     settings: &GrpcApiSettings,
-) -> (Routes, GroupLags) {
+) -> Routes {
     let incoming = settings.message_bytes_max;
     let outgoing = settings.message_bytes_max + RESPONSE_EXTRA_BYTES;
     macro_rules! limited {
@@ -118,7 +127,6 @@ fn services(
         Arc::clone(&consumer),
         forward.clone(),
     ));
-    let lags = GroupLags(Arc::clone(&group));
     let topic = Arc::new(TopicService::new(broker(), forward.clone()));
     let cluster = Arc::new(ClusterService::new(broker(), forward.clone(), settings));
     let security = Arc::new(SecurityService::new(
@@ -129,15 +137,15 @@ fn services(
     ));
     let queue = Arc::new(QueueService::new(broker(), stop(), settings));
     let exchange = Arc::new(ExchangeService::new(broker()));
-    let routes = Routes::new(access.guard(Bulk::new(produce, limited!(ProducerServer, producer))))
+    Routes::new(access.guard(Bulk::new(produce, limited!(ProducerServer, producer))))
         .add_service(access.guard(Bulk::new(consume, limited!(ConsumerServer, consumer))))
         .add_service(access.guard(limited!(GroupServer, group)))
         .add_service(access.guard(limited!(TopicServer, topic)))
         .add_service(access.guard(limited!(ClusterServer, cluster)))
         .add_service(access.guard(limited!(SecurityServer, security)))
         .add_service(access.guard(limited!(QueueServer, queue)))
-        .add_service(access.guard(limited!(ExchangeServer, exchange)));
-    (routes, lags)
+        .add_service(access.guard(limited!(ExchangeServer, exchange)))
+        .add_service(access.guard(limited!(MonitorServer, Arc::clone(monitor))))
 }
 
 fn descriptors() -> Builder<'static> {

@@ -1,5 +1,6 @@
 //! Settings of the gRPC API and their defaults.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use tls::BrokerTls;
@@ -22,6 +23,8 @@ pub struct GrpcApiSettings {
     pub codec_jobs_max: usize,
     /// Authenticates this broker when it forwards, and signs users' certificates. Default: no TLS.
     pub tls: BrokerTls,
+    /// The directory whose file system `Monitor` reports. Default: none, and the disk is unknown.
+    pub data_directory: Option<PathBuf>,
 }
 
 impl GrpcApiSettings {
@@ -34,6 +37,7 @@ impl GrpcApiSettings {
             heartbeat_interval: Duration::from_secs(10),
             codec_jobs_max: 4,
             tls: BrokerTls::default(),
+            data_directory: None,
         }
     }
 }

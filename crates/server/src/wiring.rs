@@ -74,6 +74,7 @@ pub(crate) fn api_settings(settings: &Settings, tls: &BrokerTls) -> grpc_api::Gr
     grpc_api::GrpcApiSettings {
         message_bytes_max: usize::try_from(settings.message_bytes_max).unwrap_or(usize::MAX),
         tls: tls.clone(),
+        data_directory: Some(settings.data.clone()),
         ..grpc_api::GrpcApiSettings::new(env!("CARGO_PKG_VERSION"))
     }
 }

@@ -20,7 +20,7 @@ pub(super) fn name(name: &str) -> Result<TopicName, NameError> {
 }
 
 /// Validates a topic's name and checks the caller's right on it.
-pub(super) async fn allowed_name(
+pub(crate) async fn allowed_name(
     caller: &GrpcCaller,
     operation: Operation,
     topic: &str,

@@ -1,0 +1,168 @@
+//! The `Monitor` service: every broker samples what it holds, and the responding broker merges the samples.
+//!
+//! ```text
+//! brokers ── disks and partitions ──▶ cluster, topics ─┐
+//! groups ─── the lag of consumer groups ───────────────┴─▶ findings
+//! previews ── what a drain or a decommission would do
+//! series: history in memory     cache: when to sample again     listing: search, order and pages
+//! ```
+
+mod brokers;
+mod cache;
+mod cluster;
+mod findings;
+mod groups;
+mod listing;
+mod previews;
+mod series;
+mod topics;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use broker::Broker;
+use futures_util::future::join_all;
+use model::Clock;
+use rpc::v1::monitor_client::MonitorClient;
+use rpc::v1::monitor_server::Monitor;
+use tonic::Status;
+use tonic::transport::Channel;
+
+use crate::codec_jobs::CodecJobs;
+use crate::consumer::ConsumerService;
+use crate::forward::Forwarder;
+use crate::group::GroupService;
+use crate::served::served;
+use crate::settings::GrpcApiSettings;
+use crate::stop::StopSignal;
+use crate::topic::describe::broker_id;
+use series::SAMPLE_INTERVAL_MS;
+
+/// How long another broker may take to return its sample.
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Takes the samples that the `Monitor` service reports.
+#[derive(Clone)]
+pub struct GrpcMonitor(pub(crate) Arc<MonitorService>);
+
+impl GrpcMonitor {
+    /// Samples every 10 s, on multiples of 10 s of the wall clock, so that the brokers' histories line up. Never
+    /// returns. Without it the service reports current sizes, but no rates and no history.
+    pub async fn run(self) {
+        let service = &self.0;
+        loop {
+            if service.broker.joined().is_ok() {
+                service.sample_broker().await;
+                service.sample_groups().await;
+                service.observe_health().await;
+            }
+            // Timer and wall clock drift apart. The extra milliseconds keep a round from starting before its time.
+            let left = SAMPLE_INTERVAL_MS - service.now_ms().rem_euclid(SAMPLE_INTERVAL_MS) + 20;
+            tokio::time::sleep(Duration::from_millis(left.unsigned_abs())).await;
+        }
+    }
+}
+
+pub(crate) struct MonitorService {
+    this: Weak<Self>,
+    broker: Arc<Broker>,
+    clock: Arc<dyn Clock>,
+    /// Has this broker's own rights, and shares no connection with clients' forwarded calls.
+    forward: Forwarder,
+    brokers: brokers::BrokerSamples,
+    groups: groups::GroupSamples,
+    findings: findings::FindingStarts,
+}
+
+impl MonitorService {
+    pub(crate) fn new(
+        broker: Arc<Broker>,
+        clock: Arc<dyn Clock>,
+        stop: StopSignal,
+        settings: &GrpcApiSettings,
+    ) -> Arc<Self> {
+        let forward = Forwarder::new(Arc::clone(&broker), settings);
+        let jobs = CodecJobs::new(settings.codec_jobs_max);
+        let consumer =
+            ConsumerService::new(Arc::clone(&broker), jobs, forward.clone(), stop, settings);
+        let groups = GroupService::new(
+            Arc::clone(&broker),
+            Arc::clone(&clock),
+            Arc::new(consumer),
+            forward.clone(),
+        );
+        Arc::new_cyclic(|this| Self {
+            this: this.clone(),
+            broker,
+            clock,
+            forward,
+            brokers: brokers::BrokerSamples::new(settings),
+            groups: groups::GroupSamples::new(Arc::new(groups)),
+            findings: findings::FindingStarts::default(),
+        })
+    }
+
+    /// An owned handle, for work that outlives its call.
+    fn shared(&self) -> Arc<Self> {
+        let Some(this) = self.this.upgrade() else {
+            unreachable!("the service exists only in the `Arc` that `new` returns");
+        };
+        this
+    }
+
+    fn now_ms(&self) -> i64 {
+        self.clock.now().as_millis()
+    }
+
+    /// Calls the other reachable brokers concurrently. Returns their responses by id, and the sorted ids of those that
+    /// are unreachable, failed or took too long.
+    async fn ask_peers<T, F>(
+        &self,
+        ask: impl Fn(MonitorClient<Channel>) -> F,
+    ) -> (BTreeMap<i32, T>, Vec<i32>)
+    where
+        F: Future<Output = Result<T, Status>>,
+    {
+        let (mut asked, mut calls, mut missing) = (Vec::new(), Vec::new(), Vec::new());
+        for (peer, is_reachable) in self.broker.other_brokers() {
+            let target = self.forward.broker(peer).filter(|_| is_reachable);
+            match target.and_then(|target| self.forward.monitor(&target).ok()) {
+                Some(client) => {
+                    asked.push(broker_id(peer));
+                    calls.push(tokio::time::timeout(PEER_TIMEOUT, ask(client)));
+                }
+                None => missing.push(broker_id(peer)),
+            }
+        }
+        let results = join_all(calls).await;
+        let mut responses = BTreeMap::new();
+        for (peer, result) in asked.into_iter().zip(results) {
+            match result.unwrap_or_else(|_| Err(Status::deadline_exceeded("no response"))) {
+                Ok(response) => {
+                    responses.insert(peer, response);
+                }
+                Err(status) => {
+                    tracing::debug!(broker = peer, %status, "sample not received, leaving it out");
+                    missing.push(peer);
+                }
+            }
+        }
+        missing.sort_unstable();
+        (responses, missing)
+    }
+}
+
+served! {
+    impl Monitor for MonitorService {}
+    "ListFindings" list_findings(ListFindingsRequest) -> ListFindingsResponse => findings;
+    "GetClusterSummary" get_cluster_summary(GetClusterSummaryRequest) -> GetClusterSummaryResponse => cluster_summary;
+    "ListTopicSummaries" list_topic_summaries(ListTopicSummariesRequest) -> ListTopicSummariesResponse => topic_summaries;
+    "GetTopicSummary" get_topic_summary(GetTopicSummaryRequest) -> GetTopicSummaryResponse => topic_summary;
+    "ListGroupSummaries" list_group_summaries(ListGroupSummariesRequest) -> ListGroupSummariesResponse => group_summaries;
+    "GetGroupHistory" get_group_history(GetGroupHistoryRequest) -> GetGroupHistoryResponse => group_history;
+    "PreviewDrain" preview_drain(PreviewDrainRequest) -> PreviewDrainResponse => drain_preview;
+    "PreviewDecommission" preview_decommission(PreviewDecommissionRequest) -> PreviewDecommissionResponse => decommission_preview;
+    "GetBrokerSample" get_broker_sample(GetBrokerSampleRequest) -> GetBrokerSampleResponse => broker_sample;
+    "GetGroupSample" get_group_sample(GetGroupSampleRequest) -> GetGroupSampleResponse => group_sample;
+}
