@@ -4,11 +4,15 @@ mod access;
 mod cluster;
 mod description;
 mod exchanges;
+mod group_summaries;
 mod groups;
+mod health;
 mod moves;
 mod offsets;
 mod queue_description;
 mod queues;
+mod summaries;
+mod topic_summaries;
 mod topics;
 mod users;
 mod vhosts;
@@ -22,17 +26,27 @@ pub use exchanges::{
     BindingDescription, BindingDestination, ExchangeDescription, ExchangeMessage, RouteHop,
     RoutedMessage,
 };
+pub use group_summaries::{
+    ConsumerProgress, GroupLagHistory, GroupLagPoint, GroupLagSpan, GroupLagSummary, GroupSearch,
+    GroupSearchOrder, GroupSearchState,
+};
 pub use groups::{
     GroupDescription, GroupListing, GroupListings, GroupMember, GroupPartition, ResetOffset,
     ResetTo,
 };
-pub use moves::{LeaderMove, Move, MoveState, Reassigned, Reassignment, Rebalance};
+pub use health::{BrokerUsage, ClusterFinding, ClusterFindings};
+pub use moves::{
+    LeaderMove, Move, MoveState, PlannedDecommission, PlannedDrain, Reassigned, Reassignment,
+    Rebalance,
+};
 pub use offsets::{OffsetPosition, OffsetsError};
 pub use queue_description::{
     DeadLetterAction, MessageCounts, OverflowAction, QueueDescription, QueueOptions,
     QueuePartitionDescription,
 };
 pub use queues::{CreatedQueue, NewQueue, QueueStart};
+pub use summaries::{SummaryCoverage, SummaryList, SummaryRates};
+pub use topic_summaries::{TopicSearch, TopicSearchOrder, TopicSearchState, TopicUsage};
 pub use topics::{AcceptedLoss, CreatedTopic, LogStart, NewTopic, TopicChange};
 pub use users::{TokenDescription, UserDescription, UserUpdate};
 pub use vhosts::{ConnectionDescription, PolicyDescription};

@@ -9,6 +9,7 @@ use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::consumer_client::ConsumerClient;
 use rpc::v1::exchange_client::ExchangeClient;
 use rpc::v1::group_client::GroupClient;
+use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::queue_client::QueueClient;
 use rpc::v1::security_client::SecurityClient;
@@ -57,6 +58,7 @@ apis! {
     Consumers = ConsumerClient
     Exchanges = ExchangeClient
     Groups = GroupClient
+    MonitorApi = MonitorClient
     Producers = ProducerClient
     Queues = QueueClient
     SecurityApi = SecurityClient

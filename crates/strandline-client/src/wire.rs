@@ -34,6 +34,10 @@ pub(crate) fn count(field: &str, value: i64) -> Result<u64, Problem> {
     u64::try_from(value).map_err(|_| format!("{field} is {value}"))
 }
 
+pub(crate) fn known_count(field: &str, value: Option<i64>) -> Result<Option<u64>, Problem> {
+    value.map(|value| count(field, value)).transpose()
+}
+
 pub(crate) fn durability(value: i32) -> Result<Durability, Problem> {
     let known = v1::Durability::try_from(value)
         .ok()

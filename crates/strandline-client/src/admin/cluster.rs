@@ -193,22 +193,20 @@ fn read_cluster(answer: v1::DescribeClusterResponse) -> Result<ClusterDescriptio
 }
 
 fn read_brokers(brokers: Vec<v1::BrokerInfo>) -> Result<Vec<BrokerDescription>, Problem> {
-    let read = |info: v1::BrokerInfo| {
-        Ok(BrokerDescription {
-            id: wire::broker(info.id)?,
-            grpc_address: info.grpc_address,
-            peer_address: info.peer_address,
-            rack: info.rack,
-            state: BrokerState::read(info.state),
-            leaders: wire::count("leaders", info.leaders)?,
-            leads_alone: wire::count("leads_alone", info.leads_alone)?,
-            replicas: wire::count("replicas", info.replicas)?,
-            disk_bytes: info
-                .disk_bytes
-                .map(|bytes| wire::count("disk_bytes", bytes))
-                .transpose()?,
-            needed_by: wire::count("needed_by", info.needed_by)?,
-        })
-    };
-    brokers.into_iter().map(read).collect()
+    brokers.into_iter().map(read_broker).collect()
+}
+
+pub(super) fn read_broker(info: v1::BrokerInfo) -> Result<BrokerDescription, Problem> {
+    Ok(BrokerDescription {
+        id: wire::broker(info.id)?,
+        grpc_address: info.grpc_address,
+        peer_address: info.peer_address,
+        rack: info.rack,
+        state: BrokerState::read(info.state),
+        leaders: wire::count("leaders", info.leaders)?,
+        leads_alone: wire::count("leads_alone", info.leads_alone)?,
+        replicas: wire::count("replicas", info.replicas)?,
+        disk_bytes: wire::known_count("disk_bytes", info.disk_bytes)?,
+        needed_by: wire::count("needed_by", info.needed_by)?,
+    })
 }

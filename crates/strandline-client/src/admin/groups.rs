@@ -199,7 +199,7 @@ impl Admin {
     }
 }
 
-fn read_listing(info: v1::GroupInfo) -> Result<GroupListing, Problem> {
+pub(super) fn read_listing(info: v1::GroupInfo) -> Result<GroupListing, Problem> {
     Ok(GroupListing {
         group: info.group,
         state: info.state,

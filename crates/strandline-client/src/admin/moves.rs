@@ -5,8 +5,10 @@ use rpc::v1;
 
 use super::Admin;
 use crate::call_error::CallError;
+use crate::consumer::read_partitions;
 use crate::refusal::Refusal;
-use crate::unary::{Clusters, RetryPolicy};
+use crate::topic_partition::TopicPartition;
+use crate::unary::{Clusters, MonitorApi, RetryPolicy};
 use crate::wire::{self, Problem};
 
 /// A partition's move from some brokers to others.
@@ -92,6 +94,30 @@ pub struct LeaderMove {
     pub epoch: u64,
 }
 
+/// What a drain would do now.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct PlannedDrain {
+    /// The first 1,000 leaderships that would move, each to its likely successor.
+    pub leader_moves: Vec<LeaderMove>,
+    /// Number of all leaderships that would move.
+    pub moving: u64,
+    /// Number of leaderships that would stay, because no other replica can take them now.
+    pub staying: u64,
+    /// The first 100 partitions that would lose their quorum if the broker stopped.
+    pub needed_by: Vec<TopicPartition>,
+}
+
+/// What a decommission would do now.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct PlannedDecommission {
+    /// The first 1,000 moves.
+    pub moves: Vec<Move>,
+    /// Number of all moves.
+    pub moving: u64,
+}
+
 impl Admin {
     /// Transfers a partition's leadership to another replica (`None`: the most preferred eligible one), waits until
     /// that replica leads, and returns the new leader.
@@ -172,6 +198,23 @@ impl Admin {
         self.read(wire::count("leaders", answer.leaders))
     }
 
+    /// Returns what [`Admin::drain`] would do, and changes nothing.
+    pub async fn preview_drain(&self, broker: i32) -> Result<PlannedDrain, CallError> {
+        let request = v1::PreviewDrainRequest { broker };
+        let answer = self
+            .client
+            .call(RetryPolicy::Always, request, MonitorApi::preview_drain)
+            .await?;
+        let leader_moves = answer.leader_moves.into_iter().map(LeaderMove::read);
+        let needed_by = self.read(read_partitions(answer.needed_by))?;
+        Ok(PlannedDrain {
+            leader_moves: self.read(leader_moves.collect())?,
+            moving: self.read(wire::count("moving", answer.moving))?,
+            staying: self.read(wire::count("staying", answer.staying))?,
+            needed_by: needed_by.into_iter().collect(),
+        })
+    }
+
     /// Ends a drain.
     pub async fn undrain(&self, broker: i32) -> Result<(), CallError> {
         let request = v1::UndrainRequest { broker };
@@ -189,6 +232,26 @@ impl Admin {
             .call(RetryPolicy::Always, request, Clusters::decommission)
             .await?;
         self.moves(answer.moves)
+    }
+
+    /// Returns what [`Admin::decommission`] would do, or fails as it would, and changes nothing.
+    pub async fn preview_decommission(
+        &self,
+        broker: i32,
+    ) -> Result<PlannedDecommission, CallError> {
+        let request = v1::PreviewDecommissionRequest { broker };
+        let answer = self
+            .client
+            .call(
+                RetryPolicy::Always,
+                request,
+                MonitorApi::preview_decommission,
+            )
+            .await?;
+        Ok(PlannedDecommission {
+            moves: self.moves(answer.moves)?,
+            moving: self.read(wire::count("total", answer.total))?,
+        })
     }
 
     /// Lists the moves in progress, optionally only those from or to one broker.
@@ -237,15 +300,14 @@ impl MoveState {
 
 impl Move {
     fn read(info: v1::Move) -> Result<Self, Problem> {
-        let count = |name, value: Option<i64>| value.map(|value| wire::count(name, value));
         Ok(Self {
             topic: info.topic,
             partition: wire::partition(info.partition)?,
             from: wire::brokers(info.from)?,
             to: wire::brokers(info.to)?,
             state: MoveState::read(info.state),
-            lag: count("lag", info.lag).transpose()?,
-            bytes: count("bytes", info.bytes).transpose()?,
+            lag: wire::known_count("lag", info.lag)?,
+            bytes: wire::known_count("bytes", info.bytes)?,
             problem: info.problem,
             epoch: wire::count("epoch", info.epoch)?,
         })

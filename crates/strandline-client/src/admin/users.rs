@@ -47,6 +47,8 @@ pub struct TokenDescription {
     pub created: Timestamp,
     /// When it expires; `None` if never.
     pub expires: Option<Timestamp>,
+    /// Whether a sign-in, such as the console's, created it.
+    pub is_session: bool,
 }
 
 impl Admin {
@@ -186,6 +188,7 @@ impl Admin {
             user: token.user,
             created: Timestamp::from_millis(token.created_ms),
             expires: token.expires_ms.map(Timestamp::from_millis),
+            is_session: token.is_session,
         })
     }
 
