@@ -16,6 +16,7 @@ mod kafka_admin;
 mod lines;
 mod many;
 mod metrics;
+mod monitoring;
 mod names;
 mod operations;
 mod out_of_reach;

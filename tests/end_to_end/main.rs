@@ -16,6 +16,7 @@ mod kill_loop;
 mod log_files;
 mod memory;
 mod metrics;
+mod monitoring;
 mod open_files;
 mod operations;
 mod overload;

@@ -11,7 +11,7 @@ use clap::{Parser, Subcommand};
 pub(crate) use global::{GlobalArgs, OutputFormat};
 pub(crate) use model::vocabulary::size as byte_count;
 pub(crate) use parsers::{
-    KeyValueArg, Separator, assignment, broker, brokers, duration, separator,
+    KeyValueArg, Separator, assignment, broker, brokers, duration, one_of, separator,
 };
 
 use crate::commands::{

@@ -8,6 +8,7 @@ mod arguments;
 mod commands;
 mod confirm;
 mod failure;
+mod figures;
 mod output;
 mod progress;
 mod queue_rights;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use model::vocabulary::{self, WordError};
 use strandline_client::admin_socket_path;
 
@@ -114,6 +115,17 @@ fn hex_byte(high: u8, low: u8) -> Result<u8, String> {
         (Some(high), Some(low)) => Ok((high * 16 + low) as u8),
         _ => Err("`\\x` must be followed by two hexadecimal digits".to_owned()),
     }
+}
+
+/// Parses one of the listed words into its value.
+pub(crate) fn one_of<T: Copy + Send + Sync + 'static>(
+    choices: &'static [(&'static str, T)],
+) -> impl TypedValueParser<Value = T> {
+    let words = PossibleValuesParser::new(choices.iter().map(|choice| choice.0));
+    words.try_map(move |word: String| {
+        let chosen = choices.iter().find(|choice| choice.0 == word);
+        chosen.map(|choice| choice.1).ok_or("not a possible value")
+    })
 }
 
 #[cfg(test)]

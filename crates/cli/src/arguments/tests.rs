@@ -90,6 +90,16 @@ fn a_broker_is_drained_by_id_or_with_self() {
 }
 
 #[test]
+fn a_search_has_no_prefix_and_a_dry_run_does_not_wait() {
+    parse_words("strand topic list --sort last-record --reverse --on 2 --broker a:1");
+    refused("strand topic list --prefix a --sort size");
+    refused("strand group list --sort size");
+    refused("strand group list --limit 0");
+    refused("strand cluster drain 1 --dry-run --wait");
+    refused("strand cluster decommission 1 --dry-run --wait");
+}
+
+#[test]
 fn a_reassignment_names_its_brokers() {
     parse_words("strand topic reassign orders --replicas 1,2,3 --wait");
     parse_words("strand topic reassign orders --partition 4 --replicas 1,2,3");

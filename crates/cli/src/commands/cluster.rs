@@ -3,7 +3,10 @@
 mod brokers;
 mod decommission;
 mod describe;
+mod disks;
 mod drain;
+mod dry_run;
+mod health;
 mod moves;
 mod rebalance;
 mod settled;
@@ -30,7 +33,9 @@ pub(crate) struct ClusterCommand {
 #[derive(Debug, Subcommand)]
 enum ClusterAction {
     Describe(describe::DescribeClusterArgs),
+    Health(health::ClusterHealthArgs),
     Brokers(brokers::BrokersArgs),
+    Disks(disks::DisksArgs),
     TransferLeader(transfer_leader::TransferLeaderArgs),
     Drain(drain::DrainArgs),
     Undrain(undrain::UndrainArgs),
@@ -49,7 +54,9 @@ impl ClusterCommand {
 pub(crate) async fn run(command: ClusterCommand, session: &CliSession) -> Result<(), CliError> {
     match command.action {
         ClusterAction::Describe(args) => describe::run(args, session).await,
+        ClusterAction::Health(args) => health::run(args, session).await,
         ClusterAction::Brokers(args) => brokers::run(args, session).await,
+        ClusterAction::Disks(args) => disks::run(args, session).await,
         ClusterAction::TransferLeader(args) => transfer_leader::run(args, session).await,
         ClusterAction::Drain(args) => drain::run(args, session).await,
         ClusterAction::Undrain(args) => undrain::run(args, session).await,

@@ -2,6 +2,8 @@
 
 mod delete;
 mod describe;
+mod history;
+mod lag;
 mod list;
 mod reset_offsets;
 
@@ -22,6 +24,7 @@ pub(crate) struct GroupCommand {
 enum GroupAction {
     List(list::ListGroupsArgs),
     Describe(describe::DescribeGroupArgs),
+    History(history::GroupHistoryArgs),
     ResetOffsets(reset_offsets::ResetOffsetsArgs),
     Delete(delete::DeleteGroupArgs),
 }
@@ -30,6 +33,7 @@ pub(crate) async fn run(command: GroupCommand, session: &CliSession) -> Result<(
     match command.action {
         GroupAction::List(args) => list::run(args, session).await,
         GroupAction::Describe(args) => describe::run(args, session).await,
+        GroupAction::History(args) => history::run(args, session).await,
         GroupAction::ResetOffsets(args) => reset_offsets::run(args, session).await,
         GroupAction::Delete(args) => delete::run(args, session).await,
     }

@@ -10,6 +10,7 @@ mod describe;
 mod list;
 mod reassign;
 mod show;
+mod usage;
 
 use clap::{Args, Subcommand};
 

@@ -8,6 +8,7 @@ use serde::Serialize;
 use strandline_client::{BrokerDescription, BrokerState, Move, MoveState};
 use tokio::time::Instant;
 
+use super::dry_run;
 use super::moves::show_decided;
 use super::settled::progress_note;
 use super::stuck::{StallDetector, explain_stall, unreachable};
@@ -20,6 +21,7 @@ use crate::waiting::{WaitArgs, WaitProgress, until_done};
 
 const AFTER_HELP: &str = "\
 Examples:
+  strand cluster decommission 3 --dry-run    show what would be moved
   strand cluster decommission 3 --wait       broker 3 may be stopped once this exits with 0
 
 This cannot be undone: the broker hosts no replicas afterwards and receives no new ones.";
@@ -34,12 +36,18 @@ pub(crate) struct DecommissionArgs {
     /// Do not ask for confirmation
     #[arg(long, short)]
     yes: bool,
+    /// Only show what would be moved
+    #[arg(long, conflicts_with = "wait")]
+    dry_run: bool,
     #[command(flatten)]
     waiting: WaitArgs,
 }
 
 pub(crate) async fn run(args: DecommissionArgs, session: &CliSession) -> Result<(), CliError> {
     let broker = args.broker;
+    if args.dry_run {
+        return dry_run::decommission(broker, session).await;
+    }
     let question = format!("Permanently move all replicas off broker {broker}?");
     if !args.yes && io::stdin().is_terminal() && !is_confirmed(&question)? {
         let message = format!("broker {broker} was not decommissioned");

@@ -10,6 +10,7 @@ use strandline_client::{
 };
 use tokio::time::Instant;
 
+use super::dry_run;
 use super::stuck::StallDetector;
 use crate::arguments::broker;
 use crate::failure::{CliError, ExitKind};
@@ -19,6 +20,7 @@ use crate::waiting::{WaitArgs, WaitProgress, until_done};
 
 const AFTER_HELP: &str = "\
 Examples:
+  strand cluster drain 2 --dry-run         show what would move, and which partitions need broker 2
   strand cluster drain 2 --wait            before broker 2 is stopped
   strand cluster drain --self --wait --timeout 1h
                                            for a container's preStop hook: also waits until no
@@ -41,6 +43,9 @@ pub(crate) struct DrainArgs {
     /// Drain the broker at --server or else at the local admin socket, which is about to stop
     #[arg(long = "self", conflicts_with = "broker")]
     pub(super) itself: bool,
+    /// Only show what would be moved
+    #[arg(long, conflicts_with = "wait")]
+    dry_run: bool,
     #[command(flatten)]
     waiting: WaitArgs,
 }
@@ -57,6 +62,9 @@ pub(crate) async fn run(args: DrainArgs, session: &CliSession) -> Result<(), Cli
             Err(reason) => return write_line(&format!("nothing to drain: {reason}")),
         },
     };
+    if args.dry_run {
+        return dry_run::drain(broker, session).await;
+    }
     session.discover_brokers().await;
     let rest = args.waiting.after(began.elapsed());
     let first = rest.answered(session.admin().drain(broker)).await?;

@@ -70,7 +70,7 @@ async fn plan(admin: Admin, dry_run: bool) -> Result<Rebalance, CallError> {
     }
 }
 
-fn write_leader_moves(moves: &[LeaderMove]) -> Result<(), CliError> {
+pub(super) fn write_leader_moves(moves: &[LeaderMove]) -> Result<(), CliError> {
     let rows = moves.iter().map(|leader| {
         [
             leader.topic.clone(),
@@ -91,21 +91,27 @@ struct RebalanceJson<'a> {
 }
 
 #[derive(Serialize)]
-struct LeaderMoveJson<'a> {
+pub(super) struct LeaderMoveJson<'a> {
     topic: &'a str,
     partition: u32,
     from: Option<u32>,
     to: u32,
 }
 
-impl<'a> RebalanceJson<'a> {
-    fn of(plan: &'a Rebalance) -> Self {
-        let leader_moves = plan.leader_moves.iter().map(|leader| LeaderMoveJson {
+impl<'a> LeaderMoveJson<'a> {
+    pub(super) fn of(leader: &'a LeaderMove) -> Self {
+        Self {
             topic: &leader.topic,
             partition: leader.partition.get(),
             from: leader.from.map(BrokerId::get),
             to: leader.to.get(),
-        });
+        }
+    }
+}
+
+impl<'a> RebalanceJson<'a> {
+    fn of(plan: &'a Rebalance) -> Self {
+        let leader_moves = plan.leader_moves.iter().map(LeaderMoveJson::of);
         Self {
             moves: plan.moves.iter().map(MoveJson::of).collect(),
             leader_moves: leader_moves.collect(),

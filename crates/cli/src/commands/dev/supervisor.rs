@@ -30,6 +30,7 @@ const KILL_WAIT: Duration = Duration::from_secs(5);
 
 pub(super) struct Supervisor {
     fate: String,
+    has_console: bool,
     places: Vec<DevBrokerAddresses>,
     arguments: BTreeMap<u32, Vec<String>>,
     running: BTreeMap<u32, DevBroker>,
@@ -54,6 +55,7 @@ impl Supervisor {
         let (event_sender, events) = unbounded_channel();
         let mut cluster = Self {
             fate: home.describe(),
+            has_console: has_console(flags),
             arguments,
             running: BTreeMap::new(),
             ready: BTreeSet::new(),
@@ -171,6 +173,9 @@ impl Supervisor {
             ))?;
         }
         write_line(&format!("all ready; {}", self.fate))?;
+        if let Some(first) = self.places.first().filter(|_| self.has_console) {
+            write_line(&format!("console: http://{}", first.http))?;
+        }
         let servers: Vec<_> = self
             .places
             .iter()
@@ -229,6 +234,15 @@ impl Supervisor {
             notice(&format!("killing broker {id}"));
             member.signal(Signal::KILL);
         }
+    }
+}
+
+/// Whether the flags and the environment leave the console on. A `--config` file is not read.
+fn has_console(flags: &[String]) -> bool {
+    let mut words = flags.iter().flat_map(|flag| flag.splitn(2, '='));
+    match words.find(|word| *word == "--console") {
+        Some(_) => words.next() != Some("off"),
+        None => !std::env::var("STRAND_CONSOLE").is_ok_and(|value| value == "off"),
     }
 }
 

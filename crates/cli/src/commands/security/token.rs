@@ -41,7 +41,7 @@ enum TokenAction {
         // Parsed later, because clap would echo a token given by mistake.
         id: String,
     },
-    /// List the tokens, without their secrets
+    /// List the tokens, without their secrets; `session` marks a sign-in to the console
     List {
         /// Only this user's
         user: Option<UserName>,
@@ -69,6 +69,7 @@ struct TokenJson<'a> {
     token: Option<&'a str>,
     created_ms: i64,
     expires_ms: Option<i64>,
+    is_session: bool,
 }
 
 pub(super) async fn run(command: TokenCommand, session: &CliSession) -> Result<(), CliError> {
@@ -132,9 +133,10 @@ async fn list(user: Option<&UserName>, session: &CliSession) -> Result<(), CliEr
             token.user.clone(),
             created,
             expiry(token),
+            String::from(if token.is_session { "session" } else { "" }),
         ]
     });
-    write_table(["ID", "USER", "CREATED", "EXPIRES"], rows)
+    write_table(["ID", "USER", "CREATED", "EXPIRES", ""], rows)
 }
 
 fn expiry(token: &TokenDescription) -> String {
@@ -151,5 +153,6 @@ fn token_json<'a>(token: &'a TokenDescription, secret: Option<&'a str>) -> Token
         token: secret,
         created_ms: token.created.as_millis(),
         expires_ms: token.expires.map(Timestamp::as_millis),
+        is_session: token.is_session,
     }
 }

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use model::{BrokerId, Offset};
 use serde::Serialize;
+use serde_json::Value;
 use strandline_client::{
-    DoubtState, LogStart, PartitionDescription, ReplicaDoubt, TopicDescription,
+    DoubtState, LogStart, PartitionDescription, ReplicaDoubt, TopicDescription, TopicUsage,
 };
 
+use super::usage::{usage_json, usage_line};
 use crate::failure::CliError;
 use crate::output::{write_json, write_line, write_table};
 use crate::session::CliSession;
@@ -20,6 +22,13 @@ struct TopicJson<'a> {
     partitions: Vec<PartitionJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     configs: Option<BTreeMap<&'a str, &'a str>>,
+}
+
+#[derive(Serialize)]
+struct DescribedTopicJson<'a> {
+    #[serde(flatten)]
+    topic: TopicJson<'a>,
+    usage: Option<Value>,
 }
 
 #[derive(Serialize)]
@@ -96,6 +105,25 @@ pub(super) fn topic(topic: &TopicDescription, session: &CliSession) -> Result<()
         ]
     });
     write_table(["CONFIG", "VALUE", "SET BY", ""], rows)
+}
+
+/// Like [`topic`], followed by the cluster-wide size and rates if they are known.
+pub(super) fn topic_with_usage(
+    described: &TopicDescription,
+    usage: Option<&TopicUsage>,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    if session.json() {
+        return write_json(&DescribedTopicJson {
+            topic: topic_json(described, true),
+            usage: usage.map(usage_json),
+        });
+    }
+    topic(described, session)?;
+    match usage {
+        Some(usage) => write_line(&format!("\n{}", usage_line(usage))),
+        None => Ok(()),
+    }
 }
 
 /// Lists topics; in JSON, one per line.

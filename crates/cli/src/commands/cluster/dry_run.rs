@@ -1,0 +1,71 @@
+//! `--dry-run` of `strand cluster drain` and `strand cluster decommission`.
+
+use readable::counted;
+use serde_json::json;
+
+use super::moves::{MoveJson, write_moves};
+use super::rebalance::{LeaderMoveJson, write_leader_moves};
+use crate::failure::CliError;
+use crate::output::{write_json, write_line};
+use crate::session::CliSession;
+use crate::waiting::answered;
+
+pub(super) async fn drain(broker: i32, session: &CliSession) -> Result<(), CliError> {
+    let plan = answered(session.admin().preview_drain(broker)).await?;
+    if session.json() {
+        let moves: Vec<_> = plan.leader_moves.iter().map(LeaderMoveJson::of).collect();
+        let needed_by = plan.needed_by.iter();
+        let needed_by: Vec<_> = needed_by
+            .map(|at| json!({"topic": at.topic.as_str(), "partition": at.partition.get()}))
+            .collect();
+        return write_json(&json!({
+            "broker": broker,
+            "leader_moves": moves,
+            "moving": plan.moving,
+            "staying": plan.staying,
+            "needed_by": needed_by,
+        }));
+    }
+    if !plan.leader_moves.is_empty() {
+        write_leader_moves(&plan.leader_moves)?;
+        write_line("")?;
+    }
+    let moving = amount(plan.moving, plan.leader_moves.len(), "leadership");
+    write_line(&format!("dry run: {moving} would move off broker {broker}"))?;
+    if plan.staying > 0 {
+        let staying = counted(plan.staying.cast_signed(), "leadership");
+        write_line(&format!(
+            "{staying} would stay: no other replica can take over now"
+        ))?;
+    }
+    if !plan.needed_by.is_empty() {
+        let names: Vec<_> = plan.needed_by.iter().map(ToString::to_string).collect();
+        write_line(&format!(
+            "partitions that would have no quorum if it stopped (up to 100): {}",
+            names.join(", ")
+        ))?;
+    }
+    Ok(())
+}
+
+pub(super) async fn decommission(broker: i32, session: &CliSession) -> Result<(), CliError> {
+    let plan = answered(session.admin().preview_decommission(broker)).await?;
+    if session.json() {
+        let moves: Vec<_> = plan.moves.iter().map(MoveJson::of).collect();
+        return write_json(&json!({"broker": broker, "moves": moves, "moving": plan.moving}));
+    }
+    if !plan.moves.is_empty() {
+        write_moves(&plan.moves)?;
+        write_line("")?;
+    }
+    let moving = amount(plan.moving, plan.moves.len(), "replica");
+    write_line(&format!("dry run: {moving} would move off broker {broker}"))
+}
+
+fn amount(total: u64, shown: usize, noun: &str) -> String {
+    let amount = counted(total.cast_signed(), noun);
+    match total > shown as u64 {
+        true => format!("{amount} (the first {shown} are shown)"),
+        false => amount,
+    }
+}

@@ -1,0 +1,77 @@
+//! Prints the cluster-wide sizes and rates of topics.
+
+use readable::{age, visible};
+use serde_json::{Value, json};
+use strandline_client::{SummaryList, Timestamp, TopicUsage};
+
+use crate::failure::CliError;
+use crate::figures::{known_count, known_size, note_omissions, rates_json, traffic};
+use crate::output::{write_json, write_table};
+use crate::session::CliSession;
+
+/// Lists topics; in JSON, one per line.
+pub(super) fn write_list(
+    found: &SummaryList<TopicUsage>,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    note_omissions(found);
+    if session.json() {
+        let mut topics = found.entries.iter();
+        return topics.try_for_each(|topic| write_json(&usage_json(topic)));
+    }
+    let headings = [
+        "TOPIC",
+        "PARTITIONS",
+        "REPLICAS",
+        "RECORDS",
+        "SIZE",
+        "WRITTEN",
+        "READ",
+        "LAST RECORD",
+        "GROUPS",
+        "",
+    ];
+    let now = found.coverage.as_of.as_millis();
+    let rows = found.entries.iter().map(|topic| {
+        let [written, read] = traffic(topic.rates);
+        let last_record = match (topic.last_record, topic.records) {
+            (Some(time), _) => age(time.as_millis(), now),
+            (None, Some(0)) => "-".to_owned(),
+            (None, _) => "?".to_owned(),
+        };
+        [
+            visible(&topic.name).into_owned(),
+            topic.partitions.to_string(),
+            topic.replication_factor.to_string(),
+            known_count(topic.records),
+            known_size(topic.bytes),
+            written,
+            read,
+            last_record,
+            known_count(topic.groups),
+            visible(&topic.trouble).into_owned(),
+        ]
+    });
+    write_table(headings, rows)
+}
+
+pub(super) fn usage_line(topic: &TopicUsage) -> String {
+    let (records, size) = (known_count(topic.records), known_size(topic.bytes));
+    let [written, read] = traffic(topic.rates);
+    format!("records {records}  size {size}  written {written}  read {read}")
+}
+
+/// The names are part of the command line's contract.
+pub(super) fn usage_json(topic: &TopicUsage) -> Value {
+    json!({
+        "name": topic.name,
+        "partition_count": topic.partitions,
+        "replication_factor": topic.replication_factor,
+        "records": topic.records,
+        "bytes": topic.bytes,
+        "rates": topic.rates.map(rates_json),
+        "last_record_ms": topic.last_record.map(Timestamp::as_millis),
+        "groups": topic.groups,
+        "trouble": Some(&topic.trouble).filter(|trouble| !trouble.is_empty()),
+    })
+}
