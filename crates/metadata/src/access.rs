@@ -8,6 +8,7 @@ mod check;
 mod name_tree;
 pub(crate) mod quotas;
 pub(crate) mod rules;
+mod sessions;
 pub(crate) mod tokens;
 mod users;
 
@@ -36,6 +37,8 @@ pub struct AccessState {
     pub(crate) version: u64,
     pub(crate) users: Arc<BTreeMap<UserName, UserRecord>>,
     pub(crate) tokens: Arc<TokenTable>,
+    /// Which tokens are sessions, by user, oldest first. Absent until the first session.
+    pub(crate) sessions: Option<Arc<BTreeMap<UserName, Vec<TokenId>>>>,
     pub(crate) rules: Arc<RuleTable>,
     pub(crate) quotas: Arc<QuotaTable>,
 }
@@ -73,7 +76,7 @@ impl AccessState {
         self.tokens.get(id)
     }
 
-    /// All tokens, by id. Some may have expired.
+    /// All tokens including sessions, by id. Some may have expired.
     pub fn tokens(&self) -> impl Iterator<Item = &TokenRecord> {
         self.tokens.iter()
     }

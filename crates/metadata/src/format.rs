@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! message   "SM"  kind  version  item          kind: 'C' command, 'A' answer, 'S' snapshot
-//!            2     1       1                   version: 6 to 9
+//!            2     1       1                   version: 6 to 10
 //!
 //! item      'n'  number (8)                    every number, id of a broker, replica, partition …;
 //!                                              signed ones in two's complement
@@ -22,7 +22,8 @@
 //! Each value has exactly one encoding. A reader rejects anything unknown: a field or variant of a newer
 //! version skipped by one replica and applied by another would make them diverge. So each message is
 //! written in the oldest version that can express it, and a command of a newer one is proposed only once
-//! every broker reads it. Version 7 adds the configs of brokers, version 8 access control, version 9 queues.
+//! every broker reads it. Version 7 adds the configs of brokers, version 8 access control, version 9 queues,
+//! version 10 sessions.
 //!
 //! Counts are not trusted: a list is read item by item, each of at least one byte, so what is allocated is
 //! bounded by the input size. The format has no checksum; the storage layer adds one.
@@ -40,6 +41,7 @@ use thiserror::Error;
 
 pub use decode_error::DecodeError;
 
+use crate::access::{AccessChange, AccessState};
 use crate::command::Command;
 use crate::outcome::CommandReply;
 use crate::refusal::MetadataRefusal;
@@ -49,7 +51,7 @@ use stored::Encodable;
 use writer::ItemWriter;
 
 /// The newest version read.
-pub const FORMAT_VERSION: u8 = 9;
+pub const FORMAT_VERSION: u8 = 10;
 
 /// The version of the first release: every broker reads it, and no older one is written.
 pub const FORMAT_VERSION_RELEASED: u8 = 6;
@@ -62,6 +64,9 @@ const ACCESS_SINCE: u8 = 8;
 
 /// The version that added queues.
 pub const QUEUES_SINCE: u8 = 9;
+
+/// The version that added session tokens.
+pub const SESSIONS_SINCE: u8 = 10;
 
 /// The oldest version read. It has no broker states or partition moves.
 pub const FORMAT_VERSION_OLDEST: u8 = 1;
@@ -80,6 +85,7 @@ impl Command {
     pub const fn least_version(&self) -> u8 {
         match self {
             Self::UpdateBrokerConfigs(_) => BROKER_CONFIGS_SINCE,
+            Self::ChangeAccess(AccessChange::CreateSession { .. }) => SESSIONS_SINCE,
             Self::FormClosedCluster(_) | Self::ChangeAccess(_) => ACCESS_SINCE,
             Self::EnableQueues(_) => QUEUES_SINCE,
             _ => FORMAT_VERSION_RELEASED,
@@ -119,6 +125,11 @@ impl Command {
 impl ClusterState {
     /// The format version that every broker must support. Never decreases: the log holds the commands that raised it.
     pub const fn least_version(&self) -> u8 {
+        if let Some(AccessState { sessions, .. }) = &self.access
+            && sessions.is_some()
+        {
+            return SESSIONS_SINCE;
+        }
         match (self.access.is_some(), self.broker_configs.is_some()) {
             _ if self.queues.is_some() => QUEUES_SINCE,
             (true, _) => ACCESS_SINCE,

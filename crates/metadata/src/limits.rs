@@ -73,8 +73,11 @@ pub const USERS_MAX: usize = 10_000;
 /// Maximum number of roles of one user. A check costs one look-up for each.
 pub const ROLES_PER_USER_MAX: usize = 32;
 
-/// Maximum number of tokens.
+/// Maximum number of tokens, not counting sessions.
 pub const TOKENS_MAX: usize = 100_000;
+
+/// Maximum number of session tokens of one user. Another one replaces the oldest.
+pub const SESSIONS_PER_USER_MAX: usize = 16;
 
 /// Maximum number of access rules.
 pub const RULES_MAX: usize = 100_000;

@@ -16,11 +16,19 @@ use super::TokenRecord;
 pub enum AccessChange {
     /// Closes or opens the cluster. Either counts as one addition.
     SetClosed(bool),
+    /// Setting or removing a credential also deletes the user's sessions.
     PutUser(UserChange),
     /// Deletes a user with its tokens, rules and quotas.
     DeleteUser(UserName),
     /// Also drops the tokens that expired before this one was created.
     CreateToken(TokenRecord),
+    /// Creates a token that lasts only while the user's password does. Beyond the user's limit it replaces the oldest.
+    CreateSession {
+        token: TokenRecord,
+        /// The [`UserRecord::password_serial`](super::UserRecord::password_serial) that the user logged in with.
+        password_serial: u64,
+    },
+    /// Deletes a token or a session.
     DeleteToken(TokenId),
     /// All or none. Rules may name users that do not exist.
     UpdateRules {

@@ -117,7 +117,7 @@ impl AccessState {
             (self.version > 0, "the access state has a version"),
             (
                 self.users.len() <= USERS_MAX
-                    && self.tokens.len() <= TOKENS_MAX
+                    && self.tokens.len() <= TOKENS_MAX + self.session_count()
                     && self.rules.len() <= RULES_MAX
                     && quotas.len() <= QUOTA_ENTITIES_MAX,
                 "users, tokens, rules and quotas are within their limits",
@@ -135,6 +135,10 @@ impl AccessState {
             (
                 self.tokens().all(|token| self.user(&token.user).is_some()),
                 "each token belongs to a user",
+            ),
+            (
+                self.are_sessions_valid(),
+                "each user's sessions are distinct tokens of that user, within the limit",
             ),
             (
                 quotas.is_sorted_by(|left, right| left.entity < right.entity)

@@ -14,6 +14,7 @@ use crate::{ClusterState, Command, CommandReply, MetadataRefusal};
 mod authorize;
 mod changes;
 mod quotas;
+mod sessions;
 
 pub(crate) fn user(name: &str) -> UserName {
     UserName::new(name).unwrap()
@@ -145,7 +146,7 @@ fn some_rule(rng: &mut StdRng) -> AccessRule {
 pub(crate) fn next_change(rng: &mut StdRng) -> AccessChange {
     let name = pick(rng, &["a", "b"]);
     let id: u64 = rng.random_range(0..4);
-    match rng.random_range(0..9) {
+    match rng.random_range(0..11) {
         0 => AccessChange::SetClosed(rng.random()),
         1 | 2 => {
             let mut put = with_password(name, UserExpectation::Either, rng.random_range(0..2));
@@ -166,6 +167,10 @@ pub(crate) fn next_change(rng: &mut StdRng) -> AccessChange {
             let one = |_| quota(name, pick(rng, &["-", "*"]), pick(rng, &[0.0, 1.0, 2.0]));
             AccessChange::UpdateQuotas((0..3).map(one).collect())
         }
+        7 | 8 => AccessChange::CreateSession {
+            token: token(id, name, rng.random_range(0..6), Some(7)),
+            password_serial: rng.random_range(1..6),
+        },
         _ => AccessChange::UpdateRules {
             add: (0..3).map(|_| some_rule(rng)).collect(),
             remove: vec![some_rule(rng)],

@@ -68,10 +68,17 @@ impl TokenTable {
         self.by_id.insert(token.id(), token);
     }
 
-    fn remove(&mut self, id: TokenId) {
-        if let Some(expires) = self.by_id.remove(&id).and_then(|token| token.expires) {
+    pub(super) fn expired_before(&self, time: Timestamp) -> Vec<TokenId> {
+        let expired = self.by_expiry.range(..(time, TokenId(0)));
+        expired.map(|(_, id)| *id).collect()
+    }
+
+    fn remove(&mut self, id: TokenId) -> Option<TokenRecord> {
+        let token = self.by_id.remove(&id)?;
+        if let Some(expires) = token.expires {
             self.by_expiry.remove(&(expires, id));
         }
+        Some(token)
     }
 }
 
@@ -80,6 +87,21 @@ impl AccessState {
         &mut self,
         token: &TokenRecord,
     ) -> Result<AccessCounts, AccessRefusal> {
+        if !self.check_new_token(token)? {
+            return Ok(AccessCounts::default());
+        }
+        let expired = self.tokens.expired_before(token.created);
+        let records = expired.iter().filter_map(|id| self.token(*id));
+        let freed = records.filter(|old| !self.is_session(old)).count();
+        let kept = self.tokens.len() - self.session_count() - freed;
+        check_count("tokens", kept + 1, TOKENS_MAX)?;
+        let removed = self.remove_tokens(&expired);
+        Arc::make_mut(&mut self.tokens).insert(token.clone());
+        Ok(AccessCounts { added: 1, removed })
+    }
+
+    /// Checks that a token can be stored. `Ok(false)`: it is stored already.
+    pub(super) fn check_new_token(&self, token: &TokenRecord) -> Result<bool, AccessRefusal> {
         if self.user(&token.user).is_none() {
             return Err(AccessRefusal::UnknownUser(token.user.clone()));
         }
@@ -89,21 +111,13 @@ impl AccessState {
             ));
         }
         match self.token(token.id()) {
-            None => {}
-            Some(known) if known == token => return Ok(AccessCounts::default()),
-            Some(known) => {
-                return Err(AccessRefusal::invalid(format!(
-                    "another token has the id {}; try again",
-                    known.id()
-                )));
-            }
+            None => Ok(true),
+            Some(known) if known == token => Ok(false),
+            Some(known) => Err(AccessRefusal::invalid(format!(
+                "another token has the id {}; try again",
+                known.id()
+            ))),
         }
-        let expired = self.tokens.by_expiry.range(..(token.created, TokenId(0)));
-        let expired: Vec<TokenId> = expired.map(|(_, id)| *id).collect();
-        check_count("tokens", self.tokens.len() - expired.len() + 1, TOKENS_MAX)?;
-        let removed = self.remove_tokens(&expired);
-        Arc::make_mut(&mut self.tokens).insert(token.clone());
-        Ok(AccessCounts { added: 1, removed })
     }
 
     pub(crate) fn delete_token(&mut self, id: TokenId) -> Result<AccessCounts, AccessRefusal> {
@@ -120,9 +134,11 @@ impl AccessState {
         self.remove_tokens(&owned)
     }
 
-    fn remove_tokens(&mut self, ids: &[TokenId]) -> usize {
+    pub(super) fn remove_tokens(&mut self, ids: &[TokenId]) -> usize {
         for id in ids {
-            Arc::make_mut(&mut self.tokens).remove(*id);
+            if let Some(token) = Arc::make_mut(&mut self.tokens).remove(*id) {
+                self.unmark_session(&token);
+            }
         }
         ids.len()
     }

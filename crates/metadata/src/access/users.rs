@@ -80,6 +80,9 @@ impl AccessState {
         counts.added += usize::from(is_new);
         check_count("users", self.users.len() + usize::from(is_new), USERS_MAX)?;
         check_count("roles of one user", user.roles.len(), ROLES_PER_USER_MAX)?;
+        if user.password_serial == serial {
+            counts.removed += self.delete_sessions_of(&name);
+        }
         if !counts.is_zero() {
             Arc::make_mut(&mut self.users).insert(name, user);
         }

@@ -66,6 +66,10 @@ fn apply_change(
         AccessChange::PutUser(user) => access.put_user(user),
         AccessChange::DeleteUser(name) => access.delete_user(name),
         AccessChange::CreateToken(token) => access.create_token(token),
+        AccessChange::CreateSession {
+            token,
+            password_serial,
+        } => access.create_session(token, *password_serial),
         AccessChange::DeleteToken(id) => access.delete_token(*id),
         AccessChange::UpdateRules { add, remove } => access.update_rules(add, remove),
         AccessChange::UpdateQuotas(changes) => access.update_quotas(changes),

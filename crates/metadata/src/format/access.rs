@@ -10,6 +10,7 @@ use model::access::{
     RoleName, ScramMechanism, TokenId, UserName,
 };
 
+use super::SESSIONS_SINCE;
 use super::decode_error::DecodeError;
 use super::reader::ItemReader;
 use super::stored::Encodable;
@@ -21,10 +22,11 @@ use crate::access::{AccessState, TokenRecord, check_rule};
 
 const ACCESS_FIELDS: usize = 6;
 
-/// (is closed, version, users by name, tokens by id, rules in ascending order, quotas by entity); indexes are derived.
+/// (is closed, version, users by name, tokens by id, rules in ascending order, quotas by entity, from version 10 on the
+/// ids of the sessions by user); indexes are derived.
 impl Encodable for AccessState {
     fn write(&self, writer: &mut ItemWriter) {
-        writer.list(ACCESS_FIELDS);
+        writer.list(ACCESS_FIELDS + usize::from(self.sessions.is_some()));
         self.is_closed.write(writer);
         self.version.write(writer);
         self.users.write(writer);
@@ -33,10 +35,14 @@ impl Encodable for AccessState {
         writer.list(self.rules.len());
         self.rules_after(None).for_each(|rule| rule.write(writer));
         self.quotas.entities.write(writer);
+        if let Some(sessions) = &self.sessions {
+            sessions.write(writer);
+        }
     }
 
     fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
-        reader.record(ACCESS_FIELDS)?;
+        let has_sessions = reader.version() >= SESSIONS_SINCE;
+        reader.record(ACCESS_FIELDS + usize::from(has_sessions))?;
         Ok(Self {
             is_closed: Encodable::read(reader)?,
             version: Encodable::read(reader)?,
@@ -46,6 +52,10 @@ impl Encodable for AccessState {
             quotas: Arc::new(QuotaTable {
                 entities: Encodable::read(reader)?,
             }),
+            sessions: match has_sessions {
+                true => Some(Arc::new(Encodable::read(reader)?)),
+                false => None,
+            },
         })
     }
 }

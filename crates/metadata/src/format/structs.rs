@@ -10,7 +10,7 @@ use super::decode_error::DecodeError;
 use super::reader::ItemReader;
 use super::stored::Encodable;
 use super::writer::ItemWriter;
-use super::{ACCESS_SINCE, BROKER_CONFIGS_SINCE, QUEUES_SINCE};
+use super::{ACCESS_SINCE, BROKER_CONFIGS_SINCE, QUEUES_SINCE, SESSIONS_SINCE};
 use crate::access::quotas::EntityQuotas;
 use crate::access::{TokenRecord, UserChange, UserRecord};
 use crate::broker::{BrokerAdminState, BrokerRecord};
@@ -267,7 +267,7 @@ fn state_fields(version: u8) -> usize {
 
 /// (identity or absent, brokers, replaced disks, next replica id, topics by id, deleted topics, next
 /// producer id, from version 7 on the configs of brokers, from version 8 on the access state, from version 9 on the
-/// queues); names and counts are derived. Of these three parts, all but the last one present may be absent.
+/// queues); names and counts are derived. Of these three parts, only the one that needs the version must be present.
 impl Encodable for ClusterState {
     fn write(&self, writer: &mut ItemWriter) {
         let has_configs = self.least_version() >= BROKER_CONFIGS_SINCE;
@@ -292,8 +292,8 @@ impl Encodable for ClusterState {
         if has_access {
             self.access.write(writer);
         }
-        if let Some(queues) = &self.queues {
-            queues.write(writer);
+        if self.least_version() >= QUEUES_SINCE {
+            self.queues.write(writer);
         }
     }
 
@@ -311,7 +311,11 @@ impl Encodable for ClusterState {
         let topics = read_ascending(reader, Topic::id)?;
         state.deleted_topics = Encodable::read(reader)?;
         state.next_producer = Encodable::read(reader)?;
-        if reader.version() >= QUEUES_SINCE {
+        if reader.version() >= SESSIONS_SINCE {
+            state.broker_configs = Encodable::read(reader)?;
+            state.access = Some(Encodable::read(reader)?);
+            state.queues = Encodable::read(reader)?;
+        } else if reader.version() >= QUEUES_SINCE {
             state.broker_configs = Encodable::read(reader)?;
             state.access = Encodable::read(reader)?;
             state.queues = Some(Encodable::read(reader)?);

@@ -170,7 +170,10 @@ variants! { ConfigError
 
 variants! { AccessChange
     holding { 1 SetClosed, 2 PutUser, 3 DeleteUser, 4 CreateToken, 5 DeleteToken, 6 UpdateQuotas }
-    with { 7 UpdateRules { add, remove } }
+    with {
+        7 UpdateRules { add, remove }
+        8 CreateSession { token, password_serial }
+    }
 }
 
 variants! { AccessRefusal

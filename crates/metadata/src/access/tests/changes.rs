@@ -200,19 +200,26 @@ fn a_full_state_takes_no_more_and_survives_a_snapshot() {
     for number in 0..USERS_MAX {
         change(&mut state, add_user(&number.to_string()));
     }
+    // Sessions neither use up the limit of tokens nor fail at it.
+    let session = |id: u64, expires| AccessChange::CreateSession {
+        token: token(u64::MAX - id, "0", 0, Some(expires)),
+        password_serial: 1,
+    };
+    change(&mut state, session(1, 9));
     for id in 0..TOKENS_MAX as u64 {
         change(
             &mut state,
             AccessChange::CreateToken(token(id, "0", 0, None)),
         );
     }
+    change(&mut state, session(2, 0));
     let template = rule("allow User:0 read x*");
     let numbered = |number: usize| AccessRule {
         name: format!("topic-{number}-"),
         ..template.clone()
     };
     change(&mut state, add((0..RULES_MAX).map(numbered).collect()));
-    let one_more_token = AccessChange::CreateToken(token(u64::MAX, "0", 0, None));
+    let one_more_token = AccessChange::CreateToken(token(u64::MAX, "0", 1, None));
     for one_more in [add_user("app"), one_more_token, add(vec![template])] {
         assert!(matches!(
             refusal(&mut state, one_more),

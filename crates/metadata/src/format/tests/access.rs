@@ -1,4 +1,4 @@
-//! Version 8: golden bytes, and the snapshots that are refused.
+//! Versions 8 and 10: golden bytes, and the snapshots that are refused.
 
 use std::sync::Arc;
 
@@ -161,8 +161,8 @@ fn access_answers_and_refusals_have_these_bytes() {
     }
 }
 
-#[test]
-fn a_snapshot_with_access_control_has_these_bytes() {
+/// The snapshot of [`populated`]; in version 10 its token is a session.
+fn snapshot(version: u8) -> Vec<u8> {
     let record = list(&[
         number(2),
         number(2),
@@ -170,15 +170,18 @@ fn a_snapshot_with_access_control_has_these_bytes() {
         list(&[text("r")]),
     ]);
     let rates = list(&[list(&[number(1), number(RATE)])]);
-    let access = list(&[
+    let mut access = vec![
         number(1),
         number(5),
         list(&[list(&[text("app"), record])]),
         list(&[token_item()]),
         list(&[rule_item()]),
         list(&[list(&[entity_item(), rates])]),
-    ]);
-    let state = list(&[
+    ];
+    if version == 10 {
+        access.push(list(&[list(&[text("app"), list(&[number(5)])])]));
+    }
+    let mut state = vec![
         identity(),
         list(&[]),
         list(&[]),
@@ -187,11 +190,63 @@ fn a_snapshot_with_access_control_has_these_bytes() {
         list(&[]),
         number(0),
         absent(),
-        access,
-    ]);
-    let wanted = message(b'S', &state);
+        list(&access),
+    ];
+    if version == 10 {
+        state.push(absent());
+    }
+    [&[b'S', b'M', b'S', version][..], &list(&state)].concat()
+}
+
+#[test]
+fn a_snapshot_with_access_control_has_these_bytes() {
+    let wanted = snapshot(8);
     assert_eq!(populated().encode_snapshot(), wanted);
     assert_eq!(ClusterState::decode_snapshot(&wanted), Ok(populated()));
+}
+
+fn session() -> AccessChange {
+    AccessChange::CreateSession {
+        token: token(5, "app", 10, Some(20)),
+        password_serial: 2,
+    }
+}
+
+/// Like [`populated`], with a session in place of the token.
+fn with_session() -> ClusterState {
+    let mut state = ClusterState::new();
+    state.apply(&form_closed()).unwrap();
+    let [(put, _), _, (quota, _), (rule, _)] = additions();
+    for addition in [put, session(), quota, rule] {
+        change(&mut state, addition);
+    }
+    state
+}
+
+#[test]
+fn a_session_has_these_bytes_and_no_older_version() {
+    let command = Command::ChangeAccess(session());
+    let item = list(&[number(19), list(&[number(8), token_item(), number(2)])]);
+    let mut wanted = [&b"SMC\x0a"[..], &item].concat();
+    assert_eq!(command.encode().unwrap(), wanted);
+    assert_eq!(Command::decode(&wanted), Ok(command));
+    wanted[3] = 9;
+    assert!(Command::decode(&wanted).is_err());
+
+    let mut wanted = snapshot(10);
+    assert_eq!(with_session().encode_snapshot(), wanted);
+    assert_eq!(ClusterState::decode_snapshot(&wanted), Ok(with_session()));
+    wanted[3] = 9;
+    assert!(ClusterState::decode_snapshot(&wanted).is_err());
+}
+
+#[test]
+fn version_10_outlasts_the_last_session_because_the_log_still_holds_it() {
+    let mut state = with_session();
+    change(&mut state, AccessChange::DeleteToken(TokenId(5)));
+    let restored = ClusterState::decode_snapshot(&state.encode_snapshot()).unwrap();
+    assert_eq!(restored.least_version(), 10);
+    assert_eq!(restored, state);
 }
 
 #[test]
@@ -218,7 +273,9 @@ fn version_8_is_written_permanently_once_security_is_used() {
 
 #[test]
 fn a_snapshot_whose_access_state_contradicts_itself_is_refused() {
-    let faults: [fn(&mut AccessState); 5] = [
+    let faults: [fn(&mut AccessState); 7] = [
+        |access| access.sessions = Some(Arc::new([(user("app"), vec![TokenId(6)])].into())),
+        |access| access.sessions = Some(Arc::new([(user("app"), vec![TokenId(5); 2])].into())),
         |access| access.version = 1,
         |access| access.users = Arc::default(),
         |access| {

@@ -125,6 +125,12 @@ pub(super) fn any_access_command() -> BoxedStrategy<Command> {
         user_change().prop_map(AccessChange::PutUser).boxed(),
         user().prop_map(AccessChange::DeleteUser),
         token().prop_map(AccessChange::CreateToken).boxed(),
+        (token(), any::<u64>())
+            .prop_map(|(token, password_serial)| AccessChange::CreateSession {
+                token,
+                password_serial
+            })
+            .boxed(),
         any::<u64>().prop_map(|id| AccessChange::DeleteToken(TokenId(id))),
         (vec(rule(), 0..3), vec(rule(), 0..3))
             .prop_map(|(add, remove)| AccessChange::UpdateRules { add, remove }),
