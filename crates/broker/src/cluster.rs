@@ -2,15 +2,19 @@
 
 mod change;
 mod describe;
+mod faults;
 pub(crate) mod leaders;
 mod lost;
 mod moves;
 mod needed;
 mod nodes;
+mod previews;
 mod transfer;
 
 pub use change::{ReassignmentRequest, RebalanceSummary};
 pub(crate) use describe::expected_in_sync;
 pub use describe::{BrokerOverview, ClusterOverview};
+pub use faults::FaultyPartition;
 pub use moves::{LeadershipMove, ReplicaMove, ReplicaMoveState};
-pub use nodes::KafkaNode;
+pub use nodes::{ClusterMember, KafkaNode};
+pub use previews::DrainPreview;

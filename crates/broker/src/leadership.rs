@@ -14,12 +14,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
+use metadata::Partition;
 use model::{PartitionIndex, ReplicaId, TopicId};
 use replication::GroupHandle;
 use replication::process::random_u64;
 use tokio::time::Instant;
 
 use crate::Broker;
+use crate::cluster_gossip::LeaderView;
 use crate::partitions::{LocalPartition, OpenTopic};
 use decide::{LeadershipInputs, preferred_target, transfer_target};
 
@@ -195,6 +197,17 @@ impl Broker {
         led.any(|(topic, local)| transfer_target(&self.facts(&topic, &local), &given).is_some())
     }
 
+    /// The replica that a partition's leader, on any broker, would choose if it drained now.
+    pub(crate) fn likely_successor(
+        &self,
+        placed: &Partition,
+        view: &LeaderView,
+        given: &HashMap<ReplicaId, u64>,
+    ) -> Option<ReplicaId> {
+        let facts = self.facts_at(view.leader, Some(placed), &view.in_sync);
+        transfer_target(&facts, given)
+    }
+
     /// The open partitions that this broker leads.
     fn led(&self) -> Vec<(Arc<OpenTopic>, Arc<LocalPartition>)> {
         let mut open = self.partitions.open();
@@ -207,13 +220,21 @@ impl Broker {
 
     fn facts(&self, topic: &OpenTopic, local: &LocalPartition) -> LeadershipInputs {
         let placed = topic.topic.partition(local.partition);
-        let status = local.group.status();
+        self.facts_at(self.replica(), placed, &local.group.status().in_sync)
+    }
+
+    fn facts_at(
+        &self,
+        leader: ReplicaId,
+        placed: Option<&Partition>,
+        in_sync: &[ReplicaId],
+    ) -> LeadershipInputs {
         let may_lead = |replica: &ReplicaId| self.may_lead(*replica);
         LeadershipInputs {
-            here: self.replica(),
+            here: leader,
             is_moving: placed.is_none_or(|placed| placed.is_moving()),
             replicas: placed.map_or(Vec::new(), |placed| placed.replicas.clone()),
-            able: status.in_sync.into_iter().filter(may_lead).collect(),
+            able: in_sync.iter().copied().filter(may_lead).collect(),
         }
     }
 }

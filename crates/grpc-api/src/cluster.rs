@@ -1,6 +1,6 @@
 //! The `Cluster` service: cluster description, leadership transfers and replica moves.
 
-mod movements;
+pub(crate) mod movements;
 
 use std::sync::Arc;
 

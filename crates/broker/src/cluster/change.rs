@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::command::{DrainBroker, PartitionReassignment, ReassignPartitions};
-use metadata::{Command, CommandReply, MetadataRefusal, ReplicaPlacement};
+use metadata::{ClusterState, Command, CommandReply, MetadataRefusal, ReplicaPlacement};
 use model::{BrokerId, PartitionIndex, TopicName};
 
 use super::{LeadershipMove, ReplicaMove};
@@ -128,16 +128,8 @@ impl Broker {
 
     /// Drains a broker's leaderships until it restarts; returns how many it still has.
     pub async fn drain(&self, broker: BrokerId) -> Result<u64, ChangeError> {
-        let start_counter = self.state(|state| {
-            let known = state.broker(broker);
-            let unknown = MetadataRefusal::UnknownBroker { broker };
-            known.map(|known| known.start_counter).ok_or(unknown)
-        })?;
-        let drain = DrainBroker {
-            broker,
-            start_counter,
-        };
-        self.change(Command::DrainBroker(drain)).await?;
+        let command = self.state(|state| drain_command(state, broker))?;
+        self.change(command).await?;
         let described = self.describe_cluster();
         let drained = described.brokers.iter().find(|known| known.id == broker);
         Ok(drained.map_or(0, |drained| drained.leaders))
@@ -155,13 +147,19 @@ impl Broker {
     /// [`ChangeError::Refused`] if too few brokers would remain.
     pub async fn decommission(&self, broker: BrokerId) -> Result<Vec<ReplicaMove>, ChangeError> {
         self.change(Command::DecommissionBroker(broker)).await?;
-        let avoid = self.unreachable();
-        let plan = self.state(|state| {
-            let mut after = state.clone();
-            // This broker may not have applied it yet.
-            let _ = after.apply(&Command::DecommissionBroker(broker));
-            after.plan_decommission(broker, &avoid, usize::MAX)
-        });
+        let mut after = self.state(Clone::clone);
+        // This broker may not have applied it yet.
+        let _ = after.apply(&Command::DecommissionBroker(broker));
+        self.decommission_moves(&after, broker)
+    }
+
+    /// The moves under way and still to come, in a state in which the broker is being decommissioned.
+    pub(super) fn decommission_moves(
+        &self,
+        after: &ClusterState,
+        broker: BrokerId,
+    ) -> Result<Vec<ReplicaMove>, ChangeError> {
+        let plan = after.plan_decommission(broker, &self.unreachable(), usize::MAX);
         let mut moves = self.moves(Some(broker));
         for wanted in &plan {
             moves.push(self.show_reassignment(wanted)?);
@@ -226,4 +224,17 @@ impl Broker {
         let is_gone = |id: &BrokerId| *id != here && !self.gossip.is_reachable(*id);
         known.into_iter().filter(is_gone).collect()
     }
+}
+
+/// Drains a broker until its next start.
+pub(super) fn drain_command(
+    state: &ClusterState,
+    broker: BrokerId,
+) -> Result<Command, MetadataRefusal> {
+    let known = state.broker(broker);
+    let known = known.ok_or(MetadataRefusal::UnknownBroker { broker })?;
+    Ok(Command::DrainBroker(DrainBroker {
+        broker,
+        start_counter: known.start_counter,
+    }))
 }

@@ -3,12 +3,14 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::Ordering;
 
-use metadata::{BrokerAdminState, Doubt, DoubtStatus, MetadataRefusal, Partition};
+use metadata::{
+    BrokerAdminState, ClusterState, Doubt, DoubtStatus, MetadataRefusal, Partition, Topic,
+};
 use model::{BrokerId, ClusterId, DiskEpoch, DiskId, GroupId, PartitionIndex, ReplicaId};
 
 use super::needed::needed;
 use crate::Broker;
-use crate::cluster_gossip::BrokerLoad;
+use crate::cluster_gossip::{BrokerLoad, LeaderView};
 use crate::leader_epochs::hears_leader;
 use crate::partitions::LocalPartition;
 
@@ -173,7 +175,7 @@ impl Broker {
     }
 
     /// An emptied broker may still vote in a state group, and stopping it could lose that quorum.
-    fn shown_state(&self, broker: &metadata::BrokerRecord) -> BrokerAdminState {
+    pub(super) fn shown_state(&self, broker: &metadata::BrokerRecord) -> BrokerAdminState {
         let votes = || {
             let mut all = self.state_voters().into_iter();
             all.any(|voters| voters.contains(&broker.replica))
@@ -187,11 +189,8 @@ impl Broker {
     fn count_partitions(&self) -> PartitionCounts {
         let (topics, does_any_stay, draining) = self.state(|state| {
             let does_any_stay = state.brokers().any(|b| b.state == BrokerAdminState::Active);
-            let drains =
-                |b: &&metadata::BrokerRecord| matches!(b.state, BrokerAdminState::Draining { .. });
-            let draining = state.brokers().filter(drains).map(|b| b.replica);
             let topics: Vec<_> = state.topics().cloned().collect();
-            (topics, does_any_stay, draining.collect::<Vec<_>>())
+            (topics, does_any_stay, draining_replicas(state))
         });
         let mut counts = PartitionCounts::default();
         counts.needed(self.needed_by_state_groups(&draining));
@@ -205,16 +204,7 @@ impl Broker {
                 let doubts = &partition.doubts;
                 counts.in_doubt += u64::from(doubts.iter().any(|doubt| !is_lost(doubt)));
                 counts.lossy += u64::from(doubts.iter().any(is_lost));
-                let group = GroupId::Log {
-                    topic: topic.id(),
-                    partition: index,
-                };
-                let view = self.leader_view(topic.name(), group);
-                let local = self.partitions.find(topic.name(), index).ok();
-                let is_heard =
-                    |term| local.is_none_or(|local| hears_leader(&local.partition, term));
-                let view = view
-                    .filter(|view| self.is_replica_reachable(view.leader) && is_heard(view.term));
+                let view = self.live_leader_view(&topic, index);
                 match &view {
                     Some(view) => {
                         let is_alone = partition.replicas == [view.leader];
@@ -223,15 +213,11 @@ impl Broker {
                     }
                     None => counts.leaderless += 1,
                 }
-                let mut in_sync = view.map_or_else(Vec::new, |view| view.in_sync);
+                let in_sync = view.map_or_else(Vec::new, |view| view.in_sync);
                 let size = expected_in_sync(partition);
                 counts.under_replicated += u64::from(in_sync.len() < size);
-                if self.lost(&topic, index, partition).is_none() {
-                    // A replica stays in sync for a while after its broker dies.
-                    in_sync.retain(|replica| self.is_replica_reachable(*replica));
-                    let holders = partition.replicas.iter().chain(&partition.removing);
-                    counts.needed(needed(holders, size, &in_sync, &draining));
-                }
+                counts
+                    .needed(self.needed_by_partition(&topic, index, partition, in_sync, &draining));
             }
         }
         if !does_any_stay {
@@ -239,6 +225,40 @@ impl Broker {
             counts.needed_by.clear();
         }
         counts
+    }
+
+    /// The view of a partition's leader, if that is reachable and heard from.
+    pub(super) fn live_leader_view(
+        &self,
+        topic: &Topic,
+        index: PartitionIndex,
+    ) -> Option<LeaderView> {
+        let group = GroupId::Log {
+            topic: topic.id(),
+            partition: index,
+        };
+        let view = self.leader_view(topic.name(), group);
+        let local = self.partitions.find(topic.name(), index).ok();
+        let is_heard = |term| local.is_none_or(|local| hears_leader(&local.partition, term));
+        view.filter(|view| self.is_replica_reachable(view.leader) && is_heard(view.term))
+    }
+
+    /// The replicas without which a partition has no quorum.
+    pub(super) fn needed_by_partition(
+        &self,
+        topic: &Topic,
+        index: PartitionIndex,
+        partition: &Partition,
+        mut in_sync: Vec<ReplicaId>,
+        draining: &[ReplicaId],
+    ) -> Vec<ReplicaId> {
+        if self.lost(topic, index, partition).is_some() {
+            return Vec::new();
+        }
+        // A replica stays in sync for a while after its broker dies.
+        in_sync.retain(|replica| self.is_replica_reachable(*replica));
+        let holders = partition.replicas.iter().chain(&partition.removing);
+        needed(holders, expected_in_sync(partition), &in_sync, draining)
     }
 
     /// The replicas without which a state group has no quorum. All state groups count as one partition.
@@ -260,6 +280,11 @@ impl Broker {
         let groups = self.state_groups().into_iter();
         groups.map(|open| open.group.members().voters).collect()
     }
+}
+
+pub(super) fn draining_replicas(state: &ClusterState) -> Vec<ReplicaId> {
+    let drains = |b: &&metadata::BrokerRecord| matches!(b.state, BrokerAdminState::Draining { .. });
+    state.brokers().filter(drains).map(|b| b.replica).collect()
 }
 
 impl PartitionCounts {

@@ -1,4 +1,4 @@
-//! The broker list for Kafka clients.
+//! Lists of the brokers, which cost nothing per partition.
 
 use metadata::{BrokerAdminState, ClusterState};
 use model::{BrokerId, ClusterId, TopicId, TopicName};
@@ -17,7 +17,31 @@ pub struct KafkaNode {
     pub rack: Option<String>,
 }
 
+/// A broker that has not left the cluster.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClusterMember {
+    pub id: BrokerId,
+    /// Where clients reach its gRPC API: `host:port`.
+    pub grpc_address: String,
+    pub is_reachable: bool,
+}
+
 impl Broker {
+    /// The brokers that are not decommissioned, by id.
+    pub fn cluster_members(&self) -> Vec<ClusterMember> {
+        let here = self.settings.identity.broker;
+        let known: Vec<_> = self.state(|state| state.brokers().cloned().collect());
+        let known = known.into_iter();
+        let staying = known.filter(|one| self.shown_state(one) != BrokerAdminState::Decommissioned);
+        let members = staying.map(|one| ClusterMember {
+            id: one.id,
+            is_reachable: one.id == here || self.gossip.is_reachable(one.id),
+            grpc_address: one.grpc_address,
+        });
+        members.collect()
+    }
+
     /// The reachable brokers with a Kafka listener, by id. If fewer than half are reachable, this broker is probably
     /// the isolated one and lists all, so that clients can try another.
     ///

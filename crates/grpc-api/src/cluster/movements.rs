@@ -236,7 +236,7 @@ fn parse_reassignment(
     })
 }
 
-fn broker(field: &str, id: i32) -> Result<BrokerId, InvalidField> {
+pub(crate) fn broker(field: &str, id: i32) -> Result<BrokerId, InvalidField> {
     u32::try_from(id)
         .map(BrokerId::new)
         .map_err(|_| InvalidField::new(field, id, "a broker's id, 0 or more"))
@@ -252,7 +252,7 @@ fn warning_of(decided: &broker::ReplicaMove) -> String {
         .unwrap_or_default()
 }
 
-fn wire_move(shown: broker::ReplicaMove) -> v1::Move {
+pub(crate) fn wire_move(shown: broker::ReplicaMove) -> v1::Move {
     let ids = |ids: Vec<BrokerId>| ids.into_iter().map(broker_id).collect();
     v1::Move {
         topic: shown.topic.to_string(),
@@ -277,7 +277,7 @@ fn move_state(state: broker::ReplicaMoveState) -> v1::MoveState {
     }
 }
 
-fn leader_move(shown: broker::LeadershipMove) -> v1::LeaderMove {
+pub(crate) fn leader_move(shown: broker::LeadershipMove) -> v1::LeaderMove {
     v1::LeaderMove {
         topic: shown.topic.to_string(),
         partition: rpc::wire_partition(shown.partition),

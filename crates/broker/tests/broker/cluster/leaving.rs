@@ -193,3 +193,38 @@ async fn a_new_broker_gets_its_share_when_the_cluster_is_rebalanced() {
     assert!(again.moves.is_empty(), "{again:?}");
     let _ = partition(0);
 }
+
+#[tokio::test]
+async fn previews_change_nothing_and_tell_what_would_happen() {
+    let mut stage = Stage::of(3).await;
+    stage.create(0, "t", 6, 3).await;
+    let (broker, leaver) = (stage.broker(0).clone(), BrokerId::new(1));
+    let refused = broker.decommission(leaver).await.unwrap_err();
+    assert_eq!(broker.preview_decommission(leaver), Err(refused));
+    eventually("all its leaderships could move", async || {
+        let preview = broker.preview_drain(leaver).unwrap();
+        let led = broker.describe_cluster().brokers[1].leaders;
+        assert!(preview.moving.iter().all(|one| one.to != leaver));
+        led > 0 && preview.moving.len() as u64 == led && preview.needed_by.is_empty()
+    })
+    .await;
+
+    stage.join(3).await;
+    stage.all_ready().await;
+    eventually("the new broker could take every replica", async || {
+        let moves = broker.preview_decommission(leaver).unwrap_or_default();
+        let goes_there = |one: &broker::ReplicaMove| one.to.contains(&BrokerId::new(3));
+        moves.len() == 6 && moves.iter().all(goes_there)
+    })
+    .await;
+    stage.stop(2).await;
+    eventually("every partition needs it", async || {
+        broker.preview_drain(leaver).unwrap().needed_by.len() == 6
+    })
+    .await;
+    assert_eq!(
+        broker.describe_cluster().brokers[1].state,
+        BrokerAdminState::Active
+    );
+    assert_eq!(broker.moves(None), []);
+}
