@@ -68,8 +68,8 @@ pub use replication::{ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd};
 pub use arrival::{MessageReservation, RequestMemory, RequestMemoryPool};
 pub use broker::Broker;
 pub use cluster::{
-    BrokerOverview, ClusterOverview, KafkaNode, LeadershipMove, ReassignmentRequest,
-    RebalanceSummary, ReplicaMove, ReplicaMoveState,
+    BrokerOverview, ClusterMember, ClusterOverview, DrainPreview, FaultyPartition, KafkaNode,
+    LeadershipMove, ReassignmentRequest, RebalanceSummary, ReplicaMove, ReplicaMoveState,
 };
 pub use cluster_gossip::{BrokerAddress, BrokerLoad, ClusterGossip, LeaderView, NoGossip};
 pub use error::{
@@ -82,12 +82,12 @@ pub use fetch::{
 };
 pub use figures::{BrokerFigures, PartitionFigures, PartitionTotals};
 pub use groups::{
-    COMMIT_METADATA_BYTES_MAX, ClassicHeartbeat, CommitOffsets, CommittedOffset, Committer,
-    DeleteOffsets, FetchOffsets, GroupDetails, GroupHeartbeat, GroupOverview, GroupProtocol,
-    GroupState, HEARTBEAT_INTERVAL, JoinClassicGroup, JoinGroup, JoinProtocol, JoinedGeneration,
-    LeaveGroup, MemberAssignment, MemberDescription, MemberSettings, NamedPartition, NewOffset,
-    OffsetAndMetadata, PatternError, RequestProgress, SESSION_TIMEOUT, ServerAssignor,
-    ShareHeartbeat, SyncClassicGroup, TopicSubscription,
+    COMMIT_METADATA_BYTES_MAX, ClassicHeartbeat, CommitOffsets, CommitPosition, CommittedOffset,
+    Committer, CoordinatedGroups, DeleteOffsets, FetchOffsets, GroupDetails, GroupHeartbeat,
+    GroupOverview, GroupPositions, GroupProtocol, GroupState, HEARTBEAT_INTERVAL, JoinClassicGroup,
+    JoinGroup, JoinProtocol, JoinedGeneration, LeaveGroup, MemberAssignment, MemberDescription,
+    MemberSettings, NamedPartition, NewOffset, OffsetAndMetadata, PatternError, RequestProgress,
+    SESSION_TIMEOUT, ServerAssignor, ShareHeartbeat, SyncClassicGroup, TopicSubscription,
 };
 pub use list_offsets::{FoundOffset, OffsetAt, OffsetQuery};
 pub use produce::{
@@ -102,7 +102,7 @@ pub use queues::{
 pub use readiness::{NotReady, NotReadyReason, Readiness};
 pub use security::{
     AccessChangeError, AccessChanged, AccessDenied, Caller, ClientOrigin, HeaderLogins, LoginError,
-    SaslExchange, SaslStep, SecuritySettings, with_busy_time,
+    PasswordLogin, SaslExchange, SaslStep, SecuritySettings, with_busy_time,
 };
 pub use settings::{BrokerIdentity, BrokerSettings, Formation};
 pub use share_groups::{

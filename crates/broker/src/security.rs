@@ -28,6 +28,7 @@ mod refresh;
 mod report;
 mod sasl;
 mod session;
+mod session_token;
 mod text;
 
 use std::sync::Arc;
@@ -54,6 +55,7 @@ pub use header::HeaderLogins;
 pub use login_error::LoginError;
 pub use origin::ClientOrigin;
 pub use sasl::{SaslExchange, SaslStep};
+pub use session_token::PasswordLogin;
 
 /// A broker's security settings. The default is a broker without a cluster key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 //! The `Security` service. The table in `access` has checked the caller's cluster-wide right before a handler runs.
 
+mod own_access;
 mod quotas;
 mod report;
 mod rules;
@@ -69,6 +70,16 @@ macro_rules! served {
                 Meter::of("GetReport").call_refreshed(&self.broker, report).await
             }
 
+            // Without catching up: it predicts the checks of this broker, which do not catch up either.
+            async fn check_own_access(
+                &self,
+                request: Request<v1::CheckOwnAccessRequest>,
+            ) -> Result<Response<v1::CheckOwnAccessResponse>, Status> {
+                let caller = access::caller(&request)?;
+                let verdicts = async { own_access::verdicts(&caller, request.get_ref()) };
+                Meter::of("CheckOwnAccess").call_joined(&self.broker, verdicts).await
+            }
+
             $(async fn $rpc(
                 &self,
                 request: Request<v1::$Request>,
@@ -93,6 +104,8 @@ served! {
     "CreateToken" create_token(CreateTokenRequest) -> CreateTokenResponse => issue_token;
     "DeleteToken" delete_token(DeleteTokenRequest) -> DeleteTokenResponse => revoke_token;
     "ListTokens" list_tokens(ListTokensRequest) -> ListTokensResponse => tokens;
+    "CreateSession" create_session(CreateSessionRequest) -> CreateSessionResponse => start_session;
+    "DeleteSession" delete_session(DeleteSessionRequest) -> DeleteSessionResponse => end_session;
     "UpdateRules" update_rules(UpdateRulesRequest) -> UpdateRulesResponse => change_rules;
     "ListRules" list_rules(ListRulesRequest) -> ListRulesResponse => rules;
     "UpdateQuotas" update_quotas(UpdateQuotasRequest) -> UpdateQuotasResponse => change_quotas;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use metadata::MetadataRefusal;
-use metadata::format::QUEUES_SINCE;
+use metadata::format::{QUEUES_SINCE, SESSIONS_SINCE};
 use model::BrokerId;
 use thiserror::Error;
 
@@ -88,6 +88,7 @@ fn what_needs(format: &u8) -> &'static str {
     match *format {
         ACCESS_FORMAT => "users, tokens, rules, quotas and closing need",
         QUEUES_SINCE => "queues need",
+        SESSIONS_SINCE => "the first sign-in with a password needs",
         _ => "the change needs",
     }
 }

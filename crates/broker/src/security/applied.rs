@@ -51,6 +51,8 @@ pub(super) struct AccessView {
     /// Empty until the first access command.
     pub(super) state: AccessState,
     pub(super) stamp: AccessStamp,
+    /// The stamp of the last change that concerned more than tokens.
+    pub(super) rights_stamp: AccessStamp,
     has_state: bool,
     is_registered: bool,
     is_reported_closed: bool,
@@ -58,6 +60,14 @@ pub(super) struct AccessView {
 }
 
 impl AccessView {
+    /// The previous state is dropped first: while it is shared, a change would have to copy it.
+    fn replace(&mut self, next: impl FnOnce() -> Option<AccessState>) {
+        self.state = AccessState::default();
+        let state = next();
+        self.has_state = state.is_some();
+        self.state = state.unwrap_or_default();
+    }
+
     fn next_stamp(&self) -> AccessStamp {
         let is_assumed =
             (self.settings.assume_closed || self.is_reported_closed) && !self.is_registered;
@@ -91,15 +101,15 @@ impl AppliedAccess {
         look(&self.view.borrow())
     }
 
-    /// Publishes the state that `next` returns. The previous one is dropped first: while it is shared, a change would
-    /// have to copy it.
+    /// Publishes the state that `next` returns.
     pub(crate) fn replace(&self, next: impl FnOnce() -> Option<AccessState>) {
-        self.update(|view| {
-            view.state = AccessState::default();
-            let state = next();
-            view.has_state = state.is_some();
-            view.state = state.unwrap_or_default();
-        });
+        self.update(|view| view.replace(next));
+    }
+
+    /// Like [`AppliedAccess::replace`] for a change of tokens alone, which any user can cause by signing in. Sessions
+    /// check their login again, but keep their verdicts.
+    pub(crate) fn replace_tokens(&self, next: impl FnOnce() -> Option<AccessState>) {
+        self.publish(false, |view| view.replace(next));
     }
 
     pub(super) fn configure(&self, settings: &SecuritySettings) {
@@ -123,9 +133,16 @@ impl AppliedAccess {
     }
 
     fn update(&self, change: impl FnOnce(&mut AccessView)) {
+        self.publish(true, change);
+    }
+
+    fn publish(&self, changes_rights: bool, change: impl FnOnce(&mut AccessView)) {
         self.view.send_modify(|view| {
             change(view);
             view.stamp = view.next_stamp();
+            if changes_rights {
+                view.rights_stamp = view.stamp;
+            }
             self.stamp.store(view.stamp.0, Ordering::Release);
         });
     }
@@ -134,8 +151,9 @@ impl AppliedAccess {
 #[cfg(test)]
 mod tests {
     use metadata::command::FormCluster;
-    use metadata::{ClusterLimits, Command};
+    use metadata::{AccessChange, ClusterLimits, Command};
     use model::ClusterId;
+    use model::access::TokenId;
     use replication::StateMachine;
 
     use super::*;
@@ -181,5 +199,22 @@ mod tests {
         assert!(first.is_closed());
         other.restore(&machine.snapshot()).unwrap();
         assert_ne!(applied.stamp(), first);
+    }
+
+    #[test]
+    fn a_change_of_tokens_keeps_the_stamp_of_the_rights() {
+        let mut machine = ClusterMachine::default();
+        let applied = machine.access();
+        let stamps = || applied.read(|view| (view.stamp, view.rights_stamp));
+        for (change, keeps) in [
+            (AccessChange::SetClosed(true), false),
+            (AccessChange::DeleteToken(TokenId(1)), true),
+        ] {
+            let before = stamps();
+            let command = Command::ChangeAccess(change).encode().unwrap();
+            machine.apply(&command).unwrap();
+            assert_ne!(stamps().0, before.0);
+            assert_eq!(stamps().1 == before.1, keeps);
+        }
     }
 }

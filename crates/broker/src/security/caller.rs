@@ -12,7 +12,7 @@ use super::audit::log_change;
 use super::question::{AccessQuestion, AccessQuestionKind};
 use super::quota;
 use super::session::ClientSession;
-use super::{AccessDenied, LoginError};
+use super::{AccessDenied, LoginError, PasswordLogin};
 use crate::Broker;
 
 /// The most refusals of one request that are explained, audited and reported.
@@ -114,6 +114,11 @@ impl Caller {
         &self.session.principal
     }
 
+    /// `None` unless the client logged in here with a password; a token in its place does not count.
+    pub fn password_login(&self) -> Option<PasswordLogin> {
+        self.session.login.as_ref()?.by_password()
+    }
+
     /// The client's address in canonical form; `None` on the admin socket.
     pub fn host(&self) -> Option<IpAddr> {
         self.session.host
@@ -174,6 +179,14 @@ impl Caller {
         self.mark_asked();
         self.session
             .may(AccessQuestion::of(operation, resource), self.checks_expiry)
+    }
+
+    /// Like [`Caller::may`], for at least one resource of a type, existing or not.
+    pub fn may_on_any(&self, operation: Operation, kind: ResourceType) -> bool {
+        self.mark_asked();
+        let kind = AccessQuestionKind::OnAny(operation, kind);
+        self.session
+            .may(AccessQuestion { kind, name: "" }, self.checks_expiry)
     }
 
     /// Checks for Create on the cluster or on the topic.

@@ -120,6 +120,18 @@ impl Broker {
         user: UserName,
         lifetime: Option<Duration>,
     ) -> Result<(TokenRecord, Secret), AccessChangeError> {
+        let (record, secret) = self.new_token(user, lifetime)?;
+        let change = AccessChange::CreateToken(record.clone());
+        self.change_access(caller, change).await?;
+        Ok((record, secret))
+    }
+
+    /// Generates a token without storing it.
+    pub(super) fn new_token(
+        &self,
+        user: UserName,
+        lifetime: Option<Duration>,
+    ) -> Result<(TokenRecord, Secret), AccessChangeError> {
         if lifetime.is_some_and(|lifetime| lifetime.as_millis() == 0) {
             return Err(invalid("a token's lifetime must be at least 1 ms"));
         }
@@ -132,8 +144,6 @@ impl Broker {
             created,
             expires: lifetime.map(|lifetime| created.plus(lifetime)),
         };
-        let change = AccessChange::CreateToken(record.clone());
-        self.change_access(caller, change).await?;
         Ok((record, secret))
     }
 
@@ -229,14 +239,8 @@ fn describe(change: &AccessChange) -> Vec<String> {
         AccessChange::DeleteUser(user) => {
             format!("deleted user `{user}` with its tokens, rules and quotas")
         }
-        AccessChange::CreateToken(token) => {
-            let expiry = token.expires.map(|at| {
-                let lifetime = at.as_millis().saturating_sub(token.created.as_millis());
-                format!(", valid for {} s", lifetime / 1000)
-            });
-            let (id, user, expiry) = (token.id(), &token.user, expiry.unwrap_or_default());
-            format!("created token {id} for user `{user}`{expiry}")
-        }
+        AccessChange::CreateToken(token) => describe_token("token", token),
+        AccessChange::CreateSession { token, .. } => describe_token("session token", token),
         AccessChange::DeleteToken(id) => format!("revoked token {id}"),
         AccessChange::UpdateRules { add, remove } => {
             let added = add.iter().map(|rule| format!("added rule: {rule}"));
@@ -246,6 +250,15 @@ fn describe(change: &AccessChange) -> Vec<String> {
         AccessChange::UpdateQuotas(changes) => return changes.iter().map(describe_quota).collect(),
     };
     vec![line]
+}
+
+fn describe_token(kind: &str, token: &TokenRecord) -> String {
+    let expiry = token.expires.map(|at| {
+        let lifetime = at.as_millis().saturating_sub(token.created.as_millis());
+        format!(", valid for {} s", lifetime / 1000)
+    });
+    let (id, user, expiry) = (token.id(), &token.user, expiry.unwrap_or_default());
+    format!("created {kind} {id} for user `{user}`{expiry}")
 }
 
 fn describe_user(change: &UserChange) -> String {

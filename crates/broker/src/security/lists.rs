@@ -25,11 +25,14 @@ impl Broker {
         (self.security.applied).read(|view| view.state.user(name).cloned())
     }
 
-    /// The tokens of one user or of all, sorted by id.
-    pub fn tokens(&self, user: Option<&UserName>) -> Vec<TokenRecord> {
+    /// The tokens of one user or of all, sorted by id, each with whether it is a session.
+    pub fn tokens(&self, user: Option<&UserName>) -> Vec<(TokenRecord, bool)> {
         let state = self.access_state();
         let is_selected = |token: &&TokenRecord| user.is_none_or(|user| *user == token.user);
-        state.tokens().filter(is_selected).cloned().collect()
+        let selected = state.tokens().filter(is_selected);
+        selected
+            .map(|token| (token.clone(), state.is_session(token)))
+            .collect()
     }
 
     /// Up to `limit` rules that the filter selects and that sort after `after`, in order.

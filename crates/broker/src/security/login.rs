@@ -11,7 +11,7 @@ use model::access::{
 
 use super::login_error::LoginFailure;
 use super::session::ClientSession;
-use super::{BrokerSecurity, Caller, ClientOrigin, LoginError};
+use super::{BrokerSecurity, Caller, ClientOrigin, LoginError, PasswordLogin};
 use crate::Broker;
 
 /// A user's login, and what must stay unchanged for it to hold.
@@ -40,6 +40,16 @@ impl UserLogin {
             expires: None,
             serial: record.serial,
             secret,
+        }
+    }
+
+    pub(super) fn by_password(&self) -> Option<PasswordLogin> {
+        match self.secret {
+            LoginSecret::Password { serial } => Some(PasswordLogin {
+                user: self.user.clone(),
+                password_serial: serial,
+            }),
+            LoginSecret::Token(_) | LoginSecret::Issued => None,
         }
     }
 

@@ -19,6 +19,8 @@ pub(super) enum AccessQuestionKind {
     /// To be authenticated, or anonymous with some grant.
     Admission,
     Operation(Operation, ResourceType),
+    /// The operation on at least one resource of the type.
+    OnAny(Operation, ResourceType),
     /// Create on the cluster or on the topic.
     CreateTopic,
     /// Write on any topic, or IdempotentWrite on the cluster (KIP-679).
@@ -45,7 +47,8 @@ impl<'a> AccessQuestion<'a> {
         let name = self.name;
         match self.kind {
             AccessQuestionKind::Admission => (Operation::Describe, Resource::CLUSTER),
-            AccessQuestionKind::Operation(operation, kind) => (operation, Resource { kind, name }),
+            AccessQuestionKind::Operation(operation, kind)
+            | AccessQuestionKind::OnAny(operation, kind) => (operation, Resource { kind, name }),
             AccessQuestionKind::CreateTopic => (Operation::Create, Resource::topic(name)),
             AccessQuestionKind::IdempotentWrite => (Operation::IdempotentWrite, Resource::CLUSTER),
             AccessQuestionKind::Pattern => (Operation::Describe, Resource::topic(name)),
@@ -72,6 +75,9 @@ impl ClientRights<'_> {
         match question.kind {
             AccessQuestionKind::Admission => user.is_some() || state.grants_anonymous(),
             AccessQuestionKind::Operation(..) => allows(operation, resource),
+            AccessQuestionKind::OnAny(..) => {
+                state.allows_on_any(user, host, operation, resource.kind)
+            }
             AccessQuestionKind::CreateTopic => {
                 allows(operation, Resource::CLUSTER) || allows(operation, resource)
             }

@@ -27,7 +27,7 @@ pub(super) struct ClientSession {
     pub(super) host: Option<IpAddr>,
     /// `None` unless the client is connected to one of this broker's ports.
     origin: Option<ClientOrigin>,
-    login: Option<UserLogin>,
+    pub(super) login: Option<UserLogin>,
     /// Replaces an anonymous session once the user that its certificate names exists here.
     successor: OnceLock<Arc<Self>>,
     cache: Mutex<ClientSessionCache>,
@@ -37,6 +37,8 @@ pub(super) struct ClientSession {
 struct ClientSessionCache {
     /// Everything else here is at least as new as this.
     stamp: Option<AccessStamp>,
+    /// The view's `rights_stamp` that `verdicts` and `buckets` belong to.
+    rights_stamp: AccessStamp,
     /// Why the login no longer holds.
     revoked: Option<&'static str>,
     verdicts: VerdictCache,
@@ -242,16 +244,20 @@ impl ClientSession {
         matches!(self.principal, Principal::User(_) | Principal::Anonymous)
     }
 
-    /// The cache, emptied first if the access state has changed.
+    /// The cache, brought up to date first. A change of tokens alone keeps the verdicts and buckets.
     fn cache(&self) -> MutexGuard<'_, ClientSessionCache> {
         let mut cache = self.cache.lock();
         if cache.stamp != Some(self.stamp()) {
-            cache.verdicts = VerdictCache::default();
-            cache.buckets.clear();
-            self.security.applied.read(|view| {
+            let rights_stamp = self.security.applied.read(|view| {
                 cache.stamp = Some(view.stamp);
                 cache.revoked = self.revoked(&view.state);
+                view.rights_stamp
             });
+            if cache.rights_stamp != rights_stamp {
+                cache.rights_stamp = rights_stamp;
+                cache.verdicts = VerdictCache::default();
+                cache.buckets.clear();
+            }
         }
         cache
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use metadata::format::encode_answer;
-use metadata::{ClusterState, Command};
+use metadata::{AccessChange, ClusterState, Command};
 use replication::StateMachine;
 
 use crate::security::AppliedAccess;
@@ -43,10 +43,18 @@ impl StateMachine for ClusterMachine {
             return Ok(apply(&mut self.state));
         };
         let mut answer = Bytes::new();
-        self.access.replace(|| {
+        let next = || {
             answer = apply(&mut self.state);
             self.state.access().cloned()
-        });
+        };
+        match &command {
+            Command::ChangeAccess(
+                AccessChange::CreateToken(_)
+                | AccessChange::CreateSession { .. }
+                | AccessChange::DeleteToken(_),
+            ) => self.access.replace_tokens(next),
+            _ => self.access.replace(next),
+        }
         Ok(answer)
     }
 

@@ -48,6 +48,7 @@ const RULES: &[(&str, &[GrpcMethodRule])] = &[
     ("strandline.v1.Topic", TOPIC),
     ("strandline.v1.Cluster", CLUSTER),
     ("strandline.v1.Security", SECURITY),
+    ("strandline.v1.Monitor", MONITOR),
     ("strandline.v1.Queue", QUEUE),
     ("strandline.v1.Exchange", EXCHANGE),
     ("grpc.health.v1.Health", HEALTH),
@@ -107,6 +108,10 @@ const CLUSTER: &[GrpcMethodRule] = &[
 
 const SECURITY: &[GrpcMethodRule] = &[
     rule("WhoAmI", Admitted),
+    rule("CheckOwnAccess", Admitted),
+    // These two concern only the caller's own sessions.
+    rule("CreateSession", Admitted),
+    rule("DeleteSession", Admitted),
     rule("GetReport", Cluster(Describe)),
     rule("CheckAccess", Cluster(Describe)),
     rule("ListUsers", Cluster(Describe)),
@@ -122,6 +127,19 @@ const SECURITY: &[GrpcMethodRule] = &[
     rule("UpdateRules", Cluster(Alter)),
     rule("ListQuotas", Cluster(DescribeConfigs)),
     rule("UpdateQuotas", Cluster(AlterConfigs)),
+];
+
+const MONITOR: &[GrpcMethodRule] = &[
+    rule("ListFindings", PerResource),
+    rule("ListTopicSummaries", PerResource),
+    rule("GetTopicSummary", PerResource),
+    rule("ListGroupSummaries", PerResource),
+    rule("GetGroupHistory", PerResource),
+    rule("GetClusterSummary", Cluster(Describe)),
+    rule("PreviewDrain", Cluster(Describe)),
+    rule("PreviewDecommission", Cluster(Describe)),
+    rule("GetBrokerSample", Cluster(Describe)),
+    rule("GetGroupSample", Cluster(Describe)),
 ];
 
 const QUEUE: &[GrpcMethodRule] = &[

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use broker::{AccessChange, BrokerAdminState, BrokerOverview, Caller};
+use broker::{AccessChange, Caller};
 use futures_util::future::join_all;
 use model::BrokerId;
 use rpc::v1;
@@ -21,6 +21,7 @@ impl SecurityService {
         caller: &Caller,
         _: v1::WhoAmIRequest,
     ) -> Result<v1::WhoAmIResponse, v1::Error> {
+        let members = self.broker.cluster_members().into_iter();
         let kafka = self.broker.kafka_nodes(None).into_iter();
         Ok(v1::WhoAmIResponse {
             principal: caller.principal().to_string(),
@@ -28,7 +29,7 @@ impl SecurityService {
             closed: self.broker.is_closed(),
             certificate_authority: self.tls.certificate_authority().unwrap_or_default(),
             tls: self.tls.is_enabled(),
-            grpc_addresses: self.members().map(|member| member.grpc_address).collect(),
+            grpc_addresses: members.map(|member| member.grpc_address).collect(),
             kafka_addresses: kafka.map(|node| node.address).collect(),
         })
     }
@@ -76,11 +77,6 @@ impl SecurityService {
             }
         }
         report
-    }
-
-    pub(super) fn members(&self) -> impl Iterator<Item = BrokerOverview> + use<> {
-        let brokers = self.broker.describe_cluster().brokers.into_iter();
-        brokers.filter(|broker| broker.state != BrokerAdminState::Decommissioned)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use broker::BrokerOverview;
+use broker::ClusterMember;
 use futures_util::future::join_all;
 use model::BrokerId;
 use rpc::v1;
@@ -39,9 +39,10 @@ impl SecurityService {
         pending.map(|(member, _)| member.id).collect()
     }
 
-    pub(super) fn others(&self) -> Vec<BrokerOverview> {
+    pub(super) fn others(&self) -> Vec<ClusterMember> {
         let here = self.broker.settings().identity.broker;
-        self.members().filter(|member| member.id != here).collect()
+        let members = self.broker.cluster_members().into_iter();
+        members.filter(|member| member.id != here).collect()
     }
 
     async fn confirms(&self, broker: BrokerId, closed: bool) -> bool {

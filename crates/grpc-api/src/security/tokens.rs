@@ -1,8 +1,9 @@
-//! Cluster tokens.
+//! Cluster tokens, and the sessions among them.
 
-use broker::{AccessChange, Caller, TokenRecord};
+use broker::{AccessChange, AccessChangeError, Caller, TokenRecord};
 use model::Timestamp;
-use rpc::{InvalidField, v1};
+use model::access::{Principal, Secret};
+use rpc::{InvalidField, Reason, v1};
 
 use super::{SecurityService, check_private, lifetime, not_changed, user_name};
 
@@ -19,7 +20,7 @@ impl SecurityService {
         let (record, secret) = created.map_err(not_changed)?;
         self.spread().await;
         Ok(v1::CreateTokenResponse {
-            token: Some(token(&record)),
+            token: Some(token(&record, false)),
             secret: secret.expose().to_owned(),
         })
     }
@@ -44,16 +45,67 @@ impl SecurityService {
         let user = (!request.user.is_empty()).then(|| user_name("user", &request.user));
         let tokens = self.broker.tokens(user.transpose()?.as_ref());
         Ok(v1::ListTokensResponse {
-            tokens: tokens.iter().map(token).collect(),
+            tokens: (tokens.iter())
+                .map(|(record, is_session)| token(record, *is_session))
+                .collect(),
         })
+    }
+
+    pub(super) async fn start_session(
+        &self,
+        caller: &Caller,
+        _: v1::CreateSessionRequest,
+    ) -> Result<v1::CreateSessionResponse, v1::Error> {
+        let login = caller.password_login().ok_or_else(|| no_password(caller))?;
+        check_private(caller)?;
+        let created = self.broker.create_session(caller, login).await;
+        let (record, secret) = created.map_err(|error| match error {
+            // The password or the user has changed since the login.
+            AccessChangeError::Refused(why) => v1::Error::new(Reason::NotProven, why.to_string()),
+            other => not_changed(other),
+        })?;
+        self.spread().await;
+        Ok(v1::CreateSessionResponse {
+            token: Some(token(&record, true)),
+            secret: secret.expose().to_owned(),
+        })
+    }
+
+    pub(super) async fn end_session(
+        &self,
+        caller: &Caller,
+        request: v1::DeleteSessionRequest,
+    ) -> Result<v1::DeleteSessionResponse, v1::Error> {
+        let secret = Secret::new(request.secret);
+        let deleted = self.broker.delete_session(caller, &secret).await;
+        if deleted.map_err(not_changed)? {
+            self.spread().await;
+        }
+        Ok(v1::DeleteSessionResponse {})
     }
 }
 
-fn token(record: &TokenRecord) -> v1::Token {
+fn no_password(caller: &Caller) -> v1::Error {
+    match caller.principal() {
+        // An open cluster also serves a wrong password as anonymous.
+        Principal::Anonymous => {
+            let message = "a session needs a login; send a user's name and password over TLS";
+            v1::Error::new(Reason::NotProven, message)
+        }
+        principal => {
+            let message = "a session needs a login by password, since it would outlive a revoked token or \
+                           certificate; log in with the password, or keep using these credentials";
+            v1::Error::new(Reason::NotAllowed, message).with("principal", principal)
+        }
+    }
+}
+
+fn token(record: &TokenRecord, is_session: bool) -> v1::Token {
     v1::Token {
         id: record.id().to_string(),
         user: record.user.to_string(),
         created_ms: record.created.as_millis(),
         expires_ms: record.expires.map(Timestamp::as_millis),
+        is_session,
     }
 }

@@ -5,8 +5,10 @@ mod every_method;
 mod forwarded;
 mod hidden;
 mod limits;
+mod own_access;
 mod queues;
 mod quotas;
+mod sessions;
 mod streams;
 
 use std::net::Ipv4Addr;
@@ -22,6 +24,7 @@ use rpc::v1;
 use rpc::v1::consumer_client::ConsumerClient;
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::producer_client::ProducerClient;
+use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
 use tonic::Request;
 use tonic::service::Routes;
@@ -91,6 +94,10 @@ impl Client {
 
     fn groups(&self) -> GroupClient<Routes> {
         GroupClient::new(self.routes.clone())
+    }
+
+    fn security(&self) -> SecurityClient<Routes> {
+        SecurityClient::new(self.routes.clone())
     }
 
     async fn produce(&self, batches: Vec<v1::ProduceBatch>) -> Vec<v1::ProduceResult> {

@@ -1,4 +1,4 @@
-use broker::{AccessChange, AccessChangeError, AccessChanged, LoginError};
+use broker::{AccessChange, AccessChangeError, AccessChanged, ChangeError, LoginError};
 use model::BrokerId;
 
 use super::stage::Stage;
@@ -110,4 +110,39 @@ async fn the_only_broker_of_a_cluster_with_peers_needs_the_key_to_close() {
     let obstacles = stage.broker(0).obstacles_to_closing();
     assert!(obstacles[0].starts_with("broker 0 has no cluster key"));
     stage.stop(0).await;
+}
+
+#[tokio::test]
+async fn only_the_first_session_needs_every_broker_and_none_outlives_its_password() {
+    let mut stage = Stage::of(3).await;
+    let broker = stage.broker(0).clone();
+    put_user(&broker, "app", Some("right")).await;
+    let caller = plain(&broker, "app", "right").await.unwrap();
+    let create = || broker.create_session(&caller, caller.password_login().unwrap());
+    stage.stop(2).await;
+    let refused = create().await.unwrap_err();
+    assert!(
+        matches!(
+            refused,
+            AccessChangeError::Change(ChangeError::UpgradeFirst { needed: 10, .. })
+        ),
+        "{refused}"
+    );
+    stage.start(2).await;
+    stage.all_ready().await;
+    let (_, secret) = create().await.unwrap();
+    let by_session = plain(stage.broker(1), "app", secret.expose())
+        .await
+        .unwrap();
+    assert!(by_session.password_login().is_none());
+    assert!(broker.delete_session(&caller, &secret).await.unwrap());
+    stage.stop(2).await;
+    create().await.unwrap();
+
+    put_user(&broker, "app", Some("newer")).await;
+    assert!(matches!(create().await, Err(AccessChangeError::Refused(_))));
+    assert_eq!(broker.tokens(None), []);
+    for broker in stage.running() {
+        stage.stop(broker).await;
+    }
 }

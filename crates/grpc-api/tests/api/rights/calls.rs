@@ -12,6 +12,7 @@ use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::consumer_client::ConsumerClient;
 use rpc::v1::exchange_client::ExchangeClient;
 use rpc::v1::group_client::GroupClient;
+use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::queue_client::QueueClient;
 use rpc::v1::security_client::SecurityClient;
@@ -100,6 +101,7 @@ pub(super) fn all() -> Vec<Call> {
         streams(),
         cluster(),
         security(),
+        monitor(),
         groups(),
         topics(),
         queues(),
@@ -257,6 +259,9 @@ fn cluster() -> Vec<Call> {
 fn security() -> Vec<Call> {
     unary! { SecurityClient, name:
         who_am_i [] WhoAmIRequest {};
+        check_own_access [] CheckOwnAccessRequest {};
+        create_session [] CreateSessionRequest {};
+        delete_session [] DeleteSessionRequest {};
         get_report [Describe Cluster] GetReportRequest {};
         check_access [Describe Cluster] CheckAccessRequest {};
         list_users [Describe Cluster] ListUsersRequest {};
@@ -272,6 +277,21 @@ fn security() -> Vec<Call> {
         update_rules [Alter Cluster] UpdateRulesRequest {};
         list_quotas [DescribeConfigs Cluster] ListQuotasRequest {};
         update_quotas [AlterConfigs Cluster] UpdateQuotasRequest {};
+    }
+}
+
+fn monitor() -> Vec<Call> {
+    unary! { MonitorClient, name:
+        list_findings [] ListFindingsRequest {};
+        list_topic_summaries [Describe Topic] ListTopicSummariesRequest {};
+        get_topic_summary [Describe Topic] GetTopicSummaryRequest { topic: name.into() };
+        list_group_summaries [Describe Group] ListGroupSummariesRequest {};
+        get_group_history [Describe Group] GetGroupHistoryRequest { group: name.into() };
+        get_cluster_summary [Describe Cluster] GetClusterSummaryRequest {};
+        preview_drain [Describe Cluster] PreviewDrainRequest {};
+        preview_decommission [Describe Cluster] PreviewDecommissionRequest {};
+        get_broker_sample [Describe Cluster] GetBrokerSampleRequest { topic: name.into() };
+        get_group_sample [Describe Cluster] GetGroupSampleRequest {};
     }
 }
 

@@ -21,17 +21,24 @@ const MISSING: &str = "never";
 
 fn is_refusal(call: &Call, answer: &str) -> bool {
     match call.method {
-        "list_topics" | "list_groups" | "list_queues" | "list_exchanges" | "list_bindings" => {
-            !answer.contains(FOUND)
-        }
+        "list_topics"
+        | "list_groups"
+        | "list_queues"
+        | "list_exchanges"
+        | "list_bindings"
+        | "list_topic_summaries"
+        | "list_group_summaries" => !answer.contains(FOUND),
+        // The handler was reached, and objects to the client's certificate.
+        "create_session" => !answer.contains("login by password"),
         _ => answer.contains("\"NOT_ALLOWED\"") || answer.contains("\"NOT_PROVEN\""),
     }
 }
 
-/// The answer without the name. The lines are sorted, since maps print in any order.
+/// The answer without the name and the time of its sample. The lines are sorted, since maps print in any order.
 fn without(name: &str, answer: &str) -> Vec<String> {
     let mut lines: Vec<_> = answer
         .lines()
+        .filter(|line| !line.contains("as_of_ms"))
         .map(|line| line.replace(name, "NAME"))
         .collect();
     lines.sort();

@@ -2,13 +2,14 @@
 
 use model::TopicName;
 use model::access::Operation::{Create, Describe, DescribeConfigs, Read, Write};
-use model::access::ResourceType::{Group, Topic};
+use model::access::ResourceType::{Cluster, Group, Topic};
 use model::access::{AccessRule, PatternType};
 use rpc::v1;
 use rpc::v1::cluster_client::ClusterClient;
+use rpc::v1::monitor_client::MonitorClient;
 
 use super::{Client, FOUND, closed_stage, rule, set_rules};
-use crate::stage::{from, plain, reason, reason_in};
+use crate::stage::{Stage, from, plain, reason, reason_in};
 
 fn reasons(errors: impl Iterator<Item = Option<v1::Error>>) -> Vec<String> {
     errors.map(reason_in).collect()
@@ -204,4 +205,128 @@ async fn no_path_creates_a_topic_without_the_right() {
             assert_eq!(partitions.is_some(), expected.is_empty(), "{topic}");
         }
     }
+}
+
+/// The groups [`FOUND`] and `secret` have offsets in both topics of these names. `app` may describe only [`FOUND`].
+async fn stage_with_secrets() -> Stage {
+    let stage = closed_stage(&["secret"]).await;
+    let admin = Client::admin(&stage);
+    let produced = admin.produce(vec![plain("secret", 0, &["v"; 5])]).await;
+    assert_eq!(produced[0].error, None);
+    assert_eq!(admin.commit(&["secret"]).await[0].error, None);
+    let offsets = [FOUND, "secret"].map(|topic| v1::CommitOffset {
+        topic: topic.to_owned(),
+        ..Default::default()
+    });
+    let commit = admin.request(v1::CommitOffsetsRequest {
+        group: "secret".to_owned(),
+        offsets: offsets.into(),
+        ..Default::default()
+    });
+    admin.groups().commit_offsets(commit).await.unwrap();
+    let rules = [rule(Describe, Topic, FOUND), rule(Describe, Group, FOUND)];
+    set_rules(&stage, &rules).await;
+    stage
+}
+
+#[tokio::test]
+async fn summaries_neither_name_nor_count_hidden_topics_and_groups() {
+    let stage = stage_with_secrets().await;
+    let mut api = MonitorClient::new(stage.routes.clone());
+    for (client, visible) in [(Client::admin(&stage), 2), (Client::app(&stage), 1)] {
+        let request = client.request(v1::ListTopicSummariesRequest::default());
+        let topics = api
+            .list_topic_summaries(request)
+            .await
+            .unwrap()
+            .into_inner();
+        let request = client.request(v1::GetTopicSummaryRequest {
+            topic: FOUND.to_owned(),
+        });
+        let topic = api.get_topic_summary(request).await.unwrap().into_inner();
+        let request = client.request(v1::ListGroupSummariesRequest::default());
+        let groups = api
+            .list_group_summaries(request)
+            .await
+            .unwrap()
+            .into_inner();
+        let request = client.request(v1::GetGroupHistoryRequest {
+            group: FOUND.to_owned(),
+            ..Default::default()
+        });
+        let history = api.get_group_history(request).await.unwrap().into_inner();
+        for answer in [
+            format!("{topics:?}"),
+            format!("{groups:?}"),
+            format!("{history:?}"),
+        ] {
+            assert_eq!(answer.contains("secret"), visible == 2, "{answer}");
+        }
+        let counted = [
+            topics.position.unwrap().total,
+            topics.counts.unwrap().all,
+            topics.topics[0].groups.unwrap().into(),
+            topic.topic.unwrap().groups.unwrap().into(),
+            groups.position.unwrap().total,
+            groups.counts.unwrap().all,
+        ];
+        assert_eq!(counted, [visible; 6]);
+    }
+}
+
+#[tokio::test]
+async fn filters_find_no_hidden_topic_and_findings_say_that_they_are_partial() {
+    let stage = stage_with_secrets().await;
+    let (app, mut api) = (
+        Client::app(&stage),
+        MonitorClient::new(stage.routes.clone()),
+    );
+    let request = app.request(v1::ListTopicSummariesRequest {
+        contains: "secret".to_owned(),
+        ..Default::default()
+    });
+    let found = api
+        .list_topic_summaries(request)
+        .await
+        .unwrap()
+        .into_inner();
+    assert_eq!(found.counts.unwrap(), v1::TopicCounts::default());
+    let request = app.request(v1::ListGroupSummariesRequest {
+        topic: "secret".to_owned(),
+        ..Default::default()
+    });
+    match api.list_group_summaries(request).await {
+        Ok(readers) => assert_eq!(readers.into_inner().counts.unwrap().all, 0),
+        refused => assert_eq!(reason(refused), "NOT_ALLOWED"),
+    }
+    let request = app.request(v1::ListFindingsRequest {});
+    let findings = api.list_findings(request).await.unwrap().into_inner();
+    assert!(!findings.is_whole_cluster);
+}
+
+#[tokio::test]
+async fn previews_count_only_visible_topics_and_fail_like_the_real_calls() {
+    let stage = closed_stage(&["secret"]).await;
+    let rules = [rule(Describe, Cluster, ""), rule(Describe, Topic, FOUND)];
+    set_rules(&stage, &rules).await;
+    let (admin, mut api) = (
+        Client::admin(&stage),
+        MonitorClient::new(stage.routes.clone()),
+    );
+    let produced = admin
+        .produce(vec![plain("secret", 0, &["it has a leader"])])
+        .await;
+    assert_eq!(produced[0].error, None);
+    for (client, staying) in [(&admin, 2), (&Client::app(&stage), 1)] {
+        let request = client.request(v1::PreviewDrainRequest { broker: 0 });
+        let preview = api.preview_drain(request).await.unwrap().into_inner();
+        assert_eq!((preview.moving, preview.staying), (0, staying));
+    }
+    let request = admin.request(v1::PreviewDrainRequest { broker: 9 });
+    assert_eq!(reason(api.preview_drain(request).await), "UNKNOWN_BROKER");
+    let request = admin.request(v1::PreviewDecommissionRequest { broker: 0 });
+    assert_eq!(
+        reason(api.preview_decommission(request).await),
+        "TOO_FEW_BROKERS"
+    );
 }
