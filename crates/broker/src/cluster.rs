@@ -9,6 +9,7 @@ mod moves;
 mod needed;
 mod nodes;
 mod previews;
+mod topic_health;
 mod transfer;
 
 pub use change::{ReassignmentRequest, RebalanceSummary};
@@ -18,3 +19,4 @@ pub use faults::FaultyPartition;
 pub use moves::{LeadershipMove, ReplicaMove, ReplicaMoveState};
 pub use nodes::{ClusterMember, KafkaNode};
 pub use previews::DrainPreview;
+pub use topic_health::{TopicHealth, TopicOutline};

@@ -1,15 +1,19 @@
 //! Broker and partition statistics, computed only when metrics are collected.
 
+mod replicas;
+
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use metadata::BrokerAdminState;
 use model::{BrokerId, Offset, PartitionIndex, TopicName};
+use parking_lot::Mutex;
 
 use crate::Broker;
 use crate::cluster::expected_in_sync;
 use crate::partitions::{LocalPartition, OpenTopic};
+pub use replicas::{ReplicaFailure, ReplicaFigures, TopicReplicas};
 
 /// One partition's traffic counters. Relaxed, since they order no other memory access.
 #[derive(Debug, Default)]
@@ -18,6 +22,8 @@ pub(crate) struct Traffic {
     produced_records: AtomicU64,
     fetched_bytes: AtomicU64,
     fetched_records: AtomicU64,
+    /// The counters at the last [`Traffic::take`].
+    taken: Mutex<TrafficCounts>,
 }
 
 impl Traffic {
@@ -29,6 +35,40 @@ impl Traffic {
     pub(crate) fn fetched(&self, records: u64, bytes: u64) {
         self.fetched_records.fetch_add(records, Ordering::Relaxed);
         self.fetched_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// The traffic since the previous call.
+    fn take(&self) -> TrafficCounts {
+        let since = |counter: &AtomicU64, taken: &mut u64| {
+            let total = counter.load(Ordering::Relaxed);
+            total.saturating_sub(std::mem::replace(taken, total))
+        };
+        let mut taken = self.taken.lock();
+        TrafficCounts {
+            produced_bytes: since(&self.produced_bytes, &mut taken.produced_bytes),
+            produced_records: since(&self.produced_records, &mut taken.produced_records),
+            fetched_bytes: since(&self.fetched_bytes, &mut taken.fetched_bytes),
+            fetched_records: since(&self.fetched_records, &mut taken.fetched_records),
+        }
+    }
+}
+
+/// The traffic of an interval, counted as in [`PartitionTotals`].
+#[allow(missing_docs)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TrafficCounts {
+    pub produced_bytes: u64,
+    pub produced_records: u64,
+    pub fetched_bytes: u64,
+    pub fetched_records: u64,
+}
+
+impl AddAssign for TrafficCounts {
+    fn add_assign(&mut self, other: Self) {
+        self.produced_bytes += other.produced_bytes;
+        self.produced_records += other.produced_records;
+        self.fetched_bytes += other.fetched_bytes;
+        self.fetched_records += other.fetched_records;
     }
 }
 

@@ -69,7 +69,7 @@ pub use arrival::{MessageReservation, RequestMemory, RequestMemoryPool};
 pub use broker::Broker;
 pub use cluster::{
     BrokerOverview, ClusterMember, ClusterOverview, DrainPreview, FaultyPartition, KafkaNode,
-    LeadershipMove, ReassignmentRequest, RebalanceSummary, ReplicaMove, ReplicaMoveState,
+    LeadershipMove, ReassignmentRequest, RebalanceSummary, ReplicaMove, ReplicaMoveState, TopicHealth, TopicOutline,
 };
 pub use cluster_gossip::{BrokerAddress, BrokerLoad, ClusterGossip, LeaderView, NoGossip};
 pub use error::{
@@ -80,7 +80,10 @@ pub use error::{
 pub use fetch::{
     FetchOutput, FetchParams, FetchPermit, FetchedPartition, PartitionFetch, PartitionReader,
 };
-pub use figures::{BrokerFigures, PartitionFigures, PartitionTotals};
+pub use figures::{
+    BrokerFigures, PartitionFigures, PartitionTotals, ReplicaFailure, ReplicaFigures,
+    TopicReplicas, TrafficCounts,
+};
 pub use groups::{
     COMMIT_METADATA_BYTES_MAX, ClassicHeartbeat, CommitOffsets, CommitPosition, CommittedOffset,
     Committer, CoordinatedGroups, DeleteOffsets, FetchOffsets, GroupDetails, GroupHeartbeat,

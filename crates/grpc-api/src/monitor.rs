@@ -26,6 +26,7 @@ use futures_util::future::join_all;
 use model::Clock;
 use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::monitor_server::Monitor;
+use tokio::task::JoinError;
 use tonic::Status;
 use tonic::transport::Channel;
 
@@ -115,6 +116,21 @@ impl MonitorService {
         self.clock.now().as_millis()
     }
 
+    /// Runs work that visits every partition, or may block, where it holds up no client.
+    async fn off_thread<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> T {
+        let this = self.shared();
+        let done = tokio::task::spawn_blocking(move || work(&this)).await;
+        match done.map_err(JoinError::try_into_panic) {
+            Ok(output) => output,
+            Err(Ok(panic)) => std::panic::resume_unwind(panic),
+            // The runtime is shutting down, and drops this task too.
+            Err(Err(_)) => std::future::pending().await,
+        }
+    }
+
     /// Calls the other reachable brokers concurrently. Returns their responses by id, and the sorted ids of those that
     /// are unreachable, failed or took too long.
     async fn ask_peers<T, F>(
@@ -125,8 +141,12 @@ impl MonitorService {
         F: Future<Output = Result<T, Status>>,
     {
         let (mut asked, mut calls, mut missing) = (Vec::new(), Vec::new(), Vec::new());
-        for (peer, is_reachable) in self.broker.other_brokers() {
-            let target = self.forward.broker(peer).filter(|_| is_reachable);
+        let here = self.broker.settings().identity.broker;
+        let mut others = self.broker.cluster_members();
+        others.retain(|member| member.id != here);
+        for member in others {
+            let peer = member.id;
+            let target = self.forward.broker(peer).filter(|_| member.is_reachable);
             match target.and_then(|target| self.forward.monitor(&target).ok()) {
                 Some(client) => {
                     asked.push(broker_id(peer));

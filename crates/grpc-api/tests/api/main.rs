@@ -6,6 +6,7 @@
 mod cluster;
 mod consume;
 mod exchanges;
+mod monitor;
 mod produce;
 mod produce_stream;
 mod queues;

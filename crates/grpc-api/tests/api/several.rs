@@ -5,6 +5,7 @@ mod full;
 #[path = "../../../broker/tests/broker/cluster/gossip.rs"]
 mod gossip;
 mod joining;
+mod monitor;
 #[allow(dead_code, reason = "it serves other tests, too")]
 #[path = "../../../replication/tests/groups/network.rs"]
 mod network;

@@ -1,0 +1,160 @@
+//! The sizes and traffic of the local replicas, topic by topic. Reads only memory, and wakes no hibernating group.
+
+use std::sync::Arc;
+
+use model::{Offset, PartitionIndex, Timestamp, TopicId, TopicName};
+
+use super::TrafficCounts;
+use crate::partitions::{LocalPartition, LocalReplicaState, OpenTopic};
+use crate::{Broker, Explain, PartitionError};
+
+/// A topic's replicas on this broker.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TopicReplicas {
+    pub id: TopicId,
+    pub name: TopicName,
+    /// Whether it holds the queues' logs.
+    pub is_internal: bool,
+    /// Sorted by partition, without those that are still being opened.
+    pub replicas: Vec<ReplicaFigures>,
+}
+
+/// One local replica. Its numbers are zero if it could not be opened.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplicaFigures {
+    pub partition: PartitionIndex,
+    /// Whether it leads and its offsets are certain.
+    pub serves: bool,
+    pub log_start: Offset,
+    /// The end of the readable records (exclusive).
+    pub high_watermark: Offset,
+    /// The bytes of its log.
+    pub bytes: u64,
+    /// The largest timestamp in the segments that have readable records.
+    pub last_record: Option<Timestamp>,
+    /// Why it has stopped or could not be opened.
+    pub stopped: Option<String>,
+}
+
+/// A local replica that has stopped or could not be opened.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplicaFailure {
+    pub topic: TopicName,
+    pub partition: PartitionIndex,
+    pub reason: String,
+}
+
+impl Broker {
+    /// The local replicas of one topic or of all, sorted by name.
+    pub fn local_replicas(&self, only: Option<&TopicName>) -> Vec<TopicReplicas> {
+        let of_topic = |open: Arc<OpenTopic>| {
+            let name = open.topic.name();
+            let replicas = states(&open).filter_map(|(index, state)| figures(name, index, &state));
+            TopicReplicas {
+                id: open.topic.id(),
+                name: name.clone(),
+                is_internal: self.is_queue_logs(&open.topic),
+                replicas: replicas.collect(),
+            }
+        };
+        self.local_topics(only).into_iter().map(of_topic).collect()
+    }
+
+    /// Sorted by topic and partition. Replicas in doubt are left out: the metadata lists those.
+    pub fn replica_failures(&self) -> Vec<ReplicaFailure> {
+        let mut failures = Vec::new();
+        for open in self.local_topics(None) {
+            let topic = open.topic.name();
+            failures.extend(states(&open).filter_map(|(partition, state)| {
+                let error = failure(&state)?;
+                let is_in_doubt = matches!(error, PartitionError::InDoubt { .. });
+                (!is_in_doubt).then(|| ReplicaFailure {
+                    topic: topic.clone(),
+                    partition,
+                    reason: error.explain(topic, partition),
+                })
+            }));
+        }
+        failures
+    }
+
+    /// The traffic of each local topic since the previous call, or since its replicas were opened. Two callers would
+    /// each see a part of it. The counters in [`Broker::figures`] are not affected.
+    pub fn take_traffic(&self) -> Vec<(TopicId, TrafficCounts)> {
+        let of_topic = |open: Arc<OpenTopic>| {
+            let mut counts = TrafficCounts::default();
+            for local in open.slots.iter().filter_map(|slot| slot.open()) {
+                counts += local.traffic.take();
+            }
+            (open.topic.id(), counts)
+        };
+        self.local_topics(None).into_iter().map(of_topic).collect()
+    }
+
+    /// The topics with a replica here, sorted by name. Deleted ones that are still being closed are left out.
+    fn local_topics(&self, only: Option<&TopicName>) -> Vec<Arc<OpenTopic>> {
+        let table = self.partitions.topics();
+        let local = |topic: &Arc<metadata::Topic>| {
+            let open = table.get(topic.name())?;
+            let is_local = open.slots.iter().any(|slot| slot.is_local());
+            (is_local && open.topic.id() == topic.id()).then(|| Arc::clone(open))
+        };
+        self.state(|state| match only {
+            Some(name) => Vec::from_iter(state.topic_named(name).and_then(local)),
+            None => state.topics().filter_map(local).collect(),
+        })
+    }
+}
+
+fn states(open: &OpenTopic) -> impl Iterator<Item = (PartitionIndex, LocalReplicaState)> {
+    let slots = (0..).zip(&open.slots);
+    slots.filter_map(|(index, slot)| Some((PartitionIndex::new(index), slot.local()?)))
+}
+
+fn failure(state: &LocalReplicaState) -> Option<PartitionError> {
+    match state {
+        LocalReplicaState::Opening => None,
+        LocalReplicaState::Open(local) => Some(local.stopped(&local.group.stopped()?)),
+        LocalReplicaState::Failed { error, .. } => Some(error.clone()),
+    }
+}
+
+fn figures(
+    topic: &TopicName,
+    partition: PartitionIndex,
+    state: &LocalReplicaState,
+) -> Option<ReplicaFigures> {
+    let closed = ReplicaFigures {
+        partition,
+        serves: false,
+        log_start: Offset::ZERO,
+        high_watermark: Offset::ZERO,
+        bytes: 0,
+        last_record: None,
+        stopped: failure(state).map(|error| error.explain(topic, partition)),
+    };
+    match state {
+        LocalReplicaState::Opening => None,
+        LocalReplicaState::Open(local) => Some(with_log(closed, local)),
+        LocalReplicaState::Failed { .. } => Some(closed),
+    }
+}
+
+fn with_log(closed: ReplicaFigures, local: &LocalPartition) -> ReplicaFigures {
+    let status = local.group.status();
+    let segments = local.group.log().segments();
+    let readable = segments.iter().filter(|segment| {
+        segment.base_offset.max(status.log_start) < segment.end_offset.min(status.high_watermark)
+    });
+    ReplicaFigures {
+        serves: status.serves,
+        log_start: status.log_start,
+        high_watermark: status.high_watermark,
+        bytes: segments.iter().map(|segment| segment.bytes).sum(),
+        last_record: readable.filter_map(|segment| segment.max_timestamp).max(),
+        ..closed
+    }
+}
