@@ -5,4 +5,5 @@ pub(crate) mod chart;
 pub(crate) mod finding;
 pub(crate) mod frame;
 pub(crate) mod list;
+pub(crate) mod preview;
 pub(crate) mod text;

@@ -1,0 +1,226 @@
+//! Queues, exchanges and dead letters. Each page shows one vhost, which its address names in `vhost`.
+
+mod amqp;
+mod bindings;
+pub(crate) mod create;
+pub(crate) mod dead_letters;
+pub(crate) mod delete;
+pub(crate) mod detail;
+pub(crate) mod exchange;
+pub(crate) mod exchanges;
+mod letters;
+pub(crate) mod list;
+pub(crate) mod purge;
+pub(crate) mod redrive;
+pub(crate) mod send;
+mod settings;
+
+use maud::{Markup, html};
+use readable::{span, visible};
+use rpc::v1::{self, Operation};
+
+use crate::address::PageAddress;
+use crate::links::{self, DEFAULT_VHOST};
+use crate::parts::frame::{ViewTab, tabs};
+use crate::parts::preview::{PreviewFrame, command_with, text_field};
+use crate::reply::{ConsoleArea, PageError};
+use crate::visit::{Visit, on_cluster, on_group, on_topic};
+
+/// With more vhosts, the name is typed instead of chosen.
+const VHOST_CHOICES_MAX: usize = 100;
+
+/// The topic name that stands for a queue or exchange in rules. `kind` is `queue` or `exchange`.
+pub(super) fn resource_name(vhost: &str, kind: &str, name: &str) -> String {
+    if vhost.is_empty() || vhost == DEFAULT_VHOST {
+        return format!("/{kind}s/{name}");
+    }
+    let vhost = vhost.replace('%', "%25").replace('/', "%2F");
+    format!("/vhosts/{vhost}/{kind}s/{name}")
+}
+
+fn vhost(visit: &Visit) -> &str {
+    visit.query().get("vhost").unwrap_or(DEFAULT_VHOST)
+}
+
+/// A queue, and what the visitor may do with it.
+struct ShownQueue {
+    info: v1::QueueInfo,
+    counts: v1::MessageCounts,
+    partitions: Vec<v1::QueuePartition>,
+    /// Covers purging, and everything about dead letters.
+    may_read: bool,
+    may_write: bool,
+    may_delete: bool,
+}
+
+impl ShownQueue {
+    /// Describes the queue that a parameter of the address names.
+    async fn load(visit: &Visit, parameter: &str) -> Result<Self, PageError> {
+        let request = v1::DescribeQueueRequest {
+            vhost: vhost(visit).to_owned(),
+            queue: visit.query().required(parameter)?.to_owned(),
+        };
+        let described = visit.api.queue().describe_queue(request).await?;
+        let described = described.into_inner();
+        let mut info = described.queue.unwrap_or_default();
+        let own = resource_name(&info.vhost, "queue", &info.name);
+        let topic = match info.topic.as_str() {
+            "" => own.as_str(),
+            topic => topic,
+        };
+        let queries = [
+            on_topic(Operation::Read, &own),
+            on_topic(Operation::Read, topic),
+            on_group(Operation::Read, &info.share_group),
+            on_topic(Operation::Write, &own),
+            on_topic(Operation::Write, topic),
+            on_topic(Operation::Delete, &own),
+        ];
+        let [read, read_topic, read_group, write, write_topic, may_delete] =
+            visit.may(queries).await;
+        Ok(Self {
+            counts: info.counts.take().unwrap_or_default(),
+            partitions: described.partitions,
+            may_read: read && read_topic && (read_group || info.share_group.is_empty()),
+            may_write: write && write_topic,
+            may_delete,
+            info,
+        })
+    }
+
+    fn is_stream(&self) -> bool {
+        self.info.kind == "stream"
+    }
+
+    fn address(&self) -> PageAddress {
+        links::queue(&self.info.vhost, &self.info.name)
+    }
+
+    /// `queue/send`, `queue/purge` or `queue/delete`.
+    fn action(&self, path: &str) -> PageAddress {
+        links::in_vhost(path, &self.info.vhost).with("name", &self.info.name)
+    }
+
+    fn trail(&self) -> Vec<(PageAddress, &str)> {
+        vec![
+            (links::in_vhost("queues", &self.info.vhost), "Queues"),
+            (self.address(), self.info.name.as_str()),
+        ]
+    }
+
+    fn preview<'a>(&'a self, title: &'a str, error: Option<PageError>) -> PreviewFrame<'a> {
+        PreviewFrame {
+            area: ConsoleArea::Queues,
+            trail: self.trail(),
+            title,
+            error,
+        }
+    }
+}
+
+/// `dead-letters`, `dead-letters/redrive` or `dead-letters/delete` of a queue.
+fn letters_address(path: &str, queue: &v1::QueueInfo) -> PageAddress {
+    links::in_vhost(path, &queue.vhost).with("queue", &queue.name)
+}
+
+/// A page of the queues whose names start with `prefix`.
+async fn queue_page(
+    visit: &Visit,
+    prefix: &str,
+    page_size: i32,
+    page_token: &str,
+) -> Result<v1::ListQueuesResponse, PageError> {
+    let request = v1::ListQueuesRequest {
+        vhost: vhost(visit).to_owned(),
+        prefix: prefix.to_owned(),
+        page_size,
+        page_token: page_token.to_owned(),
+    };
+    let listed = visit.api.queue().list_queues(request).await?;
+    Ok(listed.into_inner())
+}
+
+/// `strand queue VERB …` in the page's vhost.
+fn queue_command(visit: &Visit, verb: &str, mut options: Vec<String>, operands: &[&str]) -> String {
+    if vhost(visit) != DEFAULT_VHOST {
+        options.push(format!("--vhost={}", vhost(visit)));
+    }
+    command_with(&["queue", verb], &options, operands)
+}
+
+/// The area's tabs and the form below them, with the vhost unless there is only one.
+async fn navigation(visit: &Visit, current: &str, is_searchable: bool) -> Markup {
+    let views = [
+        ("queues", "Queues"),
+        ("exchanges", "Exchanges"),
+        ("dead-letters", "Dead letters"),
+    ];
+    let views = views.map(|(path, label)| ViewTab {
+        label,
+        address: links::in_vhost(path, vhost(visit)),
+        count: None,
+        is_current: path == current,
+    });
+    let chooser = vhost_chooser(visit).await;
+    html! {
+        (tabs("views", "Queues", views))
+        @if is_searchable || chooser.is_some() {
+            form.filters action=(visit.address.path()) {
+                @if let Some(chooser) = &chooser { (chooser) }
+                @if is_searchable {
+                    label.grow {
+                        "Name starts with"
+                        input name="find" type="search" value=(visit.query().text("find"));
+                    }
+                }
+                button { "Show" }
+            }
+        }
+    }
+}
+
+async fn vhost_chooser(visit: &Visit) -> Option<Markup> {
+    // Asking first keeps a page that refreshes out of the audit log.
+    let [may_list] = visit.may([on_cluster(Operation::Describe)]).await;
+    let mut names = Vec::new();
+    if may_list {
+        let mut exchanges = visit.api.exchange();
+        if let Ok(listed) = exchanges.list_vhosts(v1::ListVhostsRequest {}).await {
+            names = listed.into_inner().vhosts;
+        }
+    }
+    match names.len() {
+        1 => None,
+        2..=VHOST_CHOICES_MAX => Some(html! {
+            label {
+                "Vhost"
+                select.short name="vhost" {
+                    @for one in &names {
+                        option value=(one) selected[one.as_str() == vhost(visit)] { (visible(one)) }
+                    }
+                }
+            }
+        }),
+        _ => Some(text_field(visit.query(), "vhost", "Vhost", DEFAULT_VHOST)),
+    }
+}
+
+/// A field such as `30s`, in milliseconds.
+fn parse_millis(field: &str, text: &str) -> Result<Option<i64>, PageError> {
+    if text.trim().is_empty() {
+        return Ok(None);
+    }
+    match model::vocabulary::duration(text, None) {
+        Ok(duration) => Ok(Some(readable::millis_of(duration))),
+        Err(error) => Err(PageError::invalid(format!(
+            "`{text}` is not a valid {field}: {error}"
+        ))),
+    }
+}
+
+fn millis_span(millis: i64) -> String {
+    match millis {
+        1..100 => format!("{millis} ms"),
+        _ => span(millis as f64 / 1_000.0),
+    }
+}

@@ -1,0 +1,83 @@
+//! `/queue/delete`. A queue that was previewed as empty or unused is deleted only if it still is.
+
+use futures_util::TryFutureExt;
+use maud::html;
+use readable::{count, counted};
+use rpc::v1;
+
+use super::{ShownQueue, queue_command, vhost};
+use crate::address::hidden;
+use crate::links;
+use crate::parts::action::{ActionButton, check_typed, unless_allowed};
+use crate::parts::text::{name, name_link};
+use crate::reply::{PageError, PageReply, PageResult};
+use crate::visit::Visit;
+
+pub(crate) async fn show(visit: &Visit) -> PageResult {
+    page(visit, None).await
+}
+
+pub(crate) async fn act(visit: &Visit) -> PageResult {
+    delete(visit)
+        .or_else(|error| page(visit, Some(error)))
+        .await
+}
+
+async fn delete(visit: &Visit) -> PageResult {
+    let queue = visit.query().required("name")?;
+    check_typed(visit, queue)?;
+    let request = v1::DeleteQueueRequest {
+        vhost: vhost(visit).to_owned(),
+        queue: queue.to_owned(),
+        if_unused: visit.form.get("if-unused").is_some(),
+        if_empty: visit.form.get("if-empty").is_some(),
+    };
+    visit.api.queue().delete_queue(request).await?;
+    let notice = format!("The queue `{queue}` is deleted.");
+    Ok(PageReply::done(
+        links::in_vhost("queues", vhost(visit)),
+        notice,
+    ))
+}
+
+async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+    let queue = ShownQueue::load(visit, "name").await?;
+    let (info, counts) = (&queue.info, &queue.counts);
+    let owns_topic = queue.is_stream() && !info.arguments.contains_key("x-strandline-topic");
+    let topic = name_link(links::topic(&info.topic), &info.topic);
+    let button = ActionButton {
+        label: &format!("Delete {}", info.name),
+        fields: html! {
+            @if !queue.is_stream() {
+                @if counts.consumers == 0 { (hidden("if-unused", "yes")) }
+                @if counts.ready + counts.delayed == 0 { (hidden("if-empty", "yes")) }
+            }
+        },
+        typed_name: Some(info.name.as_str()),
+        obstacle: unless_allowed(queue.may_delete),
+        command: queue_command(visit, "delete", Vec::new(), &[info.name.as_str()]),
+    };
+    queue.preview("Delete the queue", error).around(html! {
+        div.panel.fields {
+            p { "This deletes the queue and its bindings for good." }
+            ul.bullets {
+                @if !queue.is_stream() {
+                    li {
+                        "It has " (count(counts.ready)) " ready, " (count(counts.delayed)) " delayed and "
+                        (counted(counts.held, "held message")) ", and " (counted(counts.dead, "dead letter")) "."
+                    }
+                }
+                @if counts.consumers > 0 { li.warn { "It is in use by " (counted(counts.consumers, "consumer")) "." } }
+                @if owns_topic {
+                    li.warn { "The topic " (topic) " is deleted too, with " (counted(counts.ready, "record")) "." }
+                } @else if !info.topic.is_empty() {
+                    li { "The topic " (topic) " stays, with its records." }
+                }
+                @if !info.share_group.is_empty() {
+                    li.warn { "The share group " (name(&info.share_group)) " loses its progress in this topic." }
+                }
+            }
+            (button.render(visit))
+        }
+    })
+}

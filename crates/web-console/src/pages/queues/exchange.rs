@@ -1,0 +1,205 @@
+//! `/exchange`: one exchange, its bindings, and where a message would go.
+
+use std::collections::BTreeSet;
+
+use maud::{Markup, html};
+use readable::counted;
+use rpc::v1;
+
+use super::amqp::{parse_value, table_text};
+use super::bindings::{binding_list, destination_link, exchange_link, exchange_title};
+use super::exchanges::flags;
+use super::{millis_span, vhost};
+use crate::links;
+use crate::parts::finding::{Tone, refusal, remark};
+use crate::parts::frame::{PageHeading, ViewTab, fact, section, tabs};
+use crate::parts::list::{PAGE_SIZE, chosen, table};
+use crate::parts::preview::{lines_field, text_field};
+use crate::parts::text::name;
+use crate::records::parse_headers;
+use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
+use crate::visit::Visit;
+
+pub(crate) async fn show(visit: &Visit) -> PageResult {
+    let Some(exchange) = visit.query().present("name") else {
+        return Err(PageError::invalid("the request lacks `name`"));
+    };
+    let request = v1::DescribeExchangeRequest {
+        vhost: vhost(visit).to_owned(),
+        exchange: exchange.to_owned(),
+    };
+    let mut client = visit.api.exchange();
+    let (described, bindings, route) = tokio::join!(
+        client.describe_exchange(request),
+        bindings(visit, exchange),
+        route(visit, exchange),
+    );
+    let info = described?.into_inner().exchange.unwrap_or_default();
+    let (title, query) = (exchange_title(exchange), visit.query());
+    let heading = PageHeading {
+        trail: vec![(links::in_vhost("exchanges", vhost(visit)), "Exchanges")],
+        title,
+        summary: html! { (routing(&info)) @if info.internal { " Only other exchanges may route to it." } },
+        ..PageHeading::default()
+    };
+    let test = html! {
+        div.aside {
+            form.panel.fields action=(visit.address.path()) {
+                (query.hidden_except(&["key", "headers"]))
+                (text_field(query, "key", "Routing key", ""))
+                (lines_field(query, "headers", "Headers, one a line as name: value", 2))
+                p.quiet { "3 is a number, true a boolean, and \"3\" text." }
+                p.confirm { button { "Show the route" } }
+            }
+            div.stack {
+                @match &route {
+                    Ok(route) => { (route) }
+                    Err(error) => { (refusal("The route is not known.", error)) }
+                }
+            }
+        }
+    };
+    let content = html! {
+        (heading.render())
+        dl.facts {
+            (fact("Type", html! { (info.r#type) }, ""))
+            (fact("Flags", html! { (flags(&info)) }, ""))
+            (fact("Vhost", name(vhost(visit)), ""))
+        }
+        @if !info.arguments.is_empty() {
+            dl.about { dt { "Arguments" } dd.mono { (name(&table_text(&info.arguments, 2_000))) } }
+        }
+        (section("route", "Where would this go?", html! { p { "Nothing is published." } }, test))
+        (bindings?)
+    };
+    let page = ConsolePage::new(ConsoleArea::Queues, title, content);
+    Ok(page.refused(route.as_ref().err()).into())
+}
+
+fn routing(exchange: &v1::ExchangeInfo) -> &'static str {
+    match exchange.r#type.as_str() {
+        _ if exchange.name.is_empty() => {
+            "Routes a message to the queue that its routing key names. It has no bindings."
+        }
+        "direct" => "Routes a message by the bindings whose key equals its routing key.",
+        "fanout" => "Routes every message by all bindings.",
+        "topic" => {
+            "Routes a message by the bindings whose pattern matches its routing key: * is one word, # any number."
+        }
+        "headers" => "Routes a message by the bindings whose arguments match its headers.",
+        "x-jms-topic" => "Routes a message by the bindings whose JMS selector matches it.",
+        "x-delayed-message" => "Routes a message after the delay in its header x-delay.",
+        _ => "Routes a message by its bindings.",
+    }
+}
+
+async fn bindings(visit: &Visit, exchange: &str) -> Result<Markup, PageError> {
+    if exchange.is_empty() {
+        return Ok(html! {});
+    }
+    let (current, is_from) = chosen(visit, "show", &[("from", true), ("to", false)])?;
+    let list = if is_from {
+        binding_list(visit, Some(exchange), None, "No binding starts here.").await
+    } else {
+        let here = v1::Destination {
+            name: exchange.to_owned(),
+            is_exchange: true,
+        };
+        binding_list(visit, None, Some(here), "No binding leads here.").await
+    };
+    let views =
+        [("from", "Bindings from it"), ("to", "Bindings to it")].map(|(word, label)| ViewTab {
+            label,
+            address: visit.here().without(&["after"]).with("show", word),
+            count: None,
+            is_current: word == current,
+        });
+    Ok(html! { (tabs("views", "Bindings", views)) div { (list) } })
+}
+
+/// The result of the test, if the address asks for one.
+async fn route(visit: &Visit, exchange: &str) -> Result<Markup, PageError> {
+    let Some(key) = visit.query().present("key") else {
+        return Ok(html! {});
+    };
+    let mut properties = v1::AmqpProperties::default();
+    for header in parse_headers(&visit.query().text("headers").replace("\r\n", "\n"))? {
+        let value = parse_value(&String::from_utf8_lossy(header.value()));
+        properties
+            .headers
+            .insert(String::from_utf8_lossy(&header.key).into_owned(), value);
+    }
+    let request = v1::ExplainRouteRequest {
+        vhost: vhost(visit).to_owned(),
+        exchange: exchange.to_owned(),
+        routing_key: key.to_owned(),
+        properties: Some(properties),
+    };
+    let hops = visit
+        .api
+        .exchange()
+        .explain_route(request)
+        .await?
+        .into_inner()
+        .hops;
+    Ok(html! {
+        (verdict(&hops, visit.is_cluster_closed))
+        @if !hops.is_empty() { (hop_table(vhost(visit), &hops)) }
+    })
+}
+
+fn verdict(hops: &[v1::RouteHop], is_closed: bool) -> Markup {
+    let reached = hops.iter().filter_map(|hop| hop.destination.as_ref());
+    let queues: BTreeSet<_> = reached
+        .filter(|to| !to.is_exchange)
+        .map(|to| &to.name)
+        .collect();
+    let unseen = if is_closed {
+        "Steps that you may not see are left out."
+    } else {
+        ""
+    };
+    match queues.len() {
+        0 if is_closed => remark(
+            Tone::Warning,
+            "It would reach no queue that you may see.",
+            "",
+        ),
+        0 => remark(
+            Tone::Warning,
+            "It would be dropped.",
+            "No matching binding leads to a queue.",
+        ),
+        queues => remark(
+            Tone::Good,
+            &format!("It would reach {}.", counted(queues as i64, "queue")),
+            unseen,
+        ),
+    }
+}
+
+fn hop_table(vhost: &str, hops: &[v1::RouteHop]) -> Markup {
+    let columns = html! { th scope="col" { "Exchange" } th scope="col" { "To" } th.late scope="col" { "By" } };
+    let rows = html! {
+        @for hop in hops.iter().take(PAGE_SIZE as usize) {
+            tr data-row {
+                th.wrap scope="row" { (exchange_link(vhost, &hop.exchange)) }
+                td.wrap {
+                    (destination_link(vhost, hop.destination.as_ref()))
+                    @if let Some(delay) = hop.delay_ms { span.note { "after " (millis_span(delay)) } }
+                }
+                td.wrap.late {
+                    @if hop.is_alternate { "no binding: the alternate exchange" }
+                    @else if hop.key.is_empty() { "a binding without a key" }
+                    @else { code { (name(&hop.key)) } }
+                }
+            }
+        }
+    };
+    html! {
+        (table("Route", columns, rows))
+        @if hops.len() > PAGE_SIZE as usize {
+            p.quiet { "The first " (PAGE_SIZE) " of " (counted(hops.len() as i64, "step")) "." }
+        }
+    }
+}
