@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use readable::count;
 use rpc::v1::offset_query::Position;
 use rpc::{Reason, v1};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use tonic::Code;
 
 use super::merge::{PageMerge, ScannedRange, ScannedRecord};
@@ -19,6 +19,7 @@ use crate::reply::PageError;
 
 const PAGE_BYTES_MAX: usize = 64 << 20;
 const PAGE_TIME_MAX: Duration = Duration::from_secs(2);
+const LOOKUP_TIME_MAX: Duration = Duration::from_secs(2);
 /// The partitions that a page reads at a time.
 const READS_MAX: usize = 4;
 const FETCH_BYTES_MIN: usize = 4 << 10;
@@ -234,6 +235,40 @@ pub(crate) async fn record_at(
 
 /// One position in each partition. An entry is `None` if no record matches.
 pub(crate) async fn list_offsets(
+    api: &VisitorApi,
+    topic: &str,
+    partitions: Range<i32>,
+    position: Position,
+) -> Result<Vec<Result<Option<i64>, PageError>>, PageError> {
+    let together = list_in_one_call(api, topic, partitions.clone(), position);
+    if let Ok(offsets) = timeout(LOOKUP_TIME_MAX, together).await {
+        return offsets;
+    }
+    // One leader that does not answer holds up the whole call.
+    let mut calls = Vec::new();
+    for partition in partitions {
+        calls.push(list_alone(api, topic, partition, position));
+    }
+    Ok(join_all(calls).await)
+}
+
+async fn list_alone(
+    api: &VisitorApi,
+    topic: &str,
+    partition: i32,
+    position: Position,
+) -> Result<Option<i64>, PageError> {
+    let call = list_in_one_call(api, topic, partition..partition.saturating_add(1), position);
+    let Ok(offsets) = timeout(LOOKUP_TIME_MAX, call).await else {
+        return Err(PageError::new(
+            Code::Unavailable,
+            "no leader answered in time",
+        ));
+    };
+    offsets?.pop().ok_or_else(no_result)?
+}
+
+async fn list_in_one_call(
     api: &VisitorApi,
     topic: &str,
     partitions: Range<i32>,
