@@ -70,3 +70,28 @@ pub(crate) fn command(arguments: &[&str]) -> String {
 pub(crate) fn copy_button(label: &str, text: &str) -> Markup {
     html! { button.scripted type="button" data-copy=(text) { (label) } }
 }
+
+/// Fails unless the hidden field `pinned` still describes the cluster.
+pub(crate) fn check_pinned(visit: &Visit, current: &str, what: &str) -> Result<(), PageError> {
+    match visit.form.text("pinned") == current {
+        true => Ok(()),
+        false => Err(PageError::outdated(format!(
+            "{what} has changed since the preview; check the new preview below"
+        ))),
+    }
+}
+
+/// Why a button failed, if it did. A call that timed out may still take effect, so it does not get the `headline`.
+pub(crate) fn action_failure(headline: &str, error: Option<&PageError>) -> Markup {
+    use tonic::Code::{Cancelled, DeadlineExceeded, Unavailable};
+    let Some(error) = error else {
+        return html! {};
+    };
+    let headline = match error.code {
+        Cancelled | DeadlineExceeded | Unavailable => {
+            "The change was not confirmed, but may still take effect."
+        }
+        _ => headline,
+    };
+    super::finding::refusal(headline, error)
+}

@@ -121,3 +121,28 @@ pub(crate) fn pager(visit: &Visit, text: &str, next_page_token: &str) -> Markup 
 fn first_page(visit: &Visit) -> PageAddress {
     visit.here().without(&["after"])
 }
+
+/// The page of a list that the API returns whole, and the line below it. `after` counts the rows before the page.
+pub(crate) fn page_of<'a, T>(visit: &Visit, all: &'a [T]) -> Result<(&'a [T], Markup), PageError> {
+    let skipped: usize = visit.query().number("after")?.unwrap_or(0);
+    let rest = all.get(skipped..).unwrap_or_default();
+    let rows = rest.get(..PAGE_SIZE as usize).unwrap_or(rest);
+    if skipped == 0 && rows.len() == all.len() {
+        return Ok((rows, html! {}));
+    }
+    let skipped = skipped.min(all.len());
+    let next = (rows.len() < rest.len()).then(|| (skipped + rows.len()).to_string());
+    let place = v1::PagePosition {
+        total: all.len() as i64,
+        skipped: skipped as i64,
+        next_page_token: next.unwrap_or_default(),
+    };
+    Ok((rows, position(visit, &place, rows.len())))
+}
+
+/// The line below a list that is cut, if it is.
+pub(crate) fn cut_note(shown: usize, total: i64) -> Markup {
+    html! {
+        @if (shown as i64) < total { p.foot { "The first " (count(shown as i64)) " of " (count(total)) "." } }
+    }
+}

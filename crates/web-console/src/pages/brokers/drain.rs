@@ -1,0 +1,202 @@
+//! `/drain`: the leaderships that would move, and after the button how far the drain is.
+
+use maud::{Markup, html};
+use readable::{count, counted, listed};
+use rpc::v1::{self, BrokerState, Operation};
+
+use super::stopping::{FragileTopics, is_small, lasting_risks};
+use super::{action_heading, broker_state, moves, named_broker};
+use crate::links;
+use crate::parts::action::{ActionButton, action_failure, command, unless_allowed};
+use crate::parts::finding::{Tone, finding, remark};
+use crate::parts::frame::{fact, section};
+use crate::parts::text::{name_link, sentence};
+use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
+use crate::visit::{Visit, on_cluster};
+
+const SUMMARY: &str = "A drain moves all leaderships off a broker, so that stopping it interrupts no client. \
+    Its replicas stay. The drain ends when the broker restarts.";
+
+pub(crate) async fn show(visit: &Visit) -> PageResult {
+    page(visit, None).await
+}
+
+pub(crate) async fn act(visit: &Visit) -> PageResult {
+    let broker: i32 = visit.query().required_number("broker")?;
+    let drained = visit.api.cluster().drain(v1::DrainRequest { broker }).await;
+    match drained {
+        Ok(_) => Ok(PageReply::done(
+            links::broker_action("drain", broker),
+            format!("Started to drain broker {broker}."),
+        )),
+        Err(status) => page(visit, Some(status.into())).await,
+    }
+}
+
+async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
+    let (broker, brokers) = named_broker(visit).await?;
+    let id = broker.id;
+    if matches!(
+        broker.state(),
+        BrokerState::Decommissioning | BrokerState::Decommissioned
+    ) && failure.is_none()
+    {
+        return Ok(PageReply::redirect(links::broker_action(
+            "decommission",
+            id,
+        )));
+    }
+    let mut monitor = visit.api.monitor();
+    let (plan, fragile, [may_alter]) = tokio::join!(
+        monitor.preview_drain(v1::PreviewDrainRequest { broker: id }),
+        FragileTopics::find(visit, Some(id)),
+        visit.may([on_cluster(Operation::Alter)]),
+    );
+    let plan = plan
+        .map(tonic::Response::into_inner)
+        .map_err(PageError::from);
+    let risks = lasting_risks(&broker, is_small(&brokers), &fragile);
+    let is_preview = broker.state() == BrokerState::Active;
+    let title = format!("Drain broker {id}");
+    let button = ActionButton {
+        label: &title,
+        obstacle: unless_allowed(may_alter),
+        command: command(&["cluster", "drain", &id.to_string(), "--wait"]),
+        ..ActionButton::default()
+    };
+    let content = html! {
+        (action_heading(&title, SUMMARY))
+        (action_failure("The broker was not drained.", failure.as_ref()))
+        div #drain .stack {
+            div.findings {
+                @if !is_preview { (status(&broker, !risks.0.is_empty())) }
+                (needed(&broker, plan.as_ref().ok()))
+                (risks)
+            }
+            dl.facts {
+                (fact("State", broker_state(&broker), ""))
+                (fact("Leaders", html! { (count(broker.leaders)) }, ""))
+                (fact("Replicas", html! { (count(broker.replicas)) }, ""))
+            }
+            @if is_preview {
+                (preview(&plan))
+                (button.render(visit))
+            } @else if may_alter && broker.state() == BrokerState::Drained {
+                p { a.button href=(links::broker_action("undrain", id)) { "Undrain" } }
+            }
+        }
+    };
+    let page = ConsolePage::new(ConsoleArea::Brokers, title, content).refused(failure.as_ref());
+    Ok(PageReply::from(if is_preview {
+        page
+    } else {
+        page.refreshing()
+    }))
+}
+
+fn preview(plan: &Result<v1::PreviewDrainResponse, PageError>) -> Markup {
+    let plan = match plan {
+        Ok(plan) => plan,
+        Err(error) => {
+            return finding(
+                Tone::Neutral,
+                html! { "The moves cannot be previewed." },
+                sentence(&error.message),
+                html! {},
+            );
+        }
+    };
+    let beside = html! {
+        p {
+            (counted(plan.moving, "leadership")) " would move."
+            @if plan.staying > 0 { " " (count(plan.staying)) " would stay, because no other replica can lead now." }
+        }
+    };
+    let table =
+        html! { @if plan.moving > 0 { (moves::leader_moves(&plan.leader_moves, plan.moving)) } };
+    section("preview", "Preview", beside, table)
+}
+
+/// How far the drain is. Leaderships that no other broker can take are not waited for.
+fn status(broker: &v1::BrokerInfo, has_risks: bool) -> Markup {
+    let (id, left) = (broker.id, broker.leaders - broker.leads_alone);
+    let (tone, headline, detail) = if broker.state() == BrokerState::Unreachable {
+        (
+            Tone::Neutral,
+            format!("Broker {id} is unreachable."),
+            "A drain ends when the broker starts again.",
+        )
+    } else if left > 0 {
+        let headline = format!("Broker {id} still leads {}.", counted(left, "partition"));
+        (
+            Tone::Neutral,
+            headline,
+            "Each leadership moves once another replica is in sync and not drained.",
+        )
+    } else if broker.needed_by > 0 {
+        (
+            Tone::Warning,
+            format!("Do not stop broker {id} yet."),
+            "Its leaderships have moved, but quorums still need it.",
+        )
+    } else if has_risks {
+        let headline =
+            format!("Broker {id} is drained and may be stopped, with the exceptions below.");
+        (Tone::Warning, headline, "Waiting does not change them.")
+    } else {
+        let headline = format!("Broker {id} is drained and may be stopped.");
+        (
+            Tone::Good,
+            headline,
+            "It leads nothing, and no quorum needs it.",
+        )
+    };
+    remark(tone, &headline, detail)
+}
+
+/// Names the partitions that would lose their quorum.
+fn needed(broker: &v1::BrokerInfo, plan: Option<&v1::PreviewDrainResponse>) -> Markup {
+    if broker.needed_by == 0 {
+        return html! {};
+    }
+    let topics = plan.map_or(&[][..], |plan| &plan.needed_by);
+    let named: usize = topics.iter().map(|topic| topic.partitions.len()).sum();
+    let others = broker.needed_by - named as i64;
+    let headline =
+        html! { (counted(broker.needed_by, "partition")) " would have no quorum without it." };
+    let detail = html! {
+        "Other replicas are down or out of sync; wait until they have caught up."
+        @for topic in topics {
+            " " (name_link(links::topic_part(&topic.topic, "partitions"), &topic.topic))
+            ": " (listed(&topic.partitions, topic.partitions.len() as i64, 100)) "."
+        }
+        @if others > 0 { " Not named here: " (count(others)) ". The cluster's metadata counts as one partition." }
+    };
+    finding(Tone::Warning, headline, detail, html! {})
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broker_may_be_stopped_only_when_it_neither_leads_nor_is_needed() {
+        let may_be_stopped = |state: BrokerState, leaders, leads_alone, needed_by| {
+            let broker = v1::BrokerInfo {
+                state: state.into(),
+                leaders,
+                leads_alone,
+                needed_by,
+                ..v1::BrokerInfo::default()
+            };
+            status(&broker, leads_alone > 0)
+                .into_string()
+                .contains("may be stopped")
+        };
+        assert!(may_be_stopped(BrokerState::Drained, 0, 0, 0));
+        assert!(may_be_stopped(BrokerState::Drained, 2, 2, 0));
+        assert!(!may_be_stopped(BrokerState::Drained, 3, 2, 0));
+        assert!(!may_be_stopped(BrokerState::Drained, 0, 0, 1));
+        assert!(!may_be_stopped(BrokerState::Unreachable, 0, 0, 0));
+    }
+}

@@ -1,0 +1,172 @@
+//! `/brokers`: state, disk and traffic of each broker, whether it is safe to stop, and the moves in progress.
+
+use maud::{Markup, html};
+use readable::{byte_rate, count, counted, span};
+use rpc::v1::{self, BrokerState, HealthFindingKind, Operation};
+
+use super::stopping::{FragileTopics, is_small, verdict};
+use super::{all_brokers, broker_state, disk_bar, moves};
+use crate::links;
+use crate::pages::overview::health_finding;
+use crate::parts::finding::{Tone, finding, gaps};
+use crate::parts::frame::PageHeading;
+use crate::parts::list::{page_of, table};
+use crate::parts::text::{known, name, sentence};
+use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
+use crate::visit::{Visit, on_cluster};
+
+/// The overview lists the other findings.
+const FINDINGS_MAX: usize = 5;
+
+pub(crate) async fn show(visit: &Visit) -> PageResult {
+    let mut monitor = visit.api.monitor();
+    let (cluster, findings, moving, fragile, [may_alter]) = tokio::join!(
+        monitor.get_cluster_summary(v1::GetClusterSummaryRequest::default()),
+        broker_findings(visit),
+        moves::current(visit, None),
+        FragileTopics::find(visit, None),
+        visit.may([on_cluster(Operation::Alter)]),
+    );
+    let cluster = cluster
+        .map(tonic::Response::into_inner)
+        .map_err(PageError::from);
+    // Every user may list the brokers, without their disks and rates.
+    let brokers = match &cluster {
+        Ok(cluster) => cluster
+            .brokers
+            .iter()
+            .filter_map(|one| one.info.clone())
+            .collect(),
+        Err(_) => all_brokers(visit).await?,
+    };
+    let figures = cluster.as_ref().map_or(&[][..], |cluster| &cluster.brokers);
+    let coverage = cluster
+        .as_ref()
+        .ok()
+        .and_then(|cluster| cluster.coverage.as_ref());
+    let (shown, foot) = page_of(visit, &brokers)?;
+    let rows = html! {
+        @for broker in shown {
+            (row(broker, figures, verdict(broker, is_small(&brokers), &fragile), may_alter, visit.now))
+        }
+    };
+    let heading = PageHeading {
+        title: "Brokers",
+        summary: html! {
+            (counted(brokers.len() as i64, "broker")) ". A broker is safe to stop if every partition keeps its quorum "
+            "without it. Stop one at a time, and drain it first."
+        },
+        actions: html! { @if may_alter { a.button href=(links::page("rebalance")) { "Rebalance" } } },
+        ..PageHeading::default()
+    };
+    let content = html! {
+        (heading.render())
+        div #trouble .findings {
+            (findings)
+            @if let Err(error) = &cluster {
+                (finding(Tone::Neutral, html! { "Disks and rates are missing." }, sentence(&error.message), html! {}))
+            }
+        }
+        (gaps(coverage))
+        div #list { (table("Brokers", columns(), rows)) (foot) }
+        (moves::in_progress(&moving))
+    };
+    let page = ConsolePage::new(ConsoleArea::Brokers, "Brokers", content);
+    Ok(page.sampled(coverage).refreshing().into())
+}
+
+async fn broker_findings(visit: &Visit) -> Markup {
+    let found = visit
+        .api
+        .monitor()
+        .list_findings(v1::ListFindingsRequest {})
+        .await;
+    let mut findings = match found {
+        Ok(found) => found.into_inner().findings,
+        Err(status) => {
+            let cause = sentence(&PageError::from(status).message);
+            return finding(
+                Tone::Neutral,
+                html! { "The findings are missing." },
+                cause,
+                html! {},
+            );
+        }
+    };
+    findings.retain(|one| {
+        !matches!(
+            one.kind(),
+            HealthFindingKind::GroupStuck | HealthFindingKind::GroupFallingBack
+        )
+    });
+    html! {
+        @for one in findings.iter().take(FINDINGS_MAX) { (health_finding(one, visit.now)) }
+        @if findings.len() > FINDINGS_MAX { p { a href=(links::page("")) { "More findings are on the overview" } } }
+    }
+}
+
+fn columns() -> Markup {
+    html! {
+        th scope="col" { "Broker" }
+        th scope="col" { "State" }
+        th.n.late scope="col" { "Leaders" }
+        th.n.later scope="col" { "Replicas" }
+        th.late scope="col" { "Disk" }
+        th.n.later scope="col" { "Written" }
+        th.n.later scope="col" { "Read" }
+        th scope="col" { "Safe to stop" }
+        th scope="col" { span.hidden { "Actions" } }
+    }
+}
+
+fn row(
+    broker: &v1::BrokerInfo,
+    figures: &[v1::BrokerSummary],
+    safe_to_stop: Markup,
+    may_alter: bool,
+    now: i64,
+) -> Markup {
+    let id = broker.id;
+    let figures = figures
+        .iter()
+        .find(|one| one.info.as_ref().is_some_and(|info| info.id == id));
+    let (disk, rates) = figures.map_or((None, None), |one| (one.disk, one.rates));
+    html! {
+        tr id={ "broker-" (id) } data-row {
+            th scope="row" {
+                a href=(links::topics_of_broker(id)) { "Broker " (id) }
+                span.note.later {
+                    (name(&broker.grpc_address))
+                    @if !broker.rack.is_empty() { ", rack " (name(&broker.rack)) }
+                }
+            }
+            td { (broker_state(broker)) }
+            td.n.late { (count(broker.leaders)) }
+            td.n.later { (count(broker.replicas)) }
+            td.wrap.late {
+                (disk_bar(disk.as_ref()))
+                @if let Some(full_at) = disk.and_then(|disk| disk.full_at_ms) {
+                    span.note { "Full in about " (span(full_at.saturating_sub(now).max(0) as f64 / 1e3)) }
+                }
+            }
+            td.n.later { (known(rates.map(|rates| byte_rate(rates.written_bytes)))) }
+            td.n.later { (known(rates.map(|rates| byte_rate(rates.read_bytes)))) }
+            td.wrap { (safe_to_stop) }
+            td.n { @if may_alter { (actions(broker)) } }
+        }
+    }
+}
+
+fn actions(broker: &v1::BrokerInfo) -> Markup {
+    let link = |action: &str, text: &str| html! { a href=(links::broker_action(action, broker.id)) { (text) } };
+    let decommission = link("decommission", "Decommission");
+    match broker.state() {
+        BrokerState::Active => html! { (link("drain", "Drain")) span.note { (decommission) } },
+        BrokerState::Drained => html! {
+            (link("undrain", "Undrain")) span.note { (link("drain", "Progress")) } span.note { (decommission) }
+        },
+        BrokerState::Decommissioning => link("decommission", "Progress"),
+        BrokerState::Unreachable => decommission,
+        BrokerState::Decommissioned | BrokerState::Unspecified => html! {},
+    }
+}

@@ -1,0 +1,65 @@
+//! `/undrain`: lets a drained broker lead again.
+
+use maud::html;
+use readable::count;
+use rpc::v1::{self, BrokerState, Operation};
+
+use super::{action_heading, broker_state, named_broker};
+use crate::links;
+use crate::parts::action::{ActionButton, action_failure, command, unless_allowed};
+use crate::parts::frame::fact;
+use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
+use crate::visit::{Visit, on_cluster};
+
+pub(crate) async fn show(visit: &Visit) -> PageResult {
+    page(visit, None).await
+}
+
+pub(crate) async fn act(visit: &Visit) -> PageResult {
+    let broker: i32 = visit.query().required_number("broker")?;
+    let undrained = visit
+        .api
+        .cluster()
+        .undrain(v1::UndrainRequest { broker })
+        .await;
+    match undrained {
+        Ok(_) => Ok(PageReply::done(
+            links::page("brokers"),
+            format!("Broker {broker} may lead again."),
+        )),
+        Err(status) => page(visit, Some(status.into())).await,
+    }
+}
+
+async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
+    let (found, [is_allowed]) = tokio::join!(
+        named_broker(visit),
+        visit.may([on_cluster(Operation::Alter)])
+    );
+    let (broker, _) = found?;
+    // The state of an unreachable broker does not show whether it is drained.
+    let may_be_drained = matches!(
+        broker.state(),
+        BrokerState::Drained | BrokerState::Unreachable
+    );
+    let title = format!("Undrain broker {}", broker.id);
+    let button = ActionButton {
+        label: &title,
+        obstacle: unless_allowed(is_allowed)
+            .or((!may_be_drained).then_some("This broker is not drained.")),
+        command: command(&["cluster", "undrain", &broker.id.to_string()]),
+        ..ActionButton::default()
+    };
+    let content = html! {
+        (action_heading(&title, "This ends the drain. The broker's leaderships return to it over time."))
+        (action_failure("The drain was not ended.", failure.as_ref()))
+        dl.facts {
+            (fact("State", broker_state(&broker), ""))
+            (fact("Leaders", html! { (count(broker.leaders)) }, ""))
+            (fact("Replicas", html! { (count(broker.replicas)) }, ""))
+        }
+        (button.render(visit))
+    };
+    let page = ConsolePage::new(ConsoleArea::Brokers, title, content);
+    Ok(page.refused(failure.as_ref()).into())
+}

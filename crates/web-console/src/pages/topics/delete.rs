@@ -1,0 +1,164 @@
+//! `/delete-topic`: shows who uses a topic, and deletes it once its name is typed.
+
+use maud::{Markup, html};
+use readable::{age, counted, rate, size};
+use rpc::v1::{self, Operation};
+
+use super::{action_heading, topic_figures, topic_info};
+use crate::address::hidden;
+use crate::links;
+use crate::parts::action::{
+    ActionButton, action_failure, check_pinned, check_typed, unless_allowed,
+};
+use crate::parts::finding::{Tone, remark};
+use crate::parts::frame::section;
+use crate::parts::preview::command_with;
+use crate::parts::text::name_link;
+use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
+use crate::visit::{Visit, on_topic};
+
+/// The groups, and the queues, that the page names.
+const NAMED_MAX: usize = 10;
+/// The queues that are searched for windows. ListQueues asks the leader of each for its counts.
+const SEARCHED_QUEUES_MAX: i32 = 200;
+
+pub(crate) async fn show(visit: &Visit) -> PageResult {
+    page(visit, None).await
+}
+
+pub(crate) async fn act(visit: &Visit) -> PageResult {
+    match delete(visit).await {
+        Err(error) => page(visit, Some(error)).await,
+        done => done,
+    }
+}
+
+async fn delete(visit: &Visit) -> PageResult {
+    let topic = topic_info(visit, visit.query().required("topic")?).await?;
+    check_typed(visit, &topic.name)?;
+    check_pinned(visit, &topic.id, "the id of the topic with this name")?;
+    let notice = format!("Deleted {}.", topic.name);
+    let request = v1::DeleteTopicRequest { name: topic.name };
+    visit.api.topic().delete_topic(request).await?;
+    Ok(PageReply::done(links::page("topics"), notice))
+}
+
+async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
+    let topic = visit.query().required("topic")?;
+    let (info, figures, groups, queues, [is_allowed]) = tokio::join!(
+        topic_info(visit, topic),
+        topic_figures(visit, topic),
+        reading_groups(visit, topic),
+        windows(visit, topic),
+        visit.may([on_topic(Operation::Delete, topic)]),
+    );
+    let info = info?;
+    let summary = figures
+        .and_then(|figures| figures.topic)
+        .unwrap_or_default();
+    let loss = match summary.records.zip(summary.bytes) {
+        Some((records, bytes)) => format!(
+            "This deletes {} ({}).",
+            counted(records, "record"),
+            size(bytes)
+        ),
+        None => "This deletes all its records; how many is not known.".to_owned(),
+    };
+    let title = format!("Delete {topic}");
+    let button = ActionButton {
+        label: &title,
+        fields: hidden("pinned", &info.id),
+        typed_name: Some(topic),
+        obstacle: unless_allowed(is_allowed),
+        command: command_with(&["topic", "delete"], &[], &[topic]),
+    };
+    let uses = html! { div.panel { ul.bullets { li { (writes(&summary, visit.now)) } (groups) (queues) } } };
+    let content = html! {
+        (action_heading(topic, &title))
+        (action_failure("The topic was not deleted.", failure.as_ref()))
+        (remark(Tone::Warning, &loss, "It cannot be undone."))
+        (section("uses", "Who uses it", html! {}, uses))
+        (button.render(visit))
+    };
+    let page = ConsolePage::new(ConsoleArea::Topics, title, content);
+    Ok(page.refused(failure.as_ref()).into())
+}
+
+fn writes(summary: &v1::TopicSummary, now: i64) -> Markup {
+    html! {
+        @match summary.rates.map(|rates| rates.written_records) {
+            Some(written) if written > 0.0 => {
+                "Producers write " (rate(written)) " records/s to it. "
+                "If automatic creation is on, their next record creates it again, empty."
+            }
+            Some(_) => { "No records are being written to it." }
+            None => { "Its write rate is not known." }
+        }
+        @if let Some(last) = summary.last_record_ms { " Last record: " (age(last, now)) "." }
+    }
+}
+
+async fn reading_groups(visit: &Visit, topic: &str) -> Markup {
+    let request = v1::ListGroupSummariesRequest {
+        topic: topic.to_owned(),
+        order: v1::GroupOrder::Members.into(),
+        page_size: NAMED_MAX as i32,
+        ..v1::ListGroupSummariesRequest::default()
+    };
+    let Ok(found) = visit.api.monitor().list_group_summaries(request).await else {
+        return html! { li { "The groups that read it could not be listed." } };
+    };
+    let found = found.into_inner();
+    let others = found.position.map_or(0, |place| place.total) - found.groups.len() as i64;
+    let has_gaps = found
+        .coverage
+        .is_some_and(|seen| seen.lacks_coordinator || !seen.missing_brokers.is_empty());
+    html! {
+        @for group in found.groups.iter().filter_map(|group| group.info.as_ref()) {
+            li {
+                "The group " (name_link(links::group(&group.group), &group.group))
+                " reads it, with " (counted(group.members.into(), "member")) "."
+            }
+        }
+        @if others > 0 { li { a href=(links::topic_part(topic, "groups")) { (counted(others, "more group")) } } }
+        @if has_gaps {
+            li { "Some coordinators did not respond, so groups may be missing here." }
+        } @else if found.groups.is_empty() {
+            li { "No group " @if visit.is_cluster_closed { "that you may describe " } "reads it." }
+        }
+    }
+}
+
+/// The queues of the default vhost that take their messages from the topic.
+async fn windows(visit: &Visit, topic: &str) -> Markup {
+    let request = v1::ListQueuesRequest {
+        vhost: links::DEFAULT_VHOST.to_owned(),
+        page_size: SEARCHED_QUEUES_MAX,
+        ..v1::ListQueuesRequest::default()
+    };
+    let Ok(found) = visit.api.queue().list_queues(request).await else {
+        return html! { li { "The queues that read it could not be listed." } };
+    };
+    let found = found.into_inner();
+    let queues: Vec<_> = found
+        .queues
+        .iter()
+        .filter(|queue| queue.topic == topic)
+        .collect();
+    html! {
+        @for queue in queues.iter().take(NAMED_MAX) {
+            li {
+                "The queue " (name_link(links::queue(&queue.vhost, &queue.name), &queue.name))
+                " takes its messages from it."
+            }
+        }
+        @if queues.len() > NAMED_MAX { li { (counted((queues.len() - NAMED_MAX) as i64, "more queue")) } }
+        @if !found.next_page_token.is_empty() {
+            li { "Only the first " (counted(found.queues.len() as i64, "queue")) " of the default vhost were checked." }
+        } @else if queues.is_empty() {
+            li {
+                "No queue of the default vhost " @if visit.is_cluster_closed { "that you may describe " } "reads it."
+            }
+        }
+    }
+}
