@@ -12,7 +12,8 @@
 //!                              ├─ share       members of share groups (KIP-932)
 //!                              └─ commit, committed, describe, delete, delete_offsets
 //! ```
-//! All but the group API, `coordinator` and this file is pure: state, request and time in, changes and responses out.
+//! All but the group API, `positions`, `coordinator` and this file is pure: state, request and time in, changes and
+//! responses out.
 
 mod api;
 mod assign;
@@ -30,6 +31,7 @@ mod membership;
 mod mixed;
 mod offsets;
 mod partition_id;
+mod positions;
 mod request;
 mod round;
 mod sessions;
@@ -65,6 +67,7 @@ pub use describe::{GroupDetails, GroupOverview, MemberDescription};
 pub use group::{GroupProtocol, GroupState};
 pub use membership::{GroupHeartbeat, JoinGroup, LeaveGroup, MemberAssignment};
 pub use offsets::{COMMIT_METADATA_BYTES_MAX, OffsetAndMetadata};
+pub use positions::{CommitPosition, CoordinatedGroups, GroupPositions};
 pub use round::NamedPartition;
 pub use share::ShareHeartbeat;
 pub(crate) use share::{LeaveShareGroup, RequireEmptyShareGroup};

@@ -22,7 +22,9 @@ use crate::forward::Forwarder;
 use crate::meters::Meter;
 use routing::GroupRpcCall;
 
-pub use lag::{GroupLag, GroupLags};
+pub(crate) use lag::{LagAmount, UnreadRecord, query as offset_query};
+pub(crate) use responses::listing as group_info;
+pub(crate) use routing::coordinator_failure;
 
 pub(crate) struct GroupService {
     broker: Arc<Broker>,

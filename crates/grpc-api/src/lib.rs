@@ -46,9 +46,8 @@ mod topic;
 mod transport;
 
 pub use access::GrpcOrigin;
-pub use group::GroupLag;
 pub use health::{LIVENESS, SERVICES, STARTUP, set_serving, set_started};
-pub use monitor::GrpcMonitor;
+pub use monitor::{GroupLag, GrpcMonitor};
 pub use routes::{GrpcApi, routes};
 pub use settings::GrpcApiSettings;
 pub use stop::StreamStopper;

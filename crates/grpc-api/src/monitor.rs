@@ -40,6 +40,8 @@ use crate::stop::StopSignal;
 use crate::topic::describe::broker_id;
 use series::SAMPLE_INTERVAL_MS;
 
+pub use groups::GroupLag;
+
 /// How long another broker may take to return its sample.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 

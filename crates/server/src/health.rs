@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use broker::Broker;
-use grpc_api::{GroupLag, GroupLags};
+use grpc_api::{GroupLag, GrpcMonitor};
 use parking_lot::Mutex;
 use peers::PeerNetwork;
 use serde::Serialize;
@@ -33,7 +33,7 @@ pub(crate) const RECOVERING: &str = "the broker is starting: recovering its data
 pub(crate) struct Health {
     broker: OnceLock<Arc<Broker>>,
     network: OnceLock<Arc<PeerNetwork>>,
-    lags: OnceLock<GroupLags>,
+    lags: OnceLock<GrpcMonitor>,
     /// Not-ready reason until the broker has started.
     stage: Mutex<Option<String>>,
     stopping: AtomicBool,
@@ -78,7 +78,7 @@ impl Health {
     }
 
     /// Makes consumer group lag available to metrics.
-    pub(crate) fn set_group_lags(&self, lags: GroupLags) {
+    pub(crate) fn set_group_lags(&self, lags: GrpcMonitor) {
         // Only startup sets this, once.
         let _ = self.lags.set(lags);
     }
@@ -88,7 +88,7 @@ impl Health {
         let Some(lags) = self.lags.get() else {
             return Vec::new();
         };
-        lags.collect(LAGS_WAIT_MAX).await
+        lags.group_lags(LAGS_WAIT_MAX).await
     }
 
     /// The peer network; `None` for a standalone broker.

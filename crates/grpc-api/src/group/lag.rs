@@ -1,12 +1,10 @@
 //! Consumer group lag, in records and seconds.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
 
 use broker::{GroupDetails, NamedPartition};
-use futures_util::{FutureExt, StreamExt, stream};
-use model::{GroupName, Offset};
+use futures_util::FutureExt;
+use model::Offset;
 use rpc::v1::offset_query::Position;
 use rpc::{v1, wire_offset, wire_partition};
 
@@ -14,54 +12,40 @@ use super::{GroupService, partitions_of};
 use crate::consumer::offsets::failed_query;
 use crate::deadline::Deadline;
 
-/// Groups queried concurrently.
-const GROUPS_AT_ONCE: usize = 16;
-
-/// Reports the lag of the groups that this broker coordinates.
-#[derive(Clone)]
-pub struct GroupLags(pub(crate) Arc<GroupService>);
-
-/// A group's lag in one partition.
-#[allow(missing_docs)]
-#[derive(Clone, Debug, PartialEq)]
-pub struct GroupLag {
-    pub group: GroupName,
-    pub topic: String,
-    pub partition: i32,
-    pub records: i64,
-    pub seconds: f64,
+/// The first record at or after a committed offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct UnreadRecord {
+    pub(crate) offset: i64,
+    pub(crate) timestamp_ms: Option<i64>,
 }
 
-impl GroupLags {
-    /// Returns the lag of every partition with a committed offset. Omits those whose leader does not respond within
-    /// `timeout`.
-    pub async fn collect(&self, timeout: Duration) -> Vec<GroupLag> {
-        let deadline = Deadline::within(timeout);
-        // If this broker cannot confirm that it is the coordinator, another one reports the lag.
-        let groups = deadline.bound(self.0.broker.list_groups()).await;
-        let groups = groups.and_then(Result::ok).unwrap_or_default();
-        let lags = stream::iter(groups).map(|listing| self.lags_of(listing.group, deadline));
-        lags.buffer_unordered(GROUPS_AT_ONCE).concat().await
+impl UnreadRecord {
+    /// The result of a `RecordFrom` query; `None` if there is no such record.
+    pub(crate) fn of(found: &v1::OffsetResult) -> Option<Self> {
+        Some(Self {
+            offset: found.offset?,
+            timestamp_ms: found.timestamp_ms,
+        })
     }
+}
 
-    async fn lags_of(&self, name: GroupName, deadline: Deadline) -> Vec<GroupLag> {
-        let service = &self.0;
-        let described = deadline.bound(service.broker.describe_group(name.clone()));
-        let Some(Ok(group)) = described.await else {
-            return Vec::new();
-        };
-        let found = service.lags(&group, deadline).await.into_iter();
-        let lag = |found: v1::GroupPartition| {
-            found.committed?;
-            Some(GroupLag {
-                group: name.clone(),
-                topic: found.topic,
-                partition: found.partition,
-                records: found.lag?,
-                seconds: found.lag_seconds.unwrap_or(0.0),
-            })
-        };
-        found.filter_map(lag).collect()
+/// The number of unread records, and the age of the first.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct LagAmount {
+    pub(crate) records: i64,
+    pub(crate) seconds: f64,
+}
+
+impl LagAmount {
+    /// The lag in a partition that ends at `end`. Without an unread record there is none.
+    pub(crate) fn of(first: Option<UnreadRecord>, end: i64, now_ms: i64) -> Self {
+        first.map_or_else(Self::default, |first| {
+            let since = first.timestamp_ms.unwrap_or(now_ms);
+            Self {
+                records: (end - first.offset).max(0),
+                seconds: now_ms.saturating_sub(since).max(0) as f64 / 1e3,
+            }
+        })
     }
 }
 
@@ -91,22 +75,16 @@ impl GroupService {
         let lag = |(place, answers): (&NamedPartition, &[v1::OffsetResult])| {
             let (latest, next) = (answers.first(), answers.get(1));
             let end = latest.and_then(|found| found.offset);
-            // No record at or after the committed offset means no lag.
-            let first = next.and_then(|found| found.offset).or(end);
-            let since = next.and_then(|found| found.timestamp_ms);
             let error = answers.iter().find_map(|found| found.error.clone());
-            let is_known = error.is_none();
+            let known_end = end.filter(|_| error.is_none());
+            let lag = known_end.map(|end| LagAmount::of(next.and_then(UnreadRecord::of), end, now));
             v1::GroupPartition {
                 topic: place.0.to_string(),
                 partition: wire_partition(place.1),
                 committed: committed(place).map(wire_offset),
                 end,
-                lag: end
-                    .zip(first)
-                    .filter(|_| is_known)
-                    .map(|(end, first)| (end - first).max(0)),
-                lag_seconds: is_known
-                    .then(|| since.map_or(0.0, |since| (now - since).max(0) as f64 / 1e3)),
+                lag: lag.map(|lag| lag.records),
+                lag_seconds: lag.map(|lag| lag.seconds),
                 member: owners
                     .get(place)
                     .map(ToString::to_string)
@@ -118,7 +96,7 @@ impl GroupService {
     }
 
     /// Queries the partition leaders with this broker's own rights. Returns one result per query, in order.
-    pub(super) async fn find(
+    pub(crate) async fn find(
         &self,
         queries: Vec<v1::OffsetQuery>,
         deadline: Deadline,
@@ -142,7 +120,7 @@ impl GroupService {
     }
 }
 
-pub(super) fn query((topic, partition): &NamedPartition, position: Position) -> v1::OffsetQuery {
+pub(crate) fn query((topic, partition): &NamedPartition, position: Position) -> v1::OffsetQuery {
     v1::OffsetQuery {
         topic: topic.to_string(),
         partition: wire_partition(*partition),

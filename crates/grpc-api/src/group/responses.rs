@@ -66,7 +66,7 @@ pub(super) fn offsets(found: Vec<CommittedOffset>) -> v1::FetchOffsetsResponse {
     }
 }
 
-pub(super) fn listing(group: &GroupOverview) -> v1::GroupInfo {
+pub(crate) fn listing(group: &GroupOverview) -> v1::GroupInfo {
     v1::GroupInfo {
         group: group.group.to_string(),
         state: group.state.as_str().to_owned(),

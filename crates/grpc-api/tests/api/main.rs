@@ -7,6 +7,7 @@ mod cluster;
 mod consume;
 mod exchanges;
 mod monitor;
+mod monitor_groups;
 mod produce;
 mod produce_stream;
 mod queues;

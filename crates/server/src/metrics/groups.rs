@@ -10,7 +10,9 @@ use super::text::{MetricWriter, label};
 pub(super) fn render(text: &mut String, lags: &[GroupLag]) {
     let mut topics: BTreeMap<(&str, &str), (i64, f64)> = BTreeMap::new();
     for lag in lags {
-        let sums = topics.entry((lag.group.as_str(), &lag.topic)).or_default();
+        let sums = topics
+            .entry((lag.group.as_str(), lag.topic.as_str()))
+            .or_default();
         sums.0 += lag.records;
         sums.1 = sums.1.max(lag.seconds);
     }
@@ -35,7 +37,7 @@ pub(super) fn render_partitions(text: &mut String, lags: &[GroupLag]) {
     let place = |lag: &GroupLag| {
         let (group, topic) = (
             label("group", lag.group.as_str()),
-            label("topic", &lag.topic),
+            label("topic", lag.topic.as_str()),
         );
         format!("{topic},partition=\"{}\",{group}", lag.partition)
     };

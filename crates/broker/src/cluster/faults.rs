@@ -1,0 +1,79 @@
+//! Lists the partitions and brokers that are not well, from the metadata and gossip alone.
+
+use metadata::{DoubtStatus, Partition, Topic};
+use model::{BrokerId, PartitionIndex, ReplicaId, TopicName};
+
+use super::expected_in_sync;
+use crate::Broker;
+
+/// A partition without a leader, or with replicas that are out of sync or in doubt.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FaultyPartition {
+    pub topic: TopicName,
+    pub partition: PartitionIndex,
+    pub has_leader: bool,
+    /// Whether too many of its disks were replaced for it ever to have a leader again.
+    pub is_lost: bool,
+    pub replicas: Vec<BrokerId>,
+    /// Empty without a leader, or until the leader has reported.
+    pub out_of_sync: Vec<BrokerId>,
+    /// The replicas that may have lost acknowledged records in a power cut.
+    pub in_doubt: Vec<BrokerId>,
+}
+
+impl Broker {
+    /// The faulty partitions as far as this broker knows, by topic and partition. Wakes none.
+    pub fn faulty_partitions(&self) -> Vec<FaultyPartition> {
+        let topics: Vec<_> = self.state(|state| state.topics().cloned().collect());
+        let mut faulty = Vec::new();
+        for topic in &topics {
+            for (index, partition) in (0..).zip(topic.partitions()) {
+                faulty.extend(self.fault_of(topic, PartitionIndex::new(index), partition));
+            }
+        }
+        faulty
+    }
+
+    /// The brokers that this one has no contact with, except decommissioned ones; sorted.
+    pub fn brokers_out_of_contact(&self) -> Vec<BrokerId> {
+        let members = self.cluster_members().into_iter();
+        members
+            .filter(|one| !one.is_reachable)
+            .map(|one| one.id)
+            .collect()
+    }
+
+    fn fault_of(
+        &self,
+        topic: &Topic,
+        index: PartitionIndex,
+        partition: &Partition,
+    ) -> Option<FaultyPartition> {
+        let view = self.live_leader_view(topic, index);
+        let has_leader = view.is_some();
+        let in_sync = view.map(|view| view.in_sync).unwrap_or_default();
+        let lacks_replicas = (1..expected_in_sync(partition)).contains(&in_sync.len());
+        let doubts = partition.doubts.iter();
+        let doubts = doubts.filter(|doubt| doubt.state != DoubtStatus::Lost);
+        let in_doubt = self.brokers_holding(doubts.map(|doubt| doubt.replica));
+        if has_leader && !lacks_replicas && in_doubt.is_empty() {
+            return None;
+        }
+        let replicas = || partition.replicas.iter().copied();
+        let lagging = replicas().filter(|replica| lacks_replicas && !in_sync.contains(replica));
+        Some(FaultyPartition {
+            topic: topic.name().clone(),
+            partition: index,
+            has_leader,
+            is_lost: self.lost(topic, index, partition).is_some(),
+            replicas: self.brokers_holding(replicas()),
+            out_of_sync: self.brokers_holding(lagging),
+            in_doubt,
+        })
+    }
+
+    fn brokers_holding(&self, replicas: impl Iterator<Item = ReplicaId>) -> Vec<BrokerId> {
+        replicas.filter_map(|one| self.broker_of(one)).collect()
+    }
+}

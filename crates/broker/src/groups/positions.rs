@@ -1,0 +1,166 @@
+//! Reads the committed offsets and assignments of all local groups in bulk, without the coordinators' queues.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+use metadata::ClusterState;
+use model::{GroupName, MemberId, Offset, PartitionIndex, Timestamp, TopicId, TopicName};
+use tokio::task::yield_now;
+
+use super::classic::embedded::{CONSUMER_TYPE, decode_assignment};
+use super::coordinator::confirm;
+use super::describe::listing;
+use super::state::StoredGroup;
+use super::{GroupOverview, GroupProtocol, PartitionId};
+use crate::Broker;
+
+/// The groups and offsets read under one hold of the state locks. A single group is never split.
+const ENTRIES_AT_ONCE: usize = 1_024;
+
+/// The groups that this broker coordinates.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CoordinatedGroups {
+    /// Sorted by name.
+    pub groups: Vec<GroupPositions>,
+    /// False if groups are missing, because a coordinator here is still starting or has no quorum.
+    pub is_complete: bool,
+}
+
+/// Where a group reads.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupPositions {
+    pub listing: GroupOverview,
+    /// The group epoch. It rises when members join.
+    pub epoch: u32,
+    pub last_commit: Option<Timestamp>,
+    /// The topics with an offset or an assignment, or those that a share group subscribes to; sorted.
+    pub topics: Vec<TopicName>,
+    /// The partitions whose lag DescribeGroup reports. `None` if offsets do not describe the group's progress: it is a
+    /// share group, or its members are not consumers.
+    pub partitions: Option<Vec<CommitPosition>>,
+}
+
+/// A group's position in one partition.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CommitPosition {
+    pub topic_id: TopicId,
+    pub topic: TopicName,
+    pub partition: PartitionIndex,
+    pub committed: Option<Offset>,
+    pub owner: Option<MemberId>,
+}
+
+impl Broker {
+    /// The positions of the groups that this broker coordinates. Each group is consistent in itself, but they are read
+    /// at slightly different times.
+    pub async fn group_positions(&self) -> CoordinatedGroups {
+        let here = Some(self.settings.identity.broker);
+        let (mut groups, mut is_complete) = (Vec::<GroupPositions>::new(), true);
+        for (coordinator, leader) in self.coordinators.iter().zip(self.coordinators()) {
+            let Some(state) = coordinator.group().filter(|state| state.serves()) else {
+                is_complete &= leader != here;
+                continue;
+            };
+            if !state.is_confirmed() && confirm(self, state).await.is_err() {
+                is_complete = false;
+                continue;
+            }
+            let mut after: Bound<GroupName> = Bound::Unbounded;
+            loop {
+                let next = state.read(|machine| {
+                    let rest = machine
+                        .groups()
+                        .groups
+                        .range::<GroupName, _>((after, Bound::Unbounded));
+                    self.state(|cluster| read_some(rest, cluster, &mut groups))
+                });
+                let Some(last) = next else { break };
+                after = Bound::Excluded(last);
+                yield_now().await;
+            }
+        }
+        groups.sort_by(|left, right| left.listing.group.cmp(&right.listing.group));
+        CoordinatedGroups {
+            groups,
+            is_complete,
+        }
+    }
+}
+
+/// Appends groups up to [`ENTRIES_AT_ONCE`]. Returns the last name if more may follow.
+fn read_some<'a>(
+    rest: impl Iterator<Item = (&'a GroupName, &'a StoredGroup)>,
+    cluster: &ClusterState,
+    groups: &mut Vec<GroupPositions>,
+) -> Option<GroupName> {
+    let mut entries = 0;
+    for (name, kept) in rest {
+        let read = positions(name, kept, cluster);
+        entries += 1 + read.partitions.as_ref().map_or(0, Vec::len);
+        groups.push(read);
+        if entries >= ENTRIES_AT_ONCE {
+            return Some(name.clone());
+        }
+    }
+    None
+}
+
+fn positions(name: &GroupName, kept: &StoredGroup, cluster: &ClusterState) -> GroupPositions {
+    let group = &kept.group;
+    let mut places: BTreeMap<PartitionId, (Option<Offset>, Option<&MemberId>)> = BTreeMap::new();
+    let mut topics = Vec::new();
+    for (place, commit) in &kept.offsets {
+        places.insert(*place, (Some(commit.offset), None));
+    }
+    for (id, member) in &group.consumer.members {
+        for place in member.owned() {
+            places.entry(*place).or_default().1 = Some(id);
+        }
+        if group.is_share() {
+            topics.extend(member.settings.subscription.topics.iter().cloned());
+        }
+    }
+    let is_classic = group.protocol() == Some(GroupProtocol::Classic);
+    let is_opaque = is_classic && group.classic.protocol_type != CONSUMER_TYPE;
+    if is_classic && !is_opaque {
+        for (id, member) in &group.classic.members {
+            for (topic, partition) in decode_assignment(&member.assignment).unwrap_or_default() {
+                let Some(found) = cluster.topic_named(&topic) else {
+                    continue;
+                };
+                let place = PartitionId {
+                    topic: found.id(),
+                    partition,
+                };
+                places.entry(place).and_modify(|one| one.1 = Some(id));
+                topics.push(topic);
+            }
+        }
+    }
+    let named = places
+        .into_iter()
+        .filter_map(|(place, (committed, owner))| {
+            Some(CommitPosition {
+                topic_id: place.topic,
+                topic: cluster.topic(place.topic)?.name().clone(),
+                partition: place.partition,
+                committed,
+                owner: owner.cloned(),
+            })
+        });
+    let partitions: Vec<_> = named.collect();
+    let by_topic = partitions.chunk_by(|left, right| left.topic_id == right.topic_id);
+    topics.extend(by_topic.filter_map(|run| Some(run.first()?.topic.clone())));
+    topics.sort();
+    topics.dedup();
+    let has_no_lag = group.is_share() || (is_opaque && partitions.is_empty());
+    GroupPositions {
+        listing: listing(name, group),
+        epoch: group.epoch,
+        last_commit: kept.offsets.values().map(|commit| commit.at).max(),
+        topics,
+        partitions: (!has_no_lag).then_some(partitions),
+    }
+}
