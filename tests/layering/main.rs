@@ -12,7 +12,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The arrows of the picture in `crates/README.md`: each crate and what it may name, besides `model`.
-const ARROWS: [(&str, &[&str]); 20] = [
+const ARROWS: [(&str, &[&str]); 22] = [
     ("model", &[]),
     ("segment-log", &[]),
     ("metadata", &[]),
@@ -35,7 +35,12 @@ const ARROWS: [(&str, &[&str]); 20] = [
             "topology",
         ],
     ),
-    ("grpc-api", &["broker", "rpc", "tls", "amqp-wire"]),
+    ("readable", &[]),
+    ("web-console", &["rpc", "readable"]),
+    (
+        "grpc-api",
+        &["broker", "rpc", "tls", "amqp-wire", "readable"],
+    ),
     ("amqp-listener", &["broker", "amqp-wire", "tls"]),
     ("kafka-listener", &["broker", "kafka-wire", "tls"]),
     (
@@ -53,13 +58,20 @@ const ARROWS: [(&str, &[&str]); 20] = [
             "grpc-api",
             "kafka-listener",
             "amqp-listener",
+            "web-console",
         ],
     ),
     ("strandline-client", &["rpc"]),
     ("client", &["strandline-client"]),
     (
         "cli",
-        &["strandline-client", "server", "segment-log", "tls"],
+        &[
+            "strandline-client",
+            "server",
+            "segment-log",
+            "tls",
+            "readable",
+        ],
     ),
 ];
 const ONLY_UNSAFE_FILE: &str = "crates/segment-log/src/disk/mapping.rs";
@@ -124,6 +136,15 @@ fn unsafe_code_is_allowed_in_one_file() {
         .collect();
     let only = [Path::new(ONLY_UNSAFE_FILE), Path::new(ONLY_UNSAFE_TEST)];
     assert_eq!(allowing, only);
+}
+
+/// Without this type, `maud` escapes all text.
+#[test]
+fn no_crate_writes_unescaped_markup() {
+    let mut unescaped = sources();
+    unescaped.retain(|(path, text)| path.starts_with("crates") && text.contains("PreEscaped"));
+    let paths: Vec<_> = unescaped.into_iter().map(|(path, _)| path).collect();
+    assert!(paths.is_empty(), "{paths:#?}");
 }
 
 #[test]

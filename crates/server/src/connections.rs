@@ -52,6 +52,8 @@ pub(crate) struct ConnectionActivity {
     task: AtomicWaker,
     /// Open gRPC calls.
     pub(crate) calls: AtomicUsize,
+    /// Console pages and streams in progress.
+    pub(crate) responses: Arc<AtomicUsize>,
     /// Responses that wait for the client to read buffered data.
     pub(crate) blocked_responses: AtomicUsize,
     /// Bytes sent since the counter was last reset.
@@ -150,8 +152,9 @@ impl Connections {
     }
 
     /// Picks the connection to evict. A host is large if it holds over a quarter of the slots; a connection is mute
-    /// before its handshake. Order: idle or mute on a large host, then any idle, then any on a large host. Ties go to a
-    /// mute one, then the longest idle. An active connection is evicted only for a newcomer from a small host.
+    /// before its handshake. Order: idle or mute on a large host, then any idle, then any on a large host. Ties go to one
+    /// that has been silent for a second, then a mute one, then the longest idle. An active connection is evicted only for
+    /// a newcomer from a small host, and one with a console response in progress only if there is no other.
     fn victim(
         &self,
         open: &HashMap<SocketAddr, Arc<ConnectionActivity>>,
@@ -171,10 +174,13 @@ impl Connections {
             let (is_large, silent) = (is_large(client.ip()), activity.idle_for(now));
             let is_mute = !activity.has_handshake.load(Relaxed);
             // A new connection gets time for its handshake.
-            let is_idle = silent >= self.limits.idle_after || (is_mute && silent >= SWEEP_INTERVAL);
+            let is_stale = silent >= SWEEP_INTERVAL;
+            let is_idle = silent >= self.limits.idle_after || (is_mute && is_stale);
             let may_go = is_idle || is_mute || (is_large && is_newcomer_small);
             let floods = is_large && (is_idle || is_mute);
-            may_go.then_some((floods, is_idle, is_large, is_mute, silent, *client))
+            let is_free = activity.responses.load(Relaxed) == 0;
+            let rank = (is_free, floods, is_idle, is_large, is_stale, is_mute);
+            may_go.then_some((rank, silent, *client))
         });
         candidates.max().map(|(.., client)| client)
     }
@@ -189,6 +195,7 @@ impl ConnectionActivity {
             is_closed: AtomicBool::new(false),
             task: AtomicWaker::new(),
             calls: AtomicUsize::new(0),
+            responses: Arc::default(),
             blocked_responses: AtomicUsize::new(0),
             // A new connection does not count as slow.
             sent_bytes: AtomicUsize::new(usize::MAX / 2),
@@ -319,6 +326,23 @@ mod tests {
         sleep(Duration::from_secs(10)).await;
         let _newcomers = [8, 9].map(|port| connections.admit(client(1, port)));
         assert_eq!(closed(&slots), [0, 7]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn idle_tabs_make_room_before_a_live_stream_or_a_probe_that_has_not_asked_yet() {
+        let connections = Connections::new(ConnectionLimits {
+            idle_after: Duration::ZERO,
+            ..ConnectionLimits::for_clients(4)
+        });
+        let mut slots = Vec::new();
+        for port in 0..3 {
+            slots.extend(connections.admit(client(1, port)));
+            slots[usize::from(port)].activity.complete_handshake();
+            sleep(Duration::from_secs(2)).await;
+        }
+        slots[0].activity.responses.store(1, Relaxed);
+        slots.extend((3..6).filter_map(|port| connections.admit(client(1, port))));
+        assert_eq!(closed(&slots), [1, 2]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,6 +1,7 @@
-//! The read-only HTTP port: `/metrics`, `/metrics/partitions`, `/healthz`, `/startedz`, `/readyz`.
+//! The HTTP port: `/metrics`, `/metrics/partitions`, `/healthz`, `/startedz`, `/readyz`, and the console at all other paths.
 //!
-//! It serves plaintext and TLS. Health needs no login; whatever names a topic or group needs Describe on the cluster.
+//! It serves plaintext and TLS. Health needs no login; metrics that name a topic or group need Describe on the cluster.
+//! The console has its own gate.
 
 mod accept;
 mod access;
@@ -10,28 +11,33 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
-use axum::extract::{ConnectInfo, State};
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::header::CONTENT_TYPE;
-use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::http::{Extensions, HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::{Extension, Router};
+use grpc_api::GrpcOrigin;
 use tls::BrokerTls;
 use tokio::net::TcpListener;
+use web_console::{Console, ConsoleConnection};
 
 use self::accept::LimitedListener;
 use self::access::{HttpRefusal, check_describe, may_describe};
 use crate::connections::{ConnectionLimits, Connections};
 use crate::health::Health;
 use crate::metrics::{self, Metrics};
+use crate::open_files::http_connections_max;
 use crate::tracked_stream::ConnectedClient;
 
 /// Always admits a new connection: a failed liveness probe gets the broker killed.
-const LIMITS: ConnectionLimits = ConnectionLimits {
-    open_max: 64,
-    handshake_timeout: Duration::from_secs(5),
-    idle_after: Duration::ZERO,
-};
+fn limits() -> ConnectionLimits {
+    ConnectionLimits {
+        open_max: http_connections_max(),
+        handshake_timeout: Duration::from_secs(5),
+        idle_after: Duration::ZERO,
+    }
+}
 
 /// State shared by the handlers.
 #[derive(Clone)]
@@ -42,6 +48,8 @@ pub(crate) struct HttpState {
     pub(crate) data: Arc<Path>,
     /// Whether the cluster counts as closed until the broker has started.
     pub(crate) assume_closed: bool,
+    /// `None` if it is off.
+    pub(crate) console: Option<Arc<Console>>,
 }
 
 /// Serves until dropped.
@@ -50,9 +58,10 @@ pub(crate) async fn serve(
     tls: BrokerTls,
     shown: HttpState,
 ) -> io::Result<()> {
-    let connections = Connections::new(LIMITS);
+    let connections = Connections::new(limits());
     let listener = LimitedListener::new(TcpListener::from_std(listener)?, connections.clone(), tls);
-    let service = router(shown).into_make_service_with_connect_info::<ConnectedClient>();
+    let router = router(shown).layer(Extension(connections.clone()));
+    let service = router.into_make_service_with_connect_info::<ConnectedClient>();
     tokio::select! {
         served = axum::serve(listener, service) => served,
         () = connections.sweep(|_| false) => Ok(()),
@@ -66,7 +75,7 @@ fn router(shown: HttpState) -> Router {
         .route("/healthz", get(|| async { "ok\n" }))
         .route("/startedz", get(started))
         .route("/readyz", get(ready))
-        .fallback(not_found)
+        .fallback(console)
         .with_state(shown)
 }
 
@@ -142,7 +151,35 @@ async fn ready(
     (status, [(CONTENT_TYPE, "application/json")], json).into_response()
 }
 
-async fn not_found(uri: Uri) -> Response {
+async fn console(
+    State(shown): State<HttpState>,
+    ConnectInfo(client): ConnectInfo<ConnectedClient>,
+    Extension(connections): Extension<Connections>,
+    request: Request,
+) -> Response {
+    let uri = request.uri().clone();
+    let Some(console) = &shown.console else {
+        return not_found(&uri);
+    };
+    let mut origin = Extensions::new();
+    origin.insert(GrpcOrigin::Network(client.logins.clone()));
+    let activity = connections.of(client.address);
+    let connection = ConsoleConnection {
+        peer: client.address.ip(),
+        is_encrypted: client.logins.origin().is_encrypted,
+        has_certificate: client.logins.origin().certificate.is_some(),
+        is_cluster_closed: (shown.health.broker())
+            .map_or(shown.assume_closed, |broker| broker.is_closed()),
+        origin,
+        responses: activity
+            .map(|activity| activity.responses.clone())
+            .unwrap_or_default(),
+    };
+    let response = console.respond(connection, request).await;
+    response.unwrap_or_else(|| not_found(&uri))
+}
+
+fn not_found(uri: &Uri) -> Response {
     let text = format!(
         "{} not found; try /metrics, /metrics/partitions, /healthz, /startedz or /readyz\n",
         uri.path()

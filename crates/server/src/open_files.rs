@@ -40,6 +40,13 @@ pub fn raise_open_files_limit() {
     }
 }
 
+/// The HTTP port's connections: a quarter of the files that [`fit`] leaves to connections, within bounds. A full port
+/// closes an idle one, and a browser reconnects unnoticed.
+pub(crate) fn http_connections_max() -> usize {
+    let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    (limit / 16).clamp(64, 256) as usize
+}
+
 /// Caps the number of open segment files by the process's file and mapping limits.
 pub(crate) fn fit_open_files_limit(wanted: LogDirectorySettings) -> LogDirectorySettings {
     let limit = getrlimit(Resource::Nofile).current;

@@ -3,8 +3,8 @@
 //! ```text
 //! start   load keys ─ lock and count the start ─ bind ─ decide open or closed ─ serve HTTP ─ form or join the cluster
 //!         ─ open logs, votes, groups ─ serve gRPC, Kafka, AMQP and the admin socket ─ ready
-//! stop    not ready ─ transfer leaderships ─ stop accepting ─ drain requests ─ groups ─ peers ─ logs
-//!         ─ remove the admin socket ─ record the clean shutdown ─ unlock
+//! stop    not ready ─ no more pages or samples ─ transfer leaderships ─ stop accepting ─ drain requests ─ groups
+//!         ─ background thread ─ peers ─ logs ─ remove the admin socket ─ record the clean shutdown ─ unlock
 //! ```
 
 mod running;
@@ -18,10 +18,10 @@ use model::{Clock, SystemClock};
 use replication::Cores;
 use tls::BrokerTls;
 use tokio::task::JoinSet;
+use web_console::Console;
 
 use self::running::Running;
 use self::sockets::Sockets;
-use crate::RunError;
 use crate::admin_socket::AdminSocket;
 use crate::cluster::{self, LocalMembership};
 use crate::data_directory::DataDirectory;
@@ -32,6 +32,7 @@ use crate::metrics::Metrics;
 use crate::security::{self, ExposedListener, JwtKeyFile};
 use crate::settings::Settings;
 use crate::storage::{Storage, count};
+use crate::{RunError, console};
 
 /// The id, bound addresses and data directory of a running broker.
 #[allow(missing_docs)]
@@ -124,6 +125,8 @@ struct BrokerProcess {
     health: Arc<Health>,
     tls: BrokerTls,
     jwt_keys: Option<JwtKeyFile>,
+    /// `None` if it is off.
+    console: Option<Arc<Console>>,
     /// Whether the data directory had the `closed` file at the start.
     assume_closed: bool,
     exposed: Vec<ExposedListener>,
@@ -152,6 +155,7 @@ impl BrokerProcess {
         tls.set_assumed_closed(assume_closed);
         let admin_socket = AdminSocket::open(&settings, assume_closed).await?;
         let process = Self {
+            console: console::build(&settings, &tls, clock.clone()),
             settings,
             clock,
             health: Arc::default(),
@@ -174,6 +178,7 @@ impl BrokerProcess {
             metrics,
             data: self.settings.data.as_path().into(),
             assume_closed: self.assume_closed,
+            console: self.console.clone(),
         };
         let tls = self.tls.clone();
         tasks.spawn(async move {

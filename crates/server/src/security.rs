@@ -12,4 +12,4 @@ pub use exposure::ExposureError;
 pub(crate) use exposure::{ExposedListener, check_start, log_state};
 pub(crate) use jwt_keys::JwtKeyFile;
 pub use jwt_keys::JwtKeyFileError;
-pub(crate) use tls_files::{load_tls, reload_tls};
+pub(crate) use tls_files::{certificate_names, load_tls, reload_tls};

@@ -30,6 +30,7 @@ pub(crate) use host_name::host_name;
 use cluster::TemplateContext;
 use model::limits::GRPC_MESSAGE_BYTES_DEFAULT;
 use sources::Sources;
+use web_console::ConsoleAudience;
 
 use crate::{BrokerArgs, machine};
 
@@ -75,6 +76,9 @@ pub struct Settings {
     pub initial_brokers: u32,
     pub cluster_name: String,
     pub rack: Option<String>,
+    /// `None` if the console is off.
+    pub console: Option<ConsoleAudience>,
+    pub console_hosts: Vec<String>,
     pub security: ServerSecurity,
     pub election_timeout: Duration,
     pub heartbeat_interval: Duration,
@@ -150,6 +154,8 @@ impl Settings {
             cluster_peers,
             cluster_name: sources.value(&table::CLUSTER_NAME)?,
             rack: sources.optional(&table::RACK)?,
+            console: sources.value(&table::CONSOLE)?,
+            console_hosts: sources.optional(&table::CONSOLE_HOSTS)?.unwrap_or_default(),
             election_timeout: sources.value(&table::ELECTION_TIMEOUT)?,
             heartbeat_interval: sources.value(&table::HEARTBEAT_INTERVAL)?,
             hibernate_after: sources.value(&table::HIBERNATE_AFTER)?,

@@ -7,6 +7,32 @@ use crate::pages::{brokers, find, groups, overview, queues, topic, topics, users
 use crate::reply::{PageError, PageResult};
 use crate::visit::Visit;
 
+/// The first path segments of all pages. A program that asks for another gets a plain 404, whoever it is.
+pub(crate) const FIRST_SEGMENTS: &[&str] = &[
+    "brokers",
+    "change-topic",
+    "create-queue",
+    "create-topic",
+    "create-user",
+    "dead-letters",
+    "decommission",
+    "delete-topic",
+    "drain",
+    "exchange",
+    "exchanges",
+    "find",
+    "group",
+    "groups",
+    "queue",
+    "queues",
+    "rebalance",
+    "topics",
+    "undrain",
+    "user",
+    "users",
+    "write",
+];
+
 /// Answers a GET.
 pub(crate) fn show<'a>(visit: &'a Visit, path: &[&'a str]) -> BoxFuture<'a, PageResult> {
     match *path {

@@ -8,13 +8,14 @@ use amqp_listener::AmqpProtocolListener;
 use broker::{Broker, SecuritySettings};
 use futures_util::future::OptionFuture;
 use kafka_listener::KafkaProtocolListener;
-use tokio::task::JoinSet;
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, timeout, timeout_at};
 use tonic_health::server::HealthReporter;
 
 use super::sockets::ClientListeners;
 use super::{BrokerProcess, ReadyBroker};
 use crate::admin_socket::AdminSocket;
+use crate::background::BackgroundThread;
 use crate::client_port::ClientPortServer;
 use crate::cluster::{self, LocalMembership, PeerGossip};
 use crate::data_directory::StoredIdentity;
@@ -22,7 +23,7 @@ use crate::grpc::GrpcServer;
 use crate::health::Health;
 use crate::storage::Storage;
 use crate::wiring::{api_settings, broker_settings};
-use crate::{RunError, advertised, amqp, kafka, membership, security};
+use crate::{RunError, advertised, amqp, console, kafka, membership, security};
 
 /// How long the ready line waits for partitions. A damaged one never becomes ready, but the others still serve.
 const READY_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -36,6 +37,9 @@ pub(super) struct Running {
     amqp: Option<ClientPortServer>,
     reporter: HealthReporter,
     streams: grpc_api::StreamStopper,
+    /// Runs the console and the monitor.
+    thread: BackgroundThread,
+    sampling: JoinHandle<()>,
     /// Includes the admin socket's server, which thus serves until [`Running::stop`] returns.
     _background: JoinSet<()>,
 }
@@ -56,7 +60,7 @@ impl Running {
         let api = grpc_api::routes(broker.clone(), clock, api_settings(settings, tls));
         let api = api.await.map_err(RunError::Descriptors)?;
         // Recovery is complete here; readiness also waits for replicas to catch up.
-        health.set_group_lags(api.lags.clone());
+        health.set_group_lags(api.monitor.clone());
         grpc_api::set_started(&api.health).await;
         let cores = storage.cores();
         let listened_at = (listeners.grpc.address, listeners.kafka.address);
@@ -79,13 +83,7 @@ impl Running {
             let serve = admin_socket.serve(api.routes.clone(), settings.streams_per_connection_max);
             background.spawn_on(serve, cores.handle(0));
         }
-        let probe = advertised::AddressProbe {
-            broker: broker.clone(),
-            kafka: kafka_listener,
-            tls: tls.clone(),
-            require_tls: settings.security.require_tls,
-        };
-        background.spawn(probe.check(listened_at));
+        background.spawn(address_probe(process, &broker, kafka_listener).check(listened_at));
         background.spawn(publish_health(health.clone(), api.health.clone()));
         let stored = process.directory.stored().clone();
         background.spawn(record_registration(broker.clone(), stored));
@@ -94,11 +92,18 @@ impl Running {
                 cluster::announce_until_registered(network.clone(), broker.clone(), replica);
             background.spawn(announced);
         }
+        let amqp = amqp.transpose()?;
+        let thread = BackgroundThread::start().await?;
+        if let Some(console) = &process.console {
+            console.start(api.console_routes, thread.runtime().clone());
+        }
         Ok(Self {
+            sampling: thread.runtime().spawn(api.monitor.run()),
+            thread,
             broker,
             grpc,
             kafka,
-            amqp: amqp.transpose()?,
+            amqp,
             reporter: api.health,
             streams: api.stop,
             _background: background,
@@ -119,6 +124,7 @@ impl Running {
             let admin_socket = process.admin_socket.as_ref().map(AdminSocket::path);
             let settings = &process.settings.security;
             security::log_state(&broker, settings, admin_socket, &process.exposed);
+            console::log_address(&process.settings, addresses.http, broker.is_closed());
             ready(addresses);
             std::future::pending().await
         };
@@ -146,6 +152,10 @@ impl Running {
         let waited = process.settings.shutdown_timeout;
         let deadline = Instant::now() + waited;
         process.health.stopping();
+        if let Some(console) = &process.console {
+            console.stop();
+        }
+        self.sampling.abort();
         grpc_api::set_serving(&self.reporter, false).await;
         // AMQP connections end first: they need the queues to store their publishes and return their deliveries.
         self.amqp.iter().for_each(ClientPortServer::stop);
@@ -170,6 +180,8 @@ impl Running {
                 "shutdown_timeout expired, aborting the calls in flight"
             );
         }
+        // Only now: an action in progress may have spawned tasks of the broker there. After the deadline it ends unawaited.
+        let _ = timeout_at(deadline, self.thread.stop()).await;
         if self.broker.is_registered() {
             // The background task may not have seen the last change. It has logged a failing disk.
             let file = process.directory.closed_file().clone();
@@ -207,6 +219,19 @@ async fn start_broker(
     let broker = Broker::start_with_peers(replication, gossip, clock, settings).await?;
     cluster::install_peer_policy(network, &broker);
     Ok(broker)
+}
+
+fn address_probe(
+    process: &BrokerProcess,
+    broker: &Arc<Broker>,
+    kafka: Arc<KafkaProtocolListener>,
+) -> advertised::AddressProbe {
+    advertised::AddressProbe {
+        broker: broker.clone(),
+        kafka,
+        tls: process.tls.clone(),
+        require_tls: process.settings.security.require_tls,
+    }
 }
 
 /// Gives the broker its JWT keys, and follows them and the cluster's closing until the result is dropped.

@@ -34,7 +34,7 @@ pub(crate) async fn reload_tls(tls: BrokerTls, clock: Arc<dyn Clock>, interval: 
 }
 
 /// Every host name and address at which a client may reach this broker.
-fn certificate_names(settings: &Settings, host_name: String) -> Vec<String> {
+pub(crate) fn certificate_names(settings: &Settings, host_name: String) -> Vec<String> {
     let listened = [
         &settings.grpc,
         &settings.kafka,

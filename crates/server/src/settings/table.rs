@@ -39,6 +39,8 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
     &INITIAL_BROKERS,
     &CLUSTER_NAME,
     &RACK,
+    &CONSOLE,
+    &CONSOLE_HOSTS,
     &CLUSTER_KEY,
     &INSECURE,
     &TLS_CERTIFICATE,
@@ -129,7 +131,7 @@ pub(crate) static HTTP: Setting<Address> = Setting {
     kind: Address { least_port: 0 },
     default: Default::Is("127.0.0.1:7702"),
     variable_too: None,
-    help: "Where /metrics, /healthz, /startedz and /readyz are served. Port 0 lets the system choose.",
+    help: "Where the console, /metrics, /healthz, /startedz and /readyz are served. Port 0 lets the system choose.",
 };
 
 pub(crate) static KAFKA: Setting<Address> = Setting {

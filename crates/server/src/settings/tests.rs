@@ -195,6 +195,8 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("initial_brokers", &[&number, &["0", "1001"]]),
         ("cluster_name", &[&["", "a b", &"x".repeat(256)]]),
         ("rack", &[&["", "a b", &"x".repeat(256)]]),
+        ("console", &[&["", "public"]]),
+        ("console_hosts", &[&["", "a,", "a b", "a:1"]]),
         ("cluster_key", &[&path]),
         ("insecure", &[&["", "ture"]]),
         ("tls_certificate", &[&path]),

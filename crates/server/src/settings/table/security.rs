@@ -1,11 +1,37 @@
-//! The settings of keys, TLS, logins and the admin socket. They name files and hold no secret themselves.
+//! The settings of the console, keys, TLS, logins and the admin socket. They name files and hold no secret themselves.
 
 use std::time::Duration;
 
-use crate::settings::kind::{FilePath, HostNames, Interval, Name, Switch};
+use web_console::ConsoleAudience;
+
+use crate::settings::kind::{FilePath, HostNames, Interval, Name, Switch, Words};
 use crate::settings::setting::{Default, SWITCH, Setting};
 
 const CLAIM: Name = Name { bytes_max: 2048 };
+
+pub(crate) static CONSOLE: Setting<Words<Option<ConsoleAudience>>> = Setting {
+    name: "console",
+    placeholder: "local|everyone|off",
+    kind: Words(&[
+        ("local", Some(ConsoleAudience::Local)),
+        ("everyone", Some(ConsoleAudience::Everyone)),
+        ("off", None),
+    ]),
+    default: Default::Is("local"),
+    variable_too: None,
+    help: "Who gets the browser console on the HTTP port while the cluster is open: this machine, or every client, which \
+           may then read and delete everything. In a closed cluster its users sign in from anywhere, unless it is off.",
+};
+
+pub(crate) static CONSOLE_HOSTS: Setting<HostNames> = Setting {
+    name: "console_hosts",
+    placeholder: "HOST,..",
+    kind: HostNames,
+    default: Default::Unset("none"),
+    variable_too: None,
+    help: "More host names under which browsers may open the console, such as a load balancer's. It already accepts IP \
+           addresses, localhost, the host's name, the advertised hosts and tls_names.",
+};
 
 pub(crate) static CLUSTER_KEY: Setting<FilePath> = Setting {
     name: "cluster_key",

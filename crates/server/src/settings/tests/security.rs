@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use web_console::ConsoleAudience;
+
 use super::Given;
 use crate::settings::print::print_config;
 use crate::settings::security::admin_socket_by;
@@ -62,6 +64,19 @@ fn a_key_given_in_place_of_its_path_is_refused_without_being_repeated() {
             refusal.contains("STRAND_CLUSTER_KEY") && !refusal.contains("secret"),
             "{refusal}"
         );
+    }
+}
+
+#[test]
+fn the_console_is_local_by_default_and_its_settings_are_read_back() {
+    let default = Given::default().settings().unwrap();
+    assert_eq!(default.console, Some(ConsoleAudience::Local));
+    for (word, audience) in [("everyone", Some(ConsoleAudience::Everyone)), ("off", None)] {
+        let given = given(&[("console", word), ("console_hosts", "a, b")]);
+        let again = Given::default().file(&given.read(print_config).unwrap());
+        let settings = again.settings().unwrap();
+        assert_eq!(settings.console, audience);
+        assert_eq!(settings.console_hosts, ["a", "b"]);
     }
 }
 

@@ -1,0 +1,61 @@
+//! Pages for visitors who are not admitted yet. They show nothing about the cluster, not even its name.
+
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use maud::{Markup, html};
+
+use super::{brand, document};
+use crate::address::PageAddress;
+use crate::parts::text::with_code;
+
+const RETRY_SECONDS: u32 = 2;
+
+/// One panel, without navigation.
+pub(crate) struct BarePage {
+    status: StatusCode,
+    title: &'static str,
+    content: Markup,
+    /// The content of `meta http-equiv="refresh"`.
+    refresh: Option<String>,
+}
+
+impl BarePage {
+    pub(crate) fn new(status: StatusCode, title: &'static str, content: Markup) -> Self {
+        Self {
+            status,
+            title,
+            content,
+            refresh: None,
+        }
+    }
+
+    /// A 503 that tries `address` again, with a GET. [`Self::saying`] gives it its text.
+    pub(crate) fn waiting(address: &PageAddress) -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, "", html! {}).leading_to(address, RETRY_SECONDS)
+    }
+
+    pub(crate) fn saying(self, title: &'static str, detail: &str) -> Self {
+        let content = html! { p { (with_code(detail)) " This page reloads itself." } };
+        Self {
+            title,
+            content,
+            ..self
+        }
+    }
+
+    pub(crate) fn leading_to(self, address: &PageAddress, seconds: u32) -> Self {
+        let refresh = Some(format!("{seconds}; url={address}"));
+        Self { refresh, ..self }
+    }
+
+    pub(crate) fn respond(self, headers: &HeaderMap) -> Response {
+        let body = html! {
+            main #main .bare {
+                (brand("Strandline"))
+                div.panel.empty { h1 { (self.title) } (self.content) }
+            }
+        };
+        let title = format!("{} · Strandline", self.title);
+        document(headers, self.status, &title, self.refresh.as_deref(), body)
+    }
+}
