@@ -67,6 +67,7 @@ pub(crate) struct Broker {
     process: Child,
     grpc: SocketAddr,
     kafka: SocketAddr,
+    http: SocketAddr,
     /// `None` in a build from before the AMQP port.
     amqp: Option<SocketAddr>,
     data: PathBuf,
@@ -116,11 +117,12 @@ impl Broker {
             let words = fs::read_to_string(&words_path).unwrap_or_default();
             format!("starting {}; it said: {words}", program.display())
         });
-        let (process, (grpc, kafka, amqp)) = started?;
+        let (process, ([grpc, kafka, http], amqp)) = started?;
         Ok(Self {
             process,
             grpc,
             kafka,
+            http,
             amqp,
             data: data.to_owned(),
         })
@@ -133,6 +135,10 @@ impl Broker {
 
     pub(crate) fn kafka_address(&self) -> SocketAddr {
         self.kafka
+    }
+
+    pub(crate) fn http_address(&self) -> SocketAddr {
+        self.http
     }
 
     pub(crate) fn amqp_address(&self) -> Result<SocketAddr> {
@@ -274,15 +280,16 @@ pub(crate) fn connected<T>(
     })
 }
 
-/// Parses the gRPC, Kafka and AMQP addresses from the broker's ready line.
-fn ready_addresses(line: &str) -> Option<(SocketAddr, SocketAddr, Option<SocketAddr>)> {
+/// Parses the gRPC, Kafka, HTTP and AMQP addresses from the broker's ready line.
+fn ready_addresses(line: &str) -> Option<([SocketAddr; 3], Option<SocketAddr>)> {
     let (_, rest) = line.split_once(" ready: ")?;
     let address = |name| {
         let mut listeners = rest.split(", ");
         let address = listeners.find_map(|listener| listener.strip_prefix(name))?;
         address.parse().ok()
     };
-    Some((address("grpc ")?, address("kafka ")?, address("amqp ")))
+    let required = [address("grpc ")?, address("kafka ")?, address("http ")?];
+    Some((required, address("amqp ")))
 }
 
 #[cfg(test)]
@@ -292,11 +299,11 @@ mod tests {
     #[test]
     fn the_ready_line_tells_the_addresses() {
         let line = "strand broker 0 ready: grpc 127.0.0.1:7700, kafka 127.0.0.1:9092, http 127.0.0.1:7702, data ./d";
-        let (grpc, kafka, amqp) = ready_addresses(line).unwrap();
-        assert_eq!((grpc.port(), kafka.port()), (7700, 9092));
+        let (required, amqp) = ready_addresses(line).unwrap();
+        assert_eq!(required.map(|address| address.port()), [7700, 9092, 7702]);
         assert_eq!(amqp, None);
         let line = line.replace(", data", ", amqp 127.0.0.1:5672, data");
-        assert_eq!(ready_addresses(&line).unwrap().2.unwrap().port(), 5672);
+        assert_eq!(ready_addresses(&line).unwrap().1.unwrap().port(), 5672);
         assert_eq!(ready_addresses("something else"), None);
     }
 }

@@ -175,7 +175,8 @@ impl Cluster {
         self.await_whole()
     }
 
-    fn running(&self) -> impl Iterator<Item = &Broker> {
+    /// The running brokers.
+    pub(crate) fn running(&self) -> impl Iterator<Item = &Broker> {
         self.brokers.iter().flatten()
     }
 

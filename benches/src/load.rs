@@ -15,7 +15,7 @@ mod raw_tcp;
 mod subscriber;
 mod through;
 
-pub(crate) use batches::{batch_of, encoded_batch, produce_frame};
+pub(crate) use batches::{ORDER_TEXT, batch_of, encoded_batch, order_batch, produce_frame};
 pub(crate) use closed_loop::{ClosedLoop, Until};
 pub(crate) use connects::Connects;
 pub(crate) use door::{CatchUp, Door, Producer};

@@ -46,6 +46,8 @@
 //! | `queues` | one queue with confirms and acknowledgements: rate, CPU, latency | RabbitMQ, LavinMQ, NATS JetStream | – |
 //! | `deep-queue` | ten million messages: memory, restarts, a new leader, a neighbour's p99, disk | the empty queue | – |
 //! | `many-queues` | 50,000 queues; 10,000 connections with a consumer each | none of them | – |
+//! | `console-lists` | the console's pages with 10,000 topics and groups: time, size; idle CPU and memory | `/healthz` | – |
+//! | `console-load` | produce at a fixed rate beside live readers, idle tabs and searches: p50, p99; `/healthz` | nobody looking | – |
 //! | `aa` | P1's floor against itself | the same | how far noise alone moves a ratio |
 //! | `micro` | the storage in this process | bare system calls | – |
 //! | `floors` | the floors without a broker | – | – |
@@ -132,6 +134,8 @@ fn run(options: Options) -> Result<()> {
         messages: options.messages.max(1),
         queues: options.queues,
         connections: options.connections,
+        cold_pages: options.cold_pages.max(1),
+        cluster: options.cluster,
     };
     measure(&targets, &setup, form)
 }

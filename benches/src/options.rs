@@ -33,7 +33,8 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) profile: bool,
 
-    /// Batches per second for P5 (default: half the maximum rate over 64 partitions) and P16 (default: 5,000).
+    /// Batches per second for P5 (default: half the maximum rate over 64 partitions), P16 (default: 5,000) and
+    /// `console-load` (default: 2,000).
     #[arg(long)]
     pub(crate) rate: Option<f64>,
 
@@ -72,6 +73,14 @@ pub(crate) struct Options {
     /// Number of connections in `many-queues`.
     #[arg(long, default_value_t = 10_000)]
     pub(crate) connections: usize,
+
+    /// How many of its 11 pages `console-lists` also requests after 20 s without a request. Each adds those 20 s.
+    #[arg(long, default_value_t = 3)]
+    pub(crate) cold_pages: usize,
+
+    /// Run `console-lists` on three brokers.
+    #[arg(long)]
+    pub(crate) cluster: bool,
 
     /// Serve as a floor in a child process.
     #[arg(long, hide = true, requires = "data")]
@@ -141,6 +150,10 @@ pub(crate) enum Target {
     DeepQueue,
     /// 50,000 queues; 10,000 AMQP connections.
     ManyQueues,
+    /// The console's pages with 10,000 topics and 10,000 groups.
+    ConsoleLists,
+    /// Produce latency beside the console's live readers, idle tabs and searches.
+    ConsoleLoad,
     /// A floor against itself, to show this machine's current noise.
     Aa,
     /// The storage alone, in this process, against bare system calls.

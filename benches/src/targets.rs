@@ -4,6 +4,8 @@ mod bulk_produce;
 mod catch_up;
 mod check;
 mod client;
+mod console_lists;
+mod console_load;
 mod deep_queue;
 mod disturbed;
 mod durable;
@@ -60,6 +62,10 @@ pub(crate) struct Setup {
     /// The sizes of `many-queues`.
     pub(crate) queues: usize,
     pub(crate) connections: usize,
+    /// How many pages `console-lists` requests after a quiet period.
+    pub(crate) cold_pages: usize,
+    /// Whether `console-lists` runs on three brokers.
+    pub(crate) cluster: bool,
 }
 
 /// Describes the method, for targets whose figures need that explanation.
@@ -102,6 +108,8 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::Queues => queues::measure(setup),
         Target::DeepQueue => deep_queue::measure(setup),
         Target::ManyQueues => many_queues::measure(setup),
+        Target::ConsoleLists => console_lists::measure(setup),
+        Target::ConsoleLoad => console_load::measure(setup),
         Target::Aa => floors::against_itself(setup),
         Target::Micro => storage::measure(setup),
         Target::Floors => floors::all(setup),

@@ -1,4 +1,4 @@
-//! Minimal gRPC, Kafka, AMQP and NATS clients. The gRPC client writes encoded messages directly into HTTP/2 frames.
+//! Minimal gRPC, Kafka, AMQP, NATS and HTTP clients. The gRPC client writes encoded messages directly into HTTP/2 frames.
 //!
 //! The load generator shares the processors with the server, so a message is encoded once and sent many times.
 
@@ -9,6 +9,7 @@ mod message;
 mod nats;
 mod socket;
 mod tls;
+mod web;
 
 pub(crate) use amqp::{AmqpConnection, CHANNEL};
 pub(crate) use connection::{Connection, Requests, Responses};
@@ -17,3 +18,4 @@ pub(crate) use message::frame;
 pub(crate) use nats::NatsConnection;
 pub(crate) use socket::{SILENCE_MAX, Socket};
 pub(crate) use tls::{Route, client_config};
+pub(crate) use web::{WebConnection, timed_page};

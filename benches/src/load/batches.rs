@@ -1,5 +1,7 @@
 //! Batches as a client encodes them.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use model::batch::{BatchBuilder, Codec};
@@ -8,6 +10,9 @@ use rpc::v1::produce_batch::Payload;
 use rpc::v1::{Acks, ProduceBatch, ProduceStreamRequest};
 
 use crate::wire::frame;
+
+/// Occurs near the start of every value of an `order_batch`.
+pub(crate) const ORDER_TEXT: &str = "awaiting-payment";
 
 /// A batch of exactly `bytes` bytes, header included, that holds `records` records of about the same size.
 pub(crate) fn encoded_batch(bytes: usize, records: usize) -> Result<Bytes> {
@@ -48,6 +53,21 @@ pub(crate) fn batch_of(records: usize, value_bytes: usize, last_bytes: usize) ->
             value_bytes
         };
         builder.push(now, None, value.get(..bytes), &[]);
+    }
+    Ok(builder.build()?.to_bytes())
+}
+
+/// A batch of records that are `age` old, with keys and JSON values of about 200 bytes, for the console to render.
+pub(crate) fn order_batch(records: usize, age: Duration) -> Result<Bytes> {
+    let written = SystemClock.now().minus(age);
+    let mut builder = BatchBuilder::new(Codec::None);
+    for number in 0..records {
+        let key = format!("customer-{number}");
+        let item = r#"{"article":"A-20417","quantity":2,"cents":1999}"#;
+        let value = format!(
+            r#"{{"state":"{ORDER_TEXT}","order":{number},"items":[{item},{item},{item}]}}"#
+        );
+        builder.push(written, Some(key.as_bytes()), Some(value.as_bytes()), &[]);
     }
     Ok(builder.build()?.to_bytes())
 }
