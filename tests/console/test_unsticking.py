@@ -52,7 +52,8 @@ class StuckGroupTest(BrowserTest):
         self.assertIn("No offset would change", tab.text())
 
     def test_a_finding_shows_a_name_as_text(self) -> None:
-        tab, name = self.tab(PHONE_WIDTH), shown(FIXED[1])
+        # A finding puts names in backticks, and so escapes theirs.
+        tab, name = self.tab(PHONE_WIDTH), shown(FIXED[1]).replace("`", r"\u{60}")
         tab.open(filled().brokers.console())
         tab.wait_for(element(".finding", "marquee"), STUCK_SECONDS)
         tab.check_width()
