@@ -85,6 +85,7 @@ class Settings(unittest.TestCase):
             self.assertIn(f"{settings['advertise_kafka']}:{listened_port}", service["ports"])
             self.assertEqual(settings["amqp"], "0.0.0.0:5672")
             self.assertTrue(any(ports.endswith(":5672") for ports in service["ports"]))
+            self.assertEqual(settings["console"], "everyone")
             self.assertEqual(settings["kafka_listeners"], "inside=0.0.0.0:29092")
             self.assertEqual(settings["advertise_kafka_listeners"], "inside={hostname}:29092")
             self.assertEqual(settings["id"], "hostname")
@@ -121,6 +122,11 @@ class Supervisors(unittest.TestCase):
         self.assertEqual(unit["Unit"]["StartLimitIntervalSec"], "0")
         self.assertEqual(unit["Service"]["Restart"], "on-failure")
         self.assertEqual(unit["Service"]["RestartSec"], "5s")
+
+    def test_compose_publishes_its_console_for_everyone_on_loopback_only(self):
+        for service in COMPOSED_BROKERS.values():
+            (published,) = (ports for ports in service["ports"] if ports.endswith(":7702"))
+            self.assertTrue(published.startswith("127.0.0.1:"), published)
 
     def test_compose_lets_brokers_open_many_files(self):
         for service in COMPOSED_BROKERS.values():

@@ -7,8 +7,8 @@
 # To let every client in, run `docker compose exec broker-0 /strand security open`. Volumes from before there was a
 # cluster key stay open until `security close`.
 #
-# Any broker serves any request, with or without TLS: gRPC is at 127.0.0.1:7700 (or :7710, :7720). Metrics and health
-# checks are on ports 7702, 7712 and 7722. Kafka clients on this machine connect to 127.0.0.1:9092 (or :9102, :9112).
+# Any broker serves any request, with or without TLS: gRPC is at 127.0.0.1:7700 (or :7710, :7720). The console, metrics and
+# health checks are on ports 7702, 7712 and 7722. Kafka clients on this machine connect to 127.0.0.1:9092 (or :9102, :9112).
 # Containers in the network strandline_default connect to broker-0:29092 (or broker-1, broker-2). Each listener advertises
 # its own addresses. AMQP is at 127.0.0.1:5672 (or :5682, :5692), and in the network at broker-0:5672.
 name: strandline
@@ -25,6 +25,9 @@ x-container: &container
 x-environment: &environment
   STRAND_SERVER: /var/lib/strandline/data/admin.sock
   STRAND_AMQP: "0.0.0.0:5672"
+  # Requests to a published port come from the bridge, not from loopback. While the cluster is open, any client that
+  # reaches port 7702 may then do everything, so publish it on 127.0.0.1 only.
+  STRAND_CONSOLE: everyone
 
 # The image has the health check.
 x-broker: &broker
