@@ -41,7 +41,7 @@ pub fn moment(millis: i64, now: i64) -> String {
 pub fn age(millis: i64, now: i64) -> String {
     match now.saturating_sub(millis) / 1000 {
         ..=-60 => moment(millis, now),
-        ..=0 => "now".to_owned(),
+        -59..=0 => "now".to_owned(),
         seconds => format!("{} ago", span(seconds as f64)),
     }
 }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use grpc_api::GrpcApiSettings;
-use model::{SimulatedClock, Timestamp};
+use model::Timestamp;
+use model::clock::SimulatedClock;
 use rpc::v1;
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::monitor_client::MonitorClient;

@@ -25,10 +25,6 @@ impl<'a> AffectedPartitions<'a> {
         self.earliest = Some(self.earliest.map_or(start, |known| known.min(start)));
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.places.is_empty()
-    }
-
     /// The word that agrees with their number.
     pub(super) fn word(&self, one: &'static str, several: &'static str) -> &'static str {
         if self.places.len() == 1 { one } else { several }
