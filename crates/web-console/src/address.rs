@@ -59,8 +59,10 @@ impl FormFields {
         else {
             return Ok(None);
         };
-        let number = text.replace([',', '_', ' '], "").parse().map(Some);
-        number.map_err(|_| {
+        let groups: Vec<_> = text.split([',', '_', ' ']).collect();
+        let is_grouped = groups.iter().skip(1).all(|group| group.len() == 3);
+        let number = groups.concat().parse::<T>().ok().filter(|_| is_grouped);
+        number.map(Some).ok_or_else(|| {
             PageError::invalid(format!(
                 "`{text}` is not a valid {name}: write a whole number"
             ))
@@ -213,6 +215,11 @@ mod tests {
         assert_eq!(fields.number("offset").ok(), Some(Some((1_i64 << 53) + 1)));
         assert_eq!(fields.number::<i64>("empty").ok(), Some(None));
         assert!(fields.number::<i64>("bad").is_err());
+        assert!(
+            FormFields::parse(b"list=1,2")
+                .number::<i32>("list")
+                .is_err()
+        );
     }
 
     proptest! {

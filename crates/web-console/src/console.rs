@@ -14,6 +14,7 @@ use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderValue, Method, Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
+use maud::html;
 use model::Clock;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
@@ -40,6 +41,8 @@ const PAGE_TIME_MAX: Duration = Duration::from_secs(20);
 const FORM_BYTES_MAX: usize = 4 << 20;
 const SIGN_IN_BYTES_MAX: usize = 16 << 10;
 const FORM_TIME_MAX: Duration = Duration::from_secs(15);
+/// A stream ends if the browser takes nothing for this long.
+const STALL_MAX: Duration = Duration::from_secs(10);
 
 /// The console of one broker. Until [`Console::start`] it says that the broker is starting.
 pub struct Console {
@@ -175,9 +178,9 @@ impl Console {
                 .respond(&headers);
         };
         let (mut sender, receiver) = oneshot::channel();
+        let is_post = head.method == Method::POST;
         runtime.spawn(async move {
             let _counted = ResponseInProgress::new(connection.responses);
-            let is_post = head.method == Method::POST;
             let response = tokio::select! {
                 response = render(visit, head, body, connection.has_certificate) => response,
                 () = sender.closed(), if !is_post => return,
@@ -187,6 +190,7 @@ impl Console {
         });
         match receiver.await {
             Ok(response) => response,
+            Err(_) if is_post => cut_off().respond(&headers),
             Err(_) => stopping(wait).respond(&headers),
         }
     }
@@ -232,6 +236,18 @@ fn stopping(page: BarePage) -> BarePage {
     page.saying(
         "The broker is stopping",
         "Any other broker of the cluster serves the same console.",
+    )
+}
+
+/// For an action that the broker's stop has cancelled. It does not reload, so that it is read.
+fn cut_off() -> BarePage {
+    let content = html! {
+        p { "The change may have been made, in whole or in part. Check on another broker before you repeat it." }
+    };
+    BarePage::new(
+        StatusCode::SERVICE_UNAVAILABLE,
+        "The broker is stopping",
+        content,
     )
 }
 
@@ -333,7 +349,7 @@ async fn relay(response: Response, sender: oneshot::Sender<Response>) {
             () = chunks.closed() => None,
         };
         let Some(chunk) = chunk else { return };
-        if chunks.send(chunk).await.is_err() {
+        if chunks.send_timeout(chunk, STALL_MAX).await.is_err() {
             return;
         }
     }
@@ -393,5 +409,13 @@ mod tests {
         assert_eq!(body.next().await.unwrap().unwrap(), "one");
         drop(body);
         relaying.await.unwrap();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stream_that_is_not_read_ends() {
+        let chunks = futures_util::stream::repeat_with(|| Ok::<_, axum::Error>(Bytes::from("one")));
+        let (sender, _receiver) = oneshot::channel();
+        let relaying = relay(Response::new(Body::from_stream(chunks)), sender);
+        timeout(2 * STALL_MAX, relaying).await.unwrap();
     }
 }

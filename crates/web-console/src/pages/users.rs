@@ -12,7 +12,6 @@ use rpc::v1::{self, Operation};
 
 use crate::links;
 use crate::parts::finding::{Tone, finding};
-use crate::parts::list::{PAGE_SIZE, position};
 use crate::parts::preview::PreviewFrame;
 use crate::parts::text::sentence;
 use crate::reply::{ConsoleArea, PageError};
@@ -69,26 +68,6 @@ async fn may_manage(visit: &Visit) -> bool {
 async fn is_visitor(visit: &Visit, user: &str) -> Result<bool, PageError> {
     let visitor = visit.api.security().who_am_i(v1::WhoAmIRequest {}).await?;
     Ok(visitor.into_inner().principal == principal(user))
-}
-
-/// The page of a whole list that follows `after` entries, and the line below it.
-fn page_of<'a, T>(visit: &Visit, all: &'a [T]) -> Result<(&'a [T], Markup), PageError> {
-    let start = visit
-        .query()
-        .number::<usize>("after")?
-        .unwrap_or(0)
-        .min(all.len());
-    let end = all.len().min(start + PAGE_SIZE as usize);
-    let place = v1::PagePosition {
-        skipped: start as i64,
-        total: all.len() as i64,
-        next_page_token: if end < all.len() {
-            end.to_string()
-        } else {
-            String::new()
-        },
-    };
-    Ok((&all[start..end], position(visit, &place, end - start)))
 }
 
 /// Stands in for a part of a page whose call failed.

@@ -2,8 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::action::command;
-use super::finding::refusal;
+use super::action::{action_failure, command};
 use super::frame::PageHeading;
 use crate::address::{FormFields, PageAddress};
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
@@ -27,7 +26,7 @@ impl PreviewFrame<'_> {
         };
         let content = html! {
             (heading.render())
-            @if let Some(error) = &self.error { (refusal("That did not succeed.", error)) }
+            (action_failure("That did not succeed.", self.error.as_ref()))
             (content)
         };
         let page = ConsolePage::new(self.area, self.title, content);
@@ -93,5 +92,19 @@ mod tests {
         let purge = |name| command_with(&["queue", "purge"], &["--yes".to_owned()], &[name]);
         assert_eq!(purge("mail"), "strand queue purge mail --yes");
         assert_eq!(purge("--help"), "strand queue purge --yes -- --help");
+    }
+
+    #[test]
+    fn a_timeout_is_not_reported_as_a_failure() {
+        let frame = PreviewFrame {
+            area: ConsoleArea::Queues,
+            trail: Vec::new(),
+            title: "Send",
+            error: Some(PageError::new(tonic::Code::DeadlineExceeded, "too late")),
+        };
+        let Ok(crate::reply::PageReply::Page(page)) = frame.around(html! {}) else {
+            panic!("not a page");
+        };
+        assert!(page.content.0.contains("may still take effect"));
     }
 }

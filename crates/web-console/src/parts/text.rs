@@ -40,11 +40,44 @@ pub(crate) fn sentence(message: &str) -> Markup {
     html! { (with_code(&text)) "." }
 }
 
-/// Text in which what stands in backticks becomes code.
+/// Text in which what stands in backticks becomes code. Unless they pair up around words, a name contains one, and
+/// all of them stay.
 pub(crate) fn with_code(text: &str) -> Markup {
+    let parts: Vec<_> = text.split('`').collect();
+    let last = parts.len() - 1;
+    let is_prose = |(index, part): (usize, &&str)| {
+        let follows_code = index == 0 || !part.starts_with(char::is_alphanumeric);
+        let precedes_code =
+            index == last || part.ends_with([' ', '(']) || (index == 0 && part.is_empty());
+        follows_code && precedes_code
+    };
+    if !last.is_multiple_of(2) || !parts.iter().enumerate().step_by(2).all(is_prose) {
+        return html! { (visible(text)) };
+    }
     html! {
-        @for (index, part) in text.split('`').enumerate() {
+        @for (index, part) in parts.into_iter().enumerate() {
             @if index % 2 == 0 { (visible(part)) } @else { code { (visible(part)) } }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_keeps_its_backticks() {
+        assert_eq!(
+            with_code("`a` or `b`.").0,
+            "<code>a</code> or <code>b</code>."
+        );
+        for text in [
+            "no queue `a`b` here",
+            "no queue `a`b`` here",
+            "no queue `a`b`c`",
+            "`",
+        ] {
+            assert_eq!(with_code(text).0, text);
         }
     }
 }

@@ -34,7 +34,7 @@ async fn start(visit: &Visit) -> PageResult {
     let broker: i32 = visit.query().required_number("broker")?;
     check_typed(visit, &format!("broker {broker}"))?;
     let planned = plan(visit, broker).await?;
-    check_pinned(visit, &planned.total.to_string(), "the number of moves")?;
+    check_pinned(visit, &pin(&planned), "the plan")?;
     visit
         .api
         .cluster()
@@ -45,6 +45,10 @@ async fn start(visit: &Visit) -> PageResult {
         links::broker_action("decommission", broker),
         notice,
     ))
+}
+
+fn pin(plan: &v1::PreviewDecommissionResponse) -> String {
+    format!("{} {}", plan.total, moves::checksum(&plan.moves, &[]))
 }
 
 async fn plan(visit: &Visit, broker: i32) -> Result<v1::PreviewDecommissionResponse, PageError> {
@@ -129,7 +133,7 @@ async fn preview(visit: &Visit, id: i32, label: &str) -> Markup {
     let typed = format!("broker {id}");
     let button = ActionButton {
         label,
-        fields: hidden("pinned", planned.total),
+        fields: hidden("pinned", pin(&planned)),
         typed_name: Some(&typed),
         obstacle: unless_allowed(is_allowed),
         command: command(&["cluster", "decommission", &id.to_string(), "--wait"]),

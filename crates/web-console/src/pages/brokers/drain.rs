@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use readable::{count, counted, listed};
 use rpc::v1::{self, BrokerState, Operation};
 
-use super::stopping::{FragileTopics, is_small, lasting_risks};
+use super::stopping::{is_small, lasting_risks};
 use super::{action_heading, broker_state, moves, named_broker};
 use crate::links;
 use crate::parts::action::{ActionButton, action_failure, command, unless_allowed};
@@ -47,15 +47,17 @@ async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
         )));
     }
     let mut monitor = visit.api.monitor();
-    let (plan, fragile, [may_alter]) = tokio::join!(
+    let (plan, [may_alter]) = tokio::join!(
         monitor.preview_drain(v1::PreviewDrainRequest { broker: id }),
-        FragileTopics::find(visit, Some(id)),
         visit.may([on_cluster(Operation::Alter)]),
     );
     let plan = plan
         .map(tonic::Response::into_inner)
         .map_err(PageError::from);
-    let risks = lasting_risks(&broker, is_small(&brokers), &fragile);
+    let risks = html! {
+        (needed(&broker, plan.as_ref().ok()))
+        (lasting_risks(&broker, is_small(&brokers)))
+    };
     let is_preview = broker.state() == BrokerState::Active;
     let title = format!("Drain broker {id}");
     let button = ActionButton {
@@ -70,7 +72,6 @@ async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
         div #drain .stack {
             div.findings {
                 @if !is_preview { (status(&broker, !risks.0.is_empty())) }
-                (needed(&broker, plan.as_ref().ok()))
                 (risks)
             }
             dl.facts {
@@ -156,21 +157,34 @@ fn status(broker: &v1::BrokerInfo, has_risks: bool) -> Markup {
 
 /// Names the partitions that would lose their quorum.
 fn needed(broker: &v1::BrokerInfo, plan: Option<&v1::PreviewDrainResponse>) -> Markup {
-    if broker.needed_by == 0 {
-        return html! {};
-    }
-    let topics = plan.map_or(&[][..], |plan| &plan.needed_by);
-    let named: usize = topics.iter().map(|topic| topic.partitions.len()).sum();
-    let others = broker.needed_by - named as i64;
-    let headline =
-        html! { (counted(broker.needed_by, "partition")) " would have no quorum without it." };
+    let Some(plan) = plan else {
+        return remark(
+            Tone::Neutral,
+            "Which partitions need it is not known.",
+            "Any partition with one or two replicas refuses writes while one of them is stopped.",
+        );
+    };
+    let headline = match (plan.needed_by_total, plan.is_needed_by_metadata) {
+        (0, false) => return html! {},
+        (0, true) => "The cluster's metadata".to_owned(),
+        (total, false) => counted(total, "partition"),
+        (total, true) => format!("The cluster's metadata and {}", counted(total, "partition")),
+    };
+    let headline = html! { (headline) " would have no quorum without it." };
+    let named: usize = plan
+        .needed_by
+        .iter()
+        .map(|topic| topic.partitions.len())
+        .sum();
+    let others = plan.needed_by_total - named as i64;
     let detail = html! {
-        "Other replicas are down or out of sync; wait until they have caught up."
-        @for topic in topics {
+        @if broker.needed_by > 0 { "Other replicas are down or out of sync; wait until they have caught up. " }
+        "A quorum of one or two replicas always needs them all."
+        @for topic in &plan.needed_by {
             " " (name_link(links::topic_part(&topic.topic, "partitions"), &topic.topic))
             ": " (listed(&topic.partitions, topic.partitions.len() as i64, 100)) "."
         }
-        @if others > 0 { " Not named here: " (count(others)) ". The cluster's metadata counts as one partition." }
+        @if others > 0 { " Not named here: " (count(others)) "." }
     };
     finding(Tone::Warning, headline, detail, html! {})
 }
@@ -198,5 +212,20 @@ mod tests {
         assert!(!may_be_stopped(BrokerState::Drained, 3, 2, 0));
         assert!(!may_be_stopped(BrokerState::Drained, 0, 0, 1));
         assert!(!may_be_stopped(BrokerState::Unreachable, 0, 0, 0));
+    }
+
+    #[test]
+    fn partitions_of_hidden_topics_count_as_a_risk() {
+        let broker = v1::BrokerInfo::default();
+        let shown = |needed_by_total| {
+            let plan = v1::PreviewDrainResponse {
+                needed_by_total,
+                ..v1::PreviewDrainResponse::default()
+            };
+            needed(&broker, Some(&plan)).into_string()
+        };
+        assert_eq!(shown(0), "");
+        assert!(shown(2).contains("2 partitions would have no quorum"));
+        assert!(needed(&broker, None).0.contains("not known"));
     }
 }

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use readable::{byte_rate, count, counted, span};
 use rpc::v1::{self, BrokerState, HealthFindingKind, Operation};
 
-use super::stopping::{FragileTopics, is_small, verdict};
+use super::stopping::{is_small, verdict};
 use super::{all_brokers, broker_state, disk_bar, moves};
 use crate::links;
 use crate::pages::overview::health_finding;
@@ -20,11 +20,10 @@ const FINDINGS_MAX: usize = 5;
 
 pub(crate) async fn show(visit: &Visit) -> PageResult {
     let mut monitor = visit.api.monitor();
-    let (cluster, findings, moving, fragile, [may_alter]) = tokio::join!(
+    let (cluster, findings, moving, [may_alter]) = tokio::join!(
         monitor.get_cluster_summary(v1::GetClusterSummaryRequest::default()),
         broker_findings(visit),
         moves::current(visit, None),
-        FragileTopics::find(visit, None),
         visit.may([on_cluster(Operation::Alter)]),
     );
     let cluster = cluster
@@ -47,7 +46,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     let (shown, foot) = page_of(visit, &brokers)?;
     let rows = html! {
         @for broker in shown {
-            (row(broker, figures, verdict(broker, is_small(&brokers), &fragile), may_alter, visit.now))
+            (row(broker, figures, is_small(&brokers), may_alter, visit.now))
         }
     };
     let heading = PageHeading {
@@ -122,7 +121,7 @@ fn columns() -> Markup {
 fn row(
     broker: &v1::BrokerInfo,
     figures: &[v1::BrokerSummary],
-    safe_to_stop: Markup,
+    is_small: bool,
     may_alter: bool,
     now: i64,
 ) -> Markup {
@@ -151,7 +150,7 @@ fn row(
             }
             td.n.later { (known(rates.map(|rates| byte_rate(rates.written_bytes)))) }
             td.n.later { (known(rates.map(|rates| byte_rate(rates.read_bytes)))) }
-            td.wrap { (safe_to_stop) }
+            td.wrap { (verdict(broker, is_small, figures.map(|one| one.always_needed_by))) }
             td.n { @if may_alter { (actions(broker)) } }
         }
     }

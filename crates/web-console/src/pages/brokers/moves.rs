@@ -30,6 +30,18 @@ pub(super) async fn current(
     Ok(moves)
 }
 
+/// A checksum of what a plan moves where. Sizes are left out, because they change with every write.
+pub(super) fn checksum(replicas: &[v1::Move], leaders: &[v1::LeaderMove]) -> u32 {
+    let mut checksum = crc32fast::Hasher::new();
+    for one in replicas {
+        checksum.update(format!("{} {} {:?};", one.topic, one.partition, one.to).as_bytes());
+    }
+    for one in leaders {
+        checksum.update(format!("{} {} {};", one.topic, one.partition, one.to).as_bytes());
+    }
+    checksum.finalize()
+}
+
 /// The section for the result of [`current`].
 pub(super) fn in_progress(moves: &Result<Vec<v1::Move>, PageError>) -> Markup {
     let content = match moves {
@@ -103,4 +115,23 @@ pub(super) fn leader_moves(moves: &[v1::LeaderMove], total: i64) -> Markup {
         }
     };
     html! { (table("Leader moves", columns, rows)) (cut_note(moves.len().min(ROWS_MAX), total)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_checksum_covers_targets_but_not_sizes() {
+        let of = |to, bytes| {
+            let one = v1::Move {
+                to: vec![to],
+                bytes: Some(bytes),
+                ..v1::Move::default()
+            };
+            checksum(&[one], &[])
+        };
+        assert_eq!(of(1, 10), of(1, 20));
+        assert_ne!(of(1, 10), of(2, 10));
+    }
 }

@@ -26,7 +26,7 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
 
 async fn start(visit: &Visit) -> PageResult {
     let plan = rebalance(visit, true).await?;
-    check_pinned(visit, &extent(&plan), "the number of moves")?;
+    check_pinned(visit, &pin(&plan), "the plan")?;
     let started = rebalance(visit, false).await?;
     Ok(PageReply::done(
         links::page("brokers"),
@@ -41,6 +41,10 @@ async fn rebalance(visit: &Visit, dry_run: bool) -> Result<v1::RebalanceResponse
         .rebalance(v1::RebalanceRequest { dry_run })
         .await?;
     Ok(plan.into_inner())
+}
+
+fn pin(plan: &v1::RebalanceResponse) -> String {
+    moves::checksum(&plan.moves, &plan.leader_moves).to_string()
 }
 
 fn extent(plan: &v1::RebalanceResponse) -> String {
@@ -59,7 +63,7 @@ async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
     let label = format!("Start {}", extent(&plan));
     let button = ActionButton {
         label: &label,
-        fields: hidden("pinned", extent(&plan)),
+        fields: hidden("pinned", pin(&plan)),
         command: command(&["cluster", "rebalance", "--wait"]),
         ..ActionButton::default()
     };

@@ -1,55 +1,14 @@
 //! What would become unavailable if a broker stopped.
-//!
-//! `BrokerInfo::needed_by` leaves out partitions with one or two replicas, which need every replica. So these pages
-//! look for such topics themselves.
 
 use maud::{Markup, html};
-use readable::{counted, listed};
+use readable::counted;
 use rpc::v1::{self, BrokerState};
 
 use crate::links;
 use crate::parts::finding::{Tone, remark};
-use crate::visit::Visit;
 
 /// The fewest replicas that tolerate the loss of one.
 const TOLERANT_REPLICAS: i32 = 3;
-
-/// The topics with one or two replicas.
-#[derive(Default)]
-pub(super) struct FragileTopics {
-    names: Vec<String>,
-    /// Whether all topics were checked.
-    is_complete: bool,
-}
-
-impl FragileTopics {
-    /// Checks the 1,000 largest topics, on one broker or on all.
-    pub(super) async fn find(visit: &Visit, broker: Option<i32>) -> Self {
-        let request = v1::ListTopicSummariesRequest {
-            broker,
-            order: v1::TopicOrder::Size.into(),
-            ..v1::ListTopicSummariesRequest::default()
-        };
-        let Ok(found) = visit.api.monitor().list_topic_summaries(request).await else {
-            return Self::default();
-        };
-        let found = found.into_inner();
-        let fragile = found
-            .topics
-            .into_iter()
-            .filter(|topic| topic.replication_factor < TOLERANT_REPLICAS);
-        Self {
-            names: fragile.map(|topic| topic.name).collect(),
-            is_complete: found
-                .position
-                .is_none_or(|place| place.next_page_token.is_empty()),
-        }
-    }
-
-    fn are_ruled_out(&self) -> bool {
-        self.is_complete && self.names.is_empty()
-    }
-}
 
 /// Whether the cluster is too small for any quorum to tolerate a stopped broker.
 pub(super) fn is_small(brokers: &[v1::BrokerInfo]) -> bool {
@@ -59,10 +18,16 @@ pub(super) fn is_small(brokers: &[v1::BrokerInfo]) -> bool {
     members.count() < TOLERANT_REPLICAS as usize
 }
 
-/// The cell "Safe to stop". `fragile` are those of the whole cluster.
-pub(super) fn verdict(broker: &v1::BrokerInfo, is_small: bool, fragile: &FragileTopics) -> Markup {
+/// The cell "Safe to stop". `always_needed_by` is as in `BrokerSummary`, if the visitor may see that.
+pub(super) fn verdict(
+    broker: &v1::BrokerInfo,
+    is_small: bool,
+    always_needed_by: Option<i64>,
+) -> Markup {
     let details = links::broker_action("drain", broker.id);
-    let needed_by = broker.needed_by + broker.leads_alone;
+    // Both count the partitions with one replica.
+    let lasting = broker.leads_alone.max(always_needed_by.unwrap_or(0));
+    let needed_by = broker.needed_by + lasting;
     html! {
         @if broker.state() == BrokerState::Decommissioned {
             "Yes"
@@ -74,18 +39,13 @@ pub(super) fn verdict(broker: &v1::BrokerInfo, is_small: bool, fragile: &Fragile
             span.warn { "No" } span.note { "Fewer than three brokers" }
         } @else {
             "Yes"
-            @if !fragile.are_ruled_out() { span.note { a href=(details) { "Except for topics with two replicas" } } }
+            @if always_needed_by.is_none() { span.note { a href=(details) { "Except for topics with two replicas" } } }
         }
     }
 }
 
-/// Boxes for what stops with the broker however long one waits. `fragile` are those of this broker.
-pub(super) fn lasting_risks(
-    broker: &v1::BrokerInfo,
-    is_small: bool,
-    fragile: &FragileTopics,
-) -> Markup {
-    let topics = listed(&fragile.names, fragile.names.len() as i64, 10);
+/// Boxes for what stops with the broker however long one waits.
+pub(super) fn lasting_risks(broker: &v1::BrokerInfo, is_small: bool) -> Markup {
     html! {
         @if is_small {
             (remark(Tone::Warning, "The cluster has fewer than three brokers.",
@@ -95,14 +55,6 @@ pub(super) fn lasting_risks(
             (remark(Tone::Warning,
                 &format!("No other broker can take over {}.", counted(broker.leads_alone, "partition")),
                 "They have no other replica, or all brokers are drained. Stopping it makes them unavailable."))
-        }
-        @if !fragile.names.is_empty() {
-            (remark(Tone::Warning, "It hosts topics with one or two replicas.",
-                &format!("While it is stopped, its partitions of {topics} refuse writes.")))
-        }
-        @if !fragile.is_complete {
-            (remark(Tone::Neutral, "Not all its topics were checked.",
-                "Any partition with one or two replicas refuses writes while one of them is stopped."))
         }
     }
 }
@@ -119,15 +71,11 @@ mod tests {
             leads_alone,
             ..v1::BrokerInfo::default()
         };
-        let checked = FragileTopics {
-            names: Vec::new(),
-            is_complete: true,
-        };
-        let shown = |broker, is_small, fragile| verdict(&broker, is_small, fragile).into_string();
-        assert_eq!(shown(broker(0, 0), false, &checked), "Yes");
-        assert!(shown(broker(2, 1), false, &checked).contains("Needed by 3 partitions"));
-        assert!(shown(broker(0, 0), true, &checked).contains(">No<"));
-        let unchecked = verdict(&broker(0, 0), false, &FragileTopics::default());
-        assert!(unchecked.into_string().contains("Except"));
+        let shown = |broker, is_small, always| verdict(&broker, is_small, always).into_string();
+        assert_eq!(shown(broker(0, 0), false, Some(0)), "Yes");
+        assert!(shown(broker(2, 1), false, Some(1)).contains("Needed by 3 partitions"));
+        assert!(shown(broker(0, 0), false, Some(2)).contains("Needed by 2 partitions"));
+        assert!(shown(broker(0, 0), true, Some(0)).contains(">No<"));
+        assert!(shown(broker(0, 0), false, None).contains("Except"));
     }
 }

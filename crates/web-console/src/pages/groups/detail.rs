@@ -165,6 +165,9 @@ fn facts(
         .partitions
         .iter()
         .try_fold(0.0_f64, |most, one| Some(most.max(one.lag_seconds?)));
+    let has_partitions = !found.partitions.is_empty();
+    let records = records.filter(|_| has_partitions);
+    let seconds = seconds.filter(|_| has_partitions);
     html! {
         dl #facts .facts {
             (fact("State", known(summary.map(progress)), ""))
@@ -265,5 +268,11 @@ mod tests {
         };
         assert!(shown(3).contains("to=offset&amp;offset=8"), "{}", shown(3));
         assert_eq!(shown(2), "");
+    }
+
+    #[test]
+    fn the_lag_of_a_group_without_partitions_is_unknown() {
+        let shown = facts(None, &v1::DescribeGroupResponse::default(), 0).into_string();
+        assert_eq!(shown.matches("Not known").count(), 3, "{shown}");
     }
 }

@@ -99,7 +99,7 @@ impl OverviewFigures {
             (self.facts())
             @if let Some(cluster) = used { (traffic(cluster, history).render(visit)) } @else { div #chart {} }
             div #lists .two {
-                @if let (Ok(groups), false) = (&self.groups, self.has_no_topics()) { (groups_behind(groups, visit.now)) }
+                @if let (Ok(groups), false) = (&self.groups, self.has_no_topics()) { (groups_behind(groups, visit)) }
                 @if let Some(cluster) = self.summary() { (brokers(&cluster.brokers)) }
             }
         }
@@ -181,8 +181,9 @@ fn traffic(
     }
 }
 
-fn groups_behind(page: &v1::ListGroupSummariesResponse, now: i64) -> Markup {
+fn groups_behind(page: &v1::ListGroupSummariesResponse, visit: &Visit) -> Markup {
     const TITLE: &str = "Groups furthest behind";
+    let now = visit.now;
     let columns = html! {
         th scope="col" { "Group" } th scope="col" { "State" } th.n scope="col" { "Behind" } th.n.later scope="col" { "Since" }
     };
@@ -202,6 +203,9 @@ fn groups_behind(page: &v1::ListGroupSummariesResponse, now: i64) -> Markup {
         super::is_complete(page.coverage.as_ref()),
     ) {
         (false, _) => table("Lag by group", columns, rows),
+        (true, true) if visit.is_cluster_closed => {
+            html! { p.panel.quiet { "No group that you may describe is reading." } }
+        }
         (true, true) => html! { p.panel.quiet { "No group is reading." } },
         (true, false) => {
             html! { p.panel.quiet { "No group is reading, as far as the brokers have reported." } }

@@ -1,4 +1,4 @@
-//! `/queue/delete`. A queue that was previewed as empty or unused is deleted only if it still is.
+//! `/queue/delete`. A queue that was previewed as empty, unused or without dead letters is deleted only if it still is.
 
 use futures_util::TryFutureExt;
 use maud::html;
@@ -8,7 +8,8 @@ use rpc::v1;
 use super::{ShownQueue, queue_command, vhost};
 use crate::address::hidden;
 use crate::links;
-use crate::parts::action::{ActionButton, check_typed, unless_allowed};
+use crate::pages::topics::delete::reading_groups;
+use crate::parts::action::{ActionButton, check_pinned, check_typed, unless_allowed};
 use crate::parts::text::{name, name_link};
 use crate::reply::{PageError, PageReply, PageResult};
 use crate::visit::Visit;
@@ -26,6 +27,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
 async fn delete(visit: &Visit) -> PageResult {
     let queue = visit.query().required("name")?;
     check_typed(visit, queue)?;
+    let counts = ShownQueue::load(visit, "name").await?.counts;
+    check_pinned(visit, &pin(&counts), "the number of dead letters")?;
     let request = v1::DeleteQueueRequest {
         vhost: vhost(visit).to_owned(),
         queue: queue.to_owned(),
@@ -40,14 +43,24 @@ async fn delete(visit: &Visit) -> PageResult {
     ))
 }
 
+/// `if_empty` does not cover dead letters.
+fn pin(counts: &v1::MessageCounts) -> String {
+    (counts.dead == 0).to_string()
+}
+
 async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
     let queue = ShownQueue::load(visit, "name").await?;
     let (info, counts) = (&queue.info, &queue.counts);
     let owns_topic = queue.is_stream() && !info.arguments.contains_key("x-strandline-topic");
     let topic = name_link(links::topic(&info.topic), &info.topic);
+    let readers = match owns_topic {
+        true => reading_groups(visit, &info.topic).await,
+        false => html! {},
+    };
     let button = ActionButton {
         label: &format!("Delete {}", info.name),
         fields: html! {
+            (hidden("pinned", pin(counts)))
             @if !queue.is_stream() {
                 @if counts.consumers == 0 { (hidden("if-unused", "yes")) }
                 @if counts.ready + counts.delayed == 0 { (hidden("if-empty", "yes")) }
@@ -65,11 +78,13 @@ async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
                     li {
                         "It has " (count(counts.ready)) " ready, " (count(counts.delayed)) " delayed and "
                         (counted(counts.held, "held message")) ", and " (counted(counts.dead, "dead letter")) "."
+                        " Any that arrive before you confirm may be deleted too."
                     }
                 }
                 @if counts.consumers > 0 { li.warn { "It is in use by " (counted(counts.consumers, "consumer")) "." } }
                 @if owns_topic {
                     li.warn { "The topic " (topic) " is deleted too, with " (counted(counts.ready, "record")) "." }
+                    (readers)
                 } @else if !info.topic.is_empty() {
                     li { "The topic " (topic) " stays, with its records." }
                 }

@@ -8,6 +8,7 @@ use super::amqp::table_text;
 use super::bindings::exchange_link;
 use super::vhost;
 use crate::parts::text::{name, time};
+use crate::records::row::record_bytes;
 use crate::records::{header_list, value_body, value_line};
 use crate::reply::PageError;
 use crate::visit::Visit;
@@ -43,7 +44,9 @@ pub(super) async fn read_letters(
             .into_inner();
         found.dead_letters.extend(page.dead_letters);
         found.next_page_token = page.next_page_token;
-        let bytes: usize = found.dead_letters.iter().map(record_bytes).sum();
+        let letters = found.dead_letters.iter();
+        let records = letters.filter_map(|letter| letter.message.as_ref()?.record.as_ref());
+        let bytes: usize = records.map(record_bytes).sum();
         if found.next_page_token.is_empty()
             || found.dead_letters.len() >= count_max
             || bytes >= BYTES_MAX
@@ -52,20 +55,6 @@ pub(super) async fn read_letters(
         }
     }
     Ok(found)
-}
-
-fn record_bytes(letter: &v1::DeadLetterInfo) -> usize {
-    let record = letter
-        .message
-        .as_ref()
-        .and_then(|message| message.record.as_ref());
-    record.map_or(0, |record| {
-        let headers = record
-            .headers
-            .iter()
-            .map(|header| header.key.len() + header.value().len());
-        record.key().len() + record.value().len() + headers.sum::<usize>()
-    })
 }
 
 pub(super) fn letter_id(letter: &v1::DeadLetterInfo) -> &str {

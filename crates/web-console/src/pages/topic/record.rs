@@ -12,6 +12,7 @@ use readable::{count, counted};
 use rpc::v1::{self, Operation};
 
 use crate::links;
+use crate::pages::overview::is_complete;
 use crate::parts::frame::PageHeading;
 use crate::parts::list::chosen;
 use crate::parts::text::name_link;
@@ -133,7 +134,7 @@ pub(super) struct TopicGroupNames {
     pub(super) names: Vec<String>,
     /// Those that are not in `names`.
     pub(super) others: i64,
-    /// Whether every coordinator answered.
+    /// Whether every coordinator answered, and no rule can hide a group from the visitor.
     pub(super) is_complete: bool,
 }
 
@@ -149,10 +150,9 @@ pub(super) async fn groups_of(visit: &Visit, topic: &str) -> TopicGroupNames {
     let response = response.into_inner();
     let infos = response.groups.into_iter().filter_map(|group| group.info);
     let names: Vec<_> = infos.map(|info| info.group).collect();
-    let coverage = response.coverage.unwrap_or_default();
     TopicGroupNames {
         others: (response.position.unwrap_or_default().total - names.len() as i64).max(0),
-        is_complete: coverage.missing_brokers.is_empty() && !coverage.lacks_coordinator,
+        is_complete: is_complete(response.coverage.as_ref()) && !visit.is_cluster_closed,
         names,
     }
 }

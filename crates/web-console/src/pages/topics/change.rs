@@ -205,6 +205,11 @@ async fn preview(
     Ok(section("preview", "Preview", html! {}, content))
 }
 
+/// Whether retention applies under a `cleanup.policy`. With `compact,delete` it does not.
+fn trims(policy: &str) -> bool {
+    policy.contains("delete") && !policy.contains("compact")
+}
+
 /// Warns of a change that deletes records or puts them at risk.
 async fn warning(
     visit: &Visit,
@@ -213,7 +218,7 @@ async fn warning(
     after: &v1::TopicConfig,
 ) -> Markup {
     let policy = config_of(topic, "cleanup.policy");
-    let is_trimmed = policy.is_none_or(|policy| policy.value.contains("delete"));
+    let is_trimmed = policy.is_none_or(|policy| trims(&policy.value));
     let limit = tightened(&before.value, &after.value).filter(|_| is_trimmed);
     let doomed = match (after.name.as_str(), limit) {
         ("retention.ms", Some(millis)) => {
@@ -224,7 +229,7 @@ async fn warning(
             let excess = bytes_over(visit, topic, bytes).await;
             excess.map(|excess| (excess, size(excess)))
         }
-        ("cleanup.policy", _) if !is_trimmed && after.value.contains("delete") => None,
+        ("cleanup.policy", _) if !is_trimmed && trims(&after.value) => None,
         ("durability", _) if after.value == "page-cache" && before.value != after.value => {
             return remark(
                 Tone::Warning,
@@ -292,4 +297,17 @@ async fn bytes_over(visit: &Visit, topic: &v1::TopicInfo, limit: i64) -> Option<
     let leaders = figures.replicas.iter().filter(|replica| replica.is_leader);
     let excess: i64 = leaders.map(|leader| (leader.bytes - limit).max(0)).sum();
     figures.topic?.bytes.map(|_| excess)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retention_spares_a_compacted_topic() {
+        assert_eq!(
+            ["delete", "compact", "compact,delete"].map(trims),
+            [true, false, false]
+        );
+    }
 }

@@ -7,6 +7,7 @@ use rpc::v1::{self, Operation};
 use super::{action_heading, topic_figures, topic_info};
 use crate::address::hidden;
 use crate::links;
+use crate::pages::overview::is_complete;
 use crate::parts::action::{
     ActionButton, action_failure, check_pinned, check_typed, unless_allowed,
 };
@@ -98,7 +99,8 @@ fn writes(summary: &v1::TopicSummary, now: i64) -> Markup {
     }
 }
 
-async fn reading_groups(visit: &Visit, topic: &str) -> Markup {
+/// List items that name the groups of a topic.
+pub(crate) async fn reading_groups(visit: &Visit, topic: &str) -> Markup {
     let request = v1::ListGroupSummariesRequest {
         topic: topic.to_owned(),
         order: v1::GroupOrder::Members.into(),
@@ -110,9 +112,7 @@ async fn reading_groups(visit: &Visit, topic: &str) -> Markup {
     };
     let found = found.into_inner();
     let others = found.position.map_or(0, |place| place.total) - found.groups.len() as i64;
-    let has_gaps = found
-        .coverage
-        .is_some_and(|seen| seen.lacks_coordinator || !seen.missing_brokers.is_empty());
+    let has_gaps = !is_complete(found.coverage.as_ref());
     html! {
         @for group in found.groups.iter().filter_map(|group| group.info.as_ref()) {
             li {

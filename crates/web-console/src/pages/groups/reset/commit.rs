@@ -4,12 +4,15 @@
 //! offset, because CommitOffsets writes no audit line.
 
 use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use maud::{Markup, html};
 use readable::{counted, listed};
 use rpc::v1;
 use rpc::v1::reset_offsets_request::To;
+use tokio::time::{Instant, timeout_at};
+use tonic::{Code, Status};
 
 use super::plan::PlannedReset;
 use crate::address::hidden;
@@ -20,6 +23,8 @@ use crate::visit::Visit;
 /// The partitions that one button resets. It bounds the page and the calls.
 pub(super) const PARTITIONS_MAX: usize = 1_000;
 const CALLS_AT_ONCE: usize = 16;
+/// For all calls together.
+const TIME_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, PartialEq, Eq)]
 struct PinnedOffset {
@@ -96,6 +101,7 @@ pub(super) async fn previewed(visit: &Visit) -> Result<ResetReport, PageError> {
     let pinned = pinned.ok_or_else(|| {
         PageError::invalid("the request lacks the previewed offsets; preview again")
     })?;
+    let deadline = Instant::now() + TIME_MAX;
     check_unchanged(visit, group, &pinned).await?;
     let mut by_offset = BTreeMap::<i64, Vec<v1::TopicPartitions>>::new();
     for one in pinned {
@@ -107,7 +113,7 @@ pub(super) async fn previewed(visit: &Visit) -> Result<ResetReport, PageError> {
     }
     let mut calls = Vec::new();
     for (offset, partitions) in by_offset {
-        calls.push(reset_to(visit, group, offset, partitions));
+        calls.push(reset_to(visit, group, offset, partitions, deadline));
     }
     let mut reports = stream::iter(calls).buffered(CALLS_AT_ONCE);
     let mut all = ResetReport::default();
@@ -150,11 +156,31 @@ async fn check_unchanged(
     Ok(())
 }
 
+/// Does not start `call` after the deadline, nor wait for it any longer.
+async fn until<T>(
+    deadline: Instant,
+    call: impl Future<Output = Result<T, Status>>,
+) -> Result<T, PageError> {
+    let seconds = TIME_MAX.as_secs();
+    if Instant::now() >= deadline {
+        let message = format!("not attempted, because a reset may take only {seconds} s");
+        return Err(PageError::new(Code::Aborted, message));
+    }
+    match timeout_at(deadline, call).await {
+        Ok(answer) => answer.map_err(PageError::from),
+        Err(_) => {
+            let message = format!("not confirmed within {seconds} s, but may still take effect");
+            Err(PageError::new(Code::DeadlineExceeded, message))
+        }
+    }
+}
+
 async fn reset_to(
     visit: &Visit,
     group: &str,
     offset: i64,
     partitions: Vec<v1::TopicPartitions>,
+    deadline: Instant,
 ) -> ResetReport {
     let request = v1::ResetOffsetsRequest {
         group: group.to_owned(),
@@ -162,7 +188,8 @@ async fn reset_to(
         to: Some(To::Offset(offset)),
         dry_run: false,
     };
-    let answer = visit.api.group().reset_offsets(request).await;
+    let mut client = visit.api.group();
+    let answer = until(deadline, client.reset_offsets(request)).await;
     let mut report = ResetReport::default();
     match answer {
         Ok(answer) => {
@@ -178,8 +205,7 @@ async fn reset_to(
                 }
             }
         }
-        Err(status) => {
-            let error = PageError::from(status);
+        Err(error) => {
             for one in partitions {
                 report.failed.push((
                     format!("{} {}", one.topic, listed(&one.partitions, 1, 1)),
@@ -254,5 +280,14 @@ mod tests {
         for broken in ["a", "a 1:2", "a 1:x:2", &too_many] {
             assert_eq!(parse_pins([broken].into_iter()), None);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn no_call_starts_after_one_has_used_up_the_time() {
+        let deadline = Instant::now() + TIME_MAX;
+        let hanging = until::<()>(deadline, std::future::pending()).await;
+        assert_eq!(hanging.unwrap_err().code, Code::DeadlineExceeded);
+        let next = until(deadline, std::future::ready(Ok(()))).await;
+        assert!(next.unwrap_err().message.starts_with("not attempted"));
     }
 }

@@ -34,7 +34,14 @@ impl ResetSelection {
                 let time = parse_utc_millis(query.required("time")?.trim(), now);
                 To::TimestampMs(time.map_err(PageError::invalid)?)
             }
-            "offset" => To::Offset(query.required_number::<i64>("offset")?.max(0)),
+            "offset" => match query.required_number::<i64>("offset")? {
+                offset @ 0.. => To::Offset(offset),
+                _ => {
+                    return Err(PageError::invalid(
+                        "an offset cannot be negative; choose the earliest or latest one, or a shift",
+                    ));
+                }
+            },
             "shift" => To::Shift(query.required_number("shift")?),
             _ => {
                 return Err(PageError::invalid(
@@ -193,5 +200,11 @@ mod tests {
             |topics: &[&str]| ResetSelection::parse(&query, topics, 0).map(|one| one.options());
         assert_eq!(options(&["a"]).unwrap(), ["--topic=a:2", "--shift=-5"]);
         assert!(options(&["a", "b"]).is_err());
+    }
+
+    #[test]
+    fn a_negative_offset_is_refused() {
+        let query = FormFields::parse(b"to=offset&offset=-1");
+        assert!(ResetSelection::parse(&query, &[], 0).is_err());
     }
 }
