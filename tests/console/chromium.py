@@ -45,11 +45,16 @@ class Chromium:
         self.unread = bytearray()
         self.listeners: dict[str, Callable[[str, Message], None]] = {}
 
-    def call(self, method: str, session: str | None = None, /, **parameters: Any) -> Message:
+    def send(self, method: str, session: str | None = None, /, **parameters: Any) -> int:
+        """Sends a command without waiting for its result, and returns its id."""
         number = next(self.ids)
         command = {"id": number, "method": method, "params": parameters} | ({"sessionId": session} if session else {})
         self.commands.write(json.dumps(command).encode() + b"\0")
         self.commands.flush()
+        return number
+
+    def call(self, method: str, session: str | None = None, /, **parameters: Any) -> Message:
+        number = self.send(method, session, **parameters)
         while (message := self.read(method)).get("id") != number:
             if "method" in message and (listener := self.listeners.get(message.get("sessionId", ""))):
                 listener(message["method"], message["params"])

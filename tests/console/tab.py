@@ -44,7 +44,8 @@ class Tab:
         self.resize(width)
 
     def close(self) -> None:
-        self.browser.call("Target.disposeBrowserContext", browserContextId=self.context)
+        # Chromium may never answer this while the tab navigates.
+        self.browser.send("Target.disposeBrowserContext", browserContextId=self.context)
         del self.browser.listeners[self.session]
 
     def call(self, method: str, /, **parameters: Any) -> Message:

@@ -60,6 +60,7 @@ class ScriptTest(BrowserTest):
         tab.wait_for(element("#stale", "The broker does not answer. The figures are as of"))
         self.assertIn("second", tab.text())
         tab.call("Page.navigate", url="about:blank")
+        tab.wait_for("location.href === 'about:blank'")
         tab.excuse("ERR_CONNECTION_|ERR_EMPTY_RESPONSE")
 
     def test_records_are_found_and_written_without_a_script(self) -> None:

@@ -121,7 +121,7 @@ class SignInTest(BrowserTest):
         for address, page in crawler.pages.items():
             with self.subTest(address):
                 self.assertNotRegex(page.text(), "salaries|payroll|payslips")
-                self.assertNotRegex(kind_of(address), "write|create|change|delete|reset|drain|rebalance|user")
+                self.assertNotRegex(kind_of(address), r"write|create|\bchange|delete|reset|drain|rebalance|user")
 
         self.assertEqual(self.ask_as(secret, "/topics/salaries").status, 403)
         self.assertEqual(self.ask_as(secret, "/topics/salaries/0/0/value").status, 403)

@@ -102,6 +102,11 @@ async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
 
 async fn preview(visit: &Visit) -> Result<Markup, PageError> {
     let request = requested(visit)?;
+    if let Some(window) = &request.window {
+        let name = window.topic.clone();
+        let mut topics = visit.api.topic();
+        topics.get_topic(v1::GetTopicRequest { name }).await?;
+    }
     let resource = resource_name(&request.vhost, "queue", &request.name);
     let (first, [may_create]) = tokio::join!(
         queue_page(visit, &request.name, 1, ""),
