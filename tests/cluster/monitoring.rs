@@ -13,7 +13,8 @@ fn any_broker_reports_a_topic_until_its_only_replica_is_killed() {
     let other = (host + 1) % 3;
     produce(&cluster, "single", 0, 100);
     eventually("the size at a broker without a replica", || {
-        let described = cluster.strand_at(other, &["topic", "describe", "single", "--json"]);
+        let described =
+            cluster.strand_at(other, &["topic", "describe", "single", "--wide", "--json"]);
         let described: Value = serde_json::from_slice(&described.stdout).ok()?;
         let usage = &described["usage"];
         (usage["records"] == 100 && usage["bytes"].as_u64() > Some(0)).then_some(())

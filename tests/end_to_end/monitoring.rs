@@ -61,7 +61,9 @@ fn topics_are_searched_sorted_and_limited() {
         headings(&broker, "topic list"),
         "TOPIC PARTITIONS REPLICAS OFFSETS BYTES"
     );
-    let described = strand(&broker, "topic describe Orders").ok().text();
+    let plain = strand(&broker, "topic describe Orders").ok().text();
+    assert!(!plain.contains("records 5  size "), "{plain}");
+    let described = strand(&broker, "topic describe Orders --wide").ok().text();
     assert!(described.contains("\n\nrecords 5  size "), "{described}");
 }
 
@@ -129,4 +131,15 @@ fn a_single_broker_reports_its_disk_and_cannot_be_decommissioned() {
     let refused = strand(&broker, "cluster decommission 0 --yes --json");
     assert_eq!(previewed.json_error(), refused.json_error());
     strand(&broker, "cluster drain 7 --dry-run").exits(3);
+
+    strand(&broker, "topic create single --partitions 2").ok();
+    let disks = strand(&broker, "cluster disks --json").ok().json();
+    assert_eq!(disks["always_needed_by"], 2);
+    let plan = strand(&broker, "cluster drain 0 --dry-run").ok().text();
+    for needy in ["2 partitions", "metadata"] {
+        assert!(
+            plan.contains(&format!("{needy} would have no quorum")),
+            "{plan}"
+        );
+    }
 }

@@ -18,15 +18,16 @@ mod series;
 mod topics;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use broker::Broker;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use model::Clock;
 use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::monitor_server::Monitor;
-use tokio::task::JoinError;
+use tokio::runtime::Handle;
+use tokio::task::{JoinError, JoinHandle};
 use tonic::Status;
 use tonic::transport::Channel;
 
@@ -54,6 +55,7 @@ impl GrpcMonitor {
     /// returns. Without it the service reports current sizes, but no rates and no history.
     pub async fn run(self) {
         let service = &self.0;
+        service.background.get_or_init(Handle::current);
         loop {
             if service.broker.joined().is_ok() {
                 service.sample_broker().await;
@@ -69,6 +71,8 @@ impl GrpcMonitor {
 
 pub(crate) struct MonitorService {
     this: Weak<Self>,
+    /// The runtime of [`GrpcMonitor::run`].
+    background: OnceLock<Handle>,
     broker: Arc<Broker>,
     clock: Arc<dyn Clock>,
     /// Has this broker's own rights, and shares no connection with clients' forwarded calls.
@@ -97,6 +101,7 @@ impl MonitorService {
         );
         Arc::new_cyclic(|this| Self {
             this: this.clone(),
+            background: OnceLock::new(),
             broker,
             clock,
             forward,
@@ -124,12 +129,14 @@ impl MonitorService {
         work: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> T {
         let this = self.shared();
-        let done = tokio::task::spawn_blocking(move || work(&this)).await;
-        match done.map_err(JoinError::try_into_panic) {
-            Ok(output) => output,
-            Err(Ok(panic)) => std::panic::resume_unwind(panic),
-            // The runtime is shutting down, and drops this task too.
-            Err(Err(_)) => std::future::pending().await,
+        output_of(tokio::task::spawn_blocking(move || work(&this))).await
+    }
+
+    /// Runs work that visits every group beside the regular samples, where it holds up no client.
+    async fn in_background<T: Send + 'static>(self: Arc<Self>, work: BoxFuture<'static, T>) -> T {
+        match self.background.get() {
+            Some(runtime) => output_of(runtime.spawn(work)).await,
+            None => work.await,
         }
     }
 
@@ -172,6 +179,15 @@ impl MonitorService {
         }
         missing.sort_unstable();
         (responses, missing)
+    }
+}
+
+async fn output_of<T>(task: JoinHandle<T>) -> T {
+    match task.await.map_err(JoinError::try_into_panic) {
+        Ok(output) => output,
+        Err(Ok(panic)) => std::panic::resume_unwind(panic),
+        // The process is shutting down, and drops this task too.
+        Err(Err(_)) => std::future::pending().await,
     }
 }
 

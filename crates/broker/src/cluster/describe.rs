@@ -63,6 +63,8 @@ pub struct BrokerOverview {
     /// it. The metadata counts as one. Excludes lost partitions and those with one or two replicas, which can never
     /// spare one. Zero if all brokers are stopping.
     pub needed_by: u64,
+    /// Partitions with one or two replicas that have one on it, and so stop with it. Excludes lost partitions.
+    pub always_needed_by: u64,
 }
 
 /// Counted over all partitions.
@@ -72,6 +74,7 @@ struct PartitionCounts {
     lead_alone: HashMap<ReplicaId, u64>,
     replicas: HashMap<ReplicaId, u64>,
     needed_by: HashMap<ReplicaId, u64>,
+    always_needed_by: HashMap<ReplicaId, u64>,
     under_replicated: u64,
     leaderless: u64,
     in_doubt: u64,
@@ -171,6 +174,7 @@ impl Broker {
             replicas: count(&counts.replicas).unwrap_or(0),
             disk_bytes: load.map(|load| load.disk_bytes),
             needed_by: count(&counts.needed_by).unwrap_or(0),
+            always_needed_by: count(&counts.always_needed_by).unwrap_or(0),
         }
     }
 
@@ -199,6 +203,11 @@ impl Broker {
                 let index = PartitionIndex::new(index);
                 for replica in &partition.replicas {
                     *counts.replicas.entry(*replica).or_default() += 1;
+                }
+                if self.needs_every_replica(&topic, index, partition) {
+                    for replica in partition.replicas.iter().chain(&partition.removing) {
+                        *counts.always_needed_by.entry(*replica).or_default() += 1;
+                    }
                 }
                 let is_lost = |doubt: &Doubt| doubt.state == DoubtStatus::Lost;
                 let doubts = &partition.doubts;
@@ -259,6 +268,23 @@ impl Broker {
         in_sync.retain(|replica| self.is_replica_reachable(*replica));
         let holders = partition.replicas.iter().chain(&partition.removing);
         needed(holders, expected_in_sync(partition), &in_sync, draining)
+    }
+
+    /// Whether a partition that is not lost has too few replicas ever to spare one.
+    pub(super) fn needs_every_replica(
+        &self,
+        topic: &Topic,
+        index: PartitionIndex,
+        partition: &Partition,
+    ) -> bool {
+        expected_in_sync(partition) <= 2 && self.lost(topic, index, partition).is_none()
+    }
+
+    /// Whether a state group has no quorum without a replica, even one that can never spare a voter.
+    pub(super) fn is_needed_by_metadata(&self, replica: ReplicaId, draining: &[ReplicaId]) -> bool {
+        let mut all = self.state_voters().into_iter();
+        all.any(|voters| voters.len() <= 2 && voters.contains(&replica))
+            || self.needed_by_state_groups(draining).contains(&replica)
     }
 
     /// The replicas without which a state group has no quorum. All state groups count as one partition.

@@ -53,10 +53,8 @@ impl Broker {
         let view = self.live_leader_view(topic, index);
         let has_leader = view.is_some();
         let in_sync = view.map(|view| view.in_sync).unwrap_or_default();
-        let lacks_replicas = (1..expected_in_sync(partition)).contains(&in_sync.len());
-        let doubts = partition.doubts.iter();
-        let doubts = doubts.filter(|doubt| doubt.state != DoubtStatus::Lost);
-        let in_doubt = self.brokers_holding(doubts.map(|doubt| doubt.replica));
+        let lacks_replicas = is_out_of_sync(partition, &in_sync);
+        let in_doubt = self.brokers_holding(replicas_in_doubt(partition));
         if has_leader && !lacks_replicas && in_doubt.is_empty() {
             return None;
         }
@@ -76,4 +74,16 @@ impl Broker {
     fn brokers_holding(&self, replicas: impl Iterator<Item = ReplicaId>) -> Vec<BrokerId> {
         replicas.filter_map(|one| self.broker_of(one)).collect()
     }
+}
+
+/// Whether fewer replicas are in sync than should be. The set is empty until the leader has reported it.
+pub(super) fn is_out_of_sync(partition: &Partition, in_sync: &[ReplicaId]) -> bool {
+    (1..expected_in_sync(partition)).contains(&in_sync.len())
+}
+
+/// The replicas that may have lost acknowledged records in a power cut.
+pub(super) fn replicas_in_doubt(partition: &Partition) -> impl Iterator<Item = ReplicaId> {
+    let doubts = partition.doubts.iter();
+    let open = doubts.filter(|doubt| doubt.state != DoubtStatus::Lost);
+    open.map(|doubt| doubt.replica)
 }

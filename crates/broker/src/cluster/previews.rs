@@ -17,8 +17,10 @@ pub struct DrainPreview {
     pub moving: Vec<LeadershipMove>,
     /// The leaderships that no other replica can take.
     pub staying: Vec<(TopicName, PartitionIndex)>,
-    /// The partitions that [`BrokerOverview::needed_by`](super::BrokerOverview::needed_by) counts.
+    /// The partitions that would lose their quorum if it stopped, including those with one or two replicas.
     pub needed_by: Vec<(TopicName, PartitionIndex)>,
+    /// Whether a state group would lose its quorum.
+    pub is_needed_by_metadata: bool,
 }
 
 impl Broker {
@@ -34,7 +36,10 @@ impl Broker {
         let replica = replica.ok_or(MetadataRefusal::UnknownBroker { broker })?;
         let draining = draining_replicas(&after);
         let mut given: HashMap<ReplicaId, u64> = HashMap::new();
-        let mut preview = DrainPreview::default();
+        let mut preview = DrainPreview {
+            is_needed_by_metadata: self.is_needed_by_metadata(replica, &draining),
+            ..DrainPreview::default()
+        };
         for (topic, index, partition) in after.partitions_on(replica) {
             let view = self.live_leader_view(topic, index);
             if let Some(view) = view.as_ref().filter(|view| view.leader == replica) {
@@ -55,7 +60,7 @@ impl Broker {
             }
             let in_sync = view.map_or_else(Vec::new, |view| view.in_sync);
             let needed = self.needed_by_partition(topic, index, partition, in_sync, &draining);
-            if needed.contains(&replica) {
+            if needed.contains(&replica) || self.needs_every_replica(topic, index, partition) {
                 preview.needed_by.push((topic.name().clone(), index));
             }
         }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use metadata::{DoubtStatus, Topic};
+use metadata::Topic;
 use model::{BrokerId, PartitionIndex, TopicId, TopicName};
 
-use super::expected_in_sync;
+use super::faults::{is_out_of_sync, replicas_in_doubt};
 use crate::{Broker, ChangeError};
 
 /// A topic without its partitions and configs.
@@ -28,11 +28,11 @@ pub struct TopicHealth {
     /// How many of its partitions each broker leads.
     pub leaders: BTreeMap<BrokerId, u32>,
     /// Partitions without a reachable leader.
-    pub leaderless: Vec<PartitionIndex>,
+    pub leaderless: usize,
     /// Partitions with a replica that may have lost acknowledged records in a power cut.
-    pub in_doubt: Vec<PartitionIndex>,
+    pub in_doubt: usize,
     /// Partitions with a leader, but fewer replicas in sync than they should have.
-    pub out_of_sync: Vec<PartitionIndex>,
+    pub out_of_sync: usize,
 }
 
 impl Broker {
@@ -49,6 +49,11 @@ impl Broker {
             let topics = topics.filter(|topic| !state.is_internal(topic.id()) && is_wanted(topic));
             topics.map(|topic| outline(topic)).collect()
         })
+    }
+
+    /// The names of all topics, including internal ones.
+    pub fn all_topic_names(&self) -> Vec<TopicName> {
+        self.state(|state| state.topics().map(|topic| topic.name().clone()).collect())
     }
 
     /// One topic, even an internal one.
@@ -74,27 +79,21 @@ impl Broker {
             id: topic.id(),
             topic: topic.name().clone(),
             leaders: BTreeMap::new(),
-            leaderless: Vec::new(),
-            in_doubt: Vec::new(),
-            out_of_sync: Vec::new(),
+            leaderless: 0,
+            in_doubt: 0,
+            out_of_sync: 0,
         };
         for (index, partition) in (0..).zip(topic.partitions()) {
             let index = PartitionIndex::new(index);
-            let mut doubts = partition.doubts.iter();
-            if doubts.any(|doubt| doubt.state != DoubtStatus::Lost) {
-                health.in_doubt.push(index);
-            }
+            health.in_doubt += usize::from(replicas_in_doubt(partition).next().is_some());
             let view = self.live_leader_view(topic, index);
             let led = view.and_then(|view| Some((self.broker_of(view.leader)?, view.in_sync)));
             let Some((leader, in_sync)) = led else {
-                health.leaderless.push(index);
+                health.leaderless += 1;
                 continue;
             };
             *health.leaders.entry(leader).or_default() += 1;
-            // The set is empty until the leader has reported it.
-            if (1..expected_in_sync(partition)).contains(&in_sync.len()) {
-                health.out_of_sync.push(index);
-            }
+            health.out_of_sync += usize::from(is_out_of_sync(partition, &in_sync));
         }
         health
     }

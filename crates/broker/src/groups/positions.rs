@@ -36,7 +36,7 @@ pub struct GroupPositions {
     pub last_commit: Option<Timestamp>,
     /// The topics with an offset or an assignment, or those that a share group subscribes to; sorted.
     pub topics: Vec<TopicName>,
-    /// The partitions whose lag DescribeGroup reports. `None` if offsets do not describe the group's progress: it is a
+    /// The partitions with an offset or an assignment. `None` if offsets do not describe the group's progress: it is a
     /// share group, or its members are not consumers.
     pub partitions: Option<Vec<CommitPosition>>,
 }
@@ -134,8 +134,7 @@ fn positions(name: &GroupName, kept: &StoredGroup, cluster: &ClusterState) -> Gr
                     topic: found.id(),
                     partition,
                 };
-                places.entry(place).and_modify(|one| one.1 = Some(id));
-                topics.push(topic);
+                places.entry(place).or_default().1 = Some(id);
             }
         }
     }

@@ -24,7 +24,8 @@ impl UnreadRecord {
     pub(crate) fn of(found: &v1::OffsetResult) -> Option<Self> {
         Some(Self {
             offset: found.offset?,
-            timestamp_ms: found.timestamp_ms,
+            // Kafka marks a record without a timestamp with -1.
+            timestamp_ms: found.timestamp_ms.filter(|ms| *ms >= 0),
         })
     }
 }
@@ -125,5 +126,21 @@ pub(crate) fn query((topic, partition): &NamedPartition, position: Position) -> 
         topic: topic.to_string(),
         partition: wire_partition(*partition),
         position: Some(position),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_without_a_timestamp_has_no_age() {
+        let found = v1::OffsetResult {
+            offset: Some(3),
+            timestamp_ms: Some(-1),
+            ..v1::OffsetResult::default()
+        };
+        let lag = LagAmount::of(UnreadRecord::of(&found), 5, 1_000_000);
+        assert_eq!((lag.records, lag.seconds), (2, 0.0));
     }
 }

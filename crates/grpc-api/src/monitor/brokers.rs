@@ -1,6 +1,6 @@
 //! Each broker's sample of its disk and partitions, and the samples of all brokers together.
 
-mod disk;
+pub(super) mod disk;
 mod own;
 pub(super) mod traffic;
 

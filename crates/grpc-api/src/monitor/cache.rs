@@ -44,15 +44,39 @@ impl<T: Send + Sync + 'static> SampleCache<T> {
         &self,
         fetch: impl Future<Output = T> + Send + 'static,
     ) -> BoxFuture<'static, Arc<T>> {
+        self.reuse_or_fetch(fetch, false)
+    }
+
+    /// Like [`Self::get`], but reuses no cheap result, and always waits for a fetch that is due.
+    pub(super) fn get_fresh(
+        &self,
+        fetch: impl Future<Output = T> + Send + 'static,
+    ) -> BoxFuture<'static, Arc<T>> {
+        self.reuse_or_fetch(fetch, true)
+    }
+
+    /// The last result, unless it is older than `age_max`.
+    pub(super) fn last_within(&self, age_max: Duration) -> Option<Arc<T>> {
+        let state = self.0.lock();
+        let last = state.last.as_ref()?;
+        (last.finished.elapsed() <= age_max).then(|| Arc::clone(&last.value))
+    }
+
+    fn reuse_or_fetch(
+        &self,
+        fetch: impl Future<Output = T> + Send + 'static,
+        wants_fresh: bool,
+    ) -> BoxFuture<'static, Arc<T>> {
         let mut state = self.0.lock();
         let mut stale = None;
         if let Some(last) = &state.last {
             let (age, cost) = (last.finished.elapsed(), last.finished - last.started);
             let value = std::future::ready(Arc::clone(&last.value));
-            if age < (cost * REUSE_FACTOR).min(REUSE_MAX) {
+            let is_costly = cost > WAIT_MAX;
+            if age < (cost * REUSE_FACTOR).min(REUSE_MAX) && (is_costly || !wants_fresh) {
                 return value.boxed();
             }
-            stale = (cost > WAIT_MAX && age <= STALE_MAX).then_some(value);
+            stale = (is_costly && !wants_fresh && age <= STALE_MAX).then_some(value);
         }
         let is_first = state.running.is_none();
         let running = state.running.get_or_insert_with(|| {
@@ -75,10 +99,15 @@ impl<T: Send + Sync + 'static> SampleCache<T> {
         }
     }
 
-    /// Runs `fetch` now and keeps its result, unless a fetch that started later has finished meanwhile.
+    /// Runs `fetch` now and keeps its result.
     pub(super) async fn fill(&self, fetch: impl Future<Output = T>) -> Arc<T> {
         let started = Instant::now();
-        let value = Arc::new(fetch.await);
+        self.keep(started, fetch.await)
+    }
+
+    /// Keeps a result, unless a fetch that started later has finished meanwhile.
+    pub(super) fn keep(&self, started: Instant, value: T) -> Arc<T> {
+        let value = Arc::new(value);
         let fetched = CachedSample {
             value: Arc::clone(&value),
             started,
@@ -130,5 +159,17 @@ mod tests {
         let cache = SampleCache::default();
         drop(cache.get(taking(10, 1)));
         assert_eq!(*cache.get(taking(10, 2)).await, 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_fresh_result_is_reused_only_if_it_was_costly() {
+        let cache = SampleCache::default();
+        cache.fill(taking(10, 1)).await;
+        assert_eq!(*cache.get_fresh(taking(1_000, 2)).await, 2);
+        assert_eq!(*cache.get_fresh(taking(1_000, 3)).await, 2);
+        advance(Duration::from_secs(6)).await;
+        assert_eq!(cache.last_within(STALE_MAX), Some(Arc::new(2)));
+        assert_eq!(cache.last_within(REUSE_MAX), None);
+        assert_eq!(*cache.get_fresh(taking(1_000, 4)).await, 4);
     }
 }

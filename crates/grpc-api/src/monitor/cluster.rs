@@ -35,12 +35,14 @@ impl MonitorService {
         let mut topics = self.broker.topic_outlines(None);
         topics.retain(|topic| caller.may_describe(topic.name.as_str()));
         caller.check_still_admitted()?;
-        let brokers = cluster.brokers.iter().map(describe::broker).map(|info| {
+        let brokers = cluster.brokers.iter().map(|broker| {
+            let info = describe::broker(broker);
             let sample = merged.samples.get(&info.id);
             v1::BrokerSummary {
                 info: Some(info),
                 disk: sample.and_then(|sample| sample.disk),
                 rates: sample.and_then(|sample| sample.rates),
+                always_needed_by: count(broker.always_needed_by),
             }
         });
         let disk_bytes = cluster.brokers.iter().filter_map(|one| one.disk_bytes);

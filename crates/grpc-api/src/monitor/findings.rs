@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use rpc::{v1, wire_partition};
 
 use super::cluster::joint_coverage;
-use super::groups::may_describe_group;
+use super::groups::{may_describe_group, name_of};
 use super::{MonitorService, PEER_TIMEOUT};
 use crate::access::GrpcCaller;
 use observed::{HealthCondition, HealthEvidence, HealthObservation};
@@ -68,17 +68,21 @@ impl MonitorService {
                 .disks
                 .extend(sample.disk.as_ref().map(|disk| (broker, disk)));
         }
-        let hides_trouble = evidence.hide(
+        evidence.hide(
             |topic| caller.may_describe(topic),
             |group| may_describe_group(caller, group),
         );
         let (findings, omitted) = assess(&evidence);
+        // By rights alone: whether something hidden is in trouble must not show.
+        let is_whole_cluster = evidence.sees_cluster
+            && (self.broker.all_topic_names().iter()).all(|one| caller.may_describe(one.as_str()))
+            && (groups.groups.iter()).all(|one| may_describe_group(caller, name_of(one)));
         caller.check_still_admitted()?;
         Ok(v1::ListFindingsResponse {
             findings,
             omitted,
             coverage: Some(joint_coverage(&brokers.coverage, &groups.coverage)),
-            is_whole_cluster: evidence.sees_cluster && !hides_trouble,
+            is_whole_cluster,
         })
     }
 
@@ -103,7 +107,8 @@ impl MonitorService {
     /// The moves that have a problem. Only a partition's leader knows most problems.
     async fn blocked_moves(&self) -> Vec<v1::Move> {
         let (mut blocked, mut by_leader) = (Vec::new(), BTreeMap::<BrokerId, Vec<_>>::new());
-        for one in self.broker.moves(None) {
+        let moves = self.off_thread(|this| this.broker.moves(None)).await;
+        for one in moves {
             let place = (one.topic.to_string(), wire_partition(one.partition));
             if let Some(problem) = one.problem {
                 blocked.push(v1::Move {

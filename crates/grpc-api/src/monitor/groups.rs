@@ -11,6 +11,7 @@ mod queries;
 mod tracker;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use broker::GroupPositions;
@@ -22,10 +23,12 @@ use rpc::v1::monitor_client::MonitorClient;
 use rpc::{v1, wire_partition};
 use tokio::sync::Mutex;
 use tokio::task::yield_now;
+use tokio::time::Instant;
 use tonic::Status;
 use tonic::transport::Channel;
 
 use super::cache::SampleCache;
+use super::series::DAY_INTERVAL_MS;
 use super::{GrpcMonitor, MonitorService};
 use crate::access::GrpcCaller;
 use crate::failure;
@@ -33,12 +36,16 @@ use crate::group::GroupService;
 use crate::topic::describe::broker_id;
 use crate::topic::page;
 use lookup::LeaderOffsets;
+use progress::has_members;
 use tracker::{LagTracker, SampleOccasion};
 
 pub(super) use queries::{may_describe_group, without_hidden_topics};
 
 /// A page of a sample ends with the group that reaches this size.
 const PAGE_BYTES: usize = 512 << 10;
+
+/// A scrape that gets no new sample in time takes one up to this old. It exceeds the usual scrape intervals.
+const FALLBACK_AGE_MAX: Duration = Duration::from_secs(90);
 
 /// A group's lag in one partition.
 #[allow(missing_docs)]
@@ -56,6 +63,8 @@ pub(super) struct GroupSamples {
     /// Those of the last sample. Locked throughout a sample, so that samples reach the tracker in order.
     offsets: Mutex<LeaderOffsets>,
     tracker: Mutex<LagTracker>,
+    /// The number of the five-minute interval in which a regular sample last included the idle groups.
+    idle_interval: AtomicI64,
     own: SampleCache<CoordinatorSample>,
     merged: SampleCache<MergedGroups>,
 }
@@ -66,6 +75,7 @@ impl GroupSamples {
             service,
             offsets: Mutex::default(),
             tracker: Mutex::default(),
+            idle_interval: AtomicI64::new(i64::MIN),
             own: SampleCache::default(),
             merged: SampleCache::default(),
         }
@@ -77,6 +87,8 @@ struct CoordinatorSample {
     as_of_ms: i64,
     /// False if a coordinator here could not be read.
     is_complete: bool,
+    /// Whether there are idle groups whose lag was not looked up.
+    lacks_idle: bool,
     /// Sorted by name.
     groups: Vec<v1::GroupSummary>,
     /// The partitions with a committed offset and a known lag.
@@ -92,31 +104,41 @@ pub(super) struct MergedGroups {
 
 impl GrpcMonitor {
     /// Returns the lag in every partition with a committed offset, of the groups that this broker coordinates. Omits
-    /// partitions whose leader does not respond, and everything if there is no sample within `timeout`.
+    /// partitions whose leader does not respond. Without a new sample within `timeout`, uses a recent one, if any.
     pub async fn group_lags(&self, timeout: Duration) -> Vec<GroupLag> {
-        let sample = tokio::time::timeout(timeout, self.0.own_groups()).await;
+        let own = &self.0.groups.own;
+        let sampling = own.get_fresh(self.0.requested_sample());
+        let sample = tokio::time::timeout(timeout, sampling).await.ok();
+        let sample = sample.or_else(|| own.last_within(FALLBACK_AGE_MAX));
         sample.map(|sample| sample.lags.clone()).unwrap_or_default()
     }
 }
 
 impl MonitorService {
-    /// Takes the regular sample.
+    /// Takes the regular sample. It looks up idle groups only every five minutes: a lookup makes each leader confirm
+    /// its quorum, which can wake a hibernating partition.
     pub(super) async fn sample_groups(&self) {
-        self.groups
-            .own
-            .fill(self.take_group_sample(SampleOccasion::Tick))
+        let interval = self.now_ms().div_euclid(DAY_INTERVAL_MS);
+        let skips_idle = self.groups.idle_interval.swap(interval, Ordering::Relaxed) == interval;
+        let started = Instant::now();
+        let sample = self
+            .take_group_sample(SampleOccasion::Tick, skips_idle)
             .await;
+        if !sample.lacks_idle {
+            self.groups.own.keep(started, sample);
+        }
     }
 
     pub(super) async fn all_groups(&self) -> Arc<MergedGroups> {
         let this = self.shared();
         let merging = async move { this.merge_groups().await };
+        let merging = self.shared().in_background(merging.boxed());
         self.groups.merged.get(merging).await
     }
 
     pub(super) async fn group_sample(
         &self,
-        _caller: &GrpcCaller,
+        caller: &GrpcCaller,
         request: v1::GetGroupSampleRequest,
     ) -> Result<v1::GetGroupSampleResponse, v1::Error> {
         let after = page::position(&request.page_token, |name| Some(name.to_owned()))?;
@@ -124,24 +146,43 @@ impl MonitorService {
         if !sample.is_complete {
             return Err(failure::no_coordinator());
         }
-        Ok(sample.page_after(&after.unwrap_or_default()))
+        let page = sample.page_after(
+            &after.unwrap_or_default(),
+            |topic| caller.may_describe(topic),
+            |group| may_describe_group(caller, group),
+        );
+        caller.check_still_admitted()?;
+        Ok(page)
     }
 
     fn own_groups(&self) -> BoxFuture<'static, Arc<CoordinatorSample>> {
+        self.groups.own.get(self.requested_sample())
+    }
+
+    /// A sample of all groups, between the regular ones.
+    fn requested_sample(&self) -> BoxFuture<'static, CoordinatorSample> {
         let this = self.shared();
-        let sampling = async move { this.take_group_sample(SampleOccasion::Request).await };
-        self.groups.own.get(sampling)
+        let sampling = async move { this.take_group_sample(SampleOccasion::Request, false).await };
+        self.shared().in_background(sampling.boxed()).boxed()
     }
 
     /// Boxed: the future type is otherwise too deep for the compiler.
-    fn take_group_sample(&self, occasion: SampleOccasion) -> BoxFuture<'_, CoordinatorSample> {
+    fn take_group_sample(
+        &self,
+        occasion: SampleOccasion,
+        skips_idle: bool,
+    ) -> BoxFuture<'_, CoordinatorSample> {
         let sampling = async move {
             let mut offsets = self.groups.offsets.lock().await;
             let as_of_ms = self.now_ms();
             let found = self.broker.group_positions().await;
             let service = &self.groups.service;
-            let current =
-                LeaderOffsets::look_up(service, &self.broker, &found.groups, &offsets).await;
+            let (skipped, wanted): (Vec<&GroupPositions>, Vec<&GroupPositions>) =
+                (found.groups.iter())
+                    .partition(|group| skips_idle && !has_members(group, as_of_ms));
+            let mut current =
+                LeaderOffsets::look_up(service, &self.broker, &wanted, &offsets).await;
+            current.keep_records(&offsets, &skipped);
             *offsets = current;
             let lags = committed_lags(&found.groups, &offsets, as_of_ms);
             if !lags.is_empty() {
@@ -151,6 +192,7 @@ impl MonitorService {
             CoordinatorSample {
                 as_of_ms,
                 is_complete: found.is_complete,
+                lacks_idle: !skipped.is_empty(),
                 groups: tracker.observe(&found, &offsets, occasion, as_of_ms),
                 lags,
             }
@@ -223,24 +265,28 @@ impl CoordinatorSample {
         self.groups.get(at.ok()?)
     }
 
-    fn page_after(&self, after: &str) -> v1::GetGroupSampleResponse {
+    fn page_after(
+        &self,
+        after: &str,
+        is_topic_visible: impl Fn(&str) -> bool,
+        is_group_visible: impl Fn(&str) -> bool,
+    ) -> v1::GetGroupSampleResponse {
         let skipped = self.groups.partition_point(|one| name_of(one) <= after);
-        let (mut groups, mut bytes) = (Vec::new(), 0);
-        for group in self.groups.iter().skip(skipped) {
-            if bytes >= PAGE_BYTES {
+        let following = self.groups.iter().skip(skipped);
+        let (mut groups, mut bytes) = (Vec::<v1::GroupSummary>::new(), 0);
+        let mut next_page_token = String::new();
+        for group in following.filter(|one| is_group_visible(name_of(one))) {
+            if let Some(last) = groups.last().filter(|_| bytes >= PAGE_BYTES) {
+                next_page_token = page::token(&name_of(last));
                 break;
             }
-            bytes += group.encoded_len();
-            groups.push(group.clone());
+            let shown = without_hidden_topics(group, &is_topic_visible);
+            bytes += shown.encoded_len();
+            groups.push(shown);
         }
-        let last = groups
-            .last()
-            .filter(|_| skipped + groups.len() < self.groups.len());
         v1::GetGroupSampleResponse {
             as_of_ms: self.as_of_ms,
-            next_page_token: last
-                .map(|last| page::token(&name_of(last)))
-                .unwrap_or_default(),
+            next_page_token,
             groups,
         }
     }
@@ -317,6 +363,7 @@ mod tests {
         let sample = CoordinatorSample {
             as_of_ms: 1,
             is_complete: true,
+            lacks_idle: false,
             groups: (0..3_000)
                 .map(|n| summary(&format!("{n:0500}"), n))
                 .collect(),
@@ -324,7 +371,7 @@ mod tests {
         };
         let (mut pages, mut after) = (Vec::new(), Some(String::new()));
         while let Some(name) = after {
-            let found = sample.page_after(&name);
+            let found = sample.page_after(&name, |_| true, |_| true);
             after = page::position(&found.next_page_token, |name| Some(name.to_owned())).unwrap();
             pages.push(found.groups);
         }

@@ -19,8 +19,11 @@ impl MonitorService {
     ) -> Result<v1::PreviewDrainResponse, v1::Error> {
         let id = movements::broker("broker", request.broker)?;
         self.broker.refresh_metadata().await;
-        let preview = self.broker.preview_drain(id);
+        let preview = self
+            .off_thread(move |this| this.broker.preview_drain(id))
+            .await;
         let mut preview = preview.map_err(|error| failure::change(&error))?;
+        let needed_by_total = count(preview.needed_by.len() as u64);
         (preview.moving).retain(|one| caller.may_describe(one.topic.as_str()));
         for partitions in [&mut preview.staying, &mut preview.needed_by] {
             partitions.retain(|(topic, _)| caller.may_describe(topic.as_str()));
@@ -44,6 +47,8 @@ impl MonitorService {
             moving,
             staying: count(preview.staying.len() as u64),
             needed_by,
+            needed_by_total,
+            is_needed_by_metadata: preview.is_needed_by_metadata,
         })
     }
 
@@ -54,7 +59,9 @@ impl MonitorService {
     ) -> Result<v1::PreviewDecommissionResponse, v1::Error> {
         let id = movements::broker("broker", request.broker)?;
         self.broker.refresh_metadata().await;
-        let moves = self.broker.preview_decommission(id);
+        let moves = self
+            .off_thread(move |this| this.broker.preview_decommission(id))
+            .await;
         let mut moves = moves.map_err(|error| failure::change(&error))?;
         moves.retain(|one| caller.may_describe(one.topic.as_str()));
         caller.check_still_admitted()?;

@@ -6,14 +6,14 @@ use std::collections::HashMap;
 
 use broker::TopicOutline;
 use model::BrokerId;
-use model::access::{Operation, Resource};
+use model::access::Operation;
 use readable::counted;
 use rpc::{InvalidField, v1};
 
 use super::MonitorService;
 use super::brokers::SamplesByBroker;
 use super::cluster::joint_coverage;
-use super::groups::MergedGroups;
+use super::groups::{MergedGroups, may_describe_group, name_of};
 use super::listing::{NameSearch, SortedPage, sort_value};
 use crate::access::GrpcCaller;
 use crate::failure;
@@ -138,9 +138,7 @@ fn readers<'a>(
         let topics = group.topics.iter().map(String::as_str);
         let topics = topics.filter(|topic| only.is_none_or(|only| only == *topic));
         let mut topics = topics.peekable();
-        let name = group.info.as_ref().map_or("", |info| info.group.as_str());
-        let resource = Resource::group(name);
-        if topics.peek().is_none() || !caller.identity.may(Operation::Describe, resource) {
+        if topics.peek().is_none() || !may_describe_group(caller, name_of(group)) {
             continue;
         }
         let stuck_in = group.stuck.as_ref().map(|stuck| stuck.topic.as_str());

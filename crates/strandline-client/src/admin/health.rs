@@ -20,7 +20,7 @@ pub struct ClusterFindings {
     pub omitted: u64,
     /// How current and complete they are.
     pub coverage: SummaryCoverage,
-    /// False if the caller lacks Describe on the cluster, and so gets only findings about its topics and groups.
+    /// False if the caller may not describe the cluster, or one of its topics or groups, and so may not get every finding.
     pub is_whole_cluster: bool,
 }
 
@@ -66,6 +66,8 @@ pub struct BrokerUsage {
     pub full_at: Option<Timestamp>,
     /// The traffic of its partitions.
     pub rates: Option<SummaryRates>,
+    /// Number of partitions with one or two replicas that have one on it, and so stop with it.
+    pub always_needed_by: u64,
 }
 
 impl ClusterFindings {
@@ -137,5 +139,6 @@ fn read_usage(summary: v1::BrokerSummary) -> Result<BrokerUsage, Problem> {
         free_bytes: wire::known_count("free_bytes", disk.map(|disk| disk.free_bytes))?,
         full_at: full_at_ms.map(Timestamp::from_millis),
         rates: summary.rates.map(SummaryRates::read),
+        always_needed_by: wire::count("always_needed_by", summary.always_needed_by)?,
     })
 }

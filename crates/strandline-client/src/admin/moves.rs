@@ -106,6 +106,10 @@ pub struct PlannedDrain {
     pub staying: u64,
     /// The first 100 partitions that would lose their quorum if the broker stopped.
     pub needed_by: Vec<TopicPartition>,
+    /// Number of all such partitions, also in topics that the caller may not describe.
+    pub needed_by_total: u64,
+    /// Whether the cluster's metadata would lose its quorum.
+    pub is_needed_by_metadata: bool,
 }
 
 /// What a decommission would do now.
@@ -212,6 +216,8 @@ impl Admin {
             moving: self.read(wire::count("moving", answer.moving))?,
             staying: self.read(wire::count("staying", answer.staying))?,
             needed_by: needed_by.into_iter().collect(),
+            needed_by_total: self.read(wire::count("needed_by_total", answer.needed_by_total))?,
+            is_needed_by_metadata: answer.is_needed_by_metadata,
         })
     }
 

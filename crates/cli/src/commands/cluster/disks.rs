@@ -12,8 +12,9 @@ use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
-DATA is the data directory; FREE and TOTAL are its file system. FULL AT extrapolates the last day, and needs 30
-minutes of steady growth. WRITTEN and READ are records and bytes per second; `?` is unknown.";
+DATA is the data directory; FREE and TOTAL are its file system. FULL AT extrapolates the last day or hour,
+and needs 30 minutes of steady growth, or an hour after a calm day. WRITTEN and READ are records and bytes per second.
+ALWAYS NEEDED counts the partitions with one or two replicas, which stop with the broker. `?` is unknown.";
 
 /// Show each broker's disk space and traffic
 #[derive(Debug, Args)]
@@ -32,12 +33,21 @@ pub(crate) async fn run(_args: DisksArgs, session: &CliSession) -> Result<(), Cl
                 "free_bytes": usage.free_bytes,
                 "total_bytes": usage.total_bytes,
                 "full_at_ms": usage.full_at.map(Timestamp::as_millis),
+                "always_needed_by": usage.always_needed_by,
                 "rates": usage.rates.map(rates_json),
             }))
         });
     }
     let headings = [
-        "BROKER", "STATE", "DATA", "FREE", "TOTAL", "FULL AT", "WRITTEN", "READ",
+        "BROKER",
+        "STATE",
+        "DATA",
+        "FREE",
+        "TOTAL",
+        "FULL AT",
+        "WRITTEN",
+        "READ",
+        "ALWAYS NEEDED",
     ];
     let rows = brokers.iter().map(|usage| {
         let [written, read] = traffic(usage.rates);
@@ -55,6 +65,7 @@ pub(crate) async fn run(_args: DisksArgs, session: &CliSession) -> Result<(), Cl
             full_at,
             written,
             read,
+            usage.always_needed_by.to_string(),
         ]
     });
     write_table(headings, rows)

@@ -24,6 +24,8 @@ pub(super) async fn drain(broker: i32, session: &CliSession) -> Result<(), CliEr
             "moving": plan.moving,
             "staying": plan.staying,
             "needed_by": needed_by,
+            "needed_by_total": plan.needed_by_total,
+            "is_needed_by_metadata": plan.is_needed_by_metadata,
         }));
     }
     if !plan.leader_moves.is_empty() {
@@ -38,12 +40,18 @@ pub(super) async fn drain(broker: i32, session: &CliSession) -> Result<(), CliEr
             "{staying} would stay: no other replica can take over now"
         ))?;
     }
-    if !plan.needed_by.is_empty() {
-        let names: Vec<_> = plan.needed_by.iter().map(ToString::to_string).collect();
+    if plan.needed_by_total > 0 {
+        let mut names: Vec<_> = plan.needed_by.iter().map(ToString::to_string).collect();
+        let others = plan.needed_by_total.saturating_sub(names.len() as u64);
+        names.extend((others > 0).then(|| format!("{others} not shown")));
         write_line(&format!(
-            "partitions that would have no quorum if it stopped (up to 100): {}",
+            "{} would have no quorum if it stopped: {}",
+            counted(plan.needed_by_total.cast_signed(), "partition"),
             names.join(", ")
         ))?;
+    }
+    if plan.is_needed_by_metadata {
+        write_line("the cluster's metadata would have no quorum if it stopped")?;
     }
     Ok(())
 }

@@ -29,7 +29,7 @@ pub(crate) async fn run(_args: ClusterHealthArgs, session: &CliSession) -> Resul
     warn_of_gaps(&found.coverage);
     if !found.is_whole_cluster {
         notice(
-            "warning: without describe on the cluster, only your topics and groups are examined",
+            "warning: you may not describe the cluster or some of its topics or groups, so findings may be missing",
         );
     }
     session.write(&health_json(&found), &health_text(&found))?;

@@ -7,9 +7,12 @@ use rpc::v1;
 use crate::monitor::series::{DAY_INTERVAL_MS, DAY_POINTS, SampleSeries, SeriesPoint};
 use crate::topic::describe::count;
 
-const NEARLY_FULL: f64 = 0.85;
+/// The used share above which a disk is nearly full.
+pub(in crate::monitor) const NEARLY_FULL: f64 = 0.85;
 /// A forecast needs 30 minutes of history.
 const POINTS_MIN: usize = 8;
+/// The points of the last hour.
+const RECENT_POINTS: usize = 12;
 /// The history is cut into this many parts, and each must be fuller than the one before.
 const PARTS: usize = 4;
 /// Slower growth is noise.
@@ -60,7 +63,7 @@ impl DiskHistory {
     /// Adds the forecast, and since when the disk has been nearly full.
     pub(super) fn complete(&mut self, now_ms: i64, disk: v1::DiskSpace) -> v1::DiskSpace {
         self.observe(now_ms, disk);
-        let growth = self.steady_growth(now_ms);
+        let growth = self.growth(now_ms);
         let left_ms = growth.map(|growth| disk.free_bytes as f64 / growth);
         let left_ms = left_ms.filter(|left_ms| *left_ms < FORECAST_MS_MAX);
         v1::DiskSpace {
@@ -77,10 +80,22 @@ impl DiskHistory {
         self.nearly_full_since_ms = is_nearly_full.then_some(since_ms);
     }
 
-    /// Bytes per millisecond: the slowest rise of troughs and peaks from one part of the history to the next. The
-    /// sawtooth of retention raises neither, and a burst raises them only once.
-    fn steady_growth(&self, now_ms: i64) -> Option<f64> {
+    /// Bytes per millisecond: the faster of the last day's growth and the last hour's. The hour counts only if all of
+    /// it is above the earlier peak, since retention's sawtooth can also rise for an hour.
+    fn growth(&self, now_ms: i64) -> Option<f64> {
         let points: Vec<_> = self.used.points(now_ms).collect();
+        let (earlier, recent) = points.split_at(points.len().saturating_sub(RECENT_POINTS));
+        let peak = earlier.iter().map(|(_, used)| used.0).max();
+        let is_above = recent.iter().all(|(_, used)| Some(used.0) >= peak);
+        let hour = Self::steady_growth(recent).filter(|_| is_above);
+        hour.into_iter()
+            .chain(Self::steady_growth(&points))
+            .reduce(f64::max)
+    }
+
+    /// The slowest rise of troughs and peaks from one part of the points to the next. The sawtooth of retention raises
+    /// neither, and a burst raises them only once.
+    fn steady_growth(points: &[(i64, UsedBytes)]) -> Option<f64> {
         if points.len() < POINTS_MIN {
             return None;
         }
@@ -152,5 +167,11 @@ mod tests {
     fn a_disk_is_nearly_full_since_it_last_became_so() {
         let disk = after(9, |minute| if minute == 4 { 8_400_000 } else { 8_600_000 });
         assert_eq!(disk.nearly_full_since_ms, Some(5 * MINUTE_MS));
+    }
+
+    #[test]
+    fn a_runaway_after_a_flat_day_is_forecast() {
+        let disk = after(1_510, |minute| 1_000_000 + (minute - 1_440).max(0) * 50_000);
+        assert!((disk.full_at_ms.unwrap() - 1_620 * MINUTE_MS).abs() < MINUTE_MS);
     }
 }

@@ -6,12 +6,13 @@ use rpc::v1;
 use rpc::v1::HealthFindingKind as Kind;
 
 use super::observed::{HealthCondition, HealthEvidence};
+use crate::monitor::brokers::disk::NEARLY_FULL;
 use crate::topic::describe::broker_id;
 
 const HOUR_MS: i64 = 60 * 60 * 1_000;
 
 /// A disk is a finding above this share, or if it will be full within this time.
-const WARNING: (f64, i64) = (0.85, 72 * HOUR_MS);
+const WARNING: (f64, i64) = (NEARLY_FULL, 72 * HOUR_MS);
 
 /// The same for an urgent finding.
 const URGENT: (f64, i64) = (0.98, HOUR_MS);
@@ -91,7 +92,7 @@ fn filling_disk(broker: i32, disk: &v1::DiskSpace, now_ms: i64) -> Option<v1::He
             forecast.unwrap_or_default(),
         ),
         since_ms: disk.nearly_full_since_ms.filter(|_| is_nearly_full),
-        command: format!("strand topic list --broker {broker} --sort size"),
+        command: format!("strand topic list --on {broker} --sort size"),
         broker: Some(broker),
         ..v1::HealthFinding::default()
     })
@@ -99,4 +100,19 @@ fn filling_disk(broker: i32, disk: &v1::DiskSpace, now_ms: i64) -> Option<v1::He
 
 fn used_share(disk: &v1::DiskSpace) -> f64 {
     disk.total_bytes.saturating_sub(disk.free_bytes) as f64 / disk.total_bytes.max(1) as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_disk_points_to_the_topics_on_its_broker() {
+        let disk = v1::DiskSpace {
+            total_bytes: 100,
+            ..v1::DiskSpace::default()
+        };
+        let finding = filling_disk(2, &disk, 0).unwrap();
+        assert_eq!(finding.command, "strand topic list --on 2 --sort size");
+    }
 }

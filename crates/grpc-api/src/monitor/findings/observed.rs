@@ -85,13 +85,12 @@ pub(super) struct HealthEvidence<'a> {
 }
 
 impl HealthEvidence<'_> {
-    /// Removes the topics and groups that are not visible. Returns whether any trouble was removed with them.
+    /// Removes the topics and groups that are not visible.
     pub(super) fn hide(
         &mut self,
         is_topic_visible: impl Fn(&str) -> bool,
         is_group_visible: impl Fn(&str) -> bool,
-    ) -> bool {
-        let before = self.troubles();
+    ) {
         self.observed
             .partitions
             .retain(|one| is_topic_visible(one.topic.as_str()));
@@ -103,15 +102,6 @@ impl HealthEvidence<'_> {
         for group in &mut self.groups {
             *group = without_hidden_topics(group, &is_topic_visible);
         }
-        self.troubles() < before
-    }
-
-    fn troubles(&self) -> usize {
-        let observed = &self.observed;
-        observed.partitions.len()
-            + observed.blocked_moves.len()
-            + self.stopped.len()
-            + self.groups.len()
     }
 
     /// The start of a condition that has held long enough to be a finding.

@@ -275,8 +275,7 @@ fn hidden_topics_and_groups_appear_in_no_finding() {
     evidence.groups = ["mine", "secret"]
         .map(|name| group(name, v1::GroupProgress::Stuck, 99.0))
         .into();
-    assert!(!evidence.hide(|_| true, |_| true));
-    assert!(evidence.hide(|topic| topic == "open", |name| name == "mine"));
+    evidence.hide(|topic| topic == "open", |name| name == "mine");
     assert_eq!(
         headlines(&evidence),
         [

@@ -46,7 +46,7 @@ impl LeaderOffsets {
     pub(super) async fn look_up(
         service: &GroupService,
         broker: &Broker,
-        groups: &[GroupPositions],
+        groups: &[&GroupPositions],
         previous: &Self,
     ) -> Self {
         let deadline = Deadline::within(LOOKUP_TIMEOUT);
@@ -60,6 +60,19 @@ impl LeaderOffsets {
             all.firsts.extend(found.firsts);
         }
         all
+    }
+
+    /// Takes over the first unread records of groups that were not looked up, so that they need not be read again.
+    pub(super) fn keep_records(&mut self, previous: &Self, skipped: &[&GroupPositions]) {
+        for position in skipped
+            .iter()
+            .flat_map(|one| one.partitions.iter().flatten())
+        {
+            let key = next_read(position);
+            if let Some(&Some(first)) = previous.firsts.get(&key) {
+                self.firsts.entry(key).or_insert(Some(first));
+            }
+        }
     }
 
     /// The lag at a position, with its first unread record; `None` if it is unknown.
@@ -151,7 +164,7 @@ pub(super) fn next_read(position: &CommitPosition) -> (PartitionOfId, i64) {
 /// The distinct partitions by their leaders. Those whose leader is unreachable are left out.
 fn by_leader(
     broker: &Broker,
-    groups: &[GroupPositions],
+    groups: &[&GroupPositions],
 ) -> BTreeMap<Option<BrokerId>, Vec<WantedPartition>> {
     let mut wanted = BTreeMap::new();
     for position in groups

@@ -1,13 +1,13 @@
 //! Judges one group's progress from its successive samples. Pure: the time is an argument.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use broker::{CommitPosition, GroupPositions};
 use rpc::v1::GroupProgress;
 use rpc::{v1, wire_partition};
 
 use super::lookup::{LeaderOffsets, PartitionOfId, next_read};
-use crate::group::{LagAmount, group_info};
+use crate::group::{LagAmount, UnreadRecord, group_info};
 
 /// A group is behind if its oldest unread record is older than this.
 const BEHIND_SECONDS: f64 = 60.0;
@@ -36,6 +36,8 @@ pub(super) struct ProgressWatch {
     trend: VecDeque<(i64, f64)>,
     /// The offsets at which records wait, and since when; sorted.
     waiting: Vec<((PartitionOfId, i64), i64)>,
+    /// For each partition without a commit: the end that was first seen, and when it was first seen to have moved.
+    uncommitted: BTreeMap<PartitionOfId, (i64, Option<i64>)>,
 }
 
 /// The partitions of one sample, added up.
@@ -56,11 +58,7 @@ impl ProgressWatch {
         offsets: &LeaderOffsets,
         now_ms: i64,
     ) -> v1::GroupSummary {
-        let is_recent = |at_ms: i64| now_ms.saturating_sub(at_ms) < PATIENCE_MS;
-        let has_committed = group
-            .last_commit
-            .is_some_and(|at| is_recent(at.as_millis()));
-        let has_members = group.listing.members > 0 || has_committed;
+        let has_members = has_members(group, now_ms);
         // A new epoch reveals a member that came and went between two samples.
         let had_visitor = self
             .epoch
@@ -68,8 +66,11 @@ impl ProgressWatch {
             .is_some_and(|old| old != group.epoch);
         self.note_attendance(has_members || had_visitor, now_ms);
 
-        let positions = group.partitions.as_deref().unwrap_or_default();
-        let sums = self.add_up(positions, offsets, now_ms);
+        let positions = positions_in_use(group);
+        let uncommitted = positions.iter().filter(|one| one.committed.is_none());
+        let uncommitted: BTreeSet<_> = uncommitted.map(|one| next_read(one).0).collect();
+        self.uncommitted.retain(|id, _| uncommitted.contains(id));
+        let sums = self.add_up(&positions, offsets, now_ms);
         let total = (group.partitions.is_some() && !sums.has_unknown).then_some(sums.lag);
         let is_behind = sums.lag.seconds > BEHIND_SECONDS;
         if is_behind || total.is_some() {
@@ -143,21 +144,49 @@ impl ProgressWatch {
         Some(seconds - earlier)
     }
 
+    /// Like [`LeaderOffsets::lag_at`]. A member without a commit may have started at either end of its partition, so
+    /// only records that were written after it was first seen count. If all are older, the lag is unknown.
+    fn lag_at(
+        &mut self,
+        position: &CommitPosition,
+        offsets: &LeaderOffsets,
+        now_ms: i64,
+    ) -> Option<(LagAmount, Option<UnreadRecord>)> {
+        let (lag, first) = offsets.lag_at(position, now_ms)?;
+        if position.committed.is_some() {
+            return Some((lag, first));
+        }
+        let (id, _) = next_read(position);
+        let end = *offsets.ends.get(&id)?;
+        let (first_end, moved_ms) = self.uncommitted.entry(id).or_insert((end, None));
+        if first.is_none_or(|first| first.offset >= *first_end) {
+            return Some((lag, first));
+        }
+        if end <= *first_end {
+            return None;
+        }
+        let first = Some(UnreadRecord {
+            offset: *first_end,
+            timestamp_ms: Some(*moved_ms.get_or_insert(now_ms)),
+        });
+        Some((LagAmount::of(first, end, now_ms), first))
+    }
+
     fn add_up(
         &mut self,
-        positions: &[CommitPosition],
+        positions: &[&CommitPosition],
         offsets: &LeaderOffsets,
         now_ms: i64,
     ) -> PartitionSums {
         let before = std::mem::take(&mut self.waiting);
         let mut sums = PartitionSums::default();
-        for position in positions {
+        for &position in positions {
             let key = next_read(position);
             let known = before.binary_search_by_key(&key, |(key, _)| *key).ok();
             let known_ms = known
                 .and_then(|at| before.get(at))
                 .map(|(_, since_ms)| *since_ms);
-            let Some((lag, first)) = offsets.lag_at(position, now_ms) else {
+            let Some((lag, first)) = self.lag_at(position, offsets, now_ms) else {
                 // A leader election does not restart the wait.
                 self.waiting
                     .extend(known_ms.map(|since_ms| (key, since_ms)));
@@ -196,6 +225,25 @@ impl ProgressWatch {
         self.waiting.sort_unstable();
         sums
     }
+}
+
+/// A recent commit counts as a member.
+pub(super) fn has_members(group: &GroupPositions, now_ms: i64) -> bool {
+    let is_recent = |at_ms: i64| now_ms.saturating_sub(at_ms) < PATIENCE_MS;
+    group.listing.members > 0
+        || group
+            .last_commit
+            .is_some_and(|at| is_recent(at.as_millis()))
+}
+
+/// Leaves out the topics that no member is assigned while others are: the group no longer reads them.
+fn positions_in_use(group: &GroupPositions) -> Vec<&CommitPosition> {
+    let positions = group.partitions.iter().flatten();
+    let assigned = positions.clone().filter(|one| one.owner.is_some());
+    let topics: BTreeSet<_> = assigned.map(|one| one.topic_id).collect();
+    positions
+        .filter(|one| topics.is_empty() || topics.contains(&one.topic_id))
+        .collect()
 }
 
 /// Whether a group has members and is behind.

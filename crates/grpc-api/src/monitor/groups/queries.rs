@@ -8,7 +8,6 @@ use rpc::{InvalidField, v1};
 
 use super::name_of;
 use super::progress::is_behind;
-use super::tracker::SampleOccasion;
 use crate::access::GrpcCaller;
 use crate::forward::{ForwardTarget, Forwarder};
 use crate::group::coordinator_failure;
@@ -93,8 +92,7 @@ impl MonitorService {
         }
         let mut sample = self.own_groups().await;
         if sample.find(&group).is_none() {
-            let sampling = self.take_group_sample(SampleOccasion::Request);
-            sample = self.groups.own.fill(sampling).await;
+            sample = self.groups.own.fill(self.requested_sample()).await;
         }
         let Some(summary) = sample.find(&group) else {
             // It was deleted meanwhile, or this broker is no longer its coordinator.

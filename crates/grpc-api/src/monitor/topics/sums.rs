@@ -45,7 +45,7 @@ impl TopicSums {
         }
         let expected = health.leaders.iter();
         let expected = expected.map(|(broker, led)| (broker_id(*broker), i64::from(*led)));
-        let is_known = health.leaderless.is_empty() && expected.eq(reported);
+        let is_known = health.leaderless == 0 && expected.eq(reported);
         Self {
             records: is_known.then_some(records),
             bytes: is_known.then_some(bytes),
@@ -91,10 +91,10 @@ fn trouble(health: &TopicHealth, samples: &SamplesByBroker) -> String {
     };
     let stopped: usize = samples.values().map(stopped_on).sum();
     let problems = [
-        (health.leaderless.len(), "partition", "without a leader"),
-        (health.in_doubt.len(), "partition", "in doubt"),
+        (health.leaderless, "partition", "without a leader"),
+        (health.in_doubt, "partition", "in doubt"),
         (stopped, "replica", "stopped"),
-        (health.out_of_sync.len(), "partition", "out of sync"),
+        (health.out_of_sync, "partition", "out of sync"),
     ];
     let worst = problems.into_iter().find(|(number, ..)| *number > 0);
     worst.map_or_else(String::new, |(number, noun, state)| {
@@ -104,7 +104,7 @@ fn trouble(health: &TopicHealth, samples: &SamplesByBroker) -> String {
 
 #[cfg(test)]
 mod tests {
-    use model::{BrokerId, PartitionIndex, TopicId, TopicName};
+    use model::{BrokerId, TopicId, TopicName};
 
     use super::*;
 
@@ -114,9 +114,9 @@ mod tests {
             id: TopicId::from_bytes([1; 16]),
             topic: TopicName::new("t").unwrap(),
             leaders: [(BrokerId::new(0), 1), (BrokerId::new(1), 1)].into(),
-            leaderless: Vec::new(),
-            in_doubt: Vec::new(),
-            out_of_sync: Vec::new(),
+            leaderless: 0,
+            in_doubt: 0,
+            out_of_sync: 0,
         }
     }
 
@@ -167,7 +167,7 @@ mod tests {
     #[test]
     fn the_worst_problem_is_named() {
         let (mut health, mut samples) = (health(), samples(&[1, 1]));
-        health.out_of_sync.push(PartitionIndex::new(0));
+        health.out_of_sync = 1;
         assert_eq!(trouble(&health, &samples), "1 partition out of sync");
         let stopped = ["s", "t", "t", "u"].map(|topic| v1::StoppedReplica {
             topic: topic.to_owned(),
@@ -175,7 +175,7 @@ mod tests {
         });
         samples.get_mut(&1).unwrap().stopped = stopped.into();
         assert_eq!(trouble(&health, &samples), "2 replicas stopped");
-        health.leaderless.push(PartitionIndex::new(1));
+        health.leaderless = 1;
         assert_eq!(trouble(&health, &samples), "1 partition without a leader");
     }
 }

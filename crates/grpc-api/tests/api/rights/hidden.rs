@@ -321,6 +321,11 @@ async fn previews_count_only_visible_topics_and_fail_like_the_real_calls() {
         let request = client.request(v1::PreviewDrainRequest { broker: 0 });
         let preview = api.preview_drain(request).await.unwrap().into_inner();
         assert_eq!((preview.moving, preview.staying), (0, staying));
+        assert_eq!(preview.needed_by.len() as i64, staying);
+        assert_eq!(
+            (preview.needed_by_total, preview.is_needed_by_metadata),
+            (2, true)
+        );
     }
     let request = admin.request(v1::PreviewDrainRequest { broker: 9 });
     assert_eq!(reason(api.preview_drain(request).await), "UNKNOWN_BROKER");
@@ -329,4 +334,29 @@ async fn previews_count_only_visible_topics_and_fail_like_the_real_calls() {
         reason(api.preview_decommission(request).await),
         "TOO_FEW_BROKERS"
     );
+}
+
+#[tokio::test]
+async fn the_right_on_the_cluster_shows_no_hidden_topic_or_group() {
+    let stage = stage_with_secrets().await;
+    let rules = [
+        rule(Describe, Cluster, ""),
+        rule(Describe, Topic, FOUND),
+        rule(Describe, Group, FOUND),
+    ];
+    set_rules(&stage, &rules).await;
+    let mut api = MonitorClient::new(stage.routes.clone());
+    for (client, sees_all) in [(Client::admin(&stage), true), (Client::app(&stage), false)] {
+        let request = client.request(v1::GetGroupSampleRequest::default());
+        let groups = api.get_group_sample(request).await.unwrap().into_inner();
+        let request = client.request(v1::GetBrokerSampleRequest::default());
+        let topics = api.get_broker_sample(request).await.unwrap().into_inner();
+        for answer in [format!("{groups:?}"), format!("{topics:?}")] {
+            assert!(answer.contains(FOUND), "{answer}");
+            assert_eq!(answer.contains("secret"), sees_all, "{answer}");
+        }
+        let request = client.request(v1::ListFindingsRequest {});
+        let findings = api.list_findings(request).await.unwrap().into_inner();
+        assert_eq!(findings.is_whole_cluster, sees_all);
+    }
 }

@@ -299,3 +299,40 @@ fn a_group_that_is_behind_takes_the_memory_of_one_that_is_not() {
     assert_eq!(stage.points("a00000"), []);
     assert_eq!(stage.points("a00001").len(), 2);
 }
+
+#[test]
+fn a_topic_that_the_members_no_longer_read_does_not_count() {
+    let mut stage = TrackerStage::default();
+    for _ in 0..10 {
+        let group = stage.add("g", 1, &[(5, Some(9_000)), CAUGHT_UP]);
+        let positions = group.partitions.as_mut().unwrap();
+        positions[0].owner = None;
+        positions[1].topic_id = TopicId::from_bytes([2; 16]);
+        let (id, _) = next_read(&positions[1]);
+        stage.offsets.ends.insert(id, END);
+        let seen = stage.tick();
+        assert_eq!((seen.progress(), seen.lag_records), (KeepsUp, Some(0)));
+    }
+}
+
+#[test]
+fn a_partition_without_a_commit_counts_from_the_end_first_seen_once_that_has_moved() {
+    let mut stage = TrackerStage::default();
+    for round in 0..20 {
+        let group = stage.add("g", 1, &[(0, Some(9_000))]);
+        let position = &mut group.partitions.as_mut().unwrap()[0];
+        position.committed = None;
+        let (id, _) = next_read(position);
+        stage
+            .offsets
+            .ends
+            .insert(id, END + if round < 10 { 0 } else { 3 });
+        let expected = match round {
+            0..10 => (Unspecified, None),
+            10..17 => (KeepsUp, Some(3)),
+            _ => (Stuck, Some(3)),
+        };
+        let seen = stage.tick();
+        assert_eq!((seen.progress(), seen.lag_records), expected, "{round}");
+    }
+}
