@@ -20,7 +20,7 @@ pub struct ClusterFindings {
     pub omitted: u64,
     /// How current and complete they are.
     pub coverage: SummaryCoverage,
-    /// False if the caller may not describe the cluster, or one of its topics or groups, and so may not get every finding.
+    /// False if the caller may not describe the cluster, or one of its topics or groups, and so may miss findings.
     pub is_whole_cluster: bool,
 }
 
