@@ -123,6 +123,7 @@ class Tab:
 
     def picture(self, height_max: int) -> bytes:
         """The page from its top, as PNG."""
+        self.call("Emulation.setScrollbarsHidden", hidden=True)
         self.resize(self.width, 400)
         self.resize(self.width, min(self.evaluate("document.documentElement.scrollHeight"), height_max))
         return base64.b64decode(self.call("Page.captureScreenshot")["data"])

@@ -3,13 +3,15 @@
 pub(crate) mod delete;
 pub(crate) mod detail;
 pub(crate) mod list;
+mod member;
 pub(crate) mod reset;
 mod tables;
 
 use maud::{Markup, html};
-use readable::{counted, listed, moment, visible};
+use readable::{counted, listed, moment};
 use rpc::v1::{self, GroupProgress};
 
+use self::member::member_label;
 use crate::links;
 use crate::parts::finding::{Tone, finding, state};
 use crate::parts::frame::PageHeading;
@@ -103,10 +105,7 @@ fn members_to_stop(group: &v1::DescribeGroupResponse) -> Markup {
     let members = group
         .members
         .iter()
-        .map(|member| match member.client_host.as_str() {
-            "" => visible(&member.member).into_owned(),
-            host => format!("{} on {}", visible(&member.member), visible(host)),
-        });
+        .map(|one| member_label(&group.members, &one.member));
     let headline = html! { "The group still has " (counted(total, "member")) "." };
     let detail = html! {
         "This works only without members. Stop " (name(&listed(members, total, 5))) ", then reload this page."

@@ -16,6 +16,10 @@ const WIDTH: f64 = 600.0;
 const HEIGHT: f64 = 160.0;
 /// The most intervals between grid lines.
 const ROWS_MAX: f64 = 4.0;
+const MINUTE_MS: i64 = 60_000;
+/// The lengths of the time axis in minutes. Their quarters, where the labels are, are whole minutes.
+const HOUR_WINDOWS: [i64; 6] = [4, 8, 12, 20, 40, 60];
+const DAY_WINDOWS: [i64; 6] = [40, 120, 240, 480, 720, 1440];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ChartUnit {
@@ -56,16 +60,13 @@ pub(crate) fn chosen_span(visit: &Visit) -> Result<v1::HistorySpan, PageError> {
 
 impl TimeChart<'_> {
     pub(crate) fn render(mut self, visit: &Visit) -> Markup {
-        let (length, interval) = match self.span {
-            HistorySpan::Hour => (3_600_000, 10_000),
-            HistorySpan::Day => (86_400_000, 300_000),
+        let (windows, interval) = match self.span {
+            HistorySpan::Hour => (HOUR_WINDOWS, 10_000),
+            HistorySpan::Day => (DAY_WINDOWS, 300_000),
         };
-        // Another broker's clock may be ahead.
-        let end = self
-            .points()
-            .map(|(time, _)| time)
-            .fold(visit.now, i64::max);
-        let start = end.saturating_sub(length);
+        let (start, end) = self.time_axis(windows, visit.now);
+        let length = end - start;
+        let is_shortened = windows.last().is_some_and(|full| length < full * MINUTE_MS);
         for line in &mut self.lines {
             line.points
                 .retain(|(time, value)| *time >= start && value.is_finite());
@@ -113,7 +114,7 @@ impl TimeChart<'_> {
                 }
                 p.origin {
                     @if let Some(first) = first {
-                        @if first > start + 2 * interval {
+                        @if is_shortened || first > start + 2 * interval {
                             "The history begins at " (moment(first, visit.now)) ": brokers keep it only in memory. "
                         }
                     } @else {
@@ -123,6 +124,19 @@ impl TimeChart<'_> {
                 }
             }
         }
+    }
+
+    /// The start and end of the shortest of `windows` that holds the history, or else of the longest.
+    fn time_axis(&self, windows: [i64; 6], now: i64) -> (i64, i64) {
+        let times = || self.points().map(|(time, _)| time);
+        // Another broker's clock may be ahead.
+        let last = times().fold(now, i64::max);
+        let end = last.saturating_add(MINUTE_MS - 1) / MINUTE_MS * MINUTE_MS;
+        let first = times().fold(now, i64::min);
+        let starts = windows.map(|minutes| end.saturating_sub(minutes * MINUTE_MS));
+        let [.., earliest] = starts;
+        let start = starts.into_iter().find(|start| *start <= first);
+        (start.unwrap_or(earliest), end)
     }
 
     fn points(&self) -> impl Iterator<Item = (i64, f64)> {
@@ -281,6 +295,24 @@ pub(crate) fn bar(fraction: f64, tone: Tone, label: &str) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_time_axis_is_the_shortest_that_holds_the_history() {
+        for (first, start) in [(98, 96), (96, 96), (95, 92), (70, 60), (0, 40)] {
+            let chart = TimeChart {
+                title: "",
+                unit: ChartUnit::Seconds,
+                span: HistorySpan::Hour,
+                lines: vec![ChartLine {
+                    label: "",
+                    points: vec![(first * MINUTE_MS, 1.0)],
+                }],
+                mark: None,
+            };
+            let axis = chart.time_axis(HOUR_WINDOWS, 99 * MINUTE_MS + 1);
+            assert_eq!(axis, (start * MINUTE_MS, 100 * MINUTE_MS), "{first}");
+        }
+    }
 
     #[test]
     fn a_missing_point_breaks_the_line() {

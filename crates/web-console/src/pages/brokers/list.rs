@@ -114,7 +114,7 @@ fn columns() -> Markup {
         th.n.later scope="col" { "Written" }
         th.n.later scope="col" { "Read" }
         th scope="col" { "Safe to stop" }
-        th scope="col" { span.hidden { "Actions" } }
+        th.late scope="col" { span.hidden { "Actions" } }
     }
 }
 
@@ -138,8 +138,9 @@ fn row(
                     (name(&broker.grpc_address))
                     @if !broker.rack.is_empty() { ", rack " (name(&broker.rack)) }
                 }
+                @if may_alter { div.narrow { (actions(broker)) } }
             }
-            td { (broker_state(broker)) }
+            td { (broker_state(broker)) div.narrow { (disk_bar(disk.as_ref())) } }
             td.n.late { (count(broker.leaders)) }
             td.n.later { (count(broker.replicas)) }
             td.wrap.late {
@@ -151,7 +152,7 @@ fn row(
             td.n.later { (known(rates.map(|rates| byte_rate(rates.written_bytes)))) }
             td.n.later { (known(rates.map(|rates| byte_rate(rates.read_bytes)))) }
             td.wrap { (verdict(broker, is_small, figures.map(|one| one.always_needed_by))) }
-            td.n { @if may_alter { (actions(broker)) } }
+            td.n.late { @if may_alter { (actions(broker)) } }
         }
     }
 }

@@ -4,6 +4,7 @@ use maud::{Markup, html};
 use readable::{count, counted, listed, moment, span};
 use rpc::v1::{self, GroupProgress, Operation};
 
+use super::member::member_label;
 use super::{behind_since, describe, first_unread, is_share_group, progress, tables, topics_of};
 use crate::links;
 use crate::parts::chart::{ChartLine, ChartUnit, TimeChart, chosen_span};
@@ -108,15 +109,16 @@ fn trouble(
     may_reset: bool,
     now: i64,
 ) -> Markup {
-    let still_stuck = summary.stuck.as_ref().filter(|stuck| {
-        found.partitions.iter().any(|one| {
-            one.topic == stuck.topic
-                && one.partition == stuck.partition
-                && first_unread(one) == Some(stuck.offset)
-        })
+    let still_stuck = summary.stuck.as_ref().and_then(|stuck| {
+        let mut partitions = found.partitions.iter();
+        let one =
+            partitions.find(|one| one.topic == stuck.topic && one.partition == stuck.partition)?;
+        let has_commit = one.committed.is_some();
+        (!has_commit || first_unread(one)? == stuck.offset).then_some((stuck, has_commit))
     });
     match (still_stuck, summary.progress()) {
-        (Some(stuck), _) => hanging(group, stuck, may_reset, now),
+        (Some((stuck, true)), _) => hanging(group, stuck, &found.members, may_reset, now),
+        (Some((stuck, false)), _) => never_committed(stuck, &found.members),
         (None, GroupProgress::FallingBack) => remark(
             Tone::Warning,
             "It is falling back.",
@@ -131,12 +133,31 @@ fn trouble(
     }
 }
 
-fn hanging(group: &str, stuck: &v1::StuckPartition, may_reset: bool, now: i64) -> Markup {
+fn owner(stuck: &v1::StuckPartition, members: &[v1::GroupMember]) -> Markup {
+    html! { @if stuck.member.is_empty() { "the group" } @else { (name(&member_label(members, &stuck.member))) } }
+}
+
+/// Without a commit the stuck offset is only the end that was first seen, so skipping it would skip older records too.
+fn never_committed(stuck: &v1::StuckPartition, members: &[v1::GroupMember]) -> Markup {
+    let detail = html! {
+        "In partition " (stuck.partition) " of " (name(&stuck.topic)) ", " (owner(stuck, members))
+        " has committed no offset, although records arrive. Look at the consumer's log."
+    };
+    finding(Tone::Bad, html! { "It does not commit." }, detail, html! {})
+}
+
+fn hanging(
+    group: &str,
+    stuck: &v1::StuckPartition,
+    members: &[v1::GroupMember],
+    may_reset: bool,
+    now: i64,
+) -> Markup {
     let record = links::record(&stuck.topic, stuck.partition, stuck.offset);
     let detail = html! {
-        @if stuck.member.is_empty() { "The group" } @else { (name(&stuck.member)) }
-        " has committed nothing in partition " (stuck.partition) " of " (name(&stuck.topic))
-        " since " (time(stuck.since_ms, &moment(stuck.since_ms, now))) ". The next record there is "
+        "In partition " (stuck.partition) " of " (name(&stuck.topic)) ", " (owner(stuck, members))
+        " has committed nothing since " (time(stuck.since_ms, &moment(stuck.since_ms, now)))
+        ". The next record there is "
         a href=(record) { "offset " (count(stuck.offset)) }
         @if stuck.lag_records > 1 { ", with " (counted(stuck.lag_records - 1, "record")) " after it" } "."
         @if stuck.others > 0 { " It is also stuck in " (counted(stuck.others.into(), "other partition")) "." }
@@ -206,7 +227,7 @@ fn chart(
         unit: ChartUnit::Seconds,
         span: history_span,
         lines: vec![ChartLine {
-            label: "Age of the oldest unread record",
+            label: "Oldest unread record",
             points: points.collect(),
         }],
         mark,
@@ -244,7 +265,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_that_was_skipped_since_the_sample_is_not_offered_again() {
+    fn a_skip_is_offered_only_for_the_next_record_after_a_commit() {
         let summary = v1::GroupSummary {
             stuck: Some(v1::StuckPartition {
                 topic: "orders".to_owned(),
@@ -253,9 +274,10 @@ mod tests {
             }),
             ..v1::GroupSummary::default()
         };
-        let shown = |lag| {
+        let shown = |committed, lag| {
             let partition = v1::GroupPartition {
                 topic: "orders".to_owned(),
+                committed,
                 end: Some(10),
                 lag: Some(lag),
                 ..v1::GroupPartition::default()
@@ -266,8 +288,16 @@ mod tests {
             };
             trouble("billing", &summary, &found, true, 0).into_string()
         };
-        assert!(shown(3).contains("to=offset&amp;offset=8"), "{}", shown(3));
-        assert_eq!(shown(2), "");
+        let stuck = shown(Some(7), 3);
+        assert!(stuck.contains("to=offset&amp;offset=8"), "{stuck}");
+        assert_eq!(shown(Some(8), 2), "");
+        for lag in [3, 10] {
+            let text = shown(None, lag);
+            assert!(
+                text.contains("does not commit") && !text.contains("Skip"),
+                "{text}"
+            );
+        }
     }
 
     #[test]

@@ -5,6 +5,7 @@ use readable::{count, counted, listed, span};
 use rpc::v1;
 
 use super::first_unread;
+use super::member::member_label;
 use crate::links;
 use crate::parts::chart::bar;
 use crate::parts::finding::Tone;
@@ -16,6 +17,8 @@ use crate::visit::Visit;
 
 /// The lag from which a partition counts as behind, as in `GroupProgress`.
 const BEHIND_SECONDS: f64 = 60.0;
+/// The lag from which skipping a record is offered while the group has members.
+const WAITING_SECONDS: f64 = 10.0;
 
 pub(super) fn partitions(
     visit: &Visit,
@@ -39,7 +42,8 @@ pub(super) fn partitions(
         th.later scope="col" { "Member" }
         th scope="col" { span.hidden { "Action" } }
     };
-    let rows = html! { @for one in rows { (partition_row(group, one, longest.max(BEHIND_SECONDS), may_reset)) } };
+    let full_bar_seconds = longest.max(BEHIND_SECONDS);
+    let rows = html! { @for one in rows { (partition_row(group, one, &found.members, full_bar_seconds, may_reset)) } };
     let content = match sorted.is_empty() {
         true => {
             html! { p.quiet { "It has no assignment and no committed offset in a topic that you can see." } }
@@ -53,6 +57,7 @@ pub(super) fn partitions(
 fn partition_row(
     group: &str,
     one: &v1::GroupPartition,
+    members: &[v1::GroupMember],
     full_bar_seconds: f64,
     may_reset: bool,
 ) -> Markup {
@@ -61,6 +66,10 @@ fn partition_row(
         .is_some_and(|seconds| seconds > BEHIND_SECONDS);
     let tone = if is_behind { Tone::Warning } else { Tone::Good };
     let unread = first_unread(one);
+    let is_waiting = one
+        .lag_seconds
+        .is_some_and(|seconds| seconds > WAITING_SECONDS);
+    let offers_skip = may_reset && one.committed.is_some() && (is_waiting || members.is_empty());
     let place = format!("{} {}", one.topic, one.partition);
     html! {
         tr data-row {
@@ -85,9 +94,11 @@ fn partition_row(
                 }
             }
             td.n.late { (known(one.end.map(count))) }
-            td.wrap.later { @if one.member.is_empty() { (none()) } @else { (name(&one.member)) } }
+            td.wrap.later {
+                @if one.member.is_empty() { (none()) } @else { (name(&member_label(members, &one.member))) }
+            }
             td.n {
-                @if let Some(offset) = unread.filter(|_| may_reset) {
+                @if let Some(offset) = unread.filter(|_| offers_skip) {
                     a href=(links::skip_record(group, &one.topic, one.partition, offset)) { "Skip one" }
                 }
             }
