@@ -41,10 +41,6 @@ fn stuck_group(group: &v1::GroupSummary) -> v1::HealthFinding {
         let detail = format!("It does not commit past a record in one of its partitions. {remedy}");
         return v1::HealthFinding { detail, ..finding };
     };
-    let who = match stuck.member.as_str() {
-        "" => "It".to_owned(),
-        member => format!("Its member {}", quoted(member)),
-    };
     let others = match stuck.others {
         0 => String::new(),
         others => format!(
@@ -54,7 +50,7 @@ fn stuck_group(group: &v1::GroupSummary) -> v1::HealthFinding {
     };
     v1::HealthFinding {
         detail: format!(
-            "{who} does not commit past the record at offset {} in partition {} of `{}`, which leaves {} unread \
+            "It does not commit past the record at offset {} in partition {} of `{}`, which leaves {} unread \
              there.{others} {remedy}",
             count(stuck.offset),
             stuck.partition,
