@@ -79,7 +79,7 @@ pub(crate) struct MonitorService {
     forward: Forwarder,
     brokers: brokers::BrokerSamples,
     groups: groups::GroupSamples,
-    findings: findings::FindingStarts,
+    findings: findings::ObservedHealth,
 }
 
 impl MonitorService {
@@ -107,7 +107,7 @@ impl MonitorService {
             forward,
             brokers: brokers::BrokerSamples::new(settings),
             groups: groups::GroupSamples::new(Arc::new(groups)),
-            findings: findings::FindingStarts::default(),
+            findings: findings::ObservedHealth::default(),
         })
     }
 

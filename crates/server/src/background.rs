@@ -1,4 +1,4 @@
-//! A thread of low priority for the console and the monitor's samples, so that neither delays clients or health checks.
+//! A thread of low priority for the console or the monitor's samples, so that neither delays clients or health checks.
 
 use std::io;
 
@@ -13,7 +13,7 @@ pub(crate) struct BackgroundThread {
 }
 
 impl BackgroundThread {
-    pub(crate) async fn start() -> io::Result<Self> {
+    pub(crate) async fn start(name: &str) -> io::Result<Self> {
         let (started, runtime) = oneshot::channel();
         let (stop, stopped) = oneshot::channel::<()>();
         let (end, ended) = oneshot::channel::<()>();
@@ -30,7 +30,7 @@ impl BackgroundThread {
             drop(end);
         };
         std::thread::Builder::new()
-            .name("background".to_owned())
+            .name(name.to_owned())
             .spawn(run)?;
         let runtime = runtime.await.map_err(io::Error::other)??;
         Ok(Self {
@@ -68,7 +68,7 @@ mod tests {
 
     #[tokio::test]
     async fn stopping_drops_tasks_that_would_never_end() {
-        let thread = BackgroundThread::start().await.unwrap();
+        let thread = BackgroundThread::start("test").await.unwrap();
         let held = Arc::new(());
         let (in_task, (running, is_running)) = (held.clone(), oneshot::channel());
         thread.runtime().spawn(async move {

@@ -18,7 +18,7 @@ use tonic::transport::Channel;
 
 use super::MonitorService;
 use super::cache::SampleCache;
-use super::cluster::ClusterTraffic;
+use super::cluster::{ClusterTraffic, CountedCluster};
 use super::series::history_span;
 use super::topics::sums::TopicSums;
 use crate::access::GrpcCaller;
@@ -41,6 +41,7 @@ pub(super) struct BrokerSamples {
     disk: SampleCache<Option<v1::DiskSpace>>,
     own: SampleCache<v1::GetBrokerSampleResponse>,
     merged: SampleCache<MergedBrokers>,
+    pub(super) counted: SampleCache<CountedCluster>,
     pub(super) hour: SampleCache<ClusterTraffic>,
     pub(super) day: SampleCache<ClusterTraffic>,
 }
@@ -54,6 +55,7 @@ impl BrokerSamples {
             disk: SampleCache::default(),
             own: SampleCache::default(),
             merged: SampleCache::default(),
+            counted: SampleCache::default(),
             hour: SampleCache::default(),
             day: SampleCache::default(),
         }

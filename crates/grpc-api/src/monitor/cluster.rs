@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use broker::{ClusterOverview, TopicOutline};
 use rpc::v1;
 
 use super::MonitorService;
@@ -18,6 +19,13 @@ pub(super) struct ClusterTraffic {
     coverage: v1::SampleCoverage,
 }
 
+/// What the metadata and gossip say. Counting it visits every partition.
+pub(super) struct CountedCluster {
+    as_of_ms: i64,
+    overview: ClusterOverview,
+    topics: Vec<TopicOutline>,
+}
+
 impl MonitorService {
     pub(super) async fn cluster_summary(
         &self,
@@ -30,10 +38,13 @@ impl MonitorService {
             v1::HistorySpan::Day => &self.brokers.day,
         };
         let traffic = cache.get(self.shared().cluster_traffic(span));
-        let cluster = self.off_thread(|this| this.broker.describe_cluster());
-        let (merged, traffic, cluster) = tokio::join!(self.all_brokers(), traffic, cluster);
-        let mut topics = self.broker.topic_outlines(None);
-        topics.retain(|topic| caller.may_describe(topic.name.as_str()));
+        let counted = self.brokers.counted.get(self.shared().count_cluster());
+        let (merged, traffic, counted) = tokio::join!(self.all_brokers(), traffic, counted);
+        let (cluster, topics) = (&counted.overview, counted.topics.iter());
+        let topics = topics.filter(|topic| caller.may_describe(topic.name.as_str()));
+        let topics = topics.count();
+        let mut coverage = joint_coverage(&merged.coverage, &traffic.coverage);
+        coverage.as_of_ms = coverage.as_of_ms.min(counted.as_of_ms);
         caller.check_still_admitted()?;
         let brokers = cluster.brokers.iter().map(|broker| {
             let info = describe::broker(broker);
@@ -52,7 +63,7 @@ impl MonitorService {
             });
         Ok(v1::GetClusterSummaryResponse {
             brokers: brokers.collect(),
-            topics: count(topics.len() as u64),
+            topics: count(topics as u64),
             partitions: count(cluster.partitions),
             under_replicated: count(cluster.under_replicated),
             leaderless: count(cluster.leaderless),
@@ -60,8 +71,17 @@ impl MonitorService {
             bytes_with_replicas: count(disk_bytes.sum()),
             rates,
             traffic: traffic.points.clone(),
-            coverage: Some(joint_coverage(&merged.coverage, &traffic.coverage)),
+            coverage: Some(coverage),
         })
+    }
+
+    async fn count_cluster(self: Arc<Self>) -> CountedCluster {
+        let counting = self.off_thread(|this| CountedCluster {
+            as_of_ms: this.now_ms(),
+            overview: this.broker.describe_cluster(),
+            topics: this.broker.topic_outlines(None),
+        });
+        counting.await
     }
 
     async fn cluster_traffic(self: Arc<Self>, span: v1::HistorySpan) -> ClusterTraffic {

@@ -10,6 +10,7 @@ mod partitions;
 mod starts;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use futures_util::FutureExt;
 use futures_util::future::{join_all, join3};
@@ -18,6 +19,7 @@ use model::access::{Operation, Resource};
 use parking_lot::Mutex;
 use rpc::{v1, wire_partition};
 
+use super::cache::SampleCache;
 use super::cluster::joint_coverage;
 use super::groups::{may_describe_group, name_of};
 use super::{MonitorService, PEER_TIMEOUT};
@@ -28,14 +30,17 @@ use starts::ConditionStarts;
 /// The most findings of one kind in a response.
 const OF_ONE_KIND_MAX: usize = 10;
 
-/// Since when the conditions of the last observation have held.
+/// The last observation, and since when its conditions have held.
 #[derive(Default)]
-pub(super) struct FindingStarts(Mutex<ConditionStarts<HealthCondition>>);
+pub(super) struct ObservedHealth {
+    starts: Mutex<ConditionStarts<HealthCondition>>,
+    last: SampleCache<(HealthObservation, ConditionStarts<HealthCondition>)>,
+}
 
 impl MonitorService {
     /// Notes the conditions that have begun or ended.
     pub(super) async fn observe_health(&self) {
-        self.observation().await;
+        self.findings.last.fill(self.shared().observation()).await;
     }
 
     pub(super) async fn findings(
@@ -44,8 +49,12 @@ impl MonitorService {
         _request: v1::ListFindingsRequest,
     ) -> Result<v1::ListFindingsResponse, v1::Error> {
         caller.check_admitted()?;
-        let (brokers, groups, (observed, starts)) =
-            join3(self.all_brokers(), self.all_groups(), self.observation()).await;
+        let observation = self.findings.last.get(self.shared().observation());
+        let (brokers, groups, observation) =
+            join3(self.all_brokers(), self.all_groups(), observation).await;
+        let (observed, starts) = Arc::unwrap_or_clone(observation);
+        let mut coverage = joint_coverage(&brokers.coverage, &groups.coverage);
+        coverage.as_of_ms = coverage.as_of_ms.min(observed.now_ms);
         let mut evidence = HealthEvidence {
             here: self.broker.settings().identity.broker,
             observed,
@@ -74,24 +83,27 @@ impl MonitorService {
         );
         let (findings, omitted) = assess(&evidence);
         // By rights alone: whether something hidden is in trouble must not show.
-        let is_whole_cluster = evidence.sees_cluster
-            && (self.broker.all_topic_names().iter()).all(|one| caller.may_describe(one.as_str()))
-            && (groups.groups.iter()).all(|one| may_describe_group(caller, name_of(one)));
+        let sees_every_name = || {
+            (self.broker.all_topic_names().iter()).all(|one| caller.may_describe(one.as_str()))
+                && (groups.groups.iter()).all(|one| may_describe_group(caller, name_of(one)))
+        };
+        let is_whole_cluster =
+            evidence.sees_cluster && (!self.broker.is_closed() || sees_every_name());
         caller.check_still_admitted()?;
         Ok(v1::ListFindingsResponse {
             findings,
             omitted,
-            coverage: Some(joint_coverage(&brokers.coverage, &groups.coverage)),
+            coverage: Some(coverage),
             is_whole_cluster,
         })
     }
 
     /// Observes the cluster, and returns that with the updated starts.
-    async fn observation(&self) -> (HealthObservation, ConditionStarts<HealthCondition>) {
+    async fn observation(self: Arc<Self>) -> (HealthObservation, ConditionStarts<HealthCondition>) {
         let blocked_moves = self.blocked_moves().await;
         let observing = self.off_thread(move |this| {
             // Locked first, so that observations reach the starts in order.
-            let mut starts = this.findings.0.lock();
+            let mut starts = this.findings.starts.lock();
             let observed = HealthObservation {
                 now_ms: this.now_ms(),
                 partitions: this.broker.faulty_partitions(),

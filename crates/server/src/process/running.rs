@@ -37,8 +37,9 @@ pub(super) struct Running {
     amqp: Option<ClientPortServer>,
     reporter: HealthReporter,
     streams: grpc_api::StreamStopper,
-    /// Runs the console and the monitor.
-    thread: BackgroundThread,
+    console_thread: BackgroundThread,
+    /// Apart from the console's, so that no page waits for a round of samples.
+    monitor_thread: BackgroundThread,
     sampling: JoinHandle<()>,
     /// Includes the admin socket's server, which thus serves until [`Running::stop`] returns.
     _background: JoinSet<()>,
@@ -93,13 +94,15 @@ impl Running {
             background.spawn(announced);
         }
         let amqp = amqp.transpose()?;
-        let thread = BackgroundThread::start().await?;
+        let console_thread = BackgroundThread::start("console").await?;
+        let monitor_thread = BackgroundThread::start("monitor").await?;
         if let Some(console) = &process.console {
-            console.start(api.console_routes, thread.runtime().clone());
+            console.start(api.console_routes, console_thread.runtime().clone());
         }
         Ok(Self {
-            sampling: thread.runtime().spawn(api.monitor.run()),
-            thread,
+            sampling: monitor_thread.runtime().spawn(api.monitor.run()),
+            console_thread,
+            monitor_thread,
             broker,
             grpc,
             kafka,
@@ -181,7 +184,8 @@ impl Running {
             );
         }
         // Only now: an action in progress may have spawned tasks of the broker there. After the deadline it ends unawaited.
-        let _ = timeout_at(deadline, self.thread.stop()).await;
+        let _ = timeout_at(deadline, self.console_thread.stop()).await;
+        let _ = timeout_at(deadline, self.monitor_thread.stop()).await;
         if self.broker.is_registered() {
             // The background task may not have seen the last change. It has logged a failing disk.
             let file = process.directory.closed_file().clone();
