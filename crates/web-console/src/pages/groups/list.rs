@@ -6,6 +6,7 @@ use rpc::v1::{self, GroupFilter, GroupOrder};
 
 use super::{behind_since, progress, tone};
 use crate::links;
+use crate::pages::overview::is_complete;
 use crate::parts::chart::sparkline;
 use crate::parts::finding::{Tone, gaps};
 use crate::parts::frame::{PageHeading, empty, tabs};
@@ -62,6 +63,8 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
                         }
                     }
                 }))
+            } @else if !is_complete(found.coverage.as_ref()) {
+                (empty("No groups among those that were reported", html! {}))
             } @else {
                 (empty("No groups found", html! {
                     p { "A group appears once a consumer joins it or commits an offset:" }

@@ -120,6 +120,7 @@ impl OverviewFigures {
             .groups
             .as_ref()
             .ok()
+            .filter(|groups| super::is_complete(groups.coverage.as_ref()))
             .and_then(|groups| groups.counts.as_ref());
         html! {
             dl #facts .facts {

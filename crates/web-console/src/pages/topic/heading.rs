@@ -50,8 +50,12 @@ impl ShownTopic {
             may_add_partitions,
             may_delete,
         ] = rights;
+        let mut info = info?;
+        if let Some(coverage) = summary.as_ref().and_then(|found| found.coverage.as_ref()) {
+            forget_silent_leaders(&mut info, &coverage.missing_brokers);
+        }
         Ok(Self {
-            info: info?,
+            info,
             summary,
             may_read,
             may_write,
@@ -132,6 +136,16 @@ impl ShownTopic {
                 " Retention: " (in_units(&retention.name, &retention.value)) "."
             }
         }
+    }
+}
+
+/// A follower without a quorum still names its last leader, but no replicas in sync.
+fn forget_silent_leaders(topic: &mut v1::TopicInfo, silent: &[i32]) {
+    for partition in &mut topic.partitions {
+        let is_unconfirmed = partition.in_sync.is_empty();
+        partition
+            .leader
+            .take_if(|leader| is_unconfirmed && silent.contains(leader));
     }
 }
 
@@ -216,6 +230,22 @@ fn subject(partitions: &[i32]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_leader_that_is_silent_and_unconfirmed_is_none() {
+        let led = |leader, in_sync: &[i32]| v1::PartitionInfo {
+            leader: Some(leader),
+            in_sync: in_sync.to_vec(),
+            ..v1::PartitionInfo::default()
+        };
+        let mut topic = v1::TopicInfo {
+            partitions: vec![led(2, &[]), led(2, &[0, 2]), led(1, &[])],
+            ..v1::TopicInfo::default()
+        };
+        forget_silent_leaders(&mut topic, &[2]);
+        let leaders = topic.partitions.iter().map(|one| one.leader);
+        assert!(leaders.eq([None, Some(2), Some(1)]));
+    }
 
     #[test]
     fn a_replica_that_is_being_added_is_no_trouble() {
