@@ -88,12 +88,16 @@ class FilledCluster:
         run("exchange create --", text)
         run("exchange bind", f"--queue={text}", f"--key={text}", "--", text)
         run("security user add --no-password --", text)
-        run("security allow --", text, "read", "group", text)
+        run("security allow --", f"User:{text}", "read", "group", text)
 
 
 @functools.cache
 def filled() -> FilledCluster:
-    return FilledCluster(RESOURCES.enter_context(cluster(3)))
+    # A failure is not cached, so its cluster must end: the next test starts another.
+    with contextlib.ExitStack() as stack:
+        result = FilledCluster(stack.enter_context(cluster(3)))
+        RESOURCES.enter_context(stack.pop_all())
+    return result
 
 
 @functools.cache

@@ -121,8 +121,11 @@ class SignInTest(BrowserTest):
         for address, page in crawler.pages.items():
             with self.subTest(address):
                 self.assertNotRegex(page.text(), "salaries|payroll|payslips")
-                self.assertNotRegex(kind_of(address), r"write|create|\bchange|delete|reset|drain|rebalance|user")
+                self.assertNotRegex(kind_of(address), r"write|create|\bchange|delete|reset|rebalance|decommission|user")
 
+        # The list of brokers links here for the partitions that need one.
+        visitor.tab.open(f"{self.brokers.console(scheme='https')}/drain?broker=0")
+        self.assertTrue(visitor.tab.evaluate(f"{element('button', 'Drain broker 0')}.disabled"))
         self.assertEqual(self.ask_as(secret, "/topics/salaries").status, 403)
         self.assertEqual(self.ask_as(secret, "/topics/salaries/0/0/value").status, 403)
         self.assertNotIn(b"event: rows", self.ask_as(secret, "/topics/salaries/live?after=0").body)

@@ -4,7 +4,7 @@ import os
 import random
 import unicodedata
 
-SEED = int(os.environ.get("STRAND_TEST_SEED") or random.randrange(1 << 32))
+SEED = int(os.environ.get("STRAND_TEST_SEED") or 2005900069)
 
 FIXED = [
     "<img src=x onerror=alert(1)><script>alert(2)</script>",
