@@ -36,7 +36,9 @@ def main() -> None:
     parser.add_argument("--all", type=Path, metavar="DIR", help="also every kind of page, at 1280 and 390 px")
     arguments = parser.parse_args()
     has_own_network = "STRAND_TEST_OUTSIDE" in os.environ
-    with cluster(3, "--cluster-name=shop", ports=PORTS if has_own_network else None) as brokers, shop(brokers) as get_stuck:
+    ports = PORTS if has_own_network else None
+    # The browser starts first: on a small machine its start delays the brokers enough for elections.
+    with chromium() as browser, cluster(3, "--cluster-name=shop", ports=ports) as brokers, shop(brokers) as get_stuck:
         origin = brokers.console()
         print(f"collecting {arguments.minutes:g} minutes of history", flush=True)
         time.sleep(arguments.minutes * 30)
@@ -44,10 +46,9 @@ def main() -> None:
         time.sleep(arguments.minutes * 30)
         is_stuck = f"/group?name={STUCK_GROUP}"
         wait_until("a group is stuck", lambda: b"Skip it" in ask(origin, is_stuck).body, 60 + PATIENCE_SECONDS)
-        with chromium() as browser:
-            take_for_the_manual(browser, origin)
-            if arguments.all:
-                take_all(browser, origin, arguments.all)
+        take_for_the_manual(browser, origin)
+        if arguments.all:
+            take_all(browser, origin, arguments.all)
 
 
 def take_for_the_manual(browser: Chromium, origin: str) -> None:
