@@ -7,7 +7,7 @@ use crate::pages::{brokers, find, groups, overview, queues, topic, topics, users
 use crate::reply::{PageError, PageResult};
 use crate::visit::Visit;
 
-/// The first path segments of all pages. A program that asks for another gets a plain 404, whoever it is.
+/// The first path segments of all pages. A program that asks for another gets a plain 404, before the gate.
 pub(crate) const FIRST_SEGMENTS: &[&str] = &[
     "brokers",
     "change-topic",

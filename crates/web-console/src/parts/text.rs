@@ -3,7 +3,7 @@
 use maud::{Markup, Render, html};
 use readable::{format_millis, visible};
 
-/// A name or other text that somebody else chose. It cannot change the direction of the text around it.
+/// A name or other untrusted text. It cannot change the direction of the text around it.
 pub(crate) fn name(text: &str) -> Markup {
     html! { bdi { (visible(text)) } }
 }
