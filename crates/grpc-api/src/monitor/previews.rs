@@ -29,17 +29,8 @@ impl MonitorService {
             partitions.retain(|(topic, _)| caller.may_describe(topic.as_str()));
         }
         caller.check_still_admitted()?;
-        let mut needed_by: Vec<v1::TopicPartitions> = Vec::new();
-        for (topic, partition) in preview.needed_by.iter().take(NEEDED_SHOWN_MAX) {
-            let partition = rpc::wire_partition(*partition);
-            match needed_by.last_mut() {
-                Some(last) if last.topic == topic.as_str() => last.partitions.push(partition),
-                _ => needed_by.push(v1::TopicPartitions {
-                    topic: topic.to_string(),
-                    partitions: vec![partition],
-                }),
-            }
-        }
+        let needed = preview.needed_by.iter().take(NEEDED_SHOWN_MAX);
+        let needed_by = rpc::by_topic(needed.map(|(topic, partition)| (topic, *partition)));
         let moving = count(preview.moving.len() as u64);
         let shown = preview.moving.into_iter().take(MOVES_SHOWN_MAX);
         Ok(v1::PreviewDrainResponse {
