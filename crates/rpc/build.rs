@@ -1,4 +1,4 @@
-//! Compiles `proto/` without protoc: the descriptors by protox, the types by prost, the services by tonic.
+//! Compiles the public API without protoc: the descriptors by protox, the types by prost, the services by tonic.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};
@@ -19,14 +19,11 @@ const FILES: [&str; 11] = [
     "strandline/v1/monitor.proto",
 ];
 
-/// Broker-to-broker protocol: messages only, without reflection descriptors or generated services.
-const INTERNAL: [&str; 1] = ["strandline/internal/v1/peer.proto"];
-
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     // `cargo package` and `cargo vendor` copy the link's files. In a checkout without symbolic links it is a text file.
     let is_linked = Path::new("proto").is_dir();
     let root = if is_linked { "proto" } else { "../../proto" };
-    println!("cargo::rerun-if-changed={root}");
+    println!("cargo::rerun-if-changed={root}/strandline/v1");
     let descriptors = protox::compile(FILES, [root])?;
     let out = PathBuf::from(env::var("OUT_DIR")?);
     fs::write(out.join("descriptors.bin"), descriptors.encode_to_vec())?;
@@ -39,11 +36,5 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .codec_path("crate::codec::BoundedCodec")
         .emit_rerun_if_changed(false)
         .compile_fds_with_config(descriptors, config)?;
-    tonic_prost_build::configure()
-        .bytes(".")
-        .build_client(false)
-        .build_server(false)
-        .emit_rerun_if_changed(false)
-        .compile_fds(protox::compile(INTERNAL, [root])?)?;
     Ok(())
 }

@@ -12,7 +12,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The arrows of the picture in `crates/README.md`: each crate and what it may name, besides `model`.
-const ARROWS: [(&str, &[&str]); 22] = [
+const ARROWS: &[(&str, &[&str])] = &[
     ("model", &[]),
     ("segment-log", &[]),
     ("metadata", &[]),
@@ -20,7 +20,8 @@ const ARROWS: [(&str, &[&str]); 22] = [
     ("kafka-wire", &[]),
     ("credentials", &[]),
     ("tls", &[]),
-    ("peers", &["rpc", "tls"]),
+    ("peer-rpc", &[]),
+    ("peers", &["peer-rpc", "tls"]),
     ("replication", &["segment-log", "peers"]),
     ("amqp-wire", &[]),
     ("queues", &[]),
@@ -39,7 +40,7 @@ const ARROWS: [(&str, &[&str]); 22] = [
     ("web-console", &["rpc", "readable"]),
     (
         "grpc-api",
-        &["broker", "rpc", "tls", "amqp-wire", "readable"],
+        &["broker", "rpc", "peer-rpc", "tls", "amqp-wire", "readable"],
     ),
     ("amqp-listener", &["broker", "amqp-wire", "tls"]),
     ("kafka-listener", &["broker", "kafka-wire", "tls"]),
@@ -49,6 +50,7 @@ const ARROWS: [(&str, &[&str]); 22] = [
             "segment-log",
             "metadata",
             "rpc",
+            "peer-rpc",
             "kafka-wire",
             "credentials",
             "tls",
@@ -84,7 +86,7 @@ const FILE_LINES_MAX: usize = 600;
 
 #[test]
 fn no_crate_names_another_that_the_picture_does_not_let_it_name() {
-    let known: BTreeMap<_, _> = ARROWS.into_iter().collect();
+    let known: BTreeMap<_, _> = ARROWS.iter().copied().collect();
     let mut wrong = Vec::new();
     for (name, dependencies) in crates() {
         let Some(allowed) = known.get(name.as_str()) else {

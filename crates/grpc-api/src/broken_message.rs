@@ -7,6 +7,7 @@ use std::convert::Infallible;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use peer_rpc::framing::{BadMessage, ReceiveError};
 use rpc::{Reason, v1};
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, Request, Response};
@@ -70,6 +71,28 @@ pub(crate) fn explained(status: Status) -> Status {
     v1::Error::new(Reason::MessageTooLarge, message).into()
 }
 
+/// The status for a bulk call whose messages cannot be read, including the remedy.
+pub(crate) fn unreadable(error: ReceiveError) -> Status {
+    let error = match error {
+        ReceiveError::Broken(status) => return status,
+        ReceiveError::Malformed(error) => error,
+    };
+    match error {
+        BadMessage::Compressed => Status::unimplemented(format!(
+            "{error}; compress the batches instead, the broker stores them as they come"
+        )),
+        BadMessage::TooLarge { bytes, limit } => {
+            let message =
+                format!("{error}; send smaller batches, or raise the broker's message limit");
+            let error = v1::Error::new(Reason::MessageTooLarge, message);
+            error.with("bytes", bytes).with("limit", limit).into()
+        }
+        BadMessage::CutShort => {
+            v1::Error::new(Reason::MalformedMessage, format!("{error}; send it again")).into()
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -86,5 +109,18 @@ mod tests {
         let mut response = ours.clone().into_http::<Body>();
         assert!(refusal(response.headers_mut()).is_none());
         assert_eq!(explained(ours).code(), Code::OutOfRange);
+    }
+
+    #[test]
+    fn refusals_say_the_limit_and_what_to_do() {
+        let (bytes, limit) = (9, 8);
+        let status = unreadable(ReceiveError::from(BadMessage::TooLarge { bytes, limit }));
+        let error = v1::Error::from_status(&status);
+        assert_eq!(error.reason, "MESSAGE_TOO_LARGE");
+        assert_eq!(error.metadata["limit"], "8");
+        let status = unreadable(ReceiveError::from(BadMessage::Compressed));
+        assert_eq!(status.code(), Code::Unimplemented);
+        let status = unreadable(BadMessage::CutShort.into());
+        assert_eq!(v1::Error::from_status(&status).reason, "MALFORMED_MESSAGE");
     }
 }

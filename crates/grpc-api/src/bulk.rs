@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::{StreamExt, stream};
+use peer_rpc::framing::{IncomingMessages, MessageParser, response};
 use rpc::codec::BoundedDecoder;
-use rpc::framing::{IncomingMessages, MessageParser, response};
 use rpc::v1;
 use rpc::v1::consumer_server::Consumer;
 use tonic::body::Body;
@@ -24,7 +24,7 @@ use tonic::{Status, Streaming};
 use tower::Service;
 
 use crate::access::GrpcCaller;
-use crate::broken_message::explained;
+use crate::broken_message::{explained, unreadable};
 use crate::consumer::ConsumerService;
 use crate::permit_body::hold;
 use crate::producer::ProducerService;
@@ -99,7 +99,7 @@ impl BulkCalls for BulkProduce {
         let parser = MessageParser::new(self.message_bytes_max).reserving_whole_messages();
         let decoder = BoundedDecoder::default();
         let requests = IncomingMessages::new(body, parser);
-        let requests = requests.map(move |message| decoder.read(message?));
+        let requests = requests.map(move |message| decoder.read(message.map_err(unreadable)?));
         open_stream(&head, |caller| {
             let results = self.service.stream(requests, caller);
             response(results.map(|results| results.map(|results| pieces::of(&results))))

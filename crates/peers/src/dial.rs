@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::stream;
 use hyper_util::rt::TokioIo;
-use rpc::framing::{MessageWriter, Pieces, request_body};
+use peer_rpc::framing::{MessageWriter, Pieces, request_body};
 use thiserror::Error;
 use tls::Socket;
 use tokio::time::timeout;

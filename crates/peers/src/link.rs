@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use model::{BrokerId, ReplicaId};
 use parking_lot::Mutex;
-use rpc::framing::request_body;
+use peer_rpc::framing::request_body;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 use tonic::body::Body;

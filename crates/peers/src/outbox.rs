@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use model::ReplicaId;
 use parking_lot::Mutex;
-use rpc::framing::MessageWriter;
+use peer_rpc::framing::MessageWriter;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 

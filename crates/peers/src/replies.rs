@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Waker};
 
 use parking_lot::Mutex;
-use rpc::framing::MessageWriter;
+use peer_rpc::framing::MessageWriter;
 use tokio::sync::Notify;
 
 use crate::stats::Counters;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::{Stream, StreamExt};
 use model::BrokerId;
-use rpc::framing::{IncomingMessages, MessageParser, MessageWriter, Pieces, ReceiveError};
+use peer_rpc::framing::{IncomingMessages, MessageParser, MessageWriter, Pieces, ReceiveError};
 use thiserror::Error;
 use tokio::time::{Sleep, sleep};
 use tonic::body::Body;

@@ -1,15 +1,13 @@
 //! The gRPC API: generated types and checked conversions to the [`model`].
 //!
-//! `proto/strandline/v1` documents every field. This crate has no server or client logic. [`framing`] parses and writes
-//! messages in HTTP/2 data. [`Reason`] lists every error reason; `v1::Error` carries one with its metadata, inside a
-//! response or as a status.
+//! `proto/strandline/v1` documents every field. This crate has no server or client logic. [`Reason`] lists every error
+//! reason; `v1::Error` carries one with its metadata, inside a response or as a status.
 
 pub mod access;
 pub mod codec;
 mod enums;
 mod error;
 mod fields;
-pub mod framing;
 mod positions;
 mod reason;
 mod records;
@@ -23,11 +21,6 @@ pub use records::encode;
 /// The public API, package `strandline.v1`: messages, clients, servers.
 pub mod v1 {
     tonic::include_proto!("strandline.v1");
-}
-
-/// The broker-to-broker protocol, package `strandline.internal.v1`: messages only.
-pub mod internal {
-    tonic::include_proto!("strandline.internal.v1");
 }
 
 /// The descriptors of every file of the API, encoded, with comments: what the reflection service shows.

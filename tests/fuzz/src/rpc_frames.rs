@@ -1,7 +1,7 @@
 //! Splits a stream into frames, sized by the first byte. The parsed messages must not depend on the frame size.
 
 use bytes::Bytes;
-use rpc::framing::MessageParser;
+use peer_rpc::framing::MessageParser;
 
 const MESSAGE_BYTES_MAX: usize = 1 << 10;
 

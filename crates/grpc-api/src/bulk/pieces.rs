@@ -2,8 +2,8 @@
 
 use std::mem;
 
+use peer_rpc::framing::{MessageWriter, Pieces, field_bytes};
 use prost::Message;
-use rpc::framing::{MessageWriter, Pieces, field_bytes};
 use rpc::v1;
 
 /// `results` of FetchResponse and of SubscribeResponse.

@@ -2,10 +2,10 @@
 
 use bytes::{Buf, Bytes};
 use model::{BrokerId, ClusterId, DiskEpoch, DiskId, GroupId, ReplicaId};
+use peer_rpc::internal as wire;
+use peer_rpc::internal::frame::Body;
 use prost::Message as _;
 use prost::encoding::decode_varint;
-use rpc::internal as wire;
-use rpc::internal::frame::Body;
 use thiserror::Error;
 
 use super::{PeerFrame, WireOutcome};

@@ -4,9 +4,9 @@ use std::mem;
 
 use bytes::Bytes;
 use model::GroupId;
-use rpc::framing::{MessageWriter, field_bytes};
-use rpc::internal as wire;
-use rpc::internal::frame::Body;
+use peer_rpc::framing::{MessageWriter, field_bytes};
+use peer_rpc::internal as wire;
+use peer_rpc::internal::frame::Body;
 
 use super::{PeerFrame, WireOutcome};
 use crate::forming::PromiseRound;

@@ -1,6 +1,6 @@
 use bytes::{Bytes, BytesMut};
 use model::{BrokerId, ClusterId, DiskEpoch, DiskId, PartitionIndex, ReplicaId, TopicId};
-use rpc::framing::{MessageParser, MessageWriter};
+use peer_rpc::framing::{MessageParser, MessageWriter};
 
 use super::*;
 use crate::{ClusterMembership, RequestKind};

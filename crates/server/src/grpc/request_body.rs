@@ -13,7 +13,7 @@ use broker::{MessageReservation, RequestMemory, RequestMemoryPool};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http_body::{Body as HttpBody, Frame};
-use rpc::framing::MessageBounds;
+use peer_rpc::framing::MessageBounds;
 use rpc::{Reason, v1};
 use tokio::time::{Instant, Sleep, sleep_until};
 use tonic::Status;

@@ -12,8 +12,6 @@ use tonic::codegen::tokio_stream::{Stream, StreamExt};
 use tonic::{Code, Status};
 
 use super::{BadMessage, MessageParser, Pieces};
-use crate::reason::Reason;
-use crate::v1;
 
 /// The messages of a body, without their prefixes. Ends after the first error.
 #[derive(Debug)]
@@ -70,30 +68,6 @@ impl Stream for IncomingMessages {
         let message = ready!(self.poll_message(context));
         self.is_over = !matches!(message, Some(Ok(_)));
         Poll::Ready(message)
-    }
-}
-
-/// The status for the client, including the remedy.
-impl From<ReceiveError> for Status {
-    fn from(error: ReceiveError) -> Self {
-        let error = match error {
-            ReceiveError::Broken(status) => return status,
-            ReceiveError::Malformed(error) => error,
-        };
-        match error {
-            BadMessage::Compressed => Self::unimplemented(format!(
-                "{error}; compress the batches instead, the broker stores them as they come"
-            )),
-            BadMessage::TooLarge { bytes, limit } => {
-                let message =
-                    format!("{error}; send smaller batches, or raise the broker's message limit");
-                let error = v1::Error::new(Reason::MessageTooLarge, message);
-                error.with("bytes", bytes).with("limit", limit).into()
-            }
-            BadMessage::CutShort => {
-                v1::Error::new(Reason::MalformedMessage, format!("{error}; send it again")).into()
-            }
-        }
     }
 }
 
@@ -179,7 +153,7 @@ mod tests {
     use super::*;
     use crate::framing::MessageWriter;
 
-    fn pieces(message: v1::Error) -> Pieces {
+    fn pieces(message: String) -> Pieces {
         let mut writer = MessageWriter::default();
         writer.message(&message);
         writer.finish()
@@ -196,25 +170,17 @@ mod tests {
 
     #[test]
     fn a_request_is_its_messages_and_a_response_ends_with_its_status() {
-        let sent = || {
-            [
-                v1::Error::default(),
-                v1::Error::new(Reason::Overloaded, "full"),
-            ]
-        };
+        let sent = || [String::new(), "full".to_owned()];
         let request = request_body(tokio_stream::iter(sent().map(pieces)));
         let mut incoming = IncomingMessages::new(request, MessageParser::new(100));
         let received = all(|context| Pin::new(&mut incoming).poll_next(context));
         let read = |message: Result<Bytes, _>| prost::Message::decode(message.unwrap()).unwrap();
         assert_eq!(
-            received.into_iter().map(read).collect::<Vec<v1::Error>>(),
+            received.into_iter().map(read).collect::<Vec<String>>(),
             sent()
         );
 
-        let failed = [
-            Ok(pieces(v1::Error::default())),
-            Err(Status::aborted("why")),
-        ];
+        let failed = [Ok(pieces(String::new())), Err(Status::aborted("why"))];
         let mut response = response(tokio_stream::iter(failed));
         assert_eq!(response.headers()["content-type"], "application/grpc");
         let mut frames = all(|context| Pin::new(response.body_mut()).poll_frame(context));
@@ -227,24 +193,16 @@ mod tests {
     }
 
     #[test]
-    fn a_body_that_ends_inside_a_message_is_an_error_with_a_reason() {
+    fn a_body_that_ends_inside_a_message_is_an_error() {
         let cut = Pieces::from([Bytes::from_static(&[0, 0, 0, 0, 2, 7])]);
         let body = request_body(tokio_stream::iter([cut]));
         let mut incoming = IncomingMessages::new(body, MessageParser::new(100));
         let mut received = all(|context| Pin::new(&mut incoming).poll_next(context));
-        let status = Status::from(received.pop().unwrap().unwrap_err());
-        assert_eq!(v1::Error::from_status(&status).reason, "MALFORMED_MESSAGE");
+        let error = received.pop().unwrap().unwrap_err();
+        assert!(matches!(
+            error,
+            ReceiveError::Malformed(BadMessage::CutShort)
+        ));
         assert!(received.is_empty());
-    }
-
-    #[test]
-    fn refusals_say_the_limit_and_what_to_do() {
-        let (bytes, limit) = (9, 8);
-        let status = Status::from(ReceiveError::from(BadMessage::TooLarge { bytes, limit }));
-        let error = v1::Error::from_status(&status);
-        assert_eq!(error.reason, "MESSAGE_TOO_LARGE");
-        assert_eq!(error.metadata["limit"], "8");
-        let status = Status::from(ReceiveError::from(BadMessage::Compressed));
-        assert_eq!(status.code(), Code::Unimplemented);
     }
 }
