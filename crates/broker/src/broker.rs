@@ -12,8 +12,8 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::cluster_gossip::ClusterGossip;
+use crate::coordinators::CoordinatorShards;
 use crate::fetch::FetchBudget;
-use crate::groups::CoordinatorShards;
 use crate::meters::BrokerMeters;
 use crate::partitions::PartitionTable;
 use crate::producer_ids::ProducerIds;

@@ -1,7 +1,7 @@
 //! One error enum per operation, free of protocol codes.
 
 mod at;
-mod group;
+mod init_producer;
 mod missing_topic;
 mod not_joined;
 mod partition;
@@ -10,11 +10,12 @@ mod queue;
 mod read;
 mod records;
 mod start;
-mod topic;
 mod transfer;
 
 pub use at::{At, Explain};
-pub use group::{CommitError, DeleteOffsetError, GroupError};
+pub use groups::{CommitError, DeleteOffsetError, GroupError};
+pub use init_producer::InitProducerError;
+pub use metadata::ChangeError;
 pub use missing_topic::MissingTopicError;
 pub use not_joined::NotJoined;
 pub use partition::PartitionError;
@@ -24,5 +25,4 @@ pub use queue::QueueError;
 pub use read::{FetchError, ListOffsetsError};
 pub use records::DeleteRecordsError;
 pub use start::{RegistrationError, StartError};
-pub use topic::{ChangeError, InitProducerError};
 pub use transfer::TransferLeadershipError;

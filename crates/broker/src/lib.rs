@@ -16,11 +16,11 @@ mod arrival;
 mod broker;
 mod cluster;
 mod cluster_gossip;
+mod coordinators;
 mod error;
 mod fetch;
 mod figures;
 mod gossip;
-mod groups;
 mod leader_epochs;
 mod leadership;
 mod list_offsets;
@@ -73,6 +73,7 @@ pub use cluster::{
     TopicHealth, TopicOutline,
 };
 pub use cluster_gossip::{BrokerAddress, BrokerLoad, ClusterGossip, LeaderView, NoGossip};
+pub use coordinators::CoordinatedGroups;
 pub use error::{
     At, ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, Explain, FetchError,
     GroupError, InitProducerError, ListOffsetsError, MissingTopicError, NotJoined, PartitionError,
@@ -87,9 +88,9 @@ pub use figures::{
 };
 pub use groups::{
     COMMIT_METADATA_BYTES_MAX, ClassicHeartbeat, CommitOffsets, CommitPosition, CommittedOffset,
-    Committer, CoordinatedGroups, DeleteOffsets, FetchOffsets, GroupDetails, GroupHeartbeat,
-    GroupOverview, GroupPositions, GroupProtocol, GroupState, HEARTBEAT_INTERVAL, JoinClassicGroup,
-    JoinGroup, JoinProtocol, JoinedGeneration, LeaveGroup, MemberAssignment, MemberDescription,
+    Committer, DeleteOffsets, FetchOffsets, GroupDetails, GroupHeartbeat, GroupOverview,
+    GroupPositions, GroupProtocol, GroupState, HEARTBEAT_INTERVAL, JoinClassicGroup, JoinGroup,
+    JoinProtocol, JoinedGeneration, LeaveGroup, MemberAssignment, MemberDescription,
     MemberSettings, NamedPartition, NewOffset, OffsetAndMetadata, PatternError, RequestProgress,
     SESSION_TIMEOUT, ServerAssignor, ShareHeartbeat, SyncClassicGroup, TopicSubscription,
 };

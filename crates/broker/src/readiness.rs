@@ -9,8 +9,8 @@ use metadata::{Partition, Topic};
 use model::{GroupId, Offset, PartitionIndex, ReplicaId, TopicId, TopicName};
 use replication::{StateGroup, StateMachine};
 
+use crate::coordinators::CoordinatorShard;
 use crate::error::SHUTTING_DOWN;
-use crate::groups::CoordinatorShard;
 use crate::partitions::{LocalPartition, LocalReplicaState};
 use crate::{At, Broker, NotJoined, PartitionError};
 

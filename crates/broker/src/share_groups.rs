@@ -21,8 +21,8 @@ use topology::{
     WindowStart, share_group_start,
 };
 
-use crate::groups::{LeaveShareGroup, RequireEmptyShareGroup};
 use crate::{Broker, GroupError, LeaveGroup, QueueError, ShareHeartbeat};
+use groups::{LeaveShareGroup, RequireEmptyShareGroup};
 
 pub use acquire::{AcquireError, AcquireOutput, AcquireParams, AcquiredBatches, SharePartition};
 
@@ -204,5 +204,16 @@ fn queue_failed(group: &GroupName, error: &QueueError) -> GroupError {
         group: group.clone(),
         reason: error.to_string(),
         is_transient: is_transient(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_members_owner_tag_is_the_same_in_every_release() {
+        let member = MemberId::new("foobar").unwrap();
+        assert_eq!(share_owner(&member).0, 0x8594_4171_f739_67e8);
     }
 }

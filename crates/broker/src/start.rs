@@ -25,8 +25,8 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use crate::cluster_gossip::{ClusterGossip, NoGossip};
+use crate::coordinators::{self, CoordinatorShards};
 use crate::fetch::FetchBudget;
-use crate::groups::{self, CoordinatorShards};
 use crate::meters::BrokerMeters;
 use crate::partitions::{PartitionTable, Reconciler, free_memory, heal};
 use crate::producer_ids::ProducerIds;
@@ -121,7 +121,7 @@ impl Broker {
     fn spawn_state_groups(self: &Arc<Self>) {
         let mut background = self.background.lock();
         for number in 0..CoordinatorShards::COUNT {
-            background.push(spawn(groups::run(self.clone(), number)));
+            background.push(spawn(coordinators::run(self.clone(), number)));
         }
         background.push(spawn(self.clone().open_topology()));
     }

@@ -9,6 +9,7 @@
 pub mod access;
 mod apply;
 pub mod broker;
+mod change_error;
 pub mod command;
 pub mod config;
 pub mod doubt;
@@ -31,6 +32,7 @@ pub use access::{
     UserExpectation, UserRecord, check_credential, check_quota, check_rule,
 };
 pub use broker::{BrokerAdminState, BrokerRecord};
+pub use change_error::ChangeError;
 pub use command::{Command, TopicIdPartition};
 pub use config::{ConfigError, ConfigKind, ConfigSource, TopicConfig, TopicConfigDescription};
 pub use doubt::{Doubt, DoubtStatus};

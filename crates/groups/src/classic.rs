@@ -9,11 +9,11 @@
 //! Source: Kafka's `ClassicGroup`. One thing differs: each step of a rebalance is replicated, so it survives a change
 //! of coordinator.
 
-pub(super) mod embedded;
-pub(super) mod join;
+pub(crate) mod embedded;
+pub(crate) mod join;
 mod member;
 mod progress;
-pub(super) mod sync;
+pub(crate) mod sync;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

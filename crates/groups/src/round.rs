@@ -298,7 +298,7 @@ impl<'a> CoordinatorRound<'a> {
 pub type NamedPartition = (TopicName, PartitionIndex);
 
 /// Resolves a partition's topic id to its name; `None` if the topic was deleted.
-pub(super) fn named_partition_in(
+pub(crate) fn named_partition_in(
     cluster: &ClusterState,
     partition: &PartitionId,
 ) -> Option<NamedPartition> {

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use metadata::MetadataRefusal;
-use metadata::format::{QUEUES_SINCE, SESSIONS_SINCE};
 use model::BrokerId;
 use thiserror::Error;
+
+use crate::MetadataRefusal;
+use crate::format::{QUEUES_SINCE, SESSIONS_SINCE};
 
 /// The version of the metadata's format that added the access state.
 const ACCESS_FORMAT: u8 = 8;
@@ -92,8 +93,3 @@ fn what_needs(format: &u8) -> &'static str {
         _ => "the change needs",
     }
 }
-
-/// Why no producer id is issued.
-#[derive(Clone, Debug, Error, PartialEq, Eq)]
-#[error("no producer id is issued: {0}")]
-pub struct InitProducerError(#[from] pub ChangeError);

@@ -10,7 +10,6 @@ use model::{
     BrokerId, ClusterId, DiskEpoch, DiskId, GroupName, MemberId, PartitionIndex, ReplicaId,
     Timestamp, TopicId, TopicName,
 };
-use replication::StateMachine;
 use tokio::time::Instant;
 
 use super::super::delete::expire_offsets;

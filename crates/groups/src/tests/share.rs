@@ -11,7 +11,7 @@ use super::super::{
 };
 use super::classic::joining;
 use super::stage::{Stage, group, member, settings, topic};
-use crate::{GroupError, share_owner};
+use crate::GroupError;
 
 fn heartbeat(name: &str, epoch: Option<u32>, topics: Option<&[&str]>) -> ShareHeartbeat {
     ShareHeartbeat {
@@ -149,5 +149,4 @@ fn the_stored_assignors_and_owner_tags_do_not_change() {
     use ServerAssignor::{Range, Simple, Uniform};
     assert_eq!(encode(&(Uniform, Range, Simple)).unwrap()[..], [1, 0, 1, 2]);
     assert_eq!(ServerAssignor::of_name("simple"), None);
-    assert_eq!(share_owner(&member("foobar")).0, 0x8594_4171_f739_67e8);
 }

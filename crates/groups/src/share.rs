@@ -35,21 +35,24 @@ pub struct ShareHeartbeat {
 
 /// A member's epoch and subscription.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ShareMembership {
-    pub(crate) epoch: u32,
-    pub(crate) topics: BTreeSet<TopicName>,
+pub struct ShareMembership {
+    /// The member epoch for the next heartbeat.
+    pub epoch: u32,
+    /// The topics that it subscribes to.
+    pub topics: BTreeSet<TopicName>,
 }
 
 /// Leaves a share group.
 #[derive(Clone, Debug)]
-pub(crate) struct LeaveShareGroup(pub(crate) LeaveGroup);
+pub struct LeaveShareGroup(pub LeaveGroup);
 
 /// Checks that a share group has no members, before its progress is changed.
 #[derive(Clone, Debug)]
-pub(crate) struct RequireEmptyShareGroup {
-    pub(crate) group: GroupName,
+pub struct RequireEmptyShareGroup {
+    /// Its name.
+    pub group: GroupName,
     /// Whether to create a missing group.
-    pub(crate) creates: bool,
+    pub creates: bool,
 }
 
 impl CoordinatorRequest for ShareHeartbeat {
@@ -190,7 +193,7 @@ fn share_group<'r>(
 }
 
 /// Refuses a consumer group's request that names a share group.
-pub(super) fn check_not_share(
+pub(crate) fn check_not_share(
     round: &CoordinatorRound<'_>,
     name: &GroupName,
 ) -> Result<(), GroupError> {

@@ -1,30 +1,18 @@
-//! Reads the committed offsets and assignments of all local groups in bulk, without the coordinators' queues.
+//! Reads the committed offsets and assignments of many groups at once.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use metadata::ClusterState;
 use model::{GroupName, MemberId, Offset, PartitionIndex, Timestamp, TopicId, TopicName};
-use tokio::task::yield_now;
 
 use super::classic::embedded::{CONSUMER_TYPE, decode_assignment};
-use super::coordinator::confirm;
 use super::describe::listing;
 use super::state::StoredGroup;
-use super::{GroupOverview, GroupProtocol, PartitionId};
-use crate::Broker;
+use super::{GroupOverview, GroupProtocol, GroupsMachine, PartitionId};
 
 /// The groups and offsets read under one hold of the state locks. A single group is never split.
 const ENTRIES_AT_ONCE: usize = 1_024;
-
-/// The groups that this broker coordinates.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CoordinatedGroups {
-    /// Sorted by name.
-    pub groups: Vec<GroupPositions>,
-    /// False if groups are missing, because a coordinator here is still starting or has no quorum.
-    pub is_complete: bool,
-}
 
 /// Where a group reads.
 #[allow(missing_docs)]
@@ -52,59 +40,26 @@ pub struct CommitPosition {
     pub owner: Option<MemberId>,
 }
 
-impl Broker {
-    /// The positions of the groups that this broker coordinates. Each group is consistent in itself, but they are read
-    /// at slightly different times.
-    pub async fn group_positions(&self) -> CoordinatedGroups {
-        let here = Some(self.settings.identity.broker);
-        let (mut groups, mut is_complete) = (Vec::<GroupPositions>::new(), true);
-        for (coordinator, leader) in self.coordinators.iter().zip(self.coordinators()) {
-            let Some(state) = coordinator.group().filter(|state| state.serves()) else {
-                is_complete &= leader != here;
-                continue;
-            };
-            if !state.is_confirmed() && confirm(self, state).await.is_err() {
-                is_complete = false;
-                continue;
-            }
-            let mut after: Bound<GroupName> = Bound::Unbounded;
-            loop {
-                let next = state.read(|machine| {
-                    let rest = machine
-                        .groups()
-                        .groups
-                        .range::<GroupName, _>((after, Bound::Unbounded));
-                    self.state(|cluster| read_some(rest, cluster, &mut groups))
-                });
-                let Some(last) = next else { break };
-                after = Bound::Excluded(last);
-                yield_now().await;
+impl GroupsMachine {
+    /// Appends the groups from `from` on, up to a bounded number of entries. Returns the last name if more may follow.
+    pub fn read_positions(
+        &self,
+        from: Bound<GroupName>,
+        cluster: &ClusterState,
+        groups: &mut Vec<GroupPositions>,
+    ) -> Option<GroupName> {
+        let rest = (self.groups().groups).range::<GroupName, _>((from, Bound::Unbounded));
+        let mut entries = 0;
+        for (name, kept) in rest {
+            let read = positions(name, kept, cluster);
+            entries += 1 + read.partitions.as_ref().map_or(0, Vec::len);
+            groups.push(read);
+            if entries >= ENTRIES_AT_ONCE {
+                return Some(name.clone());
             }
         }
-        groups.sort_by(|left, right| left.listing.group.cmp(&right.listing.group));
-        CoordinatedGroups {
-            groups,
-            is_complete,
-        }
+        None
     }
-}
-
-/// Appends groups up to [`ENTRIES_AT_ONCE`]. Returns the last name if more may follow.
-fn read_some<'a>(
-    rest: impl Iterator<Item = (&'a GroupName, &'a StoredGroup)>,
-    cluster: &ClusterState,
-    groups: &mut Vec<GroupPositions>,
-) -> Option<GroupName> {
-    let mut entries = 0;
-    for (name, kept) in rest {
-        let read = positions(name, kept, cluster);
-        entries += 1 + read.partitions.as_ref().map_or(0, Vec::len);
-        groups.push(read);
-        if entries >= ENTRIES_AT_ONCE {
-            return Some(name.clone());
-        }
-    }
-    None
 }
 
 fn positions(name: &GroupName, kept: &StoredGroup, cluster: &ClusterState) -> GroupPositions {

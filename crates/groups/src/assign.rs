@@ -42,7 +42,7 @@ impl ServerAssignor {
     }
 
     /// Assigns each partition of each subscribed topic to one subscriber.
-    pub(super) fn assign(self, wishes: &AssignmentSpec<'_>) -> TargetAssignment {
+    pub(crate) fn assign(self, wishes: &AssignmentSpec<'_>) -> TargetAssignment {
         match self {
             Self::Uniform => uniform::assign(wishes),
             Self::Range => range::assign(wishes),
@@ -58,24 +58,24 @@ impl fmt::Display for ServerAssignor {
 }
 
 /// The target assignment, by member.
-pub(super) type TargetAssignment = BTreeMap<MemberId, BTreeSet<PartitionId>>;
+pub(crate) type TargetAssignment = BTreeMap<MemberId, BTreeSet<PartitionId>>;
 
 /// The assignor's input.
 #[derive(Debug)]
-pub(super) struct AssignmentSpec<'a> {
+pub(crate) struct AssignmentSpec<'a> {
     /// How many partitions each topic has.
-    pub(super) topics: &'a BTreeMap<TopicId, u32>,
+    pub(crate) topics: &'a BTreeMap<TopicId, u32>,
     /// In the order in which ranges are given out.
-    pub(super) members: Vec<MemberSpec<'a>>,
+    pub(crate) members: Vec<MemberSpec<'a>>,
 }
 
 #[derive(Debug)]
-pub(super) struct MemberSpec<'a> {
-    pub(super) member: &'a MemberId,
+pub(crate) struct MemberSpec<'a> {
+    pub(crate) member: &'a MemberId,
     /// Subscribed topics; those that do not exist are ignored.
-    pub(super) topics: BTreeSet<TopicId>,
+    pub(crate) topics: BTreeSet<TopicId>,
     /// The previous target assignment.
-    pub(super) before: &'a BTreeSet<PartitionId>,
+    pub(crate) before: &'a BTreeSet<PartitionId>,
 }
 
 fn partitions(topic: TopicId, count: u32) -> impl Iterator<Item = PartitionId> {

@@ -62,9 +62,11 @@ pub struct MemberDescription {
     pub classic_assignment: Bytes,
 }
 
+/// Reads one group, with its members and offsets.
 #[derive(Clone, Debug)]
-pub(crate) struct DescribeGroup {
-    pub(crate) group: GroupName,
+pub struct DescribeGroup {
+    /// Its name.
+    pub group: GroupName,
 }
 
 impl CoordinatorRequest for DescribeGroup {
@@ -100,7 +102,7 @@ impl CoordinatorRequest for DescribeGroup {
     }
 }
 
-pub(super) fn listing(name: &GroupName, group: &GroupRecord) -> GroupOverview {
+pub(crate) fn listing(name: &GroupName, group: &GroupRecord) -> GroupOverview {
     GroupOverview {
         group: name.clone(),
         state: group.state(),

@@ -13,8 +13,9 @@ use crate::GroupError;
 
 /// Deletes a group that has no members, with all that it has committed.
 #[derive(Clone, Debug)]
-pub(crate) struct DeleteGroup {
-    pub(crate) group: GroupName,
+pub struct DeleteGroup {
+    /// Its name.
+    pub group: GroupName,
 }
 
 impl CoordinatorRequest for DeleteGroup {

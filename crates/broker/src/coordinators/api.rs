@@ -4,27 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use groups::{
+    ClassicHeartbeat, CommitOffsets, CommittedOffset, CoordinatorRequest, DeleteGroup,
+    DeleteOffsets, DescribeGroup, FetchOffsets, GroupDetails, GroupHeartbeat, GroupOverview,
+    JoinClassicGroup, JoinGroup, JoinedGeneration, LeaveGroup, MemberAssignment, SyncClassicGroup,
+    coordinator_work,
+};
 use model::{BrokerId, GroupName};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
+use super::CoordinatorShard;
 use super::coordinator::confirm;
-use super::delete::DeleteGroup;
-use super::describe::{DescribeGroup, listing};
-use super::request::CoordinatorRequest;
-use super::work::PendingGroupRequest;
-use super::{
-    ClassicHeartbeat, CommitOffsets, CommittedOffset, CoordinatorShard, DeleteOffsets,
-    FetchOffsets, GroupDetails, GroupHeartbeat, GroupOverview, JoinClassicGroup, JoinGroup,
-    JoinedGeneration, LeaveGroup, MemberAssignment, SyncClassicGroup,
-};
 use crate::{Broker, ChangeError, CommitError, DeleteOffsetError, GroupError};
-
-/// The default session timeout, longer than a coordinator failover. A broken connection is detected much sooner.
-pub const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// The longest interval between a member's heartbeats.
-pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Bounds of session timeouts; the longest is Kafka's.
 const SESSION_TIMEOUTS: std::ops::RangeInclusive<Duration> =
@@ -119,10 +111,7 @@ impl Broker {
                 continue;
             };
             confirm(self, group).await?;
-            group.read(|machine| {
-                let kept = machine.groups().groups.iter();
-                groups.extend(kept.map(|(name, kept)| listing(name, &kept.group)));
-            });
+            group.read(|machine| groups.extend(machine.0.overviews()));
         }
         groups.sort_by(|left, right| left.group.cmp(&right.group));
         Ok(groups)
@@ -219,12 +208,8 @@ impl Broker {
             sleep(COORDINATOR_RETRY).await;
         }
         let (caller, answered) = oneshot::channel();
-        let work = PendingGroupRequest {
-            request,
-            answer: None,
-            caller,
-        };
-        if coordinator.queue.send(Box::new(work)).await.is_err() {
+        let work = coordinator_work(request, caller);
+        if coordinator.queue.send(work).await.is_err() {
             return Err(unavailable(ChangeError::ShuttingDown));
         }
         answered

@@ -8,10 +8,10 @@
 //! writer: in a rolling upgrade, a replica of the older release stops at an entry that it cannot read.
 
 use bytes::Bytes;
-use replication::StateMachine;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::describe::{GroupOverview, listing};
 use super::state::{CoordinatorEntry, CoordinatorState};
 
 const VERSION: u8 = 1;
@@ -24,7 +24,7 @@ pub(crate) const SUPERSEDED: &[u8] = &[0];
 
 /// Applies entries to the groups.
 #[derive(Debug, Default)]
-pub(crate) struct GroupsMachine {
+pub struct GroupsMachine {
     groups: CoordinatorState,
 }
 
@@ -33,10 +33,19 @@ impl GroupsMachine {
     pub(crate) fn groups(&self) -> &CoordinatorState {
         &self.groups
     }
-}
 
-impl StateMachine for GroupsMachine {
-    fn apply(&mut self, command: &[u8]) -> Result<Bytes, String> {
+    /// The index of the metadata that the last entry was decided against.
+    pub fn metadata_index(&self) -> u64 {
+        self.groups.metadata
+    }
+
+    /// Every group, sorted by name.
+    pub fn overviews(&self) -> impl Iterator<Item = GroupOverview> {
+        (self.groups.groups.iter()).map(|(name, kept)| listing(name, &kept.group))
+    }
+
+    /// Applies an entry and returns its result. Fails if the entry cannot be read.
+    pub fn apply(&mut self, command: &[u8]) -> Result<Bytes, String> {
         let entry: CoordinatorEntry = decode(command)?;
         let is_taken = self.groups.apply(entry);
         Ok(Bytes::from_static(if is_taken {
@@ -46,12 +55,14 @@ impl StateMachine for GroupsMachine {
         }))
     }
 
-    fn snapshot(&self) -> Bytes {
+    /// Encodes the whole state.
+    pub fn snapshot(&self) -> Bytes {
         // Encoding the in-memory state cannot fail.
         encode(&self.groups).unwrap_or_default()
     }
 
-    fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
+    /// Replaces the state. Fails if the snapshot cannot be read.
+    pub fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
         self.groups = decode(snapshot)?;
         Ok(())
     }

@@ -101,7 +101,7 @@ impl ConsumerGroup {
 
     /// Starts revoking a member's partitions outside its target, and assigns none. Returns whether it has partitions to
     /// release or free ones to receive.
-    pub(super) fn needs_rejoin(&mut self, id: &MemberId) -> bool {
+    pub(crate) fn needs_rejoin(&mut self, id: &MemberId) -> bool {
         let owned = self.owned();
         let Some(member) = self.members.get_mut(id).map(Arc::make_mut) else {
             return false;
@@ -113,7 +113,7 @@ impl ConsumerGroup {
 
     /// Reconciles a member that held `held` at `epoch`. Assigns the free partitions of its target at `next_epoch` and
     /// returns whether there were any. Keeps `owned` equal to [`ConsumerGroup::owned`].
-    pub(super) fn reconcile_member(
+    pub(crate) fn reconcile_member(
         &mut self,
         id: &MemberId,
         (held, epoch): (&BTreeSet<PartitionId>, u32),

@@ -1,10 +1,10 @@
 //! Errors of consumer group requests.
 
+use metadata::ChangeError;
 use model::{BrokerId, GroupName, MemberId, PartitionIndex, TopicName};
 use thiserror::Error;
 
-use super::ChangeError;
-use crate::groups::{COMMIT_METADATA_BYTES_MAX, GroupProtocol, PatternError};
+use crate::{COMMIT_METADATA_BYTES_MAX, GroupProtocol, PatternError};
 
 /// Why a consumer group request failed.
 #[allow(missing_docs)]

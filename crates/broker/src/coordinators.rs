@@ -1,47 +1,15 @@
-//! Consumer groups: membership, partition assignment and committed offsets.
-//!
-//! A group's name hashes to one of a few coordinators. Each coordinator's groups are a replicated state, and the broker
-//! that leads it decides:
-//!
-//! ```text
-//! group API ────request──▶ coordinator ── a round: decide pending requests ──▶ one entry ──▶ state, on every broker
-//!                              ├─ sessions    session timers, not replicated
-//!                              ├─ consumer    reconciliation (KIP-848); assign: the target assignment
-//!                              ├─ classic     the group leader assigns
-//!                              ├─ mixed       both protocols in one group
-//!                              ├─ share       members of share groups (KIP-932)
-//!                              └─ commit, committed, describe, delete, delete_offsets
-//! ```
-//! All but the group API, `positions`, `coordinator` and this file is pure: state, request and time in, changes and
-//! responses out.
+//! The coordinators of consumer groups. A group's name hashes to one of a few. Each is a state group, and the broker that
+//! leads it decides by the rules of [`groups`].
 
 mod api;
-mod assign;
-mod classic;
-mod commit;
-mod committed;
-mod consumer;
 mod coordinator;
-mod delete;
-mod delete_offsets;
-mod describe;
-mod group;
 mod machine;
-mod membership;
-mod mixed;
-mod offsets;
-mod partition_id;
 mod positions;
-mod request;
-mod round;
-mod sessions;
-mod share;
-mod state;
-mod work;
 
 use std::num::NonZeroU32;
 use std::sync::{Arc, OnceLock};
 
+use groups::CoordinatorWork;
 use model::partitioner::partition_for_key;
 use model::{GroupId, GroupName};
 use parking_lot::Mutex;
@@ -50,27 +18,9 @@ use tokio::sync::mpsc;
 
 use crate::Broker;
 use crate::start::{StateGroupId, open_state_group};
-use machine::GroupsMachine;
-use partition_id::PartitionId;
-use work::CoordinatorWork;
+use machine::CoordinatorMachine;
 
-pub use api::{HEARTBEAT_INTERVAL, SESSION_TIMEOUT};
-pub use assign::ServerAssignor;
-pub use classic::join::{JoinClassicGroup, JoinedGeneration};
-pub use classic::sync::{ClassicHeartbeat, SyncClassicGroup};
-pub use classic::{JoinProtocol, RequestProgress};
-pub use commit::{CommitOffsets, Committer, NewOffset};
-pub use committed::{CommittedOffset, FetchOffsets};
-pub use consumer::{MemberSettings, PatternError, TopicSubscription};
-pub use delete_offsets::DeleteOffsets;
-pub use describe::{GroupDetails, GroupOverview, MemberDescription};
-pub use group::{GroupProtocol, GroupState};
-pub use membership::{GroupHeartbeat, JoinGroup, LeaveGroup, MemberAssignment};
-pub use offsets::{COMMIT_METADATA_BYTES_MAX, OffsetAndMetadata};
-pub use positions::{CommitPosition, CoordinatedGroups, GroupPositions};
-pub use round::NamedPartition;
-pub use share::ShareHeartbeat;
-pub(crate) use share::{LeaveShareGroup, RequireEmptyShareGroup};
+pub use positions::CoordinatedGroups;
 
 /// The coordinators' state groups. Group names hash into this list, so its length must never change.
 const COORDINATORS: [StateGroupId; 3] = [
@@ -95,7 +45,7 @@ const WAITING_MAX: usize = 4_096;
 pub(crate) struct CoordinatorShard {
     id: StateGroupId,
     /// Once it is open.
-    group: OnceLock<StateGroup<GroupsMachine>>,
+    group: OnceLock<StateGroup<CoordinatorMachine>>,
     /// Why opening failed.
     problem: OnceLock<String>,
     queue: mpsc::Sender<Box<dyn CoordinatorWork>>,
@@ -137,7 +87,7 @@ impl CoordinatorShards {
 
 impl CoordinatorShard {
     /// Its replicated state, once that is open.
-    pub(crate) fn group(&self) -> Option<&StateGroup<GroupsMachine>> {
+    pub(crate) fn group(&self) -> Option<&StateGroup<CoordinatorMachine>> {
         self.group.get()
     }
 
@@ -187,6 +137,3 @@ pub(crate) async fn run(broker: Arc<Broker>, number: usize) {
         }
     }
 }
-
-#[cfg(test)]
-mod tests;

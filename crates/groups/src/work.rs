@@ -1,15 +1,17 @@
 //! A type-erased coordinator request: decided one or more times, then answered.
 
+use metadata::ChangeError;
 use model::GroupName;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::request::{CoordinatorRequest, DecisionContext};
 use super::sessions::MemberSessions;
-use crate::{ChangeError, GroupError};
+use crate::GroupError;
 
 /// A request whose caller waits.
-pub(crate) trait CoordinatorWork: Send {
+pub trait CoordinatorWork: Send {
+    /// The group whose changes wake this request.
     fn group(&self) -> &GroupName;
 
     /// Returns whether the response is ready.
@@ -34,11 +36,23 @@ pub(crate) trait CoordinatorWork: Send {
     fn refuse(self: Box<Self>, reason: &ChangeError);
 }
 
+/// Erases a request's type. Its response goes to `caller`.
+pub fn coordinator_work<R: CoordinatorRequest>(
+    request: R,
+    caller: oneshot::Sender<Result<R::Answer, GroupError>>,
+) -> Box<dyn CoordinatorWork> {
+    Box::new(PendingGroupRequest {
+        request,
+        answer: None,
+        caller,
+    })
+}
+
 /// A request, its response once decided, and the channel to its caller.
-pub(crate) struct PendingGroupRequest<R: CoordinatorRequest> {
-    pub(crate) request: R,
-    pub(crate) answer: Option<Result<R::Answer, GroupError>>,
-    pub(crate) caller: oneshot::Sender<Result<R::Answer, GroupError>>,
+struct PendingGroupRequest<R: CoordinatorRequest> {
+    request: R,
+    answer: Option<Result<R::Answer, GroupError>>,
+    caller: oneshot::Sender<Result<R::Answer, GroupError>>,
 }
 
 impl<R: CoordinatorRequest> CoordinatorWork for PendingGroupRequest<R> {

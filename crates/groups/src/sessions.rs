@@ -12,8 +12,14 @@ use super::group::{GroupRecord, SessionPolicy};
 use super::round::{CoordinatorRound, ROUND_BYTES_MAX};
 use super::state::CoordinatorState;
 
+/// The default session timeout, longer than a coordinator failover. A broken connection is detected much sooner.
+pub const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The longest interval between a member's heartbeats.
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
+
 /// How often timers are checked.
-pub(super) const TICK: Duration = Duration::from_millis(250);
+pub const TICK: Duration = Duration::from_millis(250);
 
 /// The remaining session time of a member that disconnects during a request: enough to reconnect through another
 /// broker, short enough to detect a killed process.
@@ -24,7 +30,7 @@ const FIRST_JOIN_WAIT: Duration = Duration::from_millis(300);
 
 /// The sessions of all members of one coordinator's groups.
 #[derive(Debug, Default)]
-pub(crate) struct MemberSessions {
+pub struct MemberSessions {
     members: BTreeMap<(GroupName, MemberId), MemberSession>,
     /// Classic groups whose members join, or wait for what their leader assigns.
     rebalances: BTreeMap<GroupName, RebalanceTimer>,

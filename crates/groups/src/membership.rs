@@ -43,7 +43,7 @@ pub struct GroupHeartbeat {
     /// The deadline of the long poll for a new assignment.
     pub answer_by: Instant,
     /// The session's renewal count after this heartbeat.
-    pub(super) heard: Option<u64>,
+    pub(crate) heard: Option<u64>,
 }
 
 /// Leaves a group.
@@ -152,7 +152,7 @@ impl JoinGroup {
     }
 
     /// Adds the member; returns whether the target assignment is now stale.
-    pub(super) fn enter(&self, round: &mut CoordinatorRound<'_>) -> Result<bool, GroupError> {
+    pub(crate) fn enter(&self, round: &mut CoordinatorRound<'_>) -> Result<bool, GroupError> {
         let name = &self.group;
         self.check_limits(round.group(name))?;
         let group = round.group_mut(name);
@@ -310,7 +310,7 @@ impl CoordinatorRequest for LeaveGroup {
 }
 
 impl LeaveGroup {
-    pub(super) fn leave(&self, context: &mut DecisionContext<'_, '_>) -> Result<(), GroupError> {
+    pub(crate) fn leave(&self, context: &mut DecisionContext<'_, '_>) -> Result<(), GroupError> {
         let known = context.round.group(&self.group);
         if known
             .and_then(|group| group.session_policy(&self.member))
@@ -327,7 +327,7 @@ impl LeaveGroup {
     }
 }
 
-pub(super) fn unknown_member(group: &GroupName, member: &MemberId) -> GroupError {
+pub(crate) fn unknown_member(group: &GroupName, member: &MemberId) -> GroupError {
     GroupError::UnknownMember {
         group: group.clone(),
         member: member.clone(),

@@ -7,7 +7,9 @@ use super::round::CoordinatorRound;
 use super::sessions::MemberSessions;
 use crate::GroupError;
 
-pub(crate) trait CoordinatorRequest: Send + 'static {
+/// A request that a coordinator decides.
+pub trait CoordinatorRequest: Send + 'static {
+    /// The response.
     type Answer: Send + 'static;
 
     /// Whether the request only reads, and so needs a quorum to confirm the leadership.
@@ -33,7 +35,7 @@ pub(crate) trait CoordinatorRequest: Send + 'static {
 }
 
 /// The round and the sessions that a request is decided against.
-pub(crate) struct DecisionContext<'r, 'a> {
+pub struct DecisionContext<'r, 'a> {
     pub(crate) round: &'r mut CoordinatorRound<'a>,
     pub(crate) sessions: &'r mut MemberSessions,
 }

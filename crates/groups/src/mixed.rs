@@ -24,7 +24,7 @@ use crate::GroupError;
 ///
 /// # Errors
 /// [`GroupError::OtherProtocol`] if the members are not consumers, e.g. Kafka Connect workers.
-pub(super) fn upgrade_to_consumer(
+pub(crate) fn upgrade_to_consumer(
     round: &mut CoordinatorRound<'_>,
     name: &GroupName,
 ) -> Result<(), GroupError> {
@@ -48,7 +48,7 @@ pub(super) fn upgrade_to_consumer(
 
 /// Refuses a new member whose protocol differs from the group's while any broker runs the first release, which could
 /// not coordinate a mixed group.
-pub(super) fn check_may_mix(
+pub(crate) fn check_may_mix(
     round: &CoordinatorRound<'_>,
     name: &GroupName,
     wanted: GroupProtocol,
@@ -107,7 +107,7 @@ fn as_consumers(
 }
 
 /// Downgrades the group and starts a rebalance if only classic members remain.
-pub(super) fn downgrade_to_classic(group: &mut GroupRecord, cluster: &ClusterState) {
+pub(crate) fn downgrade_to_classic(group: &mut GroupRecord, cluster: &ClusterState) {
     let (consumer, classic) = (&mut group.consumer, &mut group.classic);
     if consumer.members.is_empty() {
         return;
@@ -131,7 +131,7 @@ pub(super) fn downgrade_to_classic(group: &mut GroupRecord, cluster: &ClusterSta
 }
 
 /// Starts revocation for a classic member; returns whether it must rejoin to release or receive partitions.
-pub(super) fn must_join_again(
+pub(crate) fn must_join_again(
     round: &mut CoordinatorRound<'_>,
     name: &GroupName,
     id: &MemberId,
@@ -146,7 +146,7 @@ pub(super) fn must_join_again(
 }
 
 /// A classic member's assignment, in the embedded format.
-pub(super) fn assignment(round: &CoordinatorRound<'_>, name: &GroupName, id: &MemberId) -> Bytes {
+pub(crate) fn assignment(round: &CoordinatorRound<'_>, name: &GroupName, id: &MemberId) -> Bytes {
     let member = round
         .group(name)
         .and_then(|group| group.consumer.members.get(id));
@@ -155,7 +155,7 @@ pub(super) fn assignment(round: &CoordinatorRound<'_>, name: &GroupName, id: &Me
 }
 
 /// Reconciles a classic member that has joined and reported `owned`.
-pub(super) fn reconcile_member(
+pub(crate) fn reconcile_member(
     round: &mut CoordinatorRound<'_>,
     name: &GroupName,
     id: &MemberId,
@@ -171,7 +171,7 @@ pub(super) fn reconcile_member(
 
 impl ClassicMember {
     /// The subscription in its preferred protocol; `None` unless it is a plain consumer.
-    pub(super) fn subscription(&self) -> Option<ClassicSubscription> {
+    pub(crate) fn subscription(&self) -> Option<ClassicSubscription> {
         // Kafka Streams finds its tasks in what its own leader adds to an assignment.
         let best = self
             .protocols
@@ -181,7 +181,7 @@ impl ClassicMember {
     }
 
     /// Its settings as a subscriber of `topics`.
-    pub(super) fn settings(&self, topics: BTreeSet<model::TopicName>) -> MemberSettings {
+    pub(crate) fn settings(&self, topics: BTreeSet<model::TopicName>) -> MemberSettings {
         MemberSettings {
             instance: self.instance.clone(),
             client_id: self.client_id.clone(),

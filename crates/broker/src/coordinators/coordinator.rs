@@ -1,0 +1,238 @@
+//! The coordinator loop, active while this broker leads the coordinator's state group.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use groups::{
+    CoordinatorTenure, CoordinatorWork, DecidedRound, ROUND_REQUESTS_MAX, RoundInputs, TICK,
+};
+use replication::{ReadIndexError, StateGroup};
+use tokio::sync::mpsc;
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::CoordinatorMachine;
+use crate::{Broker, ChangeError};
+
+/// How long to wait for a quorum. After that another broker may be the coordinator.
+const QUORUM_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// The poll interval of `catch_up`.
+const CATCH_UP_INTERVAL: Duration = Duration::from_millis(20);
+
+type CoordinatorQueue = mpsc::Receiver<Box<dyn CoordinatorWork>>;
+
+/// Coordinates whenever this broker leads, until it stops.
+pub(super) async fn run(
+    broker: Arc<Broker>,
+    group: StateGroup<CoordinatorMachine>,
+    mut queue: CoordinatorQueue,
+) {
+    loop {
+        tokio::select! {
+            biased;
+            () = broker.wait_for_shutdown() => break,
+            status = group.serving() => if let Some(reason) = status.stopped {
+                tracing::error!(%reason, "groups are not coordinated here any more");
+                refuse_all(&broker, &group, &mut queue).await;
+                break;
+            },
+            asked = queue.recv() => {
+                let Some(work) = asked else { return };
+                work.refuse(&not_leading(&broker, &group));
+                continue;
+            }
+        }
+        let mut tenure = ActiveCoordinator::begin(&broker, &group);
+        tokio::select! {
+            biased;
+            () = broker.wait_for_shutdown() => {}
+            () = group.stops_serving() => {}
+            reason = tenure.run_rounds(&mut queue) => tracing::debug!(%reason, "coordinator restarts"),
+        }
+        tenure.end();
+    }
+    queue.close();
+    while let Some(work) = queue.recv().await {
+        work.refuse(&ChangeError::ShuttingDown);
+    }
+}
+
+async fn refuse_all(
+    broker: &Broker,
+    group: &StateGroup<CoordinatorMachine>,
+    queue: &mut CoordinatorQueue,
+) {
+    loop {
+        let asked = tokio::select! {
+            asked = queue.recv() => asked,
+            () = broker.wait_for_shutdown() => None,
+        };
+        let Some(work) = asked else { return };
+        let reason = match group.status().stopped {
+            Some(reason) => ChangeError::Stopped {
+                reason: reason.to_string(),
+            },
+            None => not_leading(broker, group),
+        };
+        work.refuse(&reason);
+    }
+}
+
+fn not_leading(broker: &Broker, group: &StateGroup<CoordinatorMachine>) -> ChangeError {
+    ChangeError::NotLeader {
+        leader: group.leader().and_then(|leader| broker.broker_of(leader)),
+    }
+}
+
+/// One uninterrupted period as coordinator.
+struct ActiveCoordinator<'a> {
+    broker: &'a Broker,
+    group: &'a StateGroup<CoordinatorMachine>,
+    tenure: CoordinatorTenure,
+}
+
+impl<'a> ActiveCoordinator<'a> {
+    fn begin(broker: &'a Broker, group: &'a StateGroup<CoordinatorMachine>) -> Self {
+        Self {
+            broker,
+            group,
+            tenure: CoordinatorTenure::begin(Instant::now()),
+        }
+    }
+
+    /// Fails all pending requests, so that clients retry at the new coordinator.
+    fn end(self) {
+        let reason = match self.broker.is_stopping() {
+            true => ChangeError::ShuttingDown,
+            false => not_leading(self.broker, self.group),
+        };
+        self.tenure.end(&reason);
+    }
+
+    /// Runs rounds until an error leaves the state or the leadership uncertain; returns that error.
+    async fn run_rounds(&mut self, queue: &mut CoordinatorQueue) -> ChangeError {
+        catch_up(self.broker, self.group, queue).await;
+        let mut topics = self.broker.metadata.applied();
+        topics.mark_changed();
+        loop {
+            // Drain the queue even when other work is pending.
+            while self.tenure.waiting.len() < ROUND_REQUESTS_MAX
+                && let Ok(work) = queue.try_recv()
+            {
+                self.tenure.waiting.push(work);
+            }
+            if !self.tenure.is_checking_topics() && topics.has_changed().unwrap_or(false) {
+                topics.mark_unchanged();
+                self.group
+                    .read(|machine| self.tenure.check_topics(&machine.0));
+            }
+            let decided = self.decide();
+            let began = Instant::now();
+            let outcome = self.commit_round(decided).await;
+            self.tenure.finish_round(&outcome, began.elapsed());
+            if let Err(reason) = outcome {
+                if !is_without_effect(&reason) {
+                    return reason;
+                }
+                tracing::warn!(%reason, "changes of consumer groups are refused");
+                self.tenure.start_over();
+                topics.mark_changed();
+                sleep(TICK).await;
+            }
+            if self.tenure.is_busy() {
+                // A round that wrote nothing has not yielded yet.
+                yield_now().await;
+                continue;
+            }
+            let (needs_ticks, next_expiry) = (self.tenure.needs_ticks(), self.tenure.next_expiry());
+            tokio::select! {
+                biased;
+                taken = queue.recv_many(&mut self.tenure.waiting, ROUND_REQUESTS_MAX) => if taken == 0 {
+                    return ChangeError::ShuttingDown;
+                },
+                _ = topics.changed() => topics.mark_changed(),
+                () = sleep(TICK), if needs_ticks => {}
+                () = tokio::time::sleep_until(next_expiry) => {}
+            }
+        }
+    }
+
+    /// Decides all that can be decided now.
+    fn decide(&mut self) -> DecidedRound {
+        let (broker, group) = (self.broker, self.group);
+        let time = broker.clock.now();
+        let is_first_release = |id| broker.gossip.was_of_first_release(id);
+        group.read(|machine| {
+            broker.state(|cluster| {
+                self.tenure.decide(&RoundInputs {
+                    machine: &machine.0,
+                    cluster,
+                    time,
+                    offsets_retention: broker.settings.offsets_retention,
+                    is_first_release: &is_first_release,
+                })
+            })
+        })
+    }
+
+    /// Replicates the round's changes; without changes, confirms the leadership.
+    async fn commit_round(&mut self, mut decided: DecidedRound) -> Result<(), ChangeError> {
+        let Some(entry) = decided.entry(self.broker.metadata.applied_index().get())? else {
+            let tenure = &self.tenure;
+            if !tenure.has_responses() || (!tenure.has_reads() && self.group.is_confirmed()) {
+                return Ok(());
+            }
+            return confirm(self.broker, self.group).await;
+        };
+        // Never forward the entry: another coordinator may have decided differently.
+        let proposed = self.group.propose_here(entry).await;
+        let result = proposed.map_err(|error| self.broker.change_error(error))?;
+        self.tenure.applied(decided, &result)
+    }
+}
+
+/// Waits until the local metadata is as new as that of the last decision: stale topics would briefly revoke partitions.
+/// Refuses requests after `QUORUM_WAIT_MAX`.
+async fn catch_up(
+    broker: &Broker,
+    group: &StateGroup<CoordinatorMachine>,
+    queue: &mut CoordinatorQueue,
+) {
+    let known = group.read(|machine| machine.0.metadata_index());
+    let refuse_from = Instant::now() + QUORUM_WAIT_MAX;
+    while broker.metadata.applied_index().get() < known {
+        tokio::select! {
+            () = sleep(CATCH_UP_INTERVAL) => {}
+            Some(work) = queue.recv(), if Instant::now() >= refuse_from => {
+                work.refuse(&ChangeError::NotLeader { leader: None });
+            }
+        }
+    }
+}
+
+/// Whether nothing was written and this broker may still be the coordinator.
+const fn is_without_effect(reason: &ChangeError) -> bool {
+    matches!(
+        reason,
+        ChangeError::NoQuorum
+            | ChangeError::NoSpace { .. }
+            | ChangeError::TooManyWaiting { .. }
+            | ChangeError::TooLarge { .. }
+    )
+}
+
+/// Confirms the leadership with a quorum, so that the response is no older than any coordinator's earlier one.
+pub(super) async fn confirm(
+    broker: &Broker,
+    group: &StateGroup<CoordinatorMachine>,
+) -> Result<(), ChangeError> {
+    match timeout(QUORUM_WAIT_MAX, group.confirm()).await {
+        Ok(Ok(())) => Ok(()),
+        Ok(Err(ReadIndexError::Stopped { reason })) => Err(ChangeError::Stopped {
+            reason: reason.to_string(),
+        }),
+        Ok(Err(ReadIndexError::NotLeader { .. })) => Err(not_leading(broker, group)),
+        Ok(Err(ReadIndexError::NoQuorum { .. })) | Err(_) => Err(ChangeError::NoQuorum),
+    }
+}
