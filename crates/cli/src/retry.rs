@@ -36,7 +36,7 @@ impl RetryNotice {
 /// client tries several brokers.
 pub(crate) async fn retry_transient<T, E: Into<CliError>>(
     retry_for: Duration,
-    is_passing: impl Fn(&E) -> bool,
+    is_transient: impl Fn(&E) -> bool,
     ask: impl AsyncFn() -> Result<T, E>,
 ) -> Result<T, CliError> {
     let began = Instant::now();
@@ -54,7 +54,7 @@ pub(crate) async fn retry_transient<T, E: Into<CliError>>(
             }
         };
         match in_time {
-            Ok(Err(error)) if is_passing(&error) && began.elapsed() < retry_for => {
+            Ok(Err(error)) if is_transient(&error) && began.elapsed() < retry_for => {
                 let failure: CliError = error.into();
                 notes.note(began, &failure.message(), retry_for);
                 last = Some(failure);
@@ -78,7 +78,7 @@ where
     loop {
         let answer = ask().await;
         let since = *failing_since.get_or_insert_with(Instant::now);
-        if !answer.as_ref().is_err_and(CallError::is_passing) || since.elapsed() >= retry_for {
+        if !answer.as_ref().is_err_and(CallError::is_transient) || since.elapsed() >= retry_for {
             return answer;
         }
         sleep(RETRY_DELAY).await;

@@ -352,7 +352,7 @@ impl BatchConsumer {
                 self.streams.remove(source);
             }
         }
-        if !refusal.is_passing() {
+        if !refusal.is_transient() {
             self.places.remove(&partition);
             self.clear_failure();
             return Err(ConsumeError::Partition { partition, refusal });
@@ -398,7 +398,7 @@ impl BatchConsumer {
                 since = since.into_iter().chain([place.record_failure(None)]).min();
             }
         }
-        if !error.is_passing() {
+        if !error.is_transient() {
             return Err(error.into());
         }
         self.retry_or_give_up(since, error.into())

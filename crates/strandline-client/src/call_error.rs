@@ -119,12 +119,17 @@ impl CallError {
     }
 
     /// Whether the error is transient. The caller must decide whether the call is safe to repeat.
-    pub fn is_passing(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         match self {
             Self::Unreachable { .. } | Self::Disconnected { .. } | Self::TimedOut { .. } => true,
-            Self::Refused(refusal) => refusal.is_passing(),
+            Self::Refused(refusal) => refusal.is_transient(),
             Self::Malformed { .. } => false,
         }
+    }
+
+    /// The former name of [`Self::is_transient`].
+    pub fn is_passing(&self) -> bool {
+        self.is_transient()
     }
 }
 

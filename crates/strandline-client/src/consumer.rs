@@ -334,7 +334,7 @@ impl Consumer {
         let ConsumeError::Partition { partition, refusal } = &error else {
             return Err(error);
         };
-        if refusal.is_passing() {
+        if refusal.is_transient() {
             // The batch consumer keeps retrying.
             return Err(error);
         }

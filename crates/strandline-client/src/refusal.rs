@@ -33,13 +33,18 @@ impl Refusal {
     }
 
     /// Whether the request had no effect and a retry may succeed without operator action.
-    pub fn is_passing(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         let needs_help = [
             Reason::NoSpace,
             Reason::PartitionStopped,
             Reason::ReadFailed,
         ];
         self.retry == Retry::Safe && !needs_help.into_iter().any(|reason| self.is(reason))
+    }
+
+    /// The former name of [`Self::is_transient`].
+    pub fn is_passing(&self) -> bool {
+        self.is_transient()
     }
 
     /// Whether TLS, the credentials or a right is at fault. Waiting does not help.

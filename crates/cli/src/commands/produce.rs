@@ -141,7 +141,7 @@ pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), C
     }
     let input = InputReader::open(args.file.as_deref(), args.text)?;
     let ask = async || fetch_topic_and_limits(session, &args.topic).await;
-    let (topic, mut limits) = retry_transient(args.timeout, CallError::is_passing, ask).await?;
+    let (topic, mut limits) = retry_transient(args.timeout, CallError::is_transient, ask).await?;
     let codec = Codec::from(args.compression);
     let splitter = LineSplitter::new(line_bytes_max(codec, limits));
     let batch_bytes_max = args.batch_bytes.min(limits.topic).min(limits.message);

@@ -41,11 +41,16 @@ pub enum OffsetsError {
 
 impl OffsetsError {
     /// Whether the error is transient, so that a retry may succeed.
-    pub fn is_passing(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         match self {
-            Self::Call(error) => error.is_passing(),
-            Self::Partition { refusal, .. } => refusal.is_passing(),
+            Self::Call(error) => error.is_transient(),
+            Self::Partition { refusal, .. } => refusal.is_transient(),
         }
+    }
+
+    /// The former name of [`Self::is_transient`].
+    pub fn is_passing(&self) -> bool {
+        self.is_transient()
     }
 }
 
@@ -54,7 +59,7 @@ impl Admin {
     ///
     /// # Errors
     /// The call's error or the first refused partition. Some errors, such as a missing leader, are transient: see
-    /// [`OffsetsError::is_passing`].
+    /// [`OffsetsError::is_transient`].
     pub async fn list_offsets(
         &self,
         partitions: &[TopicPartition],

@@ -37,13 +37,18 @@ pub enum ConsumeError {
 
 impl ConsumeError {
     /// Whether the error is transient.
-    pub fn is_passing(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         match self {
-            Self::Call(error) => error.is_passing(),
-            Self::Partition { refusal, .. } => refusal.is_passing(),
+            Self::Call(error) => error.is_transient(),
+            Self::Partition { refusal, .. } => refusal.is_transient(),
             Self::Damaged(_) => false,
             Self::OutOfGroup { .. } => true,
         }
+    }
+
+    /// The former name of [`Self::is_transient`].
+    pub fn is_passing(&self) -> bool {
+        self.is_transient()
     }
 }
 

@@ -77,7 +77,7 @@ impl InFlightLedger {
                 self.overtake(&in_flight);
                 in_flight.complete(Ok(Delivered::Acknowledged(acknowledgement)));
             }
-            Ok(Err(refusal)) if refusal.is_passing() => {
+            Ok(Err(refusal)) if refusal.is_transient() => {
                 in_flight.last_error = Some(CallError::Refused(refusal));
                 self.refused.push(in_flight);
             }

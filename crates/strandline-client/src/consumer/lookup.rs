@@ -91,14 +91,14 @@ impl StartOffsetTask {
                 Ok(()) if self.missing.is_empty() => return,
                 Ok(()) => continue,
             };
-            let is_passing = trouble.is_passing();
-            let should_report = !is_passing || since.elapsed() >= self.settings.retry_for;
+            let is_transient = trouble.is_transient();
+            let should_report = !is_transient || since.elapsed() >= self.settings.retry_for;
             if should_report {
                 since = Instant::now();
                 // If the channel is full, the error is dropped: the consumer has yet to read the earlier results.
                 let _ = self.finds.try_send(Err(trouble));
             }
-            sleep(if is_passing {
+            sleep(if is_transient {
                 RETRY_AFTER
             } else {
                 REFUSED_RETRY_AFTER

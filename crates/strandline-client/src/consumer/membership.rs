@@ -190,7 +190,7 @@ impl MembershipTask {
                 Err(error) => error,
             };
             let is_silent_for_long = silent_since.elapsed() >= self.settings.retry_for;
-            if error.is_passing() && !is_silent_for_long {
+            if error.is_transient() && !is_silent_for_long {
                 sleep(RETRY_AFTER).await;
                 continue;
             }

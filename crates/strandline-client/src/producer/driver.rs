@@ -149,7 +149,7 @@ impl ProducerDriver {
                     .into_iter()
                     .for_each(|accepted| self.place(accepted));
             }
-            Err(error) if error.is_passing() => {
+            Err(error) if error.is_transient() => {
                 topic.refresh_failed(error);
                 // Otherwise the next record triggers the retry.
                 if !topic.waiting.is_empty()

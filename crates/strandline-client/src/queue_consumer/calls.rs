@@ -26,7 +26,7 @@ pub(super) enum LeaseVerdict {
 pub(super) fn is_transient(error: &CallError) -> bool {
     match error {
         CallError::Refused(refusal) => is_worth_retrying(refusal),
-        error => error.is_passing(),
+        error => error.is_transient(),
     }
 }
 

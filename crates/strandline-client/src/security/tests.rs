@@ -96,7 +96,7 @@ fn client(address: &str, security: ClientSecurity) -> Client {
 
 async fn refusal(address: &str, security: ClientSecurity) -> Refusal {
     match client(address, security).admin().list_brokers().await {
-        Err(CallError::Refused(refusal)) if !refusal.is_passing() => refusal,
+        Err(CallError::Refused(refusal)) if !refusal.is_transient() => refusal,
         other => panic!("{other:?}"),
     }
 }
@@ -210,7 +210,7 @@ fn a_rejected_token_counts_as_a_disconnect_only_if_its_file_has_changed() {
     assert_eq!(authorization(&mut headers), "Bearer old");
     let is_retried = |in_use: &TokenInUse| {
         let expired = Status::from(v1::Error::new(Reason::NotProven, "expired"));
-        CallError::of(&in_use.explain(expired), "h:1", Duration::ZERO).is_passing()
+        CallError::of(&in_use.explain(expired), "h:1", Duration::ZERO).is_transient()
     };
     fs::write(&path, "").unwrap();
     assert!(!is_retried(&in_use));

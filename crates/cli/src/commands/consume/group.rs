@@ -118,7 +118,7 @@ async fn ends(
         let ends = ends.into_iter().map(Option::unwrap_or_default);
         Ok(Some(partitions.into_iter().zip(ends).collect()))
     };
-    retry_transient(args.timeout, OffsetsError::is_passing, ask).await
+    retry_transient(args.timeout, OffsetsError::is_transient, ask).await
 }
 
 impl GroupPrinter {

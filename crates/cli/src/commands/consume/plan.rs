@@ -72,7 +72,7 @@ impl ConsumePlan {
         let admin = session.admin();
         let offsets = async |position| {
             let ask = async || admin.list_offsets(&partitions, position).await;
-            retry_transient(wanted.retry_for, OffsetsError::is_passing, ask).await
+            retry_transient(wanted.retry_for, OffsetsError::is_transient, ask).await
         };
         let (from_end, from_time) = (
             start == ConsumeStart::End,
@@ -134,7 +134,7 @@ async fn partitions(
     }
     let admin = session.admin();
     let ask = async || admin.get_topic(wanted.topic).await;
-    let topic = retry_transient(wanted.retry_for, CallError::is_passing, ask).await?;
+    let topic = retry_transient(wanted.retry_for, CallError::is_transient, ask).await?;
     Ok(topic
         .partitions
         .iter()

@@ -254,7 +254,7 @@ impl LineProducer<'_> {
         }
         let topic = match self.session.admin().find_topic(self.topic.as_str()).await {
             // The next record takes this path too.
-            Err(error) if error.is_passing() => None,
+            Err(error) if error.is_transient() => None,
             found => found?,
         };
         let partitions = topic.map_or(0, |topic| topic.partitions.len());

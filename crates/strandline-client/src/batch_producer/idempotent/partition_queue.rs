@@ -171,7 +171,7 @@ impl SequencedQueue {
             return false;
         };
         batch.is_under_way = false;
-        if refusal.outcome_is_unknown() || refusal.is_passing() {
+        if refusal.outcome_is_unknown() || refusal.is_transient() {
             batch.may_be_written |= refusal.outcome_is_unknown();
             batch.in_flight.last_error = Some(CallError::Refused(refusal));
             self.is_stalled = true;

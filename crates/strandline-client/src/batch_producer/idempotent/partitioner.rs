@@ -87,7 +87,7 @@ impl DeferredPartitioner {
                     .filter_map(|in_flight| self.place(in_flight, partitions));
                 placed.collect()
             }
-            Err(error) if error.is_passing() => {
+            Err(error) if error.is_transient() => {
                 for in_flight in &mut of_it {
                     in_flight.last_error = Some(error.clone());
                 }
