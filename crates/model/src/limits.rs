@@ -14,3 +14,9 @@ pub const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
 
 /// The maximum number of records in one batch that the broker decodes for a client.
 pub const RECORDS_PER_BATCH_MAX: usize = 10_000_000;
+
+/// A group is behind if its oldest unread record is older than this, in seconds.
+pub const BEHIND_SECONDS: f64 = 60.0;
+
+/// A disk is nearly full if more than this share of it is used.
+pub const NEARLY_FULL: f64 = 0.85;

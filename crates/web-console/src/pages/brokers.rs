@@ -9,6 +9,7 @@ mod stopping;
 pub(crate) mod undrain;
 
 use maud::{Markup, html};
+use model::limits::NEARLY_FULL;
 use readable::size;
 use rpc::v1::{self, BrokerState};
 
@@ -19,9 +20,6 @@ use crate::parts::frame::PageHeading;
 use crate::parts::text::known;
 use crate::reply::PageError;
 use crate::visit::Visit;
-
-/// The share of a disk from which it counts as nearly full, as in `DiskSpace`.
-const NEARLY_FULL: f64 = 0.85;
 
 /// A broker's state, as a mark for a table.
 pub(crate) fn broker_state(broker: &v1::BrokerInfo) -> Markup {

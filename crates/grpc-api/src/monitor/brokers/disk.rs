@@ -2,13 +2,12 @@
 
 use std::path::Path;
 
+use model::limits::NEARLY_FULL;
 use rpc::v1;
 
 use crate::monitor::series::{DAY_INTERVAL_MS, DAY_POINTS, SampleSeries, SeriesPoint};
 use crate::topic::describe::count;
 
-/// The used share above which a disk is nearly full.
-pub(in crate::monitor) const NEARLY_FULL: f64 = 0.85;
 /// A forecast needs 30 minutes of history.
 const POINTS_MIN: usize = 8;
 /// The points of the last hour.

@@ -1,12 +1,12 @@
 //! Findings about brokers and their disks.
 
 use model::BrokerId;
+use model::limits::NEARLY_FULL;
 use readable::{counted, size, span};
 use rpc::v1;
 use rpc::v1::HealthFindingKind as Kind;
 
 use super::observed::{HealthCondition, HealthEvidence};
-use crate::monitor::brokers::disk::NEARLY_FULL;
 use crate::topic::describe::broker_id;
 
 const HOUR_MS: i64 = 60 * 60 * 1_000;

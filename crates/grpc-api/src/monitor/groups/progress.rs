@@ -3,14 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use broker::{CommitPosition, GroupPositions};
+use model::limits::BEHIND_SECONDS;
 use rpc::v1::GroupProgress;
 use rpc::{v1, wire_partition};
 
 use super::lookup::{LeaderOffsets, PartitionOfId, next_read};
 use crate::group::{LagAmount, UnreadRecord, group_info};
-
-/// A group is behind if its oldest unread record is older than this.
-const BEHIND_SECONDS: f64 = 60.0;
 
 /// How long a record must stay unread beside members, and how long a commit or a departed member counts as a member.
 const PATIENCE_MS: i64 = 60_000;

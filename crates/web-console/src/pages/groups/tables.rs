@@ -1,6 +1,7 @@
 //! A group's partitions and members.
 
 use maud::{Markup, html};
+use model::limits::BEHIND_SECONDS;
 use readable::{count, counted, listed, span};
 use rpc::v1;
 
@@ -15,8 +16,6 @@ use crate::parts::text::{known, name, name_link, none, sentence};
 use crate::reply::PageError;
 use crate::visit::Visit;
 
-/// The lag from which a partition counts as behind, as in `GroupProgress`.
-const BEHIND_SECONDS: f64 = 60.0;
 /// The lag from which skipping a record is offered while the group has members.
 const WAITING_SECONDS: f64 = 10.0;
 
