@@ -8,6 +8,7 @@ pub mod batch;
 pub mod clock;
 pub mod disk_epoch;
 pub mod durability;
+pub mod exchange;
 pub mod group;
 pub mod group_id;
 pub mod id;

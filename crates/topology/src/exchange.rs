@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use model::exchange::{ExchangeKind, PREDECLARED_EXCHANGES};
 use serde::{Deserialize, Serialize};
 
 use crate::equivalence::{check_same_argument, check_same_field};
@@ -12,51 +13,6 @@ use crate::{ExchangePath, FieldTable, TopologyError, TopologyPolicy};
 pub(crate) const ALTERNATE_EXCHANGE: &str = "alternate-exchange";
 const DELAYED_TYPE: &str = "x-delayed-type";
 pub(crate) const RESERVED_PREFIX: &str = "amq.";
-
-/// How an exchange selects bindings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ExchangeKind {
-    /// Those whose key is the routing key.
-    Direct,
-    /// All.
-    Fanout,
-    /// Those whose key, a pattern with `*` and `#`, matches the routing key.
-    Topic,
-    /// Those whose arguments match the headers.
-    Headers,
-    /// Those whose JMS selector accepts the headers.
-    JmsTopic,
-    /// As the type in its argument `x-delayed-type`, after the milliseconds in the header `x-delay`.
-    DelayedMessage,
-}
-
-impl ExchangeKind {
-    const ALL: [Self; 6] = [
-        Self::Direct,
-        Self::Fanout,
-        Self::Topic,
-        Self::Headers,
-        Self::JmsTopic,
-        Self::DelayedMessage,
-    ];
-
-    /// The type with this name in `exchange.declare`.
-    pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.name() == name)
-    }
-
-    /// The name in `exchange.declare`.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Direct => "direct",
-            Self::Fanout => "fanout",
-            Self::Topic => "topic",
-            Self::Headers => "headers",
-            Self::JmsTopic => "x-jms-topic",
-            Self::DelayedMessage => "x-delayed-message",
-        }
-    }
-}
 
 /// An exchange as it was declared.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -78,16 +34,7 @@ pub struct ExchangeDefinition {
 impl ExchangeDefinition {
     /// The exchanges of a new virtual host.
     pub(crate) fn predeclared(vhost: &Arc<str>) -> [Self; 7] {
-        [
-            ("", ExchangeKind::Direct, false),
-            ("amq.direct", ExchangeKind::Direct, false),
-            ("amq.fanout", ExchangeKind::Fanout, false),
-            ("amq.headers", ExchangeKind::Headers, false),
-            ("amq.match", ExchangeKind::Headers, false),
-            ("amq.rabbitmq.trace", ExchangeKind::Topic, true),
-            ("amq.topic", ExchangeKind::Topic, false),
-        ]
-        .map(|(name, kind, is_internal)| Self {
+        PREDECLARED_EXCHANGES.map(|(name, kind, is_internal)| Self {
             path: ExchangePath::new(vhost.clone(), name),
             kind,
             is_durable: true,

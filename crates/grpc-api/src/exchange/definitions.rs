@@ -132,7 +132,8 @@ fn definition(vhost: &str, given: v1::ExchangeInfo) -> Result<ExchangeDefinition
     let kind = match given.r#type.as_str() {
         "" => ExchangeKind::Direct,
         name => ExchangeKind::from_name(name).ok_or_else(|| {
-            let expected = "direct, fanout, topic, headers, x-jms-topic or x-delayed-message";
+            let [others @ .., last] = ExchangeKind::ALL.map(ExchangeKind::name);
+            let expected = format!("{} or {last}", others.join(", "));
             InvalidField::new("exchange.type", name.escape_debug(), expected)
         })?,
     };

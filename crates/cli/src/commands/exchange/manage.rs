@@ -1,6 +1,7 @@
 //! `strand exchange create`, `list`, `describe` and `delete`.
 
 use clap::Args;
+use model::exchange::ExchangeKind;
 use serde_json::{Value, json};
 use strandline_client::{Admin, AmqpValue, ExchangeDescription};
 
@@ -13,15 +14,6 @@ use crate::failure::CliError;
 use crate::output::{write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
-
-pub(super) const EXCHANGE_TYPES: [&str; 6] = [
-    "direct",
-    "fanout",
-    "topic",
-    "headers",
-    "x-jms-topic",
-    "x-delayed-message",
-];
 
 const HEADINGS: [&str; 4] = ["EXCHANGE", "TYPE", "FLAGS", "ARGUMENTS"];
 
@@ -49,7 +41,7 @@ pub(super) struct CreateExchangeArgs {
     /// The exchange's name: 1 to 255 bytes
     name: String,
     /// How it matches messages
-    #[arg(long = "type", value_name = "TYPE", default_value = "direct", value_parser = EXCHANGE_TYPES, ignore_case = true)]
+    #[arg(long = "type", value_name = "TYPE", default_value = "direct", value_parser = ExchangeKind::ALL.map(ExchangeKind::name), ignore_case = true)]
     kind: String,
     /// The exchange that gets the messages that match no binding
     #[arg(long, value_name = "NAME")]

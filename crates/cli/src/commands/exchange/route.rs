@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
+use model::exchange::ExchangeKind;
 use readable::millis_of;
 use serde_json::{Value, json};
 use strandline_client::{Admin, AmqpProperties, BindingDestination, CallError, Reason, RouteHop};
@@ -132,10 +133,10 @@ async fn dead_end(admin: &Admin, exchange: &str, key: &str) -> Result<String, Cl
         described => described?,
     };
     let kind = described.kind;
-    let compared = match kind.as_str() {
-        "direct" | "topic" => format!("the key '{key}'"),
-        "headers" | "x-jms-topic" => "its headers".to_owned(),
-        _ => "it".to_owned(),
+    let compared = match ExchangeKind::from_name(&kind) {
+        Some(ExchangeKind::Direct | ExchangeKind::Topic) => format!("the key '{key}'"),
+        Some(ExchangeKind::Headers | ExchangeKind::JmsTopic) => "its headers".to_owned(),
+        Some(ExchangeKind::Fanout | ExchangeKind::DelayedMessage) | None => "it".to_owned(),
     };
     Ok(match bindings.len() as u64 {
         0 => format!("the exchange {name} has no bindings"),

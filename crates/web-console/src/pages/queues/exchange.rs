@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
+use model::exchange::ExchangeKind;
 use readable::counted;
 use rpc::v1;
 
@@ -77,19 +78,27 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
 }
 
 fn routing(exchange: &v1::ExchangeInfo) -> &'static str {
-    match exchange.r#type.as_str() {
+    match ExchangeKind::from_name(&exchange.r#type) {
         _ if exchange.name.is_empty() => {
             "Routes a message to the queue that its routing key names. It has no bindings."
         }
-        "direct" => "Routes a message by the bindings whose key equals its routing key.",
-        "fanout" => "Routes every message by all bindings.",
-        "topic" => {
+        Some(ExchangeKind::Direct) => {
+            "Routes a message by the bindings whose key equals its routing key."
+        }
+        Some(ExchangeKind::Fanout) => "Routes every message by all bindings.",
+        Some(ExchangeKind::Topic) => {
             "Routes a message by the bindings whose pattern matches its routing key: * is one word, # any number."
         }
-        "headers" => "Routes a message by the bindings whose arguments match its headers.",
-        "x-jms-topic" => "Routes a message by the bindings whose JMS selector matches it.",
-        "x-delayed-message" => "Routes a message after the delay in its header x-delay.",
-        _ => "Routes a message by its bindings.",
+        Some(ExchangeKind::Headers) => {
+            "Routes a message by the bindings whose arguments match its headers."
+        }
+        Some(ExchangeKind::JmsTopic) => {
+            "Routes a message by the bindings whose JMS selector matches it."
+        }
+        Some(ExchangeKind::DelayedMessage) => {
+            "Routes a message after the delay in its header x-delay."
+        }
+        None => "Routes a message by its bindings.",
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use model::exchange::{ExchangeKind, PREDECLARED_EXCHANGES};
 use serde_json::Value;
 use strandline_client::{
     AmqpTable, AmqpValue, BindingDescription, BindingDestination, ExchangeDescription, NewQueue,
@@ -14,22 +15,10 @@ use super::file::{
 };
 use super::report::{ImportKind, ImportReport};
 use crate::commands::exchange::bindings::binding_text;
-use crate::commands::exchange::manage::EXCHANGE_TYPES;
 use crate::commands::exchange::type_and_name;
 use crate::failure::{CliError, ExitKind};
 
 const DEFAULT_VHOST: &str = "/";
-
-/// The exchanges that every vhost has.
-const BUILT_IN: [&str; 7] = [
-    "",
-    "amq.direct",
-    "amq.fanout",
-    "amq.headers",
-    "amq.match",
-    "amq.rabbitmq.trace",
-    "amq.topic",
-];
 
 /// Beyond this, not every integer is a double.
 const EXACT_DOUBLE_MAX: f64 = (1_u64 << 53) as f64;
@@ -233,17 +222,18 @@ impl ImportPlanner<'_> {
         let Some(vhost) = self.target(entry.vhost) else {
             return;
         };
-        let (reason, remedy) = if BUILT_IN.contains(&entry.name.as_str()) {
+        let mut predeclared = PREDECLARED_EXCHANGES.into_iter();
+        let (reason, remedy) = if predeclared.any(|(name, ..)| name == entry.name) {
             return;
         } else if entry.name.starts_with("amq.") {
             (
                 "they belong to RabbitMQ itself".to_owned(),
                 "use the broker's log and metrics instead".to_owned(),
             )
-        } else if !EXCHANGE_TYPES.contains(&entry.kind.as_str()) {
+        } else if ExchangeKind::from_name(&entry.kind).is_none() {
             let remedy = format!(
                 "create them with `strand exchange create` as one of {}",
-                EXCHANGE_TYPES.join(", ")
+                ExchangeKind::ALL.map(ExchangeKind::name).join(", ")
             );
             (format!("the type {} is not supported", entry.kind), remedy)
         } else {
