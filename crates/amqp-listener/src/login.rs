@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use amqp_wire::{ReplyCode, parse_amqplain};
-use broker::{Broker, Caller, ClientOrigin, LoginError, SaslStep};
+use broker::{Broker, Caller, ClientOrigin, LoginError, SaslMechanism, SaslStep};
 use bytes::Bytes;
 use model::access::{Principal, UserName};
 
@@ -26,11 +26,10 @@ pub(crate) struct AmqpLogin {
 }
 
 /// The mechanisms offered on a connection, separated by spaces.
-pub(crate) fn mechanisms(origin: &ClientOrigin) -> &'static str {
-    match origin.certificate {
-        Some(_) => "PLAIN AMQPLAIN EXTERNAL ANONYMOUS",
-        None => "PLAIN AMQPLAIN ANONYMOUS",
-    }
+pub(crate) fn mechanisms(origin: &ClientOrigin) -> String {
+    let offered = SaslMechanism::for_amqp(origin.certificate.is_some());
+    let names: Vec<_> = offered.into_iter().map(SaslMechanism::name).collect();
+    names.join(" ")
 }
 
 pub(crate) async fn log_in(
@@ -39,14 +38,15 @@ pub(crate) async fn log_in(
     mechanism: &str,
     response: &Bytes,
 ) -> Result<AmqpLogin, AmqpFault> {
-    let (user, password) = match mechanism {
-        "PLAIN" => parse_plain(response)?,
-        "AMQPLAIN" => parse_amqplain(response)?,
-        "EXTERNAL" if origin.certificate.is_some() => {
+    let mut offered = SaslMechanism::for_amqp(origin.certificate.is_some()).into_iter();
+    let (user, password) = match offered.find(|offered| offered.name() == mechanism) {
+        Some(SaslMechanism::Plain) => parse_plain(response)?,
+        Some(SaslMechanism::AmqpPlain) => parse_amqplain(response)?,
+        Some(SaslMechanism::External) => {
             return as_user(broker.caller_after_refresh(origin).await);
         }
-        "ANONYMOUS" => return as_anonymous(broker, origin, "ANONYMOUS"),
-        _ => {
+        Some(SaslMechanism::Anonymous) => return as_anonymous(broker, origin, mechanism),
+        Some(SaslMechanism::Scram(_) | SaslMechanism::OauthBearer) | None => {
             let offered = mechanisms(origin);
             let text =
                 format!("unknown authentication mechanism {mechanism:?}; use one of {offered}");
@@ -71,12 +71,12 @@ pub(crate) async fn verify(
     let is_jwt = secret.starts_with(b"eyJ") && secret.split(|byte| *byte == b'.').count() == 3;
     let (mechanism, message) = match is_jwt {
         true => (
-            "OAUTHBEARER",
+            SaslMechanism::OauthBearer,
             [&b"n,,\x01auth=Bearer "[..], secret, &b"\x01\x01"[..]].concat(),
         ),
-        false => ("PLAIN", [&b""[..], user, secret].join(&0_u8)),
+        false => (SaslMechanism::Plain, [&b""[..], user, secret].join(&0_u8)),
     };
-    let Some(mut exchange) = broker.sasl(mechanism, origin) else {
+    let Some(mut exchange) = broker.sasl(mechanism.name(), origin) else {
         return Err(LoginError::NeedsTls);
     };
     match exchange.step(&message).await? {

@@ -1,10 +1,62 @@
-//! The client messages of the SASL mechanisms PLAIN and OAUTHBEARER.
+//! The SASL mechanisms that each protocol offers, and the client messages of PLAIN and OAUTHBEARER.
 
-use model::access::Secret;
+use model::access::{ScramMechanism, Secret};
 
 use crate::gs2::{OTHER_AUTHZID, split_header};
 use crate::header::after_scheme;
 use crate::malformed::{MalformedLogin, login_text};
+
+/// A SASL mechanism.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SaslMechanism {
+    /// A proof of the password (RFC 5802).
+    Scram(ScramMechanism),
+    /// A user with a password or a token (RFC 4616).
+    Plain,
+    /// A token or a JWT (RFC 7628).
+    OauthBearer,
+    /// As PLAIN, in an AMQP field table.
+    AmqpPlain,
+    /// The user that the client's certificate names (RFC 4422).
+    External,
+    /// No user (RFC 4505).
+    Anonymous,
+}
+
+impl SaslMechanism {
+    /// Those offered to a Kafka client. Those that send the secret itself need TLS.
+    pub fn for_kafka(is_encrypted: bool) -> Vec<Self> {
+        let mut offered: Vec<_> = ScramMechanism::ALL
+            .iter()
+            .copied()
+            .map(Self::Scram)
+            .collect();
+        if is_encrypted {
+            offered.extend([Self::Plain, Self::OauthBearer]);
+        }
+        offered
+    }
+
+    /// Those offered to an AMQP client. PLAIN is offered without TLS too, for `guest`.
+    pub fn for_amqp(has_certificate: bool) -> Vec<Self> {
+        let mut offered = vec![Self::Plain, Self::AmqpPlain];
+        offered.extend(has_certificate.then_some(Self::External));
+        offered.push(Self::Anonymous);
+        offered
+    }
+
+    /// The name on the wire.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Scram(hash) => hash.as_str(),
+            Self::Plain => "PLAIN",
+            Self::OauthBearer => "OAUTHBEARER",
+            Self::AmqpPlain => "AMQPLAIN",
+            Self::External => "EXTERNAL",
+            Self::Anonymous => "ANONYMOUS",
+        }
+    }
+}
 
 /// Parses a PLAIN message (RFC 4616) into the user name and the password.
 ///

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use credentials::sasl;
+use credentials::sasl::{self, SaslMechanism};
 use credentials::scram::{ClientFirst, ScramChallenge};
 use model::access::ScramMechanism;
 
@@ -11,9 +11,6 @@ use super::login::UserLogin;
 use super::login_error::LoginFailure;
 use super::{Caller, ClientOrigin, LoginError};
 use crate::Broker;
-
-const PLAIN: &str = "PLAIN";
-const OAUTHBEARER: &str = "OAUTHBEARER";
 
 /// One SASL login in progress.
 pub struct SaslExchange {
@@ -46,26 +43,26 @@ pub enum SaslStep {
 impl Broker {
     /// The mechanisms offered on a connection. Those that send the secret itself need TLS.
     pub fn sasl_mechanisms(&self, origin: &ClientOrigin) -> Vec<&'static str> {
-        let mut offered: Vec<_> = ScramMechanism::ALL.iter().map(|one| one.as_str()).collect();
-        if origin.is_encrypted {
-            offered.extend([PLAIN, OAUTHBEARER]);
-        }
-        offered
+        let offered = SaslMechanism::for_kafka(origin.is_encrypted).into_iter();
+        offered.map(SaslMechanism::name).collect()
     }
 
     /// Begins a login; `None` if the mechanism is not offered on this connection.
     pub fn sasl(self: &Arc<Self>, mechanism: &str, origin: &ClientOrigin) -> Option<SaslExchange> {
-        let mut offered = self.sasl_mechanisms(origin).into_iter();
-        let mechanism = offered.find(|offered| *offered == mechanism)?;
+        let mut offered = SaslMechanism::for_kafka(origin.is_encrypted).into_iter();
+        let mechanism = offered.find(|offered| offered.name() == mechanism)?;
         let expected = match mechanism {
-            PLAIN => SaslExpectation::Plain,
-            OAUTHBEARER => SaslExpectation::Bearer,
-            scram => SaslExpectation::ScramFirst(scram.parse().ok()?),
+            SaslMechanism::Scram(hash) => SaslExpectation::ScramFirst(hash),
+            SaslMechanism::Plain => SaslExpectation::Plain,
+            SaslMechanism::OauthBearer => SaslExpectation::Bearer,
+            SaslMechanism::AmqpPlain | SaslMechanism::External | SaslMechanism::Anonymous => {
+                return None;
+            }
         };
         Some(SaslExchange {
             broker: self.clone(),
             origin: origin.clone(),
-            mechanism,
+            mechanism: mechanism.name(),
             expected,
         })
     }
