@@ -21,13 +21,16 @@ pub struct AmqpListenerSettings {
     /// Timeout for the handshake, for closing, and for receiving a message, which gets one more second per 64 KiB.
     /// Default 30 s.
     pub stall_max: Duration,
-    /// How long a delivery may stay unacknowledged, unless its queue has `x-consumer-timeout`. Default 30 min.
+    /// How long a delivery may stay unacknowledged, unless its queue has `x-consumer-timeout`.
     pub consumer_timeout: Duration,
     /// How often an idle connection checks that its login and its vhost still exist. Default 5 s.
     pub check_interval: Duration,
 }
 
 impl AmqpListenerSettings {
+    /// Default of `consumer_timeout`.
+    pub const CONSUMER_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30 * 60);
+
     /// The defaults, with a total memory budget in bytes.
     pub fn new(memory_max: usize) -> Self {
         Self {
@@ -36,7 +39,7 @@ impl AmqpListenerSettings {
             uncommitted: ByteBudget::new(memory_max as u64 / 4),
             unsent: ByteBudget::new(memory_max as u64 / 4),
             stall_max: Duration::from_secs(30),
-            consumer_timeout: Duration::from_secs(30 * 60),
+            consumer_timeout: Self::CONSUMER_TIMEOUT_DEFAULT,
             check_interval: Duration::from_secs(5),
         }
     }

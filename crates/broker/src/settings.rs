@@ -61,40 +61,40 @@ pub struct BrokerSettings {
     pub kafka_listeners: BTreeMap<String, String>,
     /// No partition is created that would give it more replicas than this. Default: no limit.
     pub replicas_max: u64,
-    /// `auto.create.topics.enable`: whether the first produce creates a missing topic. Default true.
+    /// `auto.create.topics.enable`: whether the first produce creates a missing topic.
     pub auto_create_topics: bool,
-    /// `num.partitions`: how many partitions a topic has that does not say. Default 1, bounds
+    /// `num.partitions`: how many partitions a topic has that does not say. Bounds:
     /// [`BrokerSettings::PARTITIONS`].
     pub default_partitions: u32,
-    /// How many bytes of batches all producers together may have in flight; more wait. Default 256 MiB, bounds
+    /// How many bytes of batches all producers together may have in flight; more wait. Bounds:
     /// [`BrokerSettings::PRODUCE_BYTES`].
     pub produce_bytes_in_flight_max: u64,
     /// How many batches of one session may wait for their result to be taken; more wait. Default 10,000,
     /// bounds [`BrokerSettings::SESSION_BATCHES`].
     pub produce_session_batches_max: u32,
-    /// `fetch.max.bytes`: the most that one fetch answers, the first batch apart. Default 50 MiB, bounds
+    /// `fetch.max.bytes`: the most that one fetch answers, the first batch apart. Bounds:
     /// [`BrokerSettings::FETCH_BYTES`].
     pub fetch_bytes_max: u64,
-    /// How many bytes all fetches together may be sending; more wait. Default 256 MiB, bounds
+    /// How many bytes all fetches together may be sending; more wait. Bounds:
     /// [`BrokerSettings::PRODUCE_BYTES`].
     pub fetch_bytes_in_flight_max: u64,
-    /// The longest that a fetch may wait for records. Default 5 min, bounds [`BrokerSettings::FETCH_WAIT`].
+    /// The longest that a fetch may wait for records. Bounds: [`BrokerSettings::FETCH_WAIT`].
     pub fetch_wait_max: Duration,
-    /// How often retention is applied. Default 30 s, bounds [`BrokerSettings::INTERVAL`].
+    /// How often retention is applied. Bounds: [`BrokerSettings::INTERVAL`].
     pub retention_interval: Duration,
-    /// `producer.id.expiration.ms`: how long a silent idempotent producer is remembered. Default 1 day, bounds
+    /// `producer.id.expiration.ms`: how long a silent idempotent producer is remembered. Bounds:
     /// [`BrokerSettings::PRODUCER_EXPIRY`].
     pub producer_expiry: Duration,
-    /// How often each sealed segment is read and checked. Default 1 day, bounds [`BrokerSettings::INTERVAL`].
+    /// How often each sealed segment is read and checked. Bounds: [`BrokerSettings::INTERVAL`].
     pub scrub_interval: Duration,
-    /// How fast segments are checked, in bytes per second. Default 32 MiB, bounds [`BrokerSettings::SCRUB_RATE`].
+    /// How fast segments are checked, in bytes per second. Bounds: [`BrokerSettings::SCRUB_RATE`].
     pub scrub_bytes_per_second: u64,
     /// How many partitions are opened at a time. Default 16, bounds [`BrokerSettings::PARALLEL_OPENS`].
     pub parallel_opens_max: usize,
     /// How long a preferred replica must be in sync before it gets the leadership. Also the delay after a failed
     /// transfer and the interval of preferred-leader balancing. Default 30 s, bounds [`BrokerSettings::INTERVAL`].
     pub leader_balance_after: Duration,
-    /// `offsets.retention.minutes`: how long a group's offsets are kept after their last use. Default 7 days, bounds
+    /// `offsets.retention.minutes`: how long a group's offsets are kept after their last use. Bounds:
     /// [`BrokerSettings::OFFSETS_RETENTION`].
     pub offsets_retention: Duration,
     /// How many partitions' members are changed at a time. Default 64, bounds [`BrokerSettings::PARALLEL_OPENS`].
@@ -104,6 +104,27 @@ pub struct BrokerSettings {
 }
 
 impl BrokerSettings {
+    /// Default of `auto_create_topics`.
+    pub const AUTO_CREATE_TOPICS_DEFAULT: bool = true;
+    /// Default of `default_partitions`.
+    pub const PARTITIONS_DEFAULT: u32 = 1;
+    /// Default of `produce_bytes_in_flight_max` and `fetch_bytes_in_flight_max`.
+    pub const BYTES_IN_FLIGHT_DEFAULT: u64 = 256 << 20;
+    /// Default of `fetch_bytes_max`.
+    pub const FETCH_BYTES_DEFAULT: u64 = 50 << 20;
+    /// Default of `fetch_wait_max`.
+    pub const FETCH_WAIT_DEFAULT: Duration = Duration::from_secs(5 * 60);
+    /// Default of `retention_interval`.
+    pub const RETENTION_INTERVAL_DEFAULT: Duration = Duration::from_secs(30);
+    /// Default of `producer_expiry`.
+    pub const PRODUCER_EXPIRY_DEFAULT: Duration = Duration::from_secs(24 * 60 * 60);
+    /// Default of `scrub_interval`.
+    pub const SCRUB_INTERVAL_DEFAULT: Duration = Duration::from_secs(24 * 60 * 60);
+    /// Default of `scrub_bytes_per_second`.
+    pub const SCRUB_RATE_DEFAULT: u64 = 32 << 20;
+    /// Default of `offsets_retention`.
+    pub const OFFSETS_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
     /// Bounds of `default_partitions`.
     pub const PARTITIONS: RangeInclusive<u32> = 1..=10_000;
     /// Bounds of the bytes in flight. The largest batch must fit.
@@ -131,26 +152,25 @@ impl BrokerSettings {
 
     /// The defaults, for a broker of this identity.
     pub fn new(identity: BrokerIdentity) -> Self {
-        const DAY: Duration = Duration::from_secs(24 * 60 * 60);
         Self {
             identity,
             formation: Formation::Alone,
             kafka_listeners: BTreeMap::new(),
             replicas_max: u64::MAX,
-            auto_create_topics: true,
-            default_partitions: 1,
-            produce_bytes_in_flight_max: 256 << 20,
+            auto_create_topics: Self::AUTO_CREATE_TOPICS_DEFAULT,
+            default_partitions: Self::PARTITIONS_DEFAULT,
+            produce_bytes_in_flight_max: Self::BYTES_IN_FLIGHT_DEFAULT,
             produce_session_batches_max: 10_000,
-            fetch_bytes_max: 50 << 20,
-            fetch_bytes_in_flight_max: 256 << 20,
-            fetch_wait_max: Duration::from_secs(5 * 60),
-            retention_interval: Duration::from_secs(30),
-            producer_expiry: DAY,
-            scrub_interval: DAY,
-            scrub_bytes_per_second: 32 << 20,
+            fetch_bytes_max: Self::FETCH_BYTES_DEFAULT,
+            fetch_bytes_in_flight_max: Self::BYTES_IN_FLIGHT_DEFAULT,
+            fetch_wait_max: Self::FETCH_WAIT_DEFAULT,
+            retention_interval: Self::RETENTION_INTERVAL_DEFAULT,
+            producer_expiry: Self::PRODUCER_EXPIRY_DEFAULT,
+            scrub_interval: Self::SCRUB_INTERVAL_DEFAULT,
+            scrub_bytes_per_second: Self::SCRUB_RATE_DEFAULT,
             parallel_opens_max: 16,
             leader_balance_after: Duration::from_secs(30),
-            offsets_retention: 7 * DAY,
+            offsets_retention: Self::OFFSETS_RETENTION_DEFAULT,
             parallel_moves_max: 64,
             security: SecuritySettings::default(),
         }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use model::limits::GRPC_MESSAGE_BYTES_DEFAULT;
 use tls::BrokerTls;
 
 /// Response bytes allowed above the message limit, so that a maximum-size batch fits with its partition's offsets.
@@ -11,7 +12,7 @@ pub(crate) const RESPONSE_EXTRA_BYTES: usize = 64 << 10;
 /// Settings of the gRPC API.
 #[derive(Clone, Debug)]
 pub struct GrpcApiSettings {
-    /// The largest message that a client may send, in bytes; responses may have 64 KiB more. Default 16 MiB.
+    /// The largest message that a client may send, in bytes; responses may have 64 KiB more.
     pub message_bytes_max: usize,
     /// The broker version that DescribeCluster reports.
     pub version: String,
@@ -31,7 +32,7 @@ impl GrpcApiSettings {
     /// The defaults.
     pub fn new(version: impl Into<String>) -> Self {
         Self {
-            message_bytes_max: 16 << 20,
+            message_bytes_max: GRPC_MESSAGE_BYTES_DEFAULT as usize,
             version: version.into(),
             forwarded_bytes_max: 32 << 20,
             heartbeat_interval: Duration::from_secs(10),

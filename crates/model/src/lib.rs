@@ -15,6 +15,7 @@ pub mod id;
 pub mod limits;
 pub mod name;
 pub mod partitioner;
+pub mod ports;
 pub mod position;
 pub mod spelling;
 pub mod timestamp;

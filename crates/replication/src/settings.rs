@@ -42,19 +42,29 @@ pub(crate) fn slowdown_factor(groups: u64) -> u32 {
 }
 
 impl ReplicationSettings {
+    /// Default of `uncommitted_bytes_max`.
+    pub const UNCOMMITTED_BYTES_DEFAULT: u64 = 64 << 20;
+    /// Default of `heartbeat_interval`.
+    pub const HEARTBEAT_INTERVAL_DEFAULT: Duration = Duration::from_millis(100);
+    /// Default of `election_timeout`.
+    pub const ELECTION_TIMEOUT_DEFAULT: Duration = Duration::from_millis(600);
+    /// Default of `catch_up_bytes_per_second`.
+    pub const CATCH_UP_RATE_DEFAULT: u64 = 128 << 20;
+    /// Default of `hibernate_after`. Waking costs about as much CPU time as some seconds of heartbeats.
+    pub const HIBERNATE_AFTER_DEFAULT: Duration = Duration::from_secs(5);
+
     /// The defaults, for a replica.
     pub fn new(replica: ReplicaId) -> Self {
         Self {
             replica,
-            uncommitted_bytes_max: 64 << 20,
-            heartbeat_interval: Duration::from_millis(100),
-            election_timeout: Duration::from_millis(600),
-            catch_up_bytes_per_second: 256 << 20,
+            uncommitted_bytes_max: Self::UNCOMMITTED_BYTES_DEFAULT,
+            heartbeat_interval: Self::HEARTBEAT_INTERVAL_DEFAULT,
+            election_timeout: Self::ELECTION_TIMEOUT_DEFAULT,
+            catch_up_bytes_per_second: Self::CATCH_UP_RATE_DEFAULT,
             in_sync_lag_max: 4096,
             in_sync_silence_max: Duration::from_secs(3),
             slow_follower_timeout: Duration::from_secs(30),
-            // Waking costs about as much CPU time as some seconds of heartbeats.
-            hibernate_after: Duration::from_secs(5),
+            hibernate_after: Self::HIBERNATE_AFTER_DEFAULT,
         }
     }
 }

@@ -39,11 +39,19 @@ pub struct LogDirectorySettings {
     pub append_journal: AppendJournalSettings,
 }
 
+impl LogDirectorySettings {
+    /// Default of `sync_threads`.
+    pub const SYNC_THREADS_DEFAULT: usize = 8;
+    /// Default of `open_segments_max`.
+    pub const OPEN_SEGMENTS_DEFAULT: usize = 1024;
+}
+
 impl Default for LogDirectorySettings {
     fn default() -> Self {
         Self {
-            sync_threads: 8,
-            open_segments_max: NonZeroUsize::new(1024).unwrap_or(NonZeroUsize::MIN),
+            sync_threads: Self::SYNC_THREADS_DEFAULT,
+            open_segments_max: NonZeroUsize::new(Self::OPEN_SEGMENTS_DEFAULT)
+                .unwrap_or(NonZeroUsize::MIN),
             // Half of the maps that Linux allows a process by default.
             writable_files_max: NonZeroUsize::new(32_768).unwrap_or(NonZeroUsize::MIN),
             append_journal: AppendJournalSettings::default(),

@@ -8,7 +8,6 @@ use std::ffi::OsString;
 use clap::builder::OsStringValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command, ValueHint};
 
-use crate::settings::print::shown_default;
 use crate::settings::setting::AnySetting;
 use crate::settings::sources::{CONFIG_FLAG, CONFIG_VARIABLE};
 use crate::settings::table::ALL;
@@ -79,7 +78,7 @@ fn flag(setting: &'static dyn AnySetting) -> Arg {
     let origin = format!(
         "[env: {}] [default: {}]",
         variables.join(", "),
-        shown_default(setting)
+        setting.default().shown()
     );
     let arg = Arg::new(setting.name())
         .long(setting.flag())

@@ -14,7 +14,7 @@ use toml::{Table, Value};
 use crate::security::{ClientSecurity, SecretSource, read_text};
 
 /// The address that is used if a profile names none.
-pub const DEFAULT_SERVER: &str = "127.0.0.1:7700";
+pub const DEFAULT_SERVER: &str = model::ports::GRPC_ON_LOOPBACK;
 
 /// How to connect to a cluster. `strand security user add NAME --profile-to FILE` writes one.
 ///

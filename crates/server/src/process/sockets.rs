@@ -7,8 +7,6 @@ use crate::listen::{BoundListener, bind};
 use crate::security::ExposedListener;
 use crate::settings::{ListenAddress, Settings, table};
 
-const AMQP_PORT_DEFAULT: u16 = 5672;
-
 /// The broker's listening sockets.
 pub(super) struct Sockets {
     pub(super) clients: ClientListeners,
@@ -85,7 +83,7 @@ fn bind_amqp(settings: &Settings) -> Result<Option<BoundListener>, RunError> {
     }
     let address = ListenAddress {
         host: "127.0.0.1".to_owned(),
-        port: AMQP_PORT_DEFAULT,
+        port: model::ports::AMQP,
     };
     let bound = bind(table::AMQP.name, &address);
     if let Err(error) = &bound {

@@ -20,9 +20,9 @@ pub(super) fn cores() -> String {
     cores.map_or(1, std::num::NonZero::get).to_string()
 }
 
-/// A budget of `MEBIBYTES`, scaled down on a small machine.
-pub(super) fn budget<const MEBIBYTES: u64>() -> String {
-    fitted(MEBIBYTES, machine::memory_bytes()).to_string()
+/// A budget of whole mebibytes, scaled down on a small machine.
+pub(super) fn budget(bytes: u64) -> String {
+    fitted(bytes >> 20, machine::memory_bytes()).to_string()
 }
 
 pub(super) fn replicas() -> String {

@@ -11,7 +11,7 @@ mod words;
 
 pub use address::ListenAddress;
 pub(crate) use address::{Address, AddressListKind, AddressOrOff, HostNames};
-pub(crate) use amount::{Bytes, Count, Interval};
+pub(crate) use amount::{Bytes, Count, Interval, duration_text, size_text};
 pub(crate) use broker_number::{BrokerNumber, ChosenNumber, ordinal};
 pub(crate) use named::Named;
 pub(crate) use template::{AddressTemplate, Template};

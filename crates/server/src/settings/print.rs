@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 
 use super::error::SettingsError;
-use super::setting::{AnySetting, Default};
 use super::sources::Sources;
 use super::table::{ALL, REQUEST_BYTES_MAX};
 
@@ -31,17 +30,8 @@ pub(crate) fn print_config(sources: &Sources<'_>) -> Result<String, SettingsErro
             "\n# {}\n# {}; default: {}\n{line}",
             setting.help(),
             setting.bounds(),
-            shown_default(*setting),
+            setting.default().shown(),
         );
     }
     Ok(text)
-}
-
-/// The default as shown in help.
-pub(crate) fn shown_default(setting: &dyn AnySetting) -> &'static str {
-    match setting.default() {
-        Default::Is(text) => text,
-        Default::Computed { shown, .. } => shown,
-        Default::Unset(consequence) => consequence,
-    }
 }

@@ -2,7 +2,10 @@
 //!
 //! Flag, environment variable and TOML key derive from the name, so they cannot diverge.
 
-use super::kind::Kind;
+use std::time::Duration;
+
+use super::by_machine;
+use super::kind::{Kind, duration_text, size_text};
 
 /// A setting whose values are of the kind `K`.
 pub(crate) struct Setting<K> {
@@ -20,8 +23,17 @@ pub(crate) struct Setting<K> {
 
 /// A setting's value when no source gives one.
 pub(crate) enum Default {
-    /// A fixed value.
+    /// A fixed value, as an operator writes it.
     Is(&'static str),
+    Flag(bool),
+    Number(u64),
+    /// In bytes.
+    Size(u64),
+    Time(Duration),
+    /// This port on 127.0.0.1.
+    Loopback(u16),
+    /// This many bytes of memory, or fewer on a small machine.
+    Budget(u64),
     /// A value computed from the machine.
     Computed {
         /// The description in help.
@@ -30,6 +42,36 @@ pub(crate) enum Default {
     },
     /// No value; the text describes the resulting behaviour.
     Unset(&'static str),
+}
+
+impl Default {
+    /// The value on this machine, as an operator would write it.
+    pub(crate) fn text(&self) -> Option<String> {
+        match self {
+            Self::Budget(bytes) => Some(by_machine::budget(*bytes)),
+            Self::Computed { text, .. } => Some(text()),
+            Self::Unset(_) => None,
+            _ => Some(self.shown()),
+        }
+    }
+
+    /// The value or its description, the same on every machine.
+    pub(crate) fn shown(&self) -> String {
+        match self {
+            Self::Is(text) | Self::Computed { shown: text, .. } | Self::Unset(text) => {
+                (*text).to_owned()
+            }
+            Self::Flag(is_on) => is_on.to_string(),
+            Self::Number(number) => number.to_string(),
+            Self::Size(bytes) => size_text(*bytes),
+            Self::Time(duration) => duration_text(*duration),
+            Self::Loopback(port) => format!("127.0.0.1:{port}"),
+            Self::Budget(bytes) => format!(
+                "{}; in proportion with less than 2 GiB of memory",
+                size_text(*bytes)
+            ),
+        }
+    }
 }
 
 /// A [`Setting`] with its kind erased.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use super::error::SettingsError;
 use super::file::ConfigFile;
 use super::kind::Kind;
-use super::setting::{AnySetting, Default, Setting};
+use super::setting::{AnySetting, Setting};
 
 /// Where a value came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,13 +95,11 @@ impl<'a> Sources<'a> {
         if let Some(given) = self.file.given(setting.name()) {
             return Ok(Some(given));
         }
-        let text = match setting.default() {
-            Default::Is(text) => (*text).to_owned(),
-            Default::Computed { text, .. } => text(),
-            Default::Unset(_) => return Ok(None),
-        };
         let source = SettingSource::Default;
-        Ok(Some(SourcedText { text, source }))
+        Ok(setting
+            .default()
+            .text()
+            .map(|text| SourcedText { text, source }))
     }
 
     /// Parses a setting that may be unset.

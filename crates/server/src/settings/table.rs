@@ -1,12 +1,15 @@
 //! Every setting with its name, bounds, default and help. Flags, environment variables, the config file and
-//! `--print-config` all derive from this table.
+//! `--print-config` all derive from this table. A default that another crate needs too is a constant of that crate.
 
 mod limits;
 mod security;
 
 use std::time::Duration;
 
+use amqp_listener::AmqpListenerSettings;
 use broker::BrokerSettings;
+use model::ports;
+use replication::ReplicationSettings;
 
 pub(crate) use limits::*;
 pub(crate) use security::*;
@@ -110,7 +113,7 @@ pub(crate) static GRPC: Setting<Address> = Setting {
     name: "grpc",
     placeholder: "HOST:PORT",
     kind: Address { least_port: 0 },
-    default: Default::Is("127.0.0.1:7700"),
+    default: Default::Loopback(ports::GRPC),
     variable_too: None,
     help: "Where producers, consumers and the command line connect. Port 0 lets the system choose.",
 };
@@ -119,7 +122,7 @@ pub(crate) static PEER: Setting<Address> = Setting {
     name: "peer",
     placeholder: "HOST:PORT",
     kind: Address { least_port: 0 },
-    default: Default::Is("127.0.0.1:7701"),
+    default: Default::Loopback(ports::PEER),
     variable_too: None,
     help: "Where other brokers connect; it never serves a client. A standalone broker does not \
            open it.",
@@ -129,7 +132,7 @@ pub(crate) static HTTP: Setting<Address> = Setting {
     name: "http",
     placeholder: "HOST:PORT",
     kind: Address { least_port: 0 },
-    default: Default::Is("127.0.0.1:7702"),
+    default: Default::Loopback(ports::HTTP),
     variable_too: None,
     help: "Where the console, /metrics, /healthz, /startedz and /readyz are served. Port 0 lets the system choose.",
 };
@@ -138,7 +141,7 @@ pub(crate) static KAFKA: Setting<Address> = Setting {
     name: "kafka",
     placeholder: "HOST:PORT",
     kind: Address { least_port: 0 },
-    default: Default::Is("127.0.0.1:9092"),
+    default: Default::Loopback(ports::KAFKA),
     variable_too: None,
     help: "Where Kafka's clients and tools connect. Port 0 lets the system choose.",
 };
@@ -249,7 +252,7 @@ pub(crate) static ELECTION_TIMEOUT: Setting<Interval> = Setting {
         least: Duration::from_millis(50),
         most: Duration::from_secs(60),
     },
-    default: Default::Is("600ms"),
+    default: Default::Time(ReplicationSettings::ELECTION_TIMEOUT_DEFAULT),
     variable_too: None,
     help: "A replica without contact to its leader for this long, and up to a third longer, starts an election: at \
            least four times heartbeat_interval. The same for all brokers. Both are twice as long for \
@@ -264,7 +267,7 @@ pub(crate) static HEARTBEAT_INTERVAL: Setting<Interval> = Setting {
         least: Duration::from_millis(10),
         most: Duration::from_secs(20),
     },
-    default: Default::Is("100ms"),
+    default: Default::Time(ReplicationSettings::HEARTBEAT_INTERVAL_DEFAULT),
     variable_too: None,
     help: "How often a leader sends heartbeats to its followers.",
 };
@@ -276,7 +279,7 @@ pub(crate) static HIBERNATE_AFTER: Setting<Interval> = Setting {
         least: Duration::from_millis(10),
         most: Duration::from_secs(366 * 24 * 3600),
     },
-    default: Default::Is("5s"),
+    default: Default::Time(ReplicationSettings::HIBERNATE_AFTER_DEFAULT),
     variable_too: None,
     help: "A partition that is not written to for this long, and up to twice as long, hibernates: it sends no heartbeats \
            of its own and frees most of its memory. It can be read meanwhile; the next write wakes it.",
@@ -289,7 +292,7 @@ pub(crate) static CATCH_UP_BYTES_PER_SECOND: Setting<Bytes> = Setting {
         least: 1 << 20,
         most: 64 << 30,
     },
-    default: Default::Is("128MiB"),
+    default: Default::Size(ReplicationSettings::CATCH_UP_RATE_DEFAULT),
     variable_too: None,
     help: "The total rate at which this broker sends data to replicas that are far behind.",
 };
@@ -298,7 +301,7 @@ pub(crate) static AUTO_CREATE_TOPICS: Setting<Switch> = Setting {
     name: "auto_create_topics",
     placeholder: SWITCH,
     kind: Switch,
-    default: Default::Is("true"),
+    default: Default::Flag(BrokerSettings::AUTO_CREATE_TOPICS_DEFAULT),
     variable_too: None,
     help: "Whether producing to a topic that does not exist creates it.",
 };
@@ -310,7 +313,7 @@ pub(crate) static DEFAULT_PARTITIONS: Setting<Count> = Setting {
         least: *BrokerSettings::PARTITIONS.start() as u64,
         most: *BrokerSettings::PARTITIONS.end() as u64,
     },
-    default: Default::Is("1"),
+    default: Default::Number(BrokerSettings::PARTITIONS_DEFAULT as u64),
     variable_too: None,
     help: "The number of partitions of a topic that is created without one.",
 };
@@ -319,7 +322,7 @@ pub(crate) static RETENTION_CHECK_INTERVAL: Setting<Interval> = Setting {
     name: "retention_check_interval",
     placeholder: "DURATION",
     kind: Interval::within(BrokerSettings::INTERVAL),
-    default: Default::Is("30s"),
+    default: Default::Time(BrokerSettings::RETENTION_INTERVAL_DEFAULT),
     variable_too: None,
     help: "How often segments are rolled by age and expired ones deleted.",
 };
@@ -328,7 +331,7 @@ pub(crate) static PRODUCER_EXPIRY: Setting<Interval> = Setting {
     name: "producer_expiry",
     placeholder: "DURATION",
     kind: Interval::within(BrokerSettings::PRODUCER_EXPIRY),
-    default: Default::Is("1d"),
+    default: Default::Time(BrokerSettings::PRODUCER_EXPIRY_DEFAULT),
     variable_too: None,
     help: "The minimum time for which an idle idempotent producer's state is kept; it expires with whole segments. A \
            partition keeps 10,000 producers; beyond that, the longest idle ones expire sooner.",
@@ -338,7 +341,7 @@ pub(crate) static OFFSETS_RETENTION: Setting<Interval> = Setting {
     name: "offsets_retention",
     placeholder: "DURATION",
     kind: Interval::within(BrokerSettings::OFFSETS_RETENTION),
-    default: Default::Is("7d"),
+    default: Default::Time(BrokerSettings::OFFSETS_RETENTION_DEFAULT),
     variable_too: None,
     help: "How long an unused consumer group and its committed offsets are kept. Also applies to offsets of topics \
            that its members no longer subscribe to.",
@@ -351,7 +354,7 @@ pub(crate) static AMQP_CONSUMER_TIMEOUT: Setting<Interval> = Setting {
         least: Duration::from_secs(1),
         most: Duration::from_secs(366 * 24 * 3600),
     },
-    default: Default::Is("30min"),
+    default: Default::Time(AmqpListenerSettings::CONSUMER_TIMEOUT_DEFAULT),
     variable_too: None,
     help: "How long an AMQP client may leave a delivery unacknowledged. Then its consumer is cancelled, and its messages \
            return to the queue. The queue argument x-consumer-timeout overrides this.",
@@ -361,7 +364,7 @@ pub(crate) static SCRUB_INTERVAL: Setting<Interval> = Setting {
     name: "scrub_interval",
     placeholder: "DURATION",
     kind: Interval::within(BrokerSettings::INTERVAL),
-    default: Default::Is("1d"),
+    default: Default::Time(BrokerSettings::SCRUB_INTERVAL_DEFAULT),
     variable_too: None,
     help: "How often each sealed segment file is read and checked.",
 };
@@ -370,7 +373,7 @@ pub(crate) static SCRUB_BYTES_PER_SECOND: Setting<Bytes> = Setting {
     name: "scrub_bytes_per_second",
     placeholder: "BYTES",
     kind: Bytes::within(BrokerSettings::SCRUB_RATE),
-    default: Default::Is("32MiB"),
+    default: Default::Size(BrokerSettings::SCRUB_RATE_DEFAULT),
     variable_too: None,
     help: "How fast segment files are checked.",
 };

@@ -16,9 +16,6 @@ use crate::parts::text::{time, with_code};
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
 use crate::visit::{Visit, on_any_topic, on_cluster, on_group};
 
-/// Where `strand` connects without `--server`.
-const DEFAULT_SERVER: &str = "127.0.0.1:7700";
-
 pub(crate) async fn show(visit: &Visit) -> PageResult {
     let span = chosen_span(visit)?;
     let any_group = v1::AccessQuery {
@@ -177,7 +174,7 @@ async fn first_steps(visit: &Visit) -> Markup {
     if let Some(server) = identity
         .grpc_addresses
         .first()
-        .filter(|server| *server != DEFAULT_SERVER)
+        .filter(|server| *server != model::ports::GRPC_ON_LOOPBACK)
     {
         arguments.extend(["--server", server.as_str()]);
     }

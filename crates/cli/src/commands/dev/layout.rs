@@ -5,11 +5,13 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
+use model::ports::{AMQP, GRPC, HTTP, KAFKA, PEER};
+
 use super::failed;
 use crate::failure::CliError;
 
 /// The default ports of `strand broker`: gRPC, peers, HTTP, Kafka, AMQP.
-const DEFAULT_PORTS: [u16; 5] = [7700, 7701, 7702, 9092, 5672];
+const DEFAULT_PORTS: [u16; 5] = [GRPC, PEER, HTTP, KAFKA, AMQP];
 
 /// Port offset between consecutive brokers.
 const STEP: u16 = 10;

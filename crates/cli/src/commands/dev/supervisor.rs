@@ -182,7 +182,7 @@ impl Supervisor {
             .map(|place| place.grpc.to_string())
             .collect();
         let server = match servers.as_slice() {
-            [only] if only == "127.0.0.1:7700" => String::new(),
+            [only] if only == model::ports::GRPC_ON_LOOPBACK => String::new(),
             servers => format!(" --server {}", servers.join(",")),
         };
         write_line("try, in another terminal:")?;

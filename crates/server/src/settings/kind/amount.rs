@@ -85,15 +85,11 @@ impl Kind for Bytes {
     }
 
     fn toml(&self, value: &u64) -> String {
-        quoted(&in_units(*value, BYTE_UNITS))
+        quoted(&size_text(*value))
     }
 
     fn bounds(&self) -> String {
-        between(
-            "a size",
-            in_units(self.least, BYTE_UNITS),
-            in_units(self.most, BYTE_UNITS),
-        )
+        between("a size", size_text(self.least), size_text(self.most))
     }
 }
 
@@ -116,11 +112,15 @@ impl Kind for Interval {
     }
 
     fn toml(&self, value: &Duration) -> String {
-        quoted(&shown(*value))
+        quoted(&duration_text(*value))
     }
 
     fn bounds(&self) -> String {
-        between("a duration", shown(self.least), shown(self.most))
+        between(
+            "a duration",
+            duration_text(self.least),
+            duration_text(self.most),
+        )
     }
 }
 
@@ -140,7 +140,11 @@ fn between(what: &str, least: impl Display, most: impl Display) -> String {
     format!("{what} from {least} to {most}")
 }
 
-fn shown(duration: Duration) -> String {
+pub(crate) fn size_text(bytes: u64) -> String {
+    in_units(bytes, BYTE_UNITS)
+}
+
+pub(crate) fn duration_text(duration: Duration) -> String {
     let millis = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     in_units(millis, MILLISECOND_UNITS)
 }

@@ -1,11 +1,13 @@
 //! The settings that bound memory, connections, threads and files.
 
 use broker::BrokerSettings;
-use model::limits::BATCH_BYTES_LIMIT;
+use model::limits::{BATCH_BYTES_LIMIT, GRPC_MESSAGE_BYTES_DEFAULT};
+use replication::ReplicationSettings;
+use segment_log::LogDirectorySettings;
 
-use crate::settings::by_machine;
 use crate::settings::kind::{Bytes, Count, Interval};
 use crate::settings::setting::{Default, Setting};
+use crate::settings::{REQUEST_BYTES_DEFAULT, by_machine};
 
 pub(crate) static MESSAGE_BYTES_MAX: Setting<Bytes> = Setting {
     name: "message_bytes_max",
@@ -14,7 +16,7 @@ pub(crate) static MESSAGE_BYTES_MAX: Setting<Bytes> = Setting {
         least: 64 << 10,
         most: 2 * BATCH_BYTES_LIMIT,
     },
-    default: Default::Is("16MiB"),
+    default: Default::Size(GRPC_MESSAGE_BYTES_DEFAULT),
     variable_too: None,
     help: "The largest gRPC message that a client may send. How large a batch may be is a topic's config, \
            max.message.bytes.",
@@ -42,10 +44,7 @@ pub(crate) static REQUEST_BYTES_MAX: Setting<Bytes> = Setting {
         least: 1 << 20,
         most: 1 << 40,
     },
-    default: Default::Computed {
-        shown: "512MiB; in proportion with less than 2 GiB of memory",
-        text: by_machine::budget::<512>,
-    },
+    default: Default::Budget(REQUEST_BYTES_DEFAULT),
     variable_too: None,
     help: "The memory for incoming requests over all connections of a port; further requests wait. Half of it is for \
            messages, and must hold two; half for gRPC flow-control windows, for Kafka requests in \
@@ -56,10 +55,7 @@ pub(crate) static PRODUCE_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
     name: "produce_bytes_in_flight_max",
     placeholder: "BYTES",
     kind: Bytes::within(BrokerSettings::PRODUCE_BYTES),
-    default: Default::Computed {
-        shown: "256MiB; in proportion with less than 2 GiB of memory",
-        text: by_machine::budget::<256>,
-    },
+    default: Default::Budget(BrokerSettings::BYTES_IN_FLIGHT_DEFAULT),
     variable_too: None,
     help: "How much memory the batches of all producers together may hold; more wait.",
 };
@@ -68,7 +64,7 @@ pub(crate) static FETCH_BYTES_MAX: Setting<Bytes> = Setting {
     name: "fetch_bytes_max",
     placeholder: "BYTES",
     kind: Bytes::within(BrokerSettings::FETCH_BYTES),
-    default: Default::Is("50MiB"),
+    default: Default::Size(BrokerSettings::FETCH_BYTES_DEFAULT),
     variable_too: None,
     help: "The largest fetch response; the first batch may exceed it.",
 };
@@ -77,10 +73,7 @@ pub(crate) static FETCH_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
     name: "fetch_bytes_in_flight_max",
     placeholder: "BYTES",
     kind: Bytes::within(BrokerSettings::PRODUCE_BYTES),
-    default: Default::Computed {
-        shown: "256MiB; in proportion with less than 2 GiB of memory",
-        text: by_machine::budget::<256>,
-    },
+    default: Default::Budget(BrokerSettings::BYTES_IN_FLIGHT_DEFAULT),
     variable_too: None,
     help: "The total size of fetch responses being sent; further fetches wait.",
 };
@@ -89,7 +82,7 @@ pub(crate) static FETCH_WAIT_MAX: Setting<Interval> = Setting {
     name: "fetch_wait_max",
     placeholder: "DURATION",
     kind: Interval::within(BrokerSettings::FETCH_WAIT),
-    default: Default::Is("5m"),
+    default: Default::Time(BrokerSettings::FETCH_WAIT_DEFAULT),
     variable_too: None,
     help: "How long a fetch may wait for records.",
 };
@@ -101,7 +94,7 @@ pub(crate) static UNCOMMITTED_BYTES_MAX: Setting<Bytes> = Setting {
         least: 1 << 20,
         most: 1 << 40,
     },
-    default: Default::Is("64MiB"),
+    default: Default::Size(ReplicationSettings::UNCOMMITTED_BYTES_DEFAULT),
     variable_too: None,
     help: "How much one partition may hold that is not committed yet: a produce beyond it waits.",
 };
@@ -181,7 +174,7 @@ pub(crate) static SYNC_THREADS: Setting<Count> = Setting {
         least: 1,
         most: 256,
     },
-    default: Default::Is("8"),
+    default: Default::Number(LogDirectorySettings::SYNC_THREADS_DEFAULT as u64),
     variable_too: None,
     help: "How many threads write and sync files: this many partitions can sync at the same time.",
 };
@@ -193,7 +186,7 @@ pub(crate) static OPEN_SEGMENTS_MAX: Setting<Count> = Setting {
         least: 16,
         most: 1_000_000,
     },
-    default: Default::Is("1024"),
+    default: Default::Number(LogDirectorySettings::OPEN_SEGMENTS_DEFAULT as u64),
     variable_too: None,
     help: "How many sealed segment files are kept open; each costs a file handle and a map. At most a quarter of the limit of open files.",
 };
