@@ -105,7 +105,7 @@ pub(crate) static ID: Setting<BrokerNumber> = Setting {
     kind: BrokerNumber,
     default: Default::Is("0"),
     variable_too: None,
-    help: "This broker's number in its cluster: it stays with the data directory. `hostname` takes the number \
+    help: "This broker's number in its cluster, from 0: it stays with the data directory. `hostname` takes the number \
            after the last `-` of the host name, as a StatefulSet assigns it.",
 };
 
@@ -152,7 +152,8 @@ pub(crate) static AMQP: Setting<AddressOrOff> = Setting {
     kind: AddressOrOff(Address { least_port: 0 }),
     default: Default::Unset("127.0.0.1:5672, or no AMQP port if that one is taken"),
     variable_too: None,
-    help: "Where AMQP 0-9-1 clients connect, such as those of RabbitMQ. Port 0 lets the system choose; `off` opens no port.",
+    help: "Where AMQP 0-9-1 clients connect, such as those of RabbitMQ, with or without TLS. Port 0 lets the system \
+           choose; `off` opens no port.",
 };
 
 pub(crate) static ADVERTISE_GRPC: Setting<Template> = Setting {
@@ -294,7 +295,8 @@ pub(crate) static CATCH_UP_BYTES_PER_SECOND: Setting<Bytes> = Setting {
     },
     default: Default::Size(ReplicationSettings::CATCH_UP_RATE_DEFAULT),
     variable_too: None,
-    help: "The total rate at which this broker sends data to replicas that are far behind.",
+    help: "The total rate at which this broker sends data to replicas that are far behind. Moves also obey Kafka's \
+           replication throttles.",
 };
 
 pub(crate) static AUTO_CREATE_TOPICS: Setting<Switch> = Setting {

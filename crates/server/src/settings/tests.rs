@@ -1,5 +1,6 @@
 //! Tests of precedence, bounds, errors and the `--print-config` round trip.
 
+mod page;
 mod security;
 
 use std::collections::BTreeMap;
