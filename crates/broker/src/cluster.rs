@@ -17,6 +17,6 @@ pub(crate) use describe::expected_in_sync;
 pub use describe::{BrokerOverview, ClusterOverview};
 pub use faults::FaultyPartition;
 pub use moves::{LeadershipMove, ReplicaMove, ReplicaMoveState};
-pub use nodes::{ClusterMember, KafkaNode};
+pub use nodes::{ClusterMember, KafkaNode, NewestFormats};
 pub use previews::DrainPreview;
 pub use topic_health::{TopicHealth, TopicOutline};

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use metadata::format::FORMAT_VERSION;
 use model::{BrokerId, GroupId, ReplicaId, Term, TopicId};
+use replication::PEER_FORMAT;
 
 /// What gossip says about other brokers. It may be stale; only a group's leader is authoritative.
 pub trait ClusterGossip: Send + Sync + 'static {
@@ -16,6 +17,11 @@ pub trait ClusterGossip: Send + Sync + 'static {
     /// The newest version of the metadata's format that another broker reads; `None` where it is not connected.
     fn metadata_format(&self, broker: BrokerId) -> Option<u8> {
         self.is_reachable(broker).then_some(FORMAT_VERSION)
+    }
+
+    /// The newest peer format that another broker reads; `None` where it is not connected.
+    fn peer_format(&self, broker: BrokerId) -> Option<u32> {
+        self.is_reachable(broker).then_some(PEER_FORMAT)
     }
 
     /// Whether a broker ran the first release at the last contact, connected or not.

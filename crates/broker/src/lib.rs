@@ -70,8 +70,8 @@ pub use arrival::{MessageReservation, RequestMemory, RequestMemoryPool};
 pub use broker::Broker;
 pub use cluster::{
     BrokerOverview, ClusterMember, ClusterOverview, DrainPreview, FaultyPartition, KafkaNode,
-    LeadershipMove, ReassignmentRequest, RebalanceSummary, ReplicaMove, ReplicaMoveState,
-    TopicHealth, TopicOutline,
+    LeadershipMove, NewestFormats, ReassignmentRequest, RebalanceSummary, ReplicaMove,
+    ReplicaMoveState, TopicHealth, TopicOutline,
 };
 pub use cluster_gossip::{BrokerAddress, BrokerLoad, ClusterGossip, LeaderView, NoGossip};
 pub use coordinators::CoordinatedGroups;

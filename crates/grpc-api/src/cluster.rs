@@ -1,6 +1,7 @@
 //! The `Cluster` service: cluster description, leadership transfers and replica moves.
 
 pub(crate) mod movements;
+mod versions;
 
 use std::sync::Arc;
 
@@ -30,6 +31,7 @@ pub(crate) struct ClusterService {
 
 struct ClusterRpcMeters {
     describe: Meter,
+    versions: Meter,
     brokers: Meter,
     partitions: Meter,
     transfer_leadership: Meter,
@@ -51,6 +53,7 @@ impl ClusterService {
             version: settings.version.clone(),
             meters: ClusterRpcMeters {
                 describe: Meter::of("DescribeCluster"),
+                versions: Meter::of("DescribeVersions"),
                 brokers: Meter::of("ListBrokers"),
                 partitions: Meter::of("DescribePartitions"),
                 transfer_leadership: Meter::of("TransferLeadership"),
@@ -133,6 +136,17 @@ impl Cluster for ClusterService {
         let answer = async { Ok(self.describe()) };
         self.meters
             .describe
+            .call_refreshed(&self.broker, answer)
+            .await
+    }
+
+    async fn describe_versions(
+        &self,
+        _request: Request<v1::DescribeVersionsRequest>,
+    ) -> Result<Response<v1::DescribeVersionsResponse>, Status> {
+        let answer = async { Ok(self.versions().await) };
+        self.meters
+            .versions
             .call_refreshed(&self.broker, answer)
             .await
     }

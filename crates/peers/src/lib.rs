@@ -48,7 +48,7 @@ mod wire;
 pub use address_book::{AddressBook, RegisteredBroker};
 pub use call_error::PeerCallError;
 pub use forming::{FormError, JoinCodec, announce, form};
-pub use hello::{Hello, PeerPolicy};
+pub use hello::{Hello, PEER_FORMAT, PeerPolicy};
 pub use inboxes::Inboxes;
 pub use leader_table::{GossipedLoad, GroupLeadership, LeaderTable, ReportedLeadership};
 pub use membership::{ClusterMembership, MembershipStatus, Promise, PromiseStore};

@@ -46,6 +46,7 @@ pub use error::{
 pub use group_handle::GroupHandle;
 pub use log_group::{Admission, LogGroup, PendingCommand};
 pub use members::{Follower, GroupStart, Members, Reconfigured};
+pub use peers::PEER_FORMAT;
 pub use recovery::repair::OtherReplicas;
 pub use replication::Replication;
 pub use service::{

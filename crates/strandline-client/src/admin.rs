@@ -15,6 +15,7 @@ mod summaries;
 mod topic_summaries;
 mod topics;
 mod users;
+mod versions;
 mod vhosts;
 
 pub use access::{AccessReport, AccessVerdict, ClosedChanged, RulesChanged, SecurityStatus};
@@ -49,6 +50,7 @@ pub use summaries::{SummaryCoverage, SummaryList, SummaryRates};
 pub use topic_summaries::{TopicSearch, TopicSearchOrder, TopicSearchState, TopicUsage};
 pub use topics::{AcceptedLoss, CreatedTopic, LogStart, NewTopic, TopicChange};
 pub use users::{TokenDescription, UserDescription, UserUpdate};
+pub use versions::{BrokerVersion, ClusterVersions};
 pub use vhosts::{ConnectionDescription, PolicyDescription};
 
 use crate::client::Client;

@@ -46,18 +46,18 @@ mod wire;
 
 pub use admin::{
     AcceptedLoss, AccessReport, AccessVerdict, Admin, BindingDescription, BindingDestination,
-    BrokerDescription, BrokerState, BrokerUsage, ClosedChanged, ClusterDescription, ClusterFinding,
-    ClusterFindings, ConfigDescription, ConnectionDescription, ConsumerProgress, CreatedQueue,
-    CreatedTopic, DeadLetterAction, DoubtState, ExchangeDescription, ExchangeMessage,
-    GroupDescription, GroupLagHistory, GroupLagPoint, GroupLagSpan, GroupLagSummary, GroupListing,
-    GroupListings, GroupMember, GroupPartition, GroupSearch, GroupSearchOrder, GroupSearchState,
-    LeaderMove, LogStart, MessageCounts, Move, MoveState, NewQueue, NewTopic, OffsetPosition,
-    OffsetsError, OverflowAction, PartitionDescription, PlannedDecommission, PlannedDrain,
-    PolicyDescription, QueueDescription, QueueOptions, QueuePartitionDescription, QueueStart,
-    Reassigned, Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RouteHop,
-    RoutedMessage, RulesChanged, SecurityStatus, SummaryCoverage, SummaryList, SummaryRates,
-    TokenDescription, TopicChange, TopicDescription, TopicSearch, TopicSearchOrder,
-    TopicSearchState, TopicUsage, UserDescription, UserUpdate,
+    BrokerDescription, BrokerState, BrokerUsage, BrokerVersion, ClosedChanged, ClusterDescription,
+    ClusterFinding, ClusterFindings, ClusterVersions, ConfigDescription, ConnectionDescription,
+    ConsumerProgress, CreatedQueue, CreatedTopic, DeadLetterAction, DoubtState,
+    ExchangeDescription, ExchangeMessage, GroupDescription, GroupLagHistory, GroupLagPoint,
+    GroupLagSpan, GroupLagSummary, GroupListing, GroupListings, GroupMember, GroupPartition,
+    GroupSearch, GroupSearchOrder, GroupSearchState, LeaderMove, LogStart, MessageCounts, Move,
+    MoveState, NewQueue, NewTopic, OffsetPosition, OffsetsError, OverflowAction,
+    PartitionDescription, PlannedDecommission, PlannedDrain, PolicyDescription, QueueDescription,
+    QueueOptions, QueuePartitionDescription, QueueStart, Reassigned, Reassignment, Rebalance,
+    ReplicaDoubt, ResetOffset, ResetTo, RouteHop, RoutedMessage, RulesChanged, SecurityStatus,
+    SummaryCoverage, SummaryList, SummaryRates, TokenDescription, TopicChange, TopicDescription,
+    TopicSearch, TopicSearchOrder, TopicSearchState, TopicUsage, UserDescription, UserUpdate,
 };
 pub use admin_socket::admin_socket_path;
 pub use amqp::{AmqpEnvelope, AmqpProperties, AmqpTable, AmqpValue};

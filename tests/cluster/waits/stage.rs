@@ -145,6 +145,13 @@ impl Cluster for Service {
         })
     }
 
+    async fn describe_versions(
+        &self,
+        _request: Request<v1::DescribeVersionsRequest>,
+    ) -> Result<Response<v1::DescribeVersionsResponse>, Status> {
+        self.say(|_| v1::DescribeVersionsResponse::default())
+    }
+
     async fn list_brokers(
         &self,
         _request: Request<v1::ListBrokersRequest>,

@@ -1,7 +1,9 @@
 //! Lists of the brokers, which cost nothing per partition.
 
+use metadata::format::FORMAT_VERSION;
 use metadata::{BrokerAdminState, ClusterState};
 use model::{BrokerId, ClusterId, TopicId, TopicName};
+use replication::PEER_FORMAT;
 
 use crate::Broker;
 use crate::listeners::published;
@@ -27,7 +29,29 @@ pub struct ClusterMember {
     pub is_reachable: bool,
 }
 
+/// The newest formats that a broker reads.
+#[allow(missing_docs)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NewestFormats {
+    pub metadata: u8,
+    pub peer: u32,
+}
+
 impl Broker {
+    /// The formats that a broker named in its handshake; `None` while it is not connected.
+    pub fn formats_of(&self, broker: BrokerId) -> Option<NewestFormats> {
+        if broker == self.settings.identity.broker {
+            return Some(NewestFormats {
+                metadata: FORMAT_VERSION,
+                peer: PEER_FORMAT,
+            });
+        }
+        Some(NewestFormats {
+            metadata: self.gossip.metadata_format(broker)?,
+            peer: self.gossip.peer_format(broker)?,
+        })
+    }
+
     /// The brokers that are not decommissioned, by id.
     pub fn cluster_members(&self) -> Vec<ClusterMember> {
         let here = self.settings.identity.broker;

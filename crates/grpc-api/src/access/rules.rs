@@ -95,6 +95,7 @@ const TOPIC: &[GrpcMethodRule] = &[
 
 const CLUSTER: &[GrpcMethodRule] = &[
     rule("DescribeCluster", Admitted),
+    rule("DescribeVersions", Admitted),
     rule("ListBrokers", Admitted),
     rule("DescribePartitions", PerResource),
     rule("ListMoves", Cluster(Describe)),

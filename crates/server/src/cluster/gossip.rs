@@ -81,6 +81,12 @@ impl ClusterGossip for PeerGossip {
         Some(metadata_format(&peer.hello))
     }
 
+    fn peer_format(&self, broker: BrokerId) -> Option<u32> {
+        let mut peers = self.network.peers().into_iter();
+        let peer = peers.find(|peer| peer.connected && peer.hello.broker == broker)?;
+        Some(peer.hello.peer_format)
+    }
+
     fn was_of_first_release(&self, broker: BrokerId) -> bool {
         let hello = self.network.hello_of(broker);
         hello.is_some_and(|hello| {

@@ -242,6 +242,7 @@ fn topics() -> Vec<Call> {
 fn cluster() -> Vec<Call> {
     unary! { ClusterClient, name:
         describe_cluster [] DescribeClusterRequest {};
+        describe_versions [] DescribeVersionsRequest {};
         list_brokers [] ListBrokersRequest {};
         describe_partitions [Describe Topic] DescribePartitionsRequest { topics: vec![name.into()] };
         list_moves [Describe Cluster] ListMovesRequest {};

@@ -70,6 +70,7 @@ async fn reads(member: &Member) -> Vec<(&'static str, Result<(), Status>)> {
         "GetTopic": topics.get_topic(get),
         "ListTopics": topics.list_topics(v1::ListTopicsRequest::default()),
         "DescribeCluster": cluster.describe_cluster(v1::DescribeClusterRequest {}),
+        "DescribeVersions": cluster.describe_versions(v1::DescribeVersionsRequest {}),
         "ListBrokers": cluster.list_brokers(v1::ListBrokersRequest {}),
         "DescribePartitions": cluster.describe_partitions(partitions),
         "ListMoves": cluster.list_moves(v1::ListMovesRequest { broker: None }),
