@@ -45,6 +45,7 @@ Exit codes:
 /// A distributed commit log: the broker and its tools.
 #[derive(Debug, Parser)]
 #[command(name = "strand", version, after_help = AFTER_HELP, propagate_version = true)]
+#[command(long_version = server::version_and_formats())]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) global: GlobalArgs,

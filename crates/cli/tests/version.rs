@@ -6,15 +6,22 @@
 use std::process::Command;
 
 #[test]
-fn strand_prints_its_version() {
+fn strand_prints_its_version_and_then_its_formats() {
     let ran = Command::new(env!("CARGO_BIN_EXE_strand"))
         .arg("--version")
         .output()
         .expect("strand runs");
     assert!(ran.status.success(), "{ran:?}");
     let version = String::from_utf8_lossy(&ran.stdout);
+    let expected = [
+        concat!("strand ", env!("CARGO_PKG_VERSION")),
+        "reads metadata formats up to 10",
+        "reads peer formats up to 3",
+        "reads data directory formats up to 3",
+    ];
+    let lines: Vec<_> = version.lines().collect();
     assert_eq!(
-        version.trim(),
-        concat!("strand ", env!("CARGO_PKG_VERSION"))
+        lines, expected,
+        "a new format belongs in deploy/UPGRADES.md too"
     );
 }

@@ -25,7 +25,7 @@ use segment_log::disk::{Disk, RealDisk, read_small_file, remove_file_durably};
 
 pub(crate) use closed::{CLOSED_FILE, ClosedFile};
 pub use error::DirectoryError;
-pub(crate) use identity::ClusterBinding;
+pub(crate) use identity::{ClusterBinding, FORMAT as DIRECTORY_FORMAT};
 use identity::{Epoch, Identity, IdentityDecodeError};
 use lock::DirectoryLock;
 pub(crate) use stored::StoredIdentity;

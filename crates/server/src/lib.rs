@@ -31,6 +31,7 @@ mod settings;
 mod signals;
 mod storage;
 mod tracked_stream;
+mod version;
 mod wiring;
 
 pub use admin_socket::AdminSocketError;
@@ -47,3 +48,4 @@ pub use settings::{
     JwtProvider, ListenAddress, LogFormat, ServerSecurity, SettingSource, Settings, SettingsError,
     default_admin_socket,
 };
+pub use version::version_and_formats;

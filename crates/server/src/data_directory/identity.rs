@@ -25,7 +25,7 @@ use std::str::{FromStr, Lines};
 use model::{ClusterId, DiskEpoch, DiskId, ReplicaId, Timestamp};
 
 /// The newest supported format.
-pub(super) const FORMAT: u64 = 3;
+pub(crate) const FORMAT: u64 = 3;
 
 /// The format of releases that only ran standalone.
 const FORMAT_STANDALONE: u64 = 1;

@@ -9,6 +9,16 @@ use crate::output::{write_json, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
+pub(super) const BROKER_HEADINGS: [&str; 7] = [
+    "BROKER",
+    "ADDRESS",
+    "RACK",
+    "STATE",
+    "LEADERS",
+    "REPLICAS",
+    "DISK BYTES",
+];
+
 /// List the brokers
 #[derive(Debug, Args)]
 pub(crate) struct BrokersArgs {}
@@ -20,7 +30,7 @@ pub(crate) async fn run(_args: BrokersArgs, session: &CliSession) -> Result<(), 
             .iter()
             .try_for_each(|broker| write_json(&BrokerJson::of(broker)));
     }
-    write_brokers(&brokers)
+    write_table(BROKER_HEADINGS, brokers.iter().map(broker_cells))
 }
 
 /// A broker as JSON. The names are part of the command line's contract.
@@ -49,27 +59,16 @@ impl<'a> BrokerJson<'a> {
     }
 }
 
-pub(super) fn write_brokers(brokers: &[BrokerDescription]) -> Result<(), CliError> {
-    let headings = [
-        "BROKER",
-        "ADDRESS",
-        "RACK",
-        "STATE",
-        "LEADERS",
-        "REPLICAS",
-        "DISK BYTES",
-    ];
-    let rows = brokers.iter().map(|broker| {
-        let disk_bytes = broker.disk_bytes;
-        [
-            broker.id.to_string(),
-            broker.grpc_address.clone(),
-            broker.rack.clone(),
-            broker.state.as_str().to_owned(),
-            broker.leaders.to_string(),
-            broker.replicas.to_string(),
-            disk_bytes.map_or_else(|| "-".to_owned(), |bytes| bytes.to_string()),
-        ]
-    });
-    write_table(headings, rows)
+/// A broker's row, under [`BROKER_HEADINGS`].
+pub(super) fn broker_cells(broker: &BrokerDescription) -> [String; 7] {
+    let disk_bytes = broker.disk_bytes;
+    [
+        broker.id.to_string(),
+        broker.grpc_address.clone(),
+        broker.rack.clone(),
+        broker.state.as_str().to_owned(),
+        broker.leaders.to_string(),
+        broker.replicas.to_string(),
+        disk_bytes.map_or_else(|| "-".to_owned(), |bytes| bytes.to_string()),
+    ]
 }

@@ -20,8 +20,9 @@ const FINDINGS_MAX: usize = 5;
 
 pub(crate) async fn show(visit: &Visit) -> PageResult {
     let mut monitor = visit.api.monitor();
-    let (cluster, findings, moving, [may_alter]) = tokio::join!(
+    let (cluster, versions, findings, moving, [may_alter]) = tokio::join!(
         monitor.get_cluster_summary(v1::GetClusterSummaryRequest::default()),
+        broker_versions(visit),
         broker_findings(visit),
         moves::current(visit, None),
         visit.may([on_cluster(Operation::Alter)]),
@@ -46,7 +47,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     let (shown, foot) = page_of(visit, &brokers)?;
     let rows = html! {
         @for broker in shown {
-            (row(broker, figures, is_small(&brokers), may_alter, visit.now))
+            (row(broker, figures, &versions, is_small(&brokers), may_alter, visit.now))
         }
     };
     let heading = PageHeading {
@@ -72,6 +73,17 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     };
     let page = ConsolePage::new(ConsoleArea::Brokers, "Brokers", content);
     Ok(page.sampled(coverage).refreshing().into())
+}
+
+/// Empty if the call fails: the rows then show the versions as unknown.
+async fn broker_versions(visit: &Visit) -> Vec<v1::BrokerVersionInfo> {
+    let mut cluster = visit.api.cluster();
+    let found = cluster
+        .describe_versions(v1::DescribeVersionsRequest {})
+        .await;
+    found
+        .map(|found| found.into_inner().brokers)
+        .unwrap_or_default()
 }
 
 async fn broker_findings(visit: &Visit) -> Markup {
@@ -121,6 +133,7 @@ fn columns() -> Markup {
 fn row(
     broker: &v1::BrokerInfo,
     figures: &[v1::BrokerSummary],
+    versions: &[v1::BrokerVersionInfo],
     is_small: bool,
     may_alter: bool,
     now: i64,
@@ -129,6 +142,8 @@ fn row(
     let figures = figures
         .iter()
         .find(|one| one.info.as_ref().is_some_and(|info| info.id == id));
+    let version = versions.iter().find(|one| one.id == id);
+    let version = version.and_then(|one| one.version.as_deref());
     let (disk, rates) = figures.map_or((None, None), |one| (one.disk, one.rates));
     html! {
         tr id={ "broker-" (id) } data-row {
@@ -138,6 +153,7 @@ fn row(
                     (name(&broker.grpc_address))
                     @if !broker.rack.is_empty() { ", rack " (name(&broker.rack)) }
                 }
+                span.note.later { "version " (name(version.unwrap_or("unknown"))) }
                 @if may_alter { div.narrow { (actions(broker)) } }
             }
             td { (broker_state(broker)) div.narrow { (disk_bar(disk.as_ref())) } }
