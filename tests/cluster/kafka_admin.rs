@@ -9,9 +9,9 @@ use kafka_wire::messages::incremental_alter_configs::{
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource, IncrementalAlterableConfig,
 };
 use strandline_tests::harness::kafka::{ask, metadata};
-use strandline_tests::harness::{Cluster, eventually, skip};
+use strandline_tests::harness::{Cluster, eventually};
 
-use crate::released::released;
+use crate::released::{FIRST_RELEASE, LAST_RELEASE};
 
 const BROKER: i8 = 4;
 const THROTTLE: &str = "leader.replication.throttled.rate";
@@ -136,9 +136,8 @@ fn a_throttle_holds_a_move_back_and_no_write() {
 #[test]
 fn a_new_form_is_used_only_once_every_broker_reads_it_and_then_older_ones_are_refused() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let released = match released(&home, "strand") {
-        Ok(released) => released,
-        Err(lacking) => return skip("a new form beside the last release", &lacking),
+    let Some(released) = FIRST_RELEASE.binary(&home, "a new form beside an older broker") else {
+        return;
     };
     let mut cluster = Cluster::plan(3, &[]);
     cluster.run_as(2, Some(&released));
@@ -165,6 +164,7 @@ fn a_new_form_is_used_only_once_every_broker_reads_it_and_then_older_ones_are_re
     eventually("it is set", || {
         throttle(&cluster, 0, Some("5")).is_none().then_some(())
     });
+    FIRST_RELEASE.await_shown(&cluster, &[], 7);
 
     cluster.terminate(2);
     cluster.run_as(2, Some(&released));
@@ -179,4 +179,23 @@ fn a_new_form_is_used_only_once_every_broker_reads_it_and_then_older_ones_are_re
     cluster.run_as(2, None);
     cluster.restart(2);
     assert_eq!(config(&cluster, 2, THROTTLE).as_deref(), Some("5"));
+}
+
+#[test]
+fn a_form_that_the_last_release_reads_is_used_beside_it() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let Some(released) = LAST_RELEASE.binary(&home, "a throttle beside an older broker") else {
+        return;
+    };
+    let mut cluster = Cluster::plan(3, &[]);
+    cluster.run_as(2, Some(&released));
+    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
+    cluster.await_all_ready();
+    eventually("it is set", || {
+        throttle(&cluster, 0, Some("5")).is_none().then_some(())
+    });
+    LAST_RELEASE.await_shown(&cluster, &[2], 7);
+    eventually("the older broker has it", || {
+        config(&cluster, 2, THROTTLE).filter(|rate| rate == "5")
+    });
 }

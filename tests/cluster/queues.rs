@@ -4,19 +4,18 @@ mod amqp;
 
 use strandline_client::{CallError, QueueOptions, Reason};
 use strandline_tests::harness::{
-    Cluster, QUEUE_LOGS, QueueCalls, TIMEOUT, eventually, numbered, partition_of, skip,
+    Cluster, QUEUE_LOGS, QueueCalls, TIMEOUT, eventually, numbered, partition_of,
 };
 
-use crate::released::released;
+use crate::released::{FIRST_RELEASE, LAST_RELEASE};
 
 const QUEUE: &str = "jobs";
 
 #[test]
 fn queues_are_refused_until_the_last_broker_is_upgraded_and_then_older_brokers_are() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let released = match released(&home, "strand") {
-        Ok(released) => released,
-        Err(lacking) => return skip("queues beside the last release", &lacking),
+    let Some(released) = FIRST_RELEASE.binary(&home, "queues beside an older broker") else {
+        return;
     };
     let mut cluster = Cluster::plan(3, &[]);
     cluster.run_as(2, Some(&released));
@@ -37,6 +36,7 @@ fn queues_are_refused_until_the_last_broker_is_upgraded_and_then_older_brokers_a
     eventually("the first queue", || {
         jobs.create(QueueOptions::default()).ok()
     });
+    FIRST_RELEASE.await_shown(&cluster, &[], 9);
     jobs.send(&numbered(0..10), 0).unwrap();
     let upgraded = QueueCalls::connect(&cluster.grpc(2), QUEUE);
     assert_eq!(upgraded.consume(5), numbered(0..5));
@@ -50,6 +50,34 @@ fn queues_are_refused_until_the_last_broker_is_upgraded_and_then_older_brokers_a
     });
     assert_ne!(cluster.readiness(2).map(|answer| answer.status), Some(200));
     assert_eq!(jobs.consume(5), numbered(5..10));
+}
+
+#[test]
+fn queues_are_enabled_beside_the_last_release_and_keep_their_messages_when_all_go_back_to_it() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let Some(released) = LAST_RELEASE.binary(&home, "queues beside an older broker") else {
+        return;
+    };
+    let mut cluster = Cluster::plan(3, &[]);
+    cluster.run_as(2, Some(&released));
+    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
+    cluster.await_all_ready();
+    LAST_RELEASE.await_shown(&cluster, &[2], 6);
+    let jobs = QueueCalls::connect(&cluster.grpc(0), QUEUE);
+    eventually("the first queue", || {
+        jobs.create(QueueOptions::default()).ok()
+    });
+    LAST_RELEASE.await_shown(&cluster, &[2], 9);
+    jobs.send(&numbered(0..15), 0).unwrap();
+
+    let through = |cluster: &Cluster, id| QueueCalls::connect(&cluster.grpc(id), QUEUE);
+    assert_eq!(through(&cluster, 2).consume(5), numbered(0..5));
+    for (id, messages) in [(0, 5..10), (1, 10..15)] {
+        assert_eq!(cluster.terminate(id).code, Some(0));
+        cluster.run_as(id, Some(&released));
+        cluster.restart(id);
+        assert_eq!(through(&cluster, id).consume(5), numbered(messages));
+    }
 }
 
 #[test]

@@ -1,67 +1,142 @@
-//! The last release's binary and data, from archives next to the checkout.
+//! The binaries and data of earlier releases, from archives next to the checkout.
+
+mod data;
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use strandline_tests::harness::{Broker, Plan, skip};
+use serde_json::{Value, json};
+use strandline_tests::harness::{Cluster, eventually, skip};
 use tempfile::TempDir;
 
-/// Unpacks a file of the release into `home`, or returns what is missing.
-pub(crate) fn released(home: &TempDir, name: &str) -> Result<PathBuf, String> {
-    let packed = format!(
-        "{}/../../shared/released/87c8b2a/{name}.xz",
-        env!("CARGO_MANIFEST_DIR")
-    );
-    if !Path::new(&packed).exists() {
-        return Err(format!("there is no {packed}"));
+const SHARED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared");
+
+/// The version that both releases report.
+const RELEASED_VERSION: &str = "0.1.0";
+
+/// A released build, and the newest formats that it reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Release {
+    commit: &'static str,
+    metadata_format: u32,
+    peer_format: u32,
+}
+
+/// It has no hibernation, security or queues.
+pub(crate) const FIRST_RELEASE: Release = Release {
+    commit: "87c8b2a",
+    metadata_format: 6,
+    peer_format: 0,
+};
+
+pub(crate) const LAST_RELEASE: Release = Release {
+    commit: "2aca2bb5",
+    metadata_format: 10,
+    peer_format: 3,
+};
+
+impl Release {
+    /// Unpacks its `strand` into `home`. Without the archive, reports `test` as skipped.
+    #[track_caller]
+    pub(crate) fn binary(self, home: &TempDir, test: &str) -> Option<PathBuf> {
+        self.unpack(home, "strand", test)
     }
-    let unpacked = home.path().join(name);
-    let file = File::create(&unpacked).expect("the file can be created");
-    let mut unpack = Command::new("xz");
-    let unpack = unpack
-        .args(["--decompress", "--stdout", &packed])
-        .stdout(file);
-    let status = unpack.status().map_err(|error| format!("xz: {error}"))?;
-    assert!(status.success(), "{packed} cannot be unpacked: {status}");
-    fs::set_permissions(&unpacked, Permissions::from_mode(0o755)).expect("it is our file");
-    Ok(unpacked)
+
+    #[track_caller]
+    fn unpack(self, home: &TempDir, name: &str, test: &str) -> Option<PathBuf> {
+        let packed = format!("{SHARED}/released/{}/{name}.xz", self.commit);
+        let test = format!("{test} ({})", self.commit);
+        if !Path::new(&packed).exists() {
+            skip(&test, &format!("there is no {packed}"));
+            return None;
+        }
+        let unpacked = home.path().join(name);
+        let file = File::create(&unpacked).expect("the file can be created");
+        let mut xz = Command::new("xz");
+        xz.args(["--decompress", "--stdout", &packed]).stdout(file);
+        match xz.status() {
+            Ok(status) => assert!(status.success(), "{packed} cannot be unpacked: {status}"),
+            Err(error) => {
+                skip(&test, &format!("xz: {error}"));
+                return None;
+            }
+        }
+        fs::set_permissions(&unpacked, Permissions::from_mode(0o755)).expect("it is our file");
+        Some(unpacked)
+    }
+
+    /// Waits until `strand cluster describe` shows, through each broker, that those in `old` run this release and the
+    /// others the tested version, with `metadata_format` in force.
+    #[track_caller]
+    pub(crate) fn await_shown(self, cluster: &Cluster, old: &[u32], metadata_format: u32) {
+        let unknown = json!({"metadata": null, "peer": null});
+        let of_release = json!({"metadata": self.metadata_format, "peer": self.peer_format});
+        let of_tested = json!({"metadata": 10, "peer": 3});
+        let least = if old.is_empty() {
+            &of_tested
+        } else {
+            &of_release
+        };
+        for asked in cluster.ids() {
+            let broker = |id| match (old.contains(&asked), old.contains(&id)) {
+                (true, _) => json!([(id == asked).then_some(RELEASED_VERSION), unknown]),
+                (false, true) => json!([RELEASED_VERSION, of_release]),
+                (false, false) => json!([env!("CARGO_PKG_VERSION"), of_tested]),
+            };
+            let formats = match old.contains(&asked) {
+                true => unknown.clone(),
+                false => json!({"metadata": metadata_format, "peer": least["peer"]}),
+            };
+            let expected: (Value, Vec<_>) =
+                (formats, cluster.ids().into_iter().map(broker).collect());
+            eventually(&format!("broker {asked} showing {expected:?}"), || {
+                (versions_at(cluster, asked) == expected).then_some(())
+            });
+        }
+    }
+}
+
+/// The formats in force, and each broker's `[version, reads]`, as one broker shows them.
+#[track_caller]
+pub(crate) fn versions_at(cluster: &Cluster, asked: u32) -> (Value, Vec<Value>) {
+    let described = cluster
+        .strand_at(asked, &["cluster", "describe", "--json"])
+        .ok()
+        .json();
+    let brokers = described["brokers"].as_array().unwrap().iter();
+    let brokers = brokers.map(|broker| json!([broker["version"], broker["reads"]]));
+    (described["formats"].clone(), brokers.collect())
 }
 
 #[test]
-fn what_the_last_release_stored_before_it_was_killed_is_all_there() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let archive = match released(&home, "data.tar") {
-        Ok(archive) => archive,
-        Err(lacking) => return skip("data of the last release", &lacking),
-    };
-    let unpacked = Command::new("tar")
-        .arg("-xf")
-        .arg(archive)
-        .current_dir(&home)
-        .status();
-    assert!(unpacked.expect("tar runs").success());
-    let broker = Broker::start_as(Plan {
-        data: Some(home.path().join("data")),
-        ..Plan::default()
+fn a_broker_that_is_down_has_no_version_and_leaves_the_peer_format_unknown() {
+    let mut cluster = Cluster::start(3);
+    LAST_RELEASE.await_shown(&cluster, &[], 6);
+    cluster.kill(2);
+    let up = json!([env!("CARGO_PKG_VERSION"), {"metadata": 10, "peer": 3}]);
+    let down = json!([null, {"metadata": null, "peer": null}]);
+    let expected = (
+        json!({"metadata": 6, "peer": null}),
+        vec![up.clone(), up, down],
+    );
+    eventually("broker 2 without a version", || {
+        (versions_at(&cluster, 0) == expected).then_some(())
     });
-    let read = |topic: &str| {
-        let consume = ["consume", topic, "--from-beginning", "--until-end"];
-        broker.strand(&consume).ok().text().to_string()
-    };
-    for (topic, records) in [("apache-none", 2_000), ("keyed", 5_000), ("compacted", 500)] {
-        assert_eq!(read(topic).lines().count(), records, "{topic}");
+
+    let table = cluster.strand_at(0, &["cluster", "describe"]).ok().text();
+    let lines: Vec<_> = table
+        .lines()
+        .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "))
+        .collect();
+    let up = concat!(env!("CARGO_PKG_VERSION"), " metadata 10, peer 3");
+    for (start, end) in [
+        ("formats ", " metadata 6, peer ?"),
+        ("1 ", up),
+        ("2 ", " ? metadata ?, peer ?"),
+    ] {
+        let is_it = |line: &String| line.starts_with(start) && line.ends_with(end);
+        assert!(lines.iter().any(is_it), "{start}..{end} in {table}");
     }
-    for codec in ["gzip", "snappy", "lz4", "zstd"] {
-        assert_eq!(read(&format!("apache-{codec}")), read("apache-none"));
-    }
-    broker.strand_in(&["produce", "cut"], b"1001\n").ok();
-    assert!(read("cut").lines().eq((401..=1001).map(|n| n.to_string())));
-    let group = broker
-        .strand(&["group", "describe", "readers", "--json"])
-        .ok()
-        .json();
-    let committed = [0, 1].map(|partition| group["partitions"][partition]["committed"].as_u64());
-    assert_eq!(committed, [Some(1281), Some(719)]);
 }

@@ -8,11 +8,11 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use strandline_tests::harness::kafka::{self, ask};
-use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually, skip};
+use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually};
 
 use crate::lines::all_there;
 use crate::metrics::await_hibernating;
-use crate::released::released;
+use crate::released::{FIRST_RELEASE, LAST_RELEASE, Release};
 
 const TOPIC: &str = "rolling";
 const KAFKA_TOPIC: &str = "over-kafka";
@@ -26,14 +26,23 @@ fn a_rolling_restart_loses_and_doubles_nothing_and_the_producer_does_not_notice(
     restart_each(&mut cluster, 1, |cluster, id, _| cluster.restart(id));
 }
 
-/// In each mixture of old and new brokers both kinds lead, and replicate to the other kind.
+#[test]
+fn a_cluster_of_the_first_release_is_upgraded_one_broker_after_the_other_and_back_and_forward_again()
+ {
+    upgrade_and_go_back(FIRST_RELEASE);
+}
+
 #[test]
 fn a_cluster_of_the_last_release_is_upgraded_one_broker_after_the_other_and_back_and_forward_again()
 {
+    upgrade_and_go_back(LAST_RELEASE);
+}
+
+/// In each mixture of old and new brokers both kinds lead, and replicate to the other kind.
+fn upgrade_and_go_back(release: Release) {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let released = match released(&home, "strand") {
-        Ok(released) => released,
-        Err(lacking) => return skip("a rolling upgrade", &lacking),
+    let Some(released) = release.binary(&home, "a rolling upgrade") else {
+        return;
     };
     let mut cluster = Cluster::plan(3, &[]);
     for id in cluster.ids() {
@@ -41,21 +50,26 @@ fn a_cluster_of_the_last_release_is_upgraded_one_broker_after_the_other_and_back
         cluster.launch(id);
     }
     cluster.await_all_ready();
+    release.await_shown(&cluster, &cluster.ids(), 6);
     restart_each(&mut cluster, 3, |cluster, id, round| {
         cluster.run_as(id, (round == 1).then_some(&released));
         cluster.restart(id);
+        let mut old = cluster.ids();
+        old.retain(|other| (*other <= id) == (round == 1));
+        release.await_shown(cluster, &old, 6);
         let other = (id + 1) % 3;
         for next in [id, other] {
             lead(cluster, next);
         }
     });
-    // A follower that goes back cannot hibernate: its leader wakes for it.
+    // A follower that goes back to the first release cannot hibernate: the leaders of both topics wake for it.
     let follower = (cluster.await_leader(TOPIC, 0) + 1) % 3;
     cluster.terminate(follower);
-    await_hibernating(&cluster, &[(follower + 1) % 3, (follower + 2) % 3], 1);
+    await_hibernating(&cluster, &[(follower + 1) % 3, (follower + 2) % 3], 2);
     cluster.run_as(follower, Some(&released));
     cluster.restart(follower);
-    await_hibernating(&cluster, &cluster.ids(), 0);
+    let hibernating = if release == FIRST_RELEASE { 0 } else { 2 };
+    await_hibernating(&cluster, &cluster.ids(), hibernating);
     lead(&cluster, follower);
 }
 

@@ -4,20 +4,17 @@ use std::path::Path;
 
 use kafka_wire::ErrorCode;
 use strandline_client::{FindingKind, Principal};
-use strandline_tests::harness::{
-    Cluster, Login, SecretFiles, eventually, kafka, new_cluster_key, skip,
-};
+use strandline_tests::harness::{Cluster, Login, SecretFiles, eventually, kafka, new_cluster_key};
 
 use super::load::{Load, TOPIC};
 use super::{add_app, admin, assert_app_was_never_refused, report};
-use crate::released::released;
+use crate::released::{FIRST_RELEASE, LAST_RELEASE};
 
 #[test]
-fn a_cluster_of_the_last_release_is_upgraded_closed_and_opened_under_load() {
+fn a_cluster_of_the_first_release_is_upgraded_closed_and_opened_under_load() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let released = match released(&home, "strand") {
-        Ok(released) => released,
-        Err(lacking) => return skip("closing a cluster of the last release", &lacking),
+    let Some(released) = FIRST_RELEASE.binary(&home, "closing an upgraded cluster") else {
+        return;
     };
     let mut cluster = start(Some(&released));
     let load = Load::start(&cluster, Login::default());
@@ -27,6 +24,20 @@ fn a_cluster_of_the_last_release_is_upgraded_closed_and_opened_under_load() {
             let refused = cluster.admin_at(0, &add).exits(4);
             assert_eq!(refused.json_error()["reason"], "UPGRADE_FIRST");
         }
+        roll(&mut cluster, &load, id, |cluster| cluster.run_as(id, None));
+    }
+    close_and_open(cluster, load);
+}
+
+#[test]
+fn a_cluster_of_the_last_release_is_closed_and_opened_under_load_in_the_middle_of_its_upgrade() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let Some(released) = LAST_RELEASE.binary(&home, "closing a mixed cluster") else {
+        return;
+    };
+    let mut cluster = start(Some(&released));
+    let load = Load::start(&cluster, Login::default());
+    for id in [0, 1] {
         roll(&mut cluster, &load, id, |cluster| cluster.run_as(id, None));
     }
     close_and_open(cluster, load);

@@ -91,6 +91,7 @@ fn beyond_loopback_a_new_directory_is_refused_without_a_key_and_an_existing_one_
             flags: flags.into_iter().map(str::to_owned).collect(),
             data: Some(data.clone()),
             under: under.clone(),
+            ..Plan::default()
         });
         broker.strand_in(&["produce", "open"], b"one\n").ok();
         eventually("a warning", || {

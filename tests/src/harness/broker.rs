@@ -24,6 +24,8 @@ pub struct Plan {
     pub data: Option<PathBuf>,
     /// What to run the broker under, such as `strace -D …`; it must keep the process id.
     pub under: Vec<String>,
+    /// Another `strand` than the one that is tested.
+    pub binary: Option<PathBuf>,
 }
 
 /// A broker that runs, or ran, and its data directory.
@@ -234,7 +236,10 @@ impl Drop for Broker {
 }
 
 fn command(plan: &Plan, data: &Path, log: &Path) -> Command {
-    let binary = strand_binary();
+    let binary = match &plan.binary {
+        Some(binary) => binary.as_path(),
+        None => strand_binary(),
+    };
     let mut command = match plan.under.split_first() {
         None => Command::new(binary),
         Some((first, rest)) => {
