@@ -15,7 +15,7 @@ use rpc::v1::{CreateTopicRequest, DeleteTopicRequest, GetTopicRequest, Partition
 use tonic::transport::{Channel, Endpoint};
 
 use crate::harness::{Child, Pass, target_directory};
-use crate::load::Door;
+use crate::load::Protocol;
 
 /// The listener flags. Each listener gets a free port, because brokers on one machine cannot share the defaults.
 pub(crate) const LISTENERS: [&str; 4] = ["--grpc", "--peer", "--http", "--kafka"];
@@ -171,18 +171,18 @@ impl Broker {
 
     /// Runs a load on the gRPC port and adds the broker's CPU time to the result.
     pub(crate) fn measure(&self, load: impl FnOnce(SocketAddr) -> Result<Pass>) -> Result<Pass> {
-        self.measure_at(Door::Grpc, load)
+        self.measure_at(Protocol::Grpc, load)
     }
 
     /// Like `measure`, on either port.
     pub(crate) fn measure_at(
         &self,
-        door: Door,
+        protocol: Protocol,
         load: impl FnOnce(SocketAddr) -> Result<Pass>,
     ) -> Result<Pass> {
-        let address = match door {
-            Door::Grpc => self.grpc,
-            Door::Kafka => self.kafka,
+        let address = match protocol {
+            Protocol::Grpc => self.grpc,
+            Protocol::Kafka => self.kafka,
         };
         self.process.measure(|| load(address))
     }

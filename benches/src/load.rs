@@ -3,13 +3,13 @@
 mod batches;
 mod closed_loop;
 mod connects;
-mod door;
 mod kafka_clients;
 mod kafka_consumer;
 mod kafka_open_loop;
 mod kafka_producer;
 mod one_batch;
 mod open_loop;
+mod protocol;
 mod queue;
 mod raw_tcp;
 mod subscriber;
@@ -18,13 +18,13 @@ mod through;
 pub(crate) use batches::{ORDER_TEXT, batch_of, encoded_batch, order_batch, produce_frame};
 pub(crate) use closed_loop::{ClosedLoop, Until};
 pub(crate) use connects::Connects;
-pub(crate) use door::{CatchUp, Door, Producer};
 pub(crate) use kafka_clients::KafkaClients;
 pub(crate) use kafka_open_loop::KafkaOpenLoop;
 pub(crate) use one_batch::acknowledged;
 pub(crate) use open_loop::OpenLoop;
+pub(crate) use protocol::{CatchUp, Producer, Protocol};
 pub(crate) use queue::{
-    AmqpPublisher, BusyWindow, Protocol, QueueAt, SMALL_BYTES, Tally, WINDOW, consume,
+    AmqpPublisher, BusyWindow, QueueAt, QueueProtocol, SMALL_BYTES, Tally, WINDOW, consume,
     create_work_queue, first_delivery, publish,
 };
 pub(crate) use raw_tcp::{raw_ping_pong, receive_all, send_batches};

@@ -49,7 +49,7 @@ pub struct Next {
 }
 
 /// A member's transport to the cluster and its history recorder.
-pub trait Door: Send {
+pub trait MemberTransport: Send {
     /// Joins the group.
     fn join(&mut self, member: &str) -> impl Future<Output = Result<Told, Setback>> + Send;
     /// Sends a heartbeat with the partitions that the member holds.
@@ -167,8 +167,8 @@ struct Held {
 }
 
 /// One run of a member.
-struct Run<'a, D> {
-    door: &'a mut D,
+struct Run<'a, T> {
+    transport: &'a mut T,
     floor: &'a Floor,
     name: String,
     told: Told,
@@ -179,21 +179,26 @@ struct Run<'a, D> {
 
 /// Runs successive members until the test ends. `pause` sets the delay between steps; each member lives for about
 /// `life`.
-pub async fn share(mut door: impl Door, floor: Floor, pause: Duration, life: Duration) {
-    let first = door.new_process();
+pub async fn share(
+    mut transport: impl MemberTransport,
+    floor: Floor,
+    pause: Duration,
+    life: Duration,
+) {
+    let first = transport.new_process();
     let mut runs = 0;
-    while !door.stops() {
-        let rest = door.chance().duration(pause / 4, pause);
+    while !transport.stops() {
+        let rest = transport.chance().duration(pause / 4, pause);
         sleep(rest).await;
         runs += 1;
         let name = format!("m-{first}-{runs}");
         let heard_at = Instant::now();
-        let Ok(told) = door.join(&name).await else {
+        let Ok(told) = transport.join(&name).await else {
             continue;
         };
-        let until = Instant::now() + door.chance().duration(life / 10, 2 * life);
+        let until = Instant::now() + transport.chance().duration(life / 10, 2 * life);
         let mut run = Run {
-            door: &mut door,
+            transport: &mut transport,
             floor: &floor,
             name,
             told,
@@ -206,15 +211,15 @@ pub async fn share(mut door: impl Door, floor: Floor, pause: Duration, life: Dur
         }
         let name = run.name;
         if leaves {
-            door.leave(&name).await;
+            transport.leave(&name).await;
         }
     }
 }
 
-impl<D: Door> Run<'_, D> {
+impl<T: MemberTransport> Run<'_, T> {
     /// Runs until `until` or until the member is evicted. Returns whether to leave gracefully.
     async fn live(&mut self, pause: Duration, until: Instant) -> bool {
-        while !self.door.stops() && (Instant::now() < until || self.floor.is_calm()) {
+        while !self.transport.stops() && (Instant::now() < until || self.floor.is_calm()) {
             self.begin_what_is_new().await;
             let partitions: Vec<u32> = self.held.keys().copied().collect();
             for partition in partitions {
@@ -222,7 +227,7 @@ impl<D: Door> Run<'_, D> {
                     return false;
                 }
                 self.process_some(partition).await;
-                if self.door.chance().below(3) == 0 {
+                if self.transport.chance().below(3) == 0 {
                     self.commit(partition).await;
                 }
             }
@@ -230,10 +235,10 @@ impl<D: Door> Run<'_, D> {
             if !self.beat().await || !self.is_certain() {
                 return false;
             }
-            let rest = self.door.chance().duration(pause / 8, pause / 2);
+            let rest = self.transport.chance().duration(pause / 8, pause / 2);
             sleep(rest).await;
         }
-        self.door.stops() || self.door.chance().below(2) == 0
+        self.transport.stops() || self.transport.chance().below(2) == 0
     }
 
     /// Whether the session is certainly still valid.
@@ -255,7 +260,11 @@ impl<D: Door> Run<'_, D> {
         let mut holds = self.told.partitions.clone();
         holds.extend(self.held.keys());
         let generation = self.told.generation;
-        match self.door.heartbeat(&self.name, generation, &holds).await {
+        match self
+            .transport
+            .heartbeat(&self.name, generation, &holds)
+            .await
+        {
             Ok(told) => {
                 self.told = told;
                 self.heard_at = sent;
@@ -277,13 +286,13 @@ impl<D: Door> Run<'_, D> {
                 partition,
                 offset,
             };
-            let process = self.door.new_process();
-            self.door.begin(process, action(None));
-            let Ok(committed) = self.door.committed(partition).await else {
-                self.door.end(Kind::Fail, action(None));
+            let process = self.transport.new_process();
+            self.transport.begin(process, action(None));
+            let Ok(committed) = self.transport.committed(partition).await else {
+                self.transport.end(Kind::Fail, action(None));
                 continue;
             };
-            self.door.end(Kind::Ok, action(committed));
+            self.transport.end(Kind::Ok, action(committed));
             if !self.is_certain() {
                 return;
             }
@@ -293,7 +302,7 @@ impl<D: Door> Run<'_, D> {
             {
                 let name = &self.name;
                 let what = format!("partition {partition} is processed by {other} and {name}");
-                self.door.violation(what);
+                self.transport.violation(what);
             }
             self.note_assigned(process, partition).await;
             let next = committed.unwrap_or(0);
@@ -312,8 +321,8 @@ impl<D: Door> Run<'_, D> {
             partition,
             member: self.named(),
         };
-        self.door.begin(process, action.clone());
-        self.door.end(Kind::Ok, action);
+        self.transport.begin(process, action.clone());
+        self.transport.end(Kind::Ok, action);
         // Makes the assignment strictly precede its first use in the history.
         sleep(Duration::from_millis(1)).await;
     }
@@ -322,12 +331,16 @@ impl<D: Door> Run<'_, D> {
         let Some(held) = self.held.get_mut(&partition) else {
             return;
         };
-        let Some(next) = self.door.poll(held.process, partition, held.next).await else {
+        let Some(next) = self
+            .transport
+            .poll(held.process, partition, held.next)
+            .await
+        else {
             return;
         };
         held.next = next.offset;
         if next.is_jump {
-            let process = self.door.new_process();
+            let process = self.transport.new_process();
             held.process = process;
             self.note_assigned(process, partition).await;
         }
@@ -355,8 +368,8 @@ impl<D: Door> Run<'_, D> {
             member: Some(member.clone()),
             offset: Some(held.next),
         };
-        self.door.begin(held.process, action.clone());
-        let kind = match self.door.commit(&member, partition, held.next).await {
+        self.transport.begin(held.process, action.clone());
+        let kind = match self.transport.commit(&member, partition, held.next).await {
             Ok(()) => {
                 held.committed = held.next;
                 Kind::Ok
@@ -364,6 +377,6 @@ impl<D: Door> Run<'_, D> {
             Err(Setback::Unanswered) => Kind::Info,
             Err(Setback::Unknown | Setback::Refused) => Kind::Fail,
         };
-        self.door.end(kind, action);
+        self.transport.end(kind, action);
     }
 }

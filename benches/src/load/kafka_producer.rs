@@ -10,7 +10,7 @@ use kafka_wire::messages::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
 };
 
-use super::door::Producer;
+use super::protocol::Producer;
 use super::raw_tcp::WRITE_BYTES;
 use crate::harness::{Latencies, Pass};
 use crate::wire::{KafkaConnection, Route, kafka_frame};

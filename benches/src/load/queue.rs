@@ -52,7 +52,7 @@ trait Worker {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Protocol {
+pub(crate) enum QueueProtocol {
     Amqp,
     /// `Send`, and `Receive`; with a prefetch of 1, `Take` and `Acknowledge`.
     Grpc,
@@ -62,7 +62,7 @@ pub(crate) enum Protocol {
 /// A queue that exists, and how to reach it.
 #[derive(Clone, Copy)]
 pub(crate) struct QueueAt<'a> {
-    pub(crate) protocol: Protocol,
+    pub(crate) protocol: QueueProtocol,
     pub(crate) server: SocketAddr,
     pub(crate) queue: &'a str,
 }
@@ -70,7 +70,7 @@ pub(crate) struct QueueAt<'a> {
 impl<'a> QueueAt<'a> {
     pub(crate) fn amqp(server: SocketAddr, queue: &'a str) -> Self {
         Self {
-            protocol: Protocol::Amqp,
+            protocol: QueueProtocol::Amqp,
             server,
             queue,
         }
@@ -113,10 +113,10 @@ impl<'a> QueueAt<'a> {
         let Self { server, queue, .. } = self;
         let began = Instant::now();
         let mut worker: Box<dyn Worker> = match self.protocol {
-            Protocol::Amqp => Box::new(AmqpWorker::open(server, queue, prefetch)?),
-            Protocol::Grpc if prefetch == 1 => Box::new(TakingWorker::open(server, queue)?),
-            Protocol::Grpc => Box::new(GrpcWorker::open(server, queue, prefetch)?),
-            Protocol::JetStream => Box::new(NatsWorker::open(server, queue, prefetch)?),
+            QueueProtocol::Amqp => Box::new(AmqpWorker::open(server, queue, prefetch)?),
+            QueueProtocol::Grpc if prefetch == 1 => Box::new(TakingWorker::open(server, queue)?),
+            QueueProtocol::Grpc => Box::new(GrpcWorker::open(server, queue, prefetch)?),
+            QueueProtocol::JetStream => Box::new(NatsWorker::open(server, queue, prefetch)?),
         };
         let mut tally = Tally::default();
         while !tally.is_complete() {
@@ -135,9 +135,9 @@ impl<'a> QueueAt<'a> {
     fn publisher(self, body_bytes: usize) -> Result<Box<dyn Publisher>> {
         let Self { server, queue, .. } = self;
         let publisher: Box<dyn Publisher> = match self.protocol {
-            Protocol::Amqp => Box::new(AmqpPublisher::open(server, &[queue], body_bytes)?),
-            Protocol::Grpc => Box::new(GrpcPublisher::open(server, queue)?),
-            Protocol::JetStream => Box::new(NatsPublisher::open(server, queue, body_bytes)?),
+            QueueProtocol::Amqp => Box::new(AmqpPublisher::open(server, &[queue], body_bytes)?),
+            QueueProtocol::Grpc => Box::new(GrpcPublisher::open(server, queue)?),
+            QueueProtocol::JetStream => Box::new(NatsPublisher::open(server, queue, body_bytes)?),
         };
         Ok(publisher)
     }

@@ -11,7 +11,7 @@ use crate::floor::FloorServer;
 use crate::harness::{
     Bound, Child, Figure, OneProcessor, Pass, Rounds, Scratch, Subject, alternate,
 };
-use crate::load::{Door, Producer, encoded_batch, send_batches};
+use crate::load::{Producer, Protocol, encoded_batch, send_batches};
 
 pub(super) const BATCH_BYTES: usize = 64 << 10;
 /// 0.5 GiB per pass.
@@ -29,25 +29,27 @@ pub(super) fn cpu(setup: &Setup) -> Result<Vec<Figure>> {
         rounds(setup, FloorServer::Receive)?
     };
     let mut figures = Vec::new();
-    for (door, bound) in [(Door::Grpc, 1.5), (Door::Kafka, 1.3)] {
+    for (protocol, bound) in [(Protocol::Grpc, 1.5), (Protocol::Kafka, 1.3)] {
         let figure = |rounds: &Rounds, how: &str, note: &str| Figure {
             target: "P1",
-            what: format!("bulk produce, 64 KiB batches on {door}, page-cache, broker CPU, {how}"),
-            measured: rounds.values(door as usize, Pass::cpu_seconds_per_gigabyte),
+            what: format!(
+                "bulk produce, 64 KiB batches on {protocol}, page-cache, broker CPU, {how}"
+            ),
+            measured: rounds.values(protocol as usize, Pass::cpu_seconds_per_gigabyte),
             unit: "cpu-s/GB",
             floor_is: "receive + CRC-32C + pwrite",
             floor: Some(rounds.values(FLOOR, Pass::cpu_seconds_per_gigabyte)),
-            compared: rounds.ratio(door as usize, FLOOR, Pass::cpu_seconds_per_gigabyte),
+            compared: rounds.ratio(protocol as usize, FLOOR, Pass::cpu_seconds_per_gigabyte),
             compared_unit: "x",
             bound: Bound::AtMost(bound),
             note: note.to_owned(),
         };
-        let [note, pinned_note] = match door {
-            Door::Grpc => [
+        let [note, pinned_note] = match protocol {
+            Protocol::Grpc => [
                 "two thirds are the kernel's: writing, receiving, acknowledging",
                 "no wake-ups across processors; larger reads, for the sender runs ahead",
             ],
-            Door::Kafka => [
+            Protocol::Kafka => [
                 "two thirds are the kernel's: writing, and a read and an answer for each batch",
                 "no wake-ups across processors",
             ],
@@ -61,21 +63,21 @@ pub(super) fn cpu(setup: &Setup) -> Result<Vec<Figure>> {
 /// P2: GB/s over one connection.
 pub(super) fn throughput(setup: &Setup) -> Result<Vec<Figure>> {
     let rounds = rounds(setup, FloorServer::ReceiveOverlapped)?;
-    let figure = |door: Door| Figure {
+    let figure = |protocol: Protocol| Figure {
         target: "P2",
-        what: format!("bulk produce, 64 KiB batches on {door}, page-cache, throughput"),
-        measured: rounds.values(door as usize, Pass::gigabytes_per_second),
+        what: format!("bulk produce, 64 KiB batches on {protocol}, page-cache, throughput"),
+        measured: rounds.values(protocol as usize, Pass::gigabytes_per_second),
         unit: "GB/s",
         floor_is: "loopback TCP into CRC-32C + pwrite, overlapped",
         floor: Some(rounds.values(FLOOR, Pass::gigabytes_per_second)),
-        compared: rounds.ratio(door as usize, FLOOR, Pass::gigabytes_per_second),
+        compared: rounds.ratio(protocol as usize, FLOOR, Pass::gigabytes_per_second),
         compared_unit: "x",
         bound: Bound::AtLeast(0.9),
         note: "limited by the one core that receives and writes, \
                and by shared processors"
             .to_owned(),
     };
-    Ok([Door::Grpc, Door::Kafka].map(figure).into())
+    Ok([Protocol::Grpc, Protocol::Kafka].map(figure).into())
 }
 
 /// Alternates between the broker's two ports and a floor.
@@ -85,7 +87,7 @@ fn rounds(setup: &Setup, floor: FloorServer) -> Result<Rounds> {
     let floor = RawReceiver::start(floor, &scratch)?;
     let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
     let passes = Cell::new(0);
-    let through = |door| {
+    let through = |protocol| {
         // Use a new log for each pass, as the floor uses a new file.
         let topic = format!("bulk-{}", passes.replace(passes.get() + 1));
         broker.create_topic(&topic, 1, Durability::PageCache)?;
@@ -95,15 +97,15 @@ fn rounds(setup: &Setup, floor: FloorServer) -> Result<Rounds> {
             in_flight: IN_FLIGHT,
             batches: BATCHES,
         };
-        let pass = broker.measure_at(door, |address| load.run(door, address))?;
+        let pass = broker.measure_at(protocol, |address| load.run(protocol, address))?;
         broker.delete_topic(&topic)?;
         Ok(pass)
     };
     alternate(
         setup.rounds,
         vec![
-            Subject::new("broker, gRPC", || through(Door::Grpc)),
-            Subject::new("broker, Kafka", || through(Door::Kafka)),
+            Subject::new("broker, gRPC", || through(Protocol::Grpc)),
+            Subject::new("broker, Kafka", || through(Protocol::Kafka)),
             Subject::new("floor", || floor.pass(&batch)),
         ],
     )

@@ -13,7 +13,7 @@ use super::bulk_produce::{BATCH_BYTES, BATCHES};
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
 use crate::harness::{Bound, Figure, OneProcessor, Pass, Rounds, Scratch, Subject, alternate};
-use crate::load::{CatchUp, Door, Producer, encoded_batch, receive_all};
+use crate::load::{CatchUp, Producer, Protocol, encoded_batch, receive_all};
 
 /// The floors' subject indexes, after the two ports.
 const SEND_FILE: usize = 2;
@@ -31,12 +31,12 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         (&unpinned, "all processors"),
         (&pinned, "one processor for both ends"),
     ] {
-        for (door, floor, bound) in [
-            (Door::Grpc, SEND_FILE, 1.3),
-            (Door::Grpc, TONIC_STREAM, 0.9),
-            (Door::Kafka, SEND_FILE, 1.3),
+        for (protocol, floor, bound) in [
+            (Protocol::Grpc, SEND_FILE, 1.3),
+            (Protocol::Grpc, TONIC_STREAM, 0.9),
+            (Protocol::Kafka, SEND_FILE, 1.3),
         ] {
-            figures.push(over(rounds, how, door, floor, bound));
+            figures.push(over(rounds, how, protocol, floor, bound));
         }
     }
     Ok(figures)
@@ -54,7 +54,7 @@ fn rounds(setup: &Setup) -> Result<Rounds> {
         in_flight: 64,
         batches: BATCHES,
     };
-    fill.run(Door::Grpc, broker.address())?;
+    fill.run(Protocol::Grpc, broker.address())?;
     let file = write_file(scratch.path(), &batch)?;
     let (sender, sender_address) = FloorServer::SendFile.start(&file)?;
     let (stub, stub_address) = FloorServer::StubBroker.start(&file)?;
@@ -63,42 +63,44 @@ fn rounds(setup: &Setup) -> Result<Rounds> {
         partitions: 1,
         bytes,
     };
-    let through = |door| broker.measure_at(door, |address| load.run(door, address));
+    let through = |protocol| broker.measure_at(protocol, |address| load.run(protocol, address));
     alternate(
         setup.rounds,
         vec![
-            Subject::new("broker, gRPC", || through(Door::Grpc)),
-            Subject::new("broker, Kafka", || through(Door::Kafka)),
+            Subject::new("broker, gRPC", || through(Protocol::Grpc)),
+            Subject::new("broker, Kafka", || through(Protocol::Kafka)),
             Subject::new("sendfile", || {
                 sender.measure(|| receive_all(sender_address))
             }),
             Subject::new("tonic server stream", || {
-                stub.measure(|| load.run(Door::Grpc, stub_address))
+                stub.measure(|| load.run(Protocol::Grpc, stub_address))
             }),
         ],
     )
 }
 
-fn over(rounds: &Rounds, how: &str, door: Door, floor: usize, bound: f64) -> Figure {
-    let note = match door {
-        Door::Grpc => "limited by the copy from the map into the socket, which sendfile has not",
-        Door::Kafka => {
+fn over(rounds: &Rounds, how: &str, protocol: Protocol, floor: usize, bound: f64) -> Figure {
+    let note = match protocol {
+        Protocol::Grpc => {
+            "limited by the copy from the map into the socket, which sendfile has not"
+        }
+        Protocol::Kafka => {
             "1 MiB a request, one in flight: a round trip each, and pages mapped to find the batches in them"
         }
     };
     Figure {
         target: "P8",
         what: format!(
-            "catch-up fetch on {door}, 64 KiB batches, encoded, in the page cache, broker CPU, {how}"
+            "catch-up fetch on {protocol}, 64 KiB batches, encoded, in the page cache, broker CPU, {how}"
         ),
-        measured: rounds.values(door as usize, Pass::cpu_seconds_per_gigabyte),
+        measured: rounds.values(protocol as usize, Pass::cpu_seconds_per_gigabyte),
         unit: "cpu-s/GB",
         floor_is: match floor {
             SEND_FILE => "sendfile",
             _ => "tonic server stream of map slices",
         },
         floor: Some(rounds.values(floor, Pass::cpu_seconds_per_gigabyte)),
-        compared: rounds.ratio(door as usize, floor, Pass::cpu_seconds_per_gigabyte),
+        compared: rounds.ratio(protocol as usize, floor, Pass::cpu_seconds_per_gigabyte),
         compared_unit: "x",
         bound: Bound::AtMost(bound),
         note: note.to_owned(),

@@ -12,7 +12,9 @@ use strandline_client::{
 use super::Setup;
 use crate::broker::{Broker, Durability};
 use crate::harness::{Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, alternate};
-use crate::load::{CatchUp, ClosedLoop, Door, Until, batch_of, block_on, produce_frame, through};
+use crate::load::{
+    CatchUp, ClosedLoop, Protocol, Until, batch_of, block_on, produce_frame, through,
+};
 
 /// Records per pass.
 const RECORDS: u64 = 400_000;
@@ -63,7 +65,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         vec![
             Subject::new("Consumer", || block_on(consume(address))),
             Subject::new("Subscribe, not decoded", || {
-                let pass = read.run(Door::Grpc, address)?;
+                let pass = read.run(Protocol::Grpc, address)?;
                 let batches = RECORDS / BATCH_RECORDS;
                 Ok(as_records(Pass { batches, ..pass }))
             }),

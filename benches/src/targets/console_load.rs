@@ -13,7 +13,7 @@ use self::audience::{Audience, AudienceReport, TAB_CONNECTIONS};
 use super::Setup;
 use crate::broker::{Broker, Durability};
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Spread, Subject, take_turns};
-use crate::load::{Door, OpenLoop, Producer, block_on, order_batch, produce_frame};
+use crate::load::{OpenLoop, Producer, Protocol, block_on, order_batch, produce_frame};
 
 const TARGET: &str = "CON";
 const TOPIC: &str = "orders";
@@ -126,7 +126,7 @@ fn turn(setup: &Setup, audience: Audience, load: &OpenLoop) -> Result<Turn> {
         in_flight: 64,
         batches: (FILLED_BYTES / batch.len()) as u64,
     };
-    fill.run(Door::Grpc, broker.address())?;
+    fill.run(Protocol::Grpc, broker.address())?;
     scratch.sync()?;
 
     let http = broker.http_address();

@@ -13,7 +13,7 @@ use super::Setup;
 use super::bulk_produce::BATCH_BYTES;
 use crate::broker::{Broker, Durability, loopback_listeners, with_topics};
 use crate::harness::{Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, take_turns};
-use crate::load::{Door, KafkaOpenLoop, Producer, encoded_batch};
+use crate::load::{KafkaOpenLoop, Producer, Protocol, encoded_batch};
 
 /// 100 MB/s, for 12 s.
 const BATCHES_PER_SECOND: f64 = 100e6 / BATCH_BYTES as f64;
@@ -143,7 +143,7 @@ fn pass(setup: &Setup, disturbance: Disturbance, batch: &Bytes) -> Result<[Pass;
                 ..Pass::default()
             })
         });
-        let produced = broker.measure_at(Door::Kafka, |address| load.run(address));
+        let produced = broker.measure_at(Protocol::Kafka, |address| load.run(address));
         drop(over);
         let created = meanwhile
             .join()
@@ -172,7 +172,9 @@ fn prepare(broker: &Broker, disturbance: Disturbance, gigabytes: f64, batch: &By
             in_flight: 64,
             batches: (gigabytes * 1e9) as u64 / BATCH_BYTES as u64,
         };
-        broker.measure_at(Door::Kafka, |address| load.run(Door::Kafka, address))?;
+        broker.measure_at(Protocol::Kafka, |address| {
+            load.run(Protocol::Kafka, address)
+        })?;
     }
     let segment_bytes = match disturbance {
         Disturbance::Sealing => OFTEN_SEALED,

@@ -9,7 +9,7 @@ use super::durable::{self, CALLERS, MEASURED, WARM_UP};
 use crate::floor::{FloorServer, group_commit};
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, alternate};
 use crate::load::{
-    CatchUp, ClosedLoop, Door, Until, encoded_batch, produce_frame, raw_ping_pong, receive_all,
+    CatchUp, ClosedLoop, Protocol, Until, encoded_batch, produce_frame, raw_ping_pong, receive_all,
 };
 
 /// P1's floor against itself.
@@ -92,7 +92,7 @@ pub(super) fn all(setup: &Setup) -> Result<Vec<Figure>> {
                 sender.measure(|| receive_all(sender_address))
             }),
             Subject::new("tonic stream", || {
-                stub.measure(|| read.run(Door::Grpc, stub_address))
+                stub.measure(|| read.run(Protocol::Grpc, stub_address))
             }),
         ],
     )?;

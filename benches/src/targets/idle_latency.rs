@@ -7,7 +7,7 @@ use super::durable::BATCH_BYTES;
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
 use crate::harness::{Bound, Figure, OneProcessor, Pass, Rounds, Scratch, Subject, alternate};
-use crate::load::{Door, Producer, encoded_batch, raw_ping_pong};
+use crate::load::{Producer, Protocol, encoded_batch, raw_ping_pong};
 
 const ROUND_TRIPS: u64 = 4_000;
 
@@ -28,34 +28,34 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         (&unpinned, "all processors"),
         (&pinned, "one processor for both ends"),
     ] {
-        for (door, floor, bound) in [
-            (Door::Grpc, TONIC_ECHO, Bound::AtMost(40.0)),
-            (Door::Grpc, RAW_ECHO, Bound::None),
-            (Door::Kafka, RAW_ECHO, Bound::AtMost(40.0)),
+        for (protocol, floor, bound) in [
+            (Protocol::Grpc, TONIC_ECHO, Bound::AtMost(40.0)),
+            (Protocol::Grpc, RAW_ECHO, Bound::None),
+            (Protocol::Kafka, RAW_ECHO, Bound::AtMost(40.0)),
         ] {
-            figures.push(over(rounds, how, door, floor, bound));
+            figures.push(over(rounds, how, protocol, floor, bound));
         }
     }
     Ok(figures)
 }
 
-fn over(rounds: &Rounds, how: &str, door: Door, floor: usize, bound: Bound) -> Figure {
+fn over(rounds: &Rounds, how: &str, protocol: Protocol, floor: usize, bound: Bound) -> Figure {
     Figure {
         target: "P6",
-        what: format!("idle acknowledge latency, 1 KiB on {door}, page-cache, {how}, p50"),
-        measured: rounds.values(door as usize, Pass::p50),
+        what: format!("idle acknowledge latency, 1 KiB on {protocol}, page-cache, {how}, p50"),
+        measured: rounds.values(protocol as usize, Pass::p50),
         unit: "us",
         floor_is: match floor {
             TONIC_ECHO => "tonic echo",
             _ => "raw TCP echo",
         },
         floor: Some(rounds.values(floor, Pass::p50)),
-        compared: rounds.difference(door as usize, floor, Pass::p50),
+        compared: rounds.difference(protocol as usize, floor, Pass::p50),
         compared_unit: "us more",
         bound,
-        note: match door {
-            Door::Grpc => "limited by wake-ups, between processors above all",
-            Door::Kafka => {
+        note: match protocol {
+            Protocol::Grpc => "limited by wake-ups, between processors above all",
+            Protocol::Kafka => {
                 "limited by the broker's own work on a batch: the tasks that it goes through"
             }
         }
@@ -76,18 +76,20 @@ fn rounds(setup: &Setup) -> Result<Rounds> {
         in_flight: 1,
         batches: ROUND_TRIPS,
     };
-    let through = |door| broker.measure_at(door, |address| load.run(door, address));
+    let through = |protocol| broker.measure_at(protocol, |address| load.run(protocol, address));
     // The broker assigns connections to cores round-robin. Creating the topic used one gRPC connection, so use one
     // Kafka connection too: both ports then reach the same core in each round.
     let first = Producer { batches: 1, ..load };
-    broker.measure_at(Door::Kafka, |address| first.run(Door::Kafka, address))?;
+    broker.measure_at(Protocol::Kafka, |address| {
+        first.run(Protocol::Kafka, address)
+    })?;
     alternate(
         setup.rounds,
         vec![
-            Subject::new("broker, gRPC", || through(Door::Grpc)),
-            Subject::new("broker, Kafka", || through(Door::Kafka)),
+            Subject::new("broker, gRPC", || through(Protocol::Grpc)),
+            Subject::new("broker, Kafka", || through(Protocol::Kafka)),
             Subject::new("tonic echo", || {
-                stub.measure(|| load.run(Door::Grpc, stub_address))
+                stub.measure(|| load.run(Protocol::Grpc, stub_address))
             }),
             Subject::new("raw TCP echo", || {
                 echo.measure(|| raw_ping_pong(echo_address, &batch, ROUND_TRIPS))

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use super::Setup;
 use crate::broker::{Broker, Durability};
 use crate::harness::{Bound, Figure, Scratch, Spread};
-use crate::load::{Door, Producer, batch_of, encoded_batch};
+use crate::load::{Producer, Protocol, batch_of, encoded_batch};
 
 const RECORDS: usize = 655;
 /// Each record adds 5 to 7 bytes of overhead to its value.
@@ -27,24 +27,24 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let scratch = Scratch::new()?;
     let many_records = batch_of(RECORDS, RECORD_VALUE_BYTES, RECORD_VALUE_BYTES)?;
     let one_record = encoded_batch(many_records.len(), 1)?;
-    let per_batch = |door, batch: &Bytes| -> Result<f64> {
-        let few = counter.count(setup, &scratch, door, batch, FEW)?;
-        let many = counter.count(setup, &scratch, door, batch, MANY)?;
+    let per_batch = |protocol, batch: &Bytes| -> Result<f64> {
+        let few = counter.count(setup, &scratch, protocol, batch, FEW)?;
+        let many = counter.count(setup, &scratch, protocol, batch, MANY)?;
         Ok((many - few) / (MANY - FEW) as f64)
     };
-    let measure = |door: Door| -> Result<Figure> {
-        let many = per_batch(door, &many_records)?;
-        let one = per_batch(door, &one_record)?;
-        Ok(figure(counter, door, many_records.len(), many, one))
+    let measure = |protocol: Protocol| -> Result<Figure> {
+        let many = per_batch(protocol, &many_records)?;
+        let one = per_batch(protocol, &one_record)?;
+        Ok(figure(counter, protocol, many_records.len(), many, one))
     };
-    Ok(vec![measure(Door::Grpc)?, measure(Door::Kafka)?])
+    Ok(vec![measure(Protocol::Grpc)?, measure(Protocol::Kafka)?])
 }
 
-fn figure(counter: Counter, door: Door, batch_bytes: usize, many: f64, one: f64) -> Figure {
+fn figure(counter: Counter, protocol: Protocol, batch_bytes: usize, many: f64, one: f64) -> Figure {
     Figure {
         target: "P3",
         what: format!(
-            "{} per batch of {batch_bytes} bytes on {door}, 655 records against 1, page-cache",
+            "{} per batch of {batch_bytes} bytes on {protocol}, 655 records against 1, page-cache",
             counter.unit(),
         ),
         measured: Spread::single(many),
@@ -111,7 +111,7 @@ impl Counter {
         self,
         setup: &Setup,
         scratch: &Scratch,
-        door: Door,
+        protocol: Protocol,
         batch: &Bytes,
         batches: u64,
     ) -> Result<f64> {
@@ -127,7 +127,7 @@ impl Counter {
             in_flight: 16,
             batches,
         };
-        let pass = broker.measure_at(door, |address| load.run(door, address))?;
+        let pass = broker.measure_at(protocol, |address| load.run(protocol, address))?;
         broker.stop()?;
         fs::remove_dir_all(&data)?;
         let text = fs::read_to_string(&result).unwrap_or_default();

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use super::Setup;
 use crate::broker::{Broker, Durability};
 use crate::harness::{Figure, Pass, Scratch, Spread, Subject, alternate};
-use crate::load::{BusyWindow, CatchUp, Door, Producer, encoded_batch};
+use crate::load::{BusyWindow, CatchUp, Producer, Protocol, encoded_batch};
 
 const TARGET: &str = "queue-cost";
 const FLOOR: &str = "the same batches without a queue";
@@ -35,14 +35,15 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
             let what = format!("{size}, {name}: log bytes added per batch");
             figures.push(Figure::plain(TARGET, what, Spread::single(added), "B"));
         }
-        for door in [Door::Kafka, Door::Grpc] {
+        for protocol in [Protocol::Kafka, Protocol::Grpc] {
             let (broker, bytes) = (&broker, (batch_bytes * batches) as u64);
-            let subjects = (topics.iter())
-                .map(|(name, topic)| Subject::new(name, move || read(broker, door, topic, bytes)));
+            let subjects = (topics.iter()).map(|(name, topic)| {
+                Subject::new(name, move || read(broker, protocol, topic, bytes))
+            });
             let rounds = alternate(setup.queue_rounds, subjects.collect())?;
             for (subject, (name, _)) in topics.iter().enumerate().skip(1) {
                 let figure = |of: &str, value: fn(&Pass) -> f64, unit: &'static str| {
-                    let what = format!("{size}, {name}: catch-up fetch on {door}, {of}");
+                    let what = format!("{size}, {name}: catch-up fetch on {protocol}, {of}");
                     Figure::plain(TARGET, what, rounds.values(subject, value), unit).over(
                         FLOOR,
                         rounds.values(0, value),
@@ -73,7 +74,7 @@ fn write_topics(
         in_flight: 32,
         batches: batches as u64,
     };
-    plain.run(Door::Grpc, broker.address())?;
+    plain.run(Protocol::Grpc, broker.address())?;
     let mut topics = vec![("no queue", "plain".to_owned())];
     for (name, batches_per_take) in WINDOWS {
         let topic = format!("window-{batches_per_take}");
@@ -95,16 +96,16 @@ fn log_bytes(broker: &Broker, topic: &str) -> Result<f64> {
     Ok(partitions.first().context("no partition")?.bytes as f64)
 }
 
-fn read(broker: &Broker, door: Door, topic: &str, bytes: u64) -> Result<Pass> {
+fn read(broker: &Broker, protocol: Protocol, topic: &str, bytes: u64) -> Result<Pass> {
     let load = CatchUp {
         topic,
         partitions: 1,
         bytes,
     };
-    broker.measure_at(door, |address| {
+    broker.measure_at(protocol, |address| {
         let mut sum = Pass::default();
         while sum.seconds < PASS_SECONDS {
-            let pass = load.run(door, address)?;
+            let pass = load.run(protocol, address)?;
             ensure!(pass.bytes == bytes, "read {} of {bytes} bytes", pass.bytes);
             sum.seconds += pass.seconds;
             sum.bytes += pass.bytes;

@@ -8,7 +8,7 @@ use super::bulk_produce::{BATCH_BYTES, BATCHES};
 use super::thousands::MANY;
 use crate::broker::{Broker, Durability};
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, alternate};
-use crate::load::{CatchUp, ClosedLoop, Door, Until, encoded_batch, produce_frame};
+use crate::load::{CatchUp, ClosedLoop, Protocol, Until, encoded_batch, produce_frame};
 
 /// P17: bytes per second on either port.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
@@ -18,27 +18,27 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let many = fill(&broker, "many", MANY as i32, &batch)?;
     let one = fill(&broker, "one", 1, &batch)?;
     let broker = &broker;
-    let read = |load: CatchUp<'static>, door| {
-        move || broker.measure_at(door, |address| load.run(door, address))
+    let read = |load: CatchUp<'static>, protocol| {
+        move || broker.measure_at(protocol, |address| load.run(protocol, address))
     };
     let rounds = alternate(
         setup.rounds,
         vec![
-            Subject::new("1,000 partitions, gRPC", read(many, Door::Grpc)),
-            Subject::new("1,000 partitions, Kafka", read(many, Door::Kafka)),
-            Subject::new("one partition, gRPC", read(one, Door::Grpc)),
-            Subject::new("one partition, Kafka", read(one, Door::Kafka)),
+            Subject::new("1,000 partitions, gRPC", read(many, Protocol::Grpc)),
+            Subject::new("1,000 partitions, Kafka", read(many, Protocol::Kafka)),
+            Subject::new("one partition, gRPC", read(one, Protocol::Grpc)),
+            Subject::new("one partition, Kafka", read(one, Protocol::Kafka)),
         ],
     )?;
-    let figure = |door| figure(&rounds, door);
-    Ok([Door::Grpc, Door::Kafka].map(figure).into())
+    let figure = |protocol| figure(&rounds, protocol);
+    Ok([Protocol::Grpc, Protocol::Kafka].map(figure).into())
 }
 
-fn figure(rounds: &Rounds, door: Door) -> Figure {
-    let (many, one) = (door as usize, door as usize + 2);
+fn figure(rounds: &Rounds, protocol: Protocol) -> Figure {
+    let (many, one) = (protocol as usize, protocol as usize + 2);
     Figure {
         target: "P17",
-        what: format!("read {MANY} partitions from start to end on {door}, 0.5 GiB in all"),
+        what: format!("read {MANY} partitions from start to end on {protocol}, 0.5 GiB in all"),
         measured: rounds.values(many, Pass::gigabytes_per_second),
         unit: "GB/s",
         floor_is: "one partition with the same bytes",
@@ -46,9 +46,9 @@ fn figure(rounds: &Rounds, door: Door) -> Figure {
         compared: rounds.ratio(many, one, Pass::gigabytes_per_second),
         compared_unit: "x",
         bound: Bound::AtLeast(0.8),
-        note: match door {
-            Door::Grpc => "limited by the maps and small runs of many files",
-            Door::Kafka => "as Kafka's client asks: 1 MiB a partition, 50 MiB a response",
+        note: match protocol {
+            Protocol::Grpc => "limited by the maps and small runs of many files",
+            Protocol::Kafka => "as Kafka's client asks: 1 MiB a partition, 50 MiB a response",
         }
         .to_owned(),
     }

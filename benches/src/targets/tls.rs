@@ -16,7 +16,7 @@ use super::{Setup, bulk_produce, durable};
 use crate::broker::{Broker, Durability};
 use crate::closed::{ALLOWED_PREFIX, add_rules, add_user, start_closed};
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, alternate};
-use crate::load::{CatchUp, Connects, Door, Producer, encoded_batch};
+use crate::load::{CatchUp, Connects, Producer, Protocol, encoded_batch};
 use crate::wire::Route;
 
 /// 0.25 GiB per pass.
@@ -26,7 +26,7 @@ const SMALL_BATCHES: u64 = 20_000;
 /// As in P3.
 const SMALL_IN_FLIGHT: usize = 16;
 
-const DOORS: [Door; 2] = [Door::Grpc, Door::Kafka];
+const PROTOCOLS: [Protocol; 2] = [Protocol::Grpc, Protocol::Kafka];
 /// The subjects' names, by broker and port.
 const SUBJECTS: [[&str; 2]; 3] = [
     ["open, gRPC", "open, Kafka"],
@@ -47,11 +47,11 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let brokers = start(setup, &scratch)?;
     let large = encoded_batch(bulk_produce::BATCH_BYTES, 1)?;
     let small = encoded_batch(durable::BATCH_BYTES, 1)?;
-    let bulk = compare(setup, &brokers, |broker, door| {
-        broker.produce(door, &large, BULK_IN_FLIGHT, BULK_BATCHES)
+    let bulk = compare(setup, &brokers, |broker, protocol| {
+        broker.produce(protocol, &large, BULK_IN_FLIGHT, BULK_BATCHES)
     })?;
-    let batches = compare(setup, &brokers, |broker, door| {
-        broker.produce(door, &small, SMALL_IN_FLIGHT, SMALL_BATCHES)
+    let batches = compare(setup, &brokers, |broker, protocol| {
+        broker.produce(protocol, &small, SMALL_IN_FLIGHT, SMALL_BATCHES)
     })?;
     let fetch = fetch(setup, &brokers, &large)?;
     let by_bytes = [CPU_PER_GIGABYTE, THROUGHPUT];
@@ -85,17 +85,27 @@ impl Contender {
             authorization: None,
             principal,
         };
-        contender.measure(Door::Grpc, |route| once.run(&route))?;
+        contender.measure(Protocol::Grpc, |route| once.run(&route))?;
         Ok(contender)
     }
 
-    fn measure(&self, door: Door, load: impl FnOnce(Route) -> Result<Pass>) -> Result<Pass> {
+    fn measure(
+        &self,
+        protocol: Protocol,
+        load: impl FnOnce(Route) -> Result<Pass>,
+    ) -> Result<Pass> {
         let tls = self.tls.clone();
-        (self.broker).measure_at(door, |address| load(Route { address, tls }))
+        (self.broker).measure_at(protocol, |address| load(Route { address, tls }))
     }
 
     /// One pass into a new topic.
-    fn produce(&self, door: Door, batch: &Bytes, in_flight: usize, batches: u64) -> Result<Pass> {
+    fn produce(
+        &self,
+        protocol: Protocol,
+        batch: &Bytes,
+        in_flight: usize,
+        batches: u64,
+    ) -> Result<Pass> {
         let number = self.topics.replace(self.topics.get() + 1);
         let topic = format!("{ALLOWED_PREFIX}{number}");
         self.broker.create_topic(&topic, 1, Durability::PageCache)?;
@@ -105,7 +115,7 @@ impl Contender {
             in_flight,
             batches,
         };
-        let pass = self.measure(door, |route| load.run(door, route))?;
+        let pass = self.measure(protocol, |route| load.run(protocol, route))?;
         self.broker.delete_topic(&topic)?;
         Ok(pass)
     }
@@ -139,15 +149,15 @@ fn fetch(setup: &Setup, brokers: &[Contender], batch: &Bytes) -> Result<Rounds> 
     };
     for Contender { broker, .. } in brokers {
         broker.create_topic(&topic, 1, Durability::PageCache)?;
-        fill.run(Door::Grpc, broker.address())?;
+        fill.run(Protocol::Grpc, broker.address())?;
     }
     let load = CatchUp {
         topic: &topic,
         partitions: 1,
         bytes: BULK_BATCHES * batch.len() as u64,
     };
-    compare(setup, brokers, |broker, door| {
-        broker.measure(door, |route| load.run(door, route))
+    compare(setup, brokers, |broker, protocol| {
+        broker.measure(protocol, |route| load.run(protocol, route))
     })
 }
 
@@ -155,12 +165,12 @@ fn fetch(setup: &Setup, brokers: &[Contender], batch: &Bytes) -> Result<Rounds> 
 fn compare(
     setup: &Setup,
     brokers: &[Contender],
-    pass: impl Fn(&Contender, Door) -> Result<Pass>,
+    pass: impl Fn(&Contender, Protocol) -> Result<Pass>,
 ) -> Result<Rounds> {
     let (pass, mut subjects) = (&pass, Vec::new());
     for (broker, names) in brokers.iter().zip(SUBJECTS) {
-        for (door, name) in DOORS.into_iter().zip(names) {
-            subjects.push(Subject::new(name, move || pass(broker, door)));
+        for (protocol, name) in PROTOCOLS.into_iter().zip(names) {
+            subjects.push(Subject::new(name, move || pass(broker, protocol)));
         }
     }
     alternate(setup.rounds, subjects)
@@ -168,15 +178,15 @@ fn compare(
 
 fn figures(rounds: &Rounds, load: &str, [cpu, rate]: [Metric; 2]) -> Vec<Figure> {
     let mut figures = Vec::new();
-    for door in DOORS {
+    for protocol in PROTOCOLS {
         for (broker, how, bound) in [
             (1, "closed, plaintext", Bound::AtMost(1.1)),
             (2, "closed, TLS", Bound::None),
         ] {
-            let open = door as usize;
-            let closed = broker * DOORS.len() + open;
+            let open = protocol as usize;
+            let closed = broker * PROTOCOLS.len() + open;
             let figure = |name: &str, metric: Metric| {
-                let what = format!("{load} on {door}, {how}, {name}");
+                let what = format!("{load} on {protocol}, {how}, {name}");
                 against_open(rounds, what, [closed, open], metric)
             };
             figures.push(Figure {

@@ -12,7 +12,7 @@ use crate::broker::Durability;
 use crate::closed::{ALLOWED_PREFIX, add_rules, key_flags};
 use crate::cluster::Cluster;
 use crate::harness::{Figure, Pass, Scratch, Subject, alternate};
-use crate::load::{Door, Producer, encoded_batch};
+use crate::load::{Producer, Protocol, encoded_batch};
 
 /// 64 MiB per pass. Six replicas keep all passes until the end.
 const BULK_BATCHES: u64 = 1 << 10;
@@ -71,5 +71,5 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
 fn pass(cluster: &Cluster, load: &Producer<'_>) -> Result<Pass> {
     let leaders = cluster.leaders(load.topic)?;
     let leader = cluster.address(*leaders.first().context("no partition")?)?;
-    cluster.measure(|| load.run(Door::Grpc, leader))
+    cluster.measure(|| load.run(Protocol::Grpc, leader))
 }

@@ -11,7 +11,7 @@ use broker::{
 use checker::history::{Action, Kind, Member};
 use model::{BrokerId, GroupName, MemberId, Offset, PartitionIndex};
 use strandline_tests::chance::Chance;
-use strandline_tests::members::{Door, GROUP, Next, SESSION, Setback, Told};
+use strandline_tests::members::{GROUP, MemberTransport, Next, SESSION, Setback, Told};
 use tokio::time::{Instant, timeout};
 
 use super::clients::Client;
@@ -63,7 +63,7 @@ impl Simulated {
     }
 }
 
-impl Door for Simulated {
+impl MemberTransport for Simulated {
     async fn join(&mut self, id: &str) -> Result<Told, Setback> {
         let member = member(id);
         let join = async move |broker: Arc<Broker>| {

@@ -16,7 +16,7 @@ use super::readers::poll;
 use super::stage::Stage;
 use crate::chance::Chance;
 use crate::harness::Api;
-use crate::members::{Door, Floor, GROUP, Next, SESSION, Setback, Told, share};
+use crate::members::{Floor, GROUP, MemberTransport, Next, SESSION, Setback, Told, share};
 
 /// Response timeout, on top of the long-poll wait. A paused or partitioned broker never responds.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
@@ -32,13 +32,13 @@ struct Remote {
 
 /// Runs successive group members until the load stops. A member occasionally stalls beyond its session timeout.
 pub async fn take_part(stage: Stage, floor: Floor, chance: Chance, life: Duration) {
-    let door = Remote {
+    let transport = Remote {
         api: stage.connect().await,
         stage,
         chance,
         open: None,
     };
-    share(door, floor, Duration::from_millis(400), life).await;
+    share(transport, floor, Duration::from_millis(400), life).await;
 }
 
 impl Remote {
@@ -83,7 +83,7 @@ fn told(generation: i32, assigned: &[TopicPartitions]) -> Told {
     }
 }
 
-impl Door for Remote {
+impl MemberTransport for Remote {
     async fn join(&mut self, member: &str) -> Result<Told, Setback> {
         let request = JoinGroupRequest {
             group: GROUP.to_owned(),

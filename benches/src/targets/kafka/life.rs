@@ -14,7 +14,7 @@ use crate::apache_kafka::ApacheKafka;
 use crate::broker::Broker;
 use crate::harness::{Pass, Scratch};
 use crate::kafka_topics::create_topic;
-use crate::load::{CatchUp, Door, KafkaClients, KafkaOpenLoop, Producer, encoded_batch};
+use crate::load::{CatchUp, KafkaClients, KafkaOpenLoop, Producer, Protocol, encoded_batch};
 
 const LARGE_BYTES: usize = 64 << 10;
 const SMALL_BYTES: usize = 1 << 10;
@@ -94,10 +94,10 @@ impl Load {
             batches,
         };
         match self {
-            Self::Bulk => producer(large, BULK_BATCHES).run(Door::Kafka, server),
+            Self::Bulk => producer(large, BULK_BATCHES).run(Protocol::Kafka, server),
             Self::AtRate => at_rate(topic, large, LARGE_PER_SECOND, LARGE_AT_RATE).run(server),
             Self::CatchUp => read(topic, BULK_BATCHES * LARGE_BYTES as u64, server),
-            Self::Small => producer(small, SMALL_BATCHES).run(Door::Kafka, server),
+            Self::Small => producer(small, SMALL_BATCHES).run(Protocol::Kafka, server),
             Self::Clients | Self::Durable => {
                 let load = KafkaClients {
                     topic,
@@ -128,7 +128,7 @@ fn read(topic: &str, bytes: u64, server: SocketAddr) -> Result<Pass> {
         partitions: 1,
         bytes,
     };
-    load.run(Door::Kafka, server)
+    load.run(Protocol::Kafka, server)
 }
 
 /// The batches to send, encoded once.

@@ -9,7 +9,7 @@ use super::life::{Batches, Load};
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
 use crate::harness::{Bound, Figure, HOPS, Pass, Scratch, Spread, profile};
-use crate::load::Door;
+use crate::load::Protocol;
 use crate::targets::Setup;
 
 /// Profiles isolated 1 KiB batches and bulk 64 KiB batches.
@@ -29,7 +29,7 @@ pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
             let scratch = Scratch::new()?;
             let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
             broker.create_topic(load.topic(), 1, Durability::PageCache)?;
-            let run = || broker.measure_at(Door::Kafka, |at| load.run(at, &batches));
+            let run = || broker.measure_at(Protocol::Kafka, |at| load.run(at, &batches));
             by_hop(broker.process_id(), scratch.path(), run)?
         };
         let hops = HOPS.iter().zip(ours).zip(sunk()?);

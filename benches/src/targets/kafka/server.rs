@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use crate::broker::Broker;
 use crate::harness::{Child, Pass};
-use crate::load::Door;
+use crate::load::Protocol;
 
 /// Killed on drop, since its data is no longer needed.
 pub(super) enum Server {
@@ -24,7 +24,7 @@ impl Server {
 
     pub(super) fn measure(&self, load: impl FnOnce(SocketAddr) -> Result<Pass>) -> Result<Pass> {
         match self {
-            Self::Strand(broker) => broker.measure_at(Door::Kafka, load),
+            Self::Strand(broker) => broker.measure_at(Protocol::Kafka, load),
             Self::ApacheKafka(process, address) => process.measure(|| load(*address)),
         }
     }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use super::life::{Batches, IN_FLIGHT};
 use super::server::Server;
 use crate::harness::Pass;
-use crate::load::{CatchUp, Door, Producer};
+use crate::load::{CatchUp, Producer, Protocol};
 
 /// A broker is warm after this many consecutive passes that do not beat the cheapest one by `CHEAPER_BY`.
 const STEADY_PASSES: usize = 6;
@@ -27,7 +27,7 @@ pub(super) fn warm_up(server: &Server, topic: &str, batches: &Batches) -> Result
             in_flight: IN_FLIGHT,
             batches,
         };
-        server.measure(|address| load.run(Door::Kafka, address))
+        server.measure(|address| load.run(Protocol::Kafka, address))
     };
     until_steady("1 KiB batches", || produce(&batches.small, SMALL_BATCHES))?;
     until_steady("64 KiB batches", || produce(&batches.large, LARGE_BATCHES))?;
@@ -37,7 +37,7 @@ pub(super) fn warm_up(server: &Server, topic: &str, batches: &Batches) -> Result
         bytes: LARGE_BATCHES * batches.large.len() as u64,
     };
     for _ in 0..PASSES_MIN {
-        server.measure(|address| load.run(Door::Kafka, address))?;
+        server.measure(|address| load.run(Protocol::Kafka, address))?;
     }
     Ok(())
 }

@@ -10,7 +10,7 @@ use rpc::v1::UpdateTopicRequest;
 
 use crate::broker::{Broker, Durability, with_topics};
 use crate::harness::Pass;
-use crate::load::{Protocol, QueueAt, create_work_queue};
+use crate::load::{QueueAt, QueueProtocol, create_work_queue};
 use crate::rivals::{Rival, nats_version, on_path, rabbitmq_program};
 use crate::wire::AmqpConnection;
 
@@ -76,15 +76,15 @@ impl Installed {
         let quorum = FieldTable::default().with("x-queue-type", FieldValue::from("quorum"));
         let mut all = Vec::new();
         for (name, protocol, durability) in [
-            (FSYNC, Protocol::Amqp, Durability::Fsync),
-            (PAGE_CACHE, Protocol::Amqp, Durability::PageCache),
-            (GRPC, Protocol::Grpc, Durability::Fsync),
+            (FSYNC, QueueProtocol::Amqp, Durability::Fsync),
+            (PAGE_CACHE, QueueProtocol::Amqp, Durability::PageCache),
+            (GRPC, QueueProtocol::Grpc, Durability::Fsync),
         ] {
             let broker = Broker::start(broker, &home.join(format!("strand-{}", all.len())))?;
             AmqpConnection::open(broker.amqp_address()?)?.declare(QUEUE, &quorum)?;
             set_durability(&broker, durability)?;
             let address = match protocol {
-                Protocol::Grpc => broker.address(),
+                QueueProtocol::Grpc => broker.address(),
                 _ => broker.amqp_address()?,
             };
             all.push(Contender {
@@ -98,13 +98,13 @@ impl Installed {
             let rival = Rival::rabbitmq(program, &home.join("rabbitmq"))?;
             let declared = AmqpConnection::open(rival.address)?.declare(QUEUE, &quorum);
             declared.context(RABBITMQ)?;
-            all.push(Contender::of(RABBITMQ, Protocol::Amqp, rival));
+            all.push(Contender::of(RABBITMQ, QueueProtocol::Amqp, rival));
         }
         if let Some(program) = &self.lavinmq {
             let rival = Rival::lavinmq(program, &home.join("lavinmq"))?;
             let mut connection = AmqpConnection::open(rival.address).context(LAVINMQ)?;
             connection.declare(QUEUE, &FieldTable::default())?;
-            all.push(Contender::of(LAVINMQ, Protocol::Amqp, rival));
+            all.push(Contender::of(LAVINMQ, QueueProtocol::Amqp, rival));
         }
         if let Some((program, _, can_sync)) = &self.nats {
             let synced = can_sync.then_some((NATS_SYNCED, Durability::Fsync));
@@ -113,7 +113,7 @@ impl Installed {
                 let home = home.join(format!("nats-{}", durability.config()));
                 let rival = Rival::nats(program, &home, durability)?;
                 create_work_queue(rival.address, QUEUE).context(name)?;
-                all.push(Contender::of(name, Protocol::JetStream, rival));
+                all.push(Contender::of(name, QueueProtocol::JetStream, rival));
             }
         }
         Ok(all)
@@ -122,7 +122,7 @@ impl Installed {
 
 pub(super) struct Contender {
     pub(super) name: &'static str,
-    protocol: Protocol,
+    protocol: QueueProtocol,
     address: SocketAddr,
     server: Server,
 }
@@ -133,7 +133,7 @@ enum Server {
 }
 
 impl Contender {
-    fn of(name: &'static str, protocol: Protocol, rival: Rival) -> Self {
+    fn of(name: &'static str, protocol: QueueProtocol, rival: Rival) -> Self {
         Self {
             name,
             protocol,

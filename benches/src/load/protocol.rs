@@ -9,15 +9,15 @@ use super::{ClosedLoop, Until, kafka_consumer, kafka_producer, produce_frame, su
 use crate::harness::Pass;
 use crate::wire::Route;
 
-/// A broker's client port. The discriminant doubles as the subject index, so a benchmark of both ports must list them
+/// A protocol for records. The discriminant doubles as the subject index, so a benchmark of both must list them
 /// in this order, before the floors.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Door {
+pub(crate) enum Protocol {
     Grpc,
     Kafka,
 }
 
-impl Display for Door {
+impl Display for Protocol {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Grpc => "a gRPC stream",
@@ -38,9 +38,9 @@ pub(crate) struct Producer<'a> {
 
 impl Producer<'_> {
     /// Runs the load and waits for the last response.
-    pub(crate) fn run(&self, door: Door, server: impl Into<Route>) -> Result<Pass> {
-        match door {
-            Door::Grpc => {
+    pub(crate) fn run(&self, protocol: Protocol, server: impl Into<Route>) -> Result<Pass> {
+        match protocol {
+            Protocol::Grpc => {
                 let message = produce_frame(self.topic, 0, self.batch.clone())?;
                 let load = ClosedLoop {
                     streams: vec![vec![message]],
@@ -50,7 +50,7 @@ impl Producer<'_> {
                 };
                 load.run(server)
             }
-            Door::Kafka => kafka_producer::run(self, server.into()),
+            Protocol::Kafka => kafka_producer::run(self, server.into()),
         }
     }
 }
@@ -67,10 +67,10 @@ pub(crate) struct CatchUp<'a> {
 
 impl CatchUp<'_> {
     /// Reads as fast as `server` sends.
-    pub(crate) fn run(&self, door: Door, server: impl Into<Route>) -> Result<Pass> {
-        match door {
-            Door::Grpc => subscriber::run(self, server.into()),
-            Door::Kafka => kafka_consumer::run(self, server.into()),
+    pub(crate) fn run(&self, protocol: Protocol, server: impl Into<Route>) -> Result<Pass> {
+        match protocol {
+            Protocol::Grpc => subscriber::run(self, server.into()),
+            Protocol::Kafka => kafka_consumer::run(self, server.into()),
         }
     }
 }
