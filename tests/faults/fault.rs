@@ -7,7 +7,7 @@ mod networks;
 mod operators;
 mod processes;
 
-use crate::scene::Scene;
+use crate::scenario::Scenario;
 
 /// A fault. Afterwards every member of the cluster is running, but may not be ready yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,30 +96,30 @@ impl Fault {
     }
 
     /// Injects the fault.
-    pub(crate) fn strike(self, scene: &mut Scene<'_>) {
+    pub(crate) fn strike(self, scenario: &mut Scenario<'_>) {
         match self {
-            Self::Kill => processes::kill(scene),
-            Self::KillAll => processes::kill_all(scene),
-            Self::Pause => processes::pause(scene, 1),
-            Self::PauseOfTwo => processes::pause(scene, 2),
-            Self::RollingRestart => processes::restart_in_turn(scene),
-            Self::PowerCut => disks::cut_power(scene),
-            Self::PowerCutOfAll => disks::cut_power_of_all(scene),
-            Self::FullLeader => disks::fill_leader(scene),
-            Self::FullFollower => disks::fill_follower(scene),
-            Self::SlowDisk => disks::slow_down(scene),
-            Self::ReplacedDisk => disks::replace(scene),
-            Self::RolledBackDisk => disks::roll_back(scene),
-            Self::Damage => damage::at_rest(scene),
-            Self::DamageWhileRunning => damage::while_running(scene),
-            Self::DamageOfTwo => damage::of_two(scene),
-            Self::CutOff => networks::cut_off(scene),
-            Self::OneWay => networks::cut_one_way(scene),
-            Self::Vanish => networks::vanish(scene),
-            Self::Drain => operators::drain(scene),
-            Self::Decommission => operators::decommission(scene),
-            Self::NewAddress => operators::move_away(scene),
-            Self::Surge => clients::surge(scene),
+            Self::Kill => processes::kill(scenario),
+            Self::KillAll => processes::kill_all(scenario),
+            Self::Pause => processes::pause(scenario, 1),
+            Self::PauseOfTwo => processes::pause(scenario, 2),
+            Self::RollingRestart => processes::restart_in_turn(scenario),
+            Self::PowerCut => disks::cut_power(scenario),
+            Self::PowerCutOfAll => disks::cut_power_of_all(scenario),
+            Self::FullLeader => disks::fill_leader(scenario),
+            Self::FullFollower => disks::fill_follower(scenario),
+            Self::SlowDisk => disks::slow_down(scenario),
+            Self::ReplacedDisk => disks::replace(scenario),
+            Self::RolledBackDisk => disks::roll_back(scenario),
+            Self::Damage => damage::at_rest(scenario),
+            Self::DamageWhileRunning => damage::while_running(scenario),
+            Self::DamageOfTwo => damage::of_two(scenario),
+            Self::CutOff => networks::cut_off(scenario),
+            Self::OneWay => networks::cut_one_way(scenario),
+            Self::Vanish => networks::vanish(scenario),
+            Self::Drain => operators::drain(scenario),
+            Self::Decommission => operators::decommission(scenario),
+            Self::NewAddress => operators::move_away(scenario),
+            Self::Surge => clients::surge(scenario),
         }
     }
 }

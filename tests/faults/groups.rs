@@ -14,7 +14,7 @@ use tokio::runtime::Runtime;
 use tokio::task::{JoinSet, block_in_place};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::trial::cycles;
+use crate::injection::cycles;
 
 const TOPIC: &str = "shared";
 const PARTITIONS: u32 = 40;

@@ -7,12 +7,12 @@
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 
 mod fault;
-mod ground;
+mod fixture;
 mod groups;
+mod injection;
 mod mixed;
 mod one_by_one;
 mod page_cache;
 mod queues;
 mod replicas;
-mod scene;
-mod trial;
+mod scenario;

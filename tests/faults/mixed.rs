@@ -1,7 +1,7 @@
 //! All faults, one at a time in random order.
 
 use crate::fault::Fault;
-use crate::trial::trial;
+use crate::injection::inject;
 
 /// All, or those that `STRAND_FAULTS` names.
 fn chosen() -> Vec<Fault> {
@@ -20,7 +20,7 @@ fn chosen() -> Vec<Fault> {
 
 #[test]
 fn no_acknowledged_record_is_lost_or_doubled_whatever_happens() {
-    trial(
+    inject(
         "mixed::no_acknowledged_record_is_lost_or_doubled_whatever_happens",
         &chosen(),
     );

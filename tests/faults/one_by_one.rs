@@ -1,11 +1,11 @@
 //! Each fault by itself.
 
 use crate::fault::Fault;
-use crate::trial::trial;
+use crate::injection::inject;
 
 #[test]
 fn no_acknowledged_record_is_lost_or_doubled_when_a_broker_is_killed() {
-    trial(
+    inject(
         "one_by_one::no_acknowledged_record_is_lost_or_doubled_when_a_broker_is_killed",
         &[Fault::Kill],
     );
@@ -13,7 +13,7 @@ fn no_acknowledged_record_is_lost_or_doubled_when_a_broker_is_killed() {
 
 #[test]
 fn no_acknowledged_record_is_lost_or_doubled_when_all_brokers_are_killed() {
-    trial(
+    inject(
         "one_by_one::no_acknowledged_record_is_lost_or_doubled_when_all_brokers_are_killed",
         &[Fault::KillAll],
     );
@@ -21,7 +21,7 @@ fn no_acknowledged_record_is_lost_or_doubled_when_all_brokers_are_killed() {
 
 #[test]
 fn no_acknowledged_record_is_lost_or_doubled_when_a_broker_is_paused() {
-    trial(
+    inject(
         "one_by_one::no_acknowledged_record_is_lost_or_doubled_when_a_broker_is_paused",
         &[Fault::Pause],
     );
@@ -29,7 +29,7 @@ fn no_acknowledged_record_is_lost_or_doubled_when_a_broker_is_paused() {
 
 #[test]
 fn no_acknowledged_record_is_lost_or_doubled_when_two_brokers_are_paused() {
-    trial(
+    inject(
         "one_by_one::no_acknowledged_record_is_lost_or_doubled_when_two_brokers_are_paused",
         &[Fault::PauseOfTwo],
     );
@@ -37,7 +37,7 @@ fn no_acknowledged_record_is_lost_or_doubled_when_two_brokers_are_paused() {
 
 #[test]
 fn a_surge_of_clients_leaves_nothing_behind() {
-    trial(
+    inject(
         "one_by_one::a_surge_of_clients_leaves_nothing_behind",
         &[Fault::Surge],
     );
@@ -45,7 +45,7 @@ fn a_surge_of_clients_leaves_nothing_behind() {
 
 #[test]
 fn no_acknowledged_record_is_lost_or_doubled_by_a_rolling_restart() {
-    trial(
+    inject(
         "one_by_one::no_acknowledged_record_is_lost_or_doubled_by_a_rolling_restart",
         &[Fault::RollingRestart],
     );
@@ -53,7 +53,7 @@ fn no_acknowledged_record_is_lost_or_doubled_by_a_rolling_restart() {
 
 #[test]
 fn no_acknowledged_record_is_lost_when_the_power_of_one_broker_is_cut() {
-    trial(
+    inject(
         "one_by_one::no_acknowledged_record_is_lost_when_the_power_of_one_broker_is_cut",
         &[Fault::PowerCut],
     );
@@ -61,7 +61,7 @@ fn no_acknowledged_record_is_lost_when_the_power_of_one_broker_is_cut() {
 
 #[test]
 fn no_acknowledged_record_is_lost_when_the_power_of_all_brokers_is_cut() {
-    trial(
+    inject(
         "one_by_one::no_acknowledged_record_is_lost_when_the_power_of_all_brokers_is_cut",
         &[Fault::PowerCutOfAll],
     );
@@ -69,7 +69,7 @@ fn no_acknowledged_record_is_lost_when_the_power_of_all_brokers_is_cut() {
 
 #[test]
 fn a_full_disk_of_a_leader_is_told_or_led_around_and_over_once_there_is_space() {
-    trial(
+    inject(
         "one_by_one::a_full_disk_of_a_leader_is_told_or_led_around_and_over_once_there_is_space",
         &[Fault::FullLeader],
     );
@@ -77,7 +77,7 @@ fn a_full_disk_of_a_leader_is_told_or_led_around_and_over_once_there_is_space() 
 
 #[test]
 fn a_full_disk_of_a_follower_holds_nobody_up_and_is_over_once_there_is_space() {
-    trial(
+    inject(
         "one_by_one::a_full_disk_of_a_follower_holds_nobody_up_and_is_over_once_there_is_space",
         &[Fault::FullFollower],
     );
@@ -85,7 +85,7 @@ fn a_full_disk_of_a_follower_holds_nobody_up_and_is_over_once_there_is_space() {
 
 #[test]
 fn a_replaced_disk_is_filled_again_from_the_others() {
-    trial(
+    inject(
         "one_by_one::a_replaced_disk_is_filled_again_from_the_others",
         &[Fault::ReplacedDisk],
     );
@@ -93,7 +93,7 @@ fn a_replaced_disk_is_filled_again_from_the_others() {
 
 #[test]
 fn a_disk_rolled_back_to_an_older_copy_never_takes_part() {
-    trial(
+    inject(
         "one_by_one::a_disk_rolled_back_to_an_older_copy_never_takes_part",
         &[Fault::RolledBackDisk],
     );
@@ -101,7 +101,7 @@ fn a_disk_rolled_back_to_an_older_copy_never_takes_part() {
 
 #[test]
 fn no_acknowledged_record_is_lost_or_doubled_when_a_broker_is_cut_off() {
-    trial(
+    inject(
         "one_by_one::no_acknowledged_record_is_lost_or_doubled_when_a_broker_is_cut_off",
         &[Fault::CutOff],
     );
@@ -109,7 +109,7 @@ fn no_acknowledged_record_is_lost_or_doubled_when_a_broker_is_cut_off() {
 
 #[test]
 fn no_acknowledged_record_is_lost_or_doubled_when_a_broker_is_heard_by_nobody_or_hears_nobody() {
-    trial(
+    inject(
         "one_by_one::no_acknowledged_record_is_lost_or_doubled_when_a_broker_is_heard_by_nobody_or_hears_nobody",
         &[Fault::OneWay],
     );
@@ -117,7 +117,7 @@ fn no_acknowledged_record_is_lost_or_doubled_when_a_broker_is_heard_by_nobody_or
 
 #[test]
 fn a_broker_that_is_drained_leads_nothing_until_that_is_over() {
-    trial(
+    inject(
         "one_by_one::a_broker_that_is_drained_leads_nothing_until_that_is_over",
         &[Fault::Drain],
     );
@@ -125,7 +125,7 @@ fn a_broker_that_is_drained_leads_nothing_until_that_is_over() {
 
 #[test]
 fn a_broker_that_is_decommissioned_leaves_nothing_behind() {
-    trial(
+    inject(
         "one_by_one::a_broker_that_is_decommissioned_leaves_nothing_behind",
         &[Fault::Decommission],
     );
@@ -133,7 +133,7 @@ fn a_broker_that_is_decommissioned_leaves_nothing_behind() {
 
 #[test]
 fn a_broker_that_returns_under_another_address_takes_part_again() {
-    trial(
+    inject(
         "one_by_one::a_broker_that_returns_under_another_address_takes_part_again",
         &[Fault::NewAddress],
     );
@@ -141,7 +141,7 @@ fn a_broker_that_returns_under_another_address_takes_part_again() {
 
 #[test]
 fn bits_that_flip_on_one_disk_are_noticed_and_repaired_from_the_others() {
-    trial(
+    inject(
         "one_by_one::bits_that_flip_on_one_disk_are_noticed_and_repaired_from_the_others",
         &[Fault::Damage],
     );
@@ -149,7 +149,7 @@ fn bits_that_flip_on_one_disk_are_noticed_and_repaired_from_the_others() {
 
 #[test]
 fn bits_that_flip_under_a_broker_that_runs_are_noticed_and_repaired_from_the_others() {
-    trial(
+    inject(
         "one_by_one::bits_that_flip_under_a_broker_that_runs_are_noticed_and_repaired_from_the_others",
         &[Fault::DamageWhileRunning],
     );
@@ -157,7 +157,7 @@ fn bits_that_flip_under_a_broker_that_runs_are_noticed_and_repaired_from_the_oth
 
 #[test]
 fn bits_that_flip_on_two_disks_in_different_places_are_noticed_and_repaired() {
-    trial(
+    inject(
         "one_by_one::bits_that_flip_on_two_disks_in_different_places_are_noticed_and_repaired",
         &[Fault::DamageOfTwo],
     );
@@ -165,7 +165,7 @@ fn bits_that_flip_on_two_disks_in_different_places_are_noticed_and_repaired() {
 
 #[test]
 fn a_slow_disk_of_one_broker_holds_nobody_up_for_good() {
-    trial(
+    inject(
         "one_by_one::a_slow_disk_of_one_broker_holds_nobody_up_for_good",
         &[Fault::SlowDisk],
     );
@@ -173,7 +173,7 @@ fn a_slow_disk_of_one_broker_holds_nobody_up_for_good() {
 
 #[test]
 fn a_host_that_vanishes_without_a_word_is_noticed_and_done_without() {
-    trial(
+    inject(
         "one_by_one::a_host_that_vanishes_without_a_word_is_noticed_and_done_without",
         &[Fault::Vanish],
     );

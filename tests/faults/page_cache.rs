@@ -7,46 +7,46 @@ use tokio::runtime::Runtime;
 use tokio::task::block_in_place;
 
 use crate::fault::Fault;
-use crate::ground::Ground;
-use crate::scene::Scene;
-use crate::trial::{BROKERS, calm_down, conclude};
+use crate::fixture::Fixture;
+use crate::injection::{BROKERS, calm_down, conclude};
+use crate::scenario::Scenario;
 
 const LAX: &str = "durability=page-cache";
 
 #[test]
 fn no_record_on_page_cache_is_lost_when_the_power_of_one_broker_after_the_other_is_cut() {
     let test = "page_cache::no_record_on_page_cache_is_lost_when_the_power_of_one_broker_after_the_other_is_cut";
-    let ground = match Ground::of(test, &[Fault::PowerCut]) {
-        Ok(Some(ground)) => ground,
+    let fixture = match Fixture::of(test, &[Fault::PowerCut]) {
+        Ok(Some(fixture)) => fixture,
         Ok(None) => return,
         Err(lacking) => return skip(test, &lacking),
     };
     let runtime = Runtime::new().expect("a runtime starts");
-    let mut scene = Scene::set(&ground, &[LAX], runtime.handle().clone());
+    let mut scenario = Scenario::set(&fixture, &[LAX], runtime.handle().clone());
     runtime.block_on(async {
-        let stage = scene.stage.clone();
-        let load = Crowd::start(&stage, &mut scene.chance);
+        let stage = scenario.stage.clone();
+        let load = Crowd::start(&stage, &mut scenario.chance);
         let mut verified = [0; PARTITIONS as usize];
         for cycle in 1..=3 {
-            stage.acknowledgements(scene.chance.below(200)).await;
+            stage.acknowledgements(scenario.chance.below(200)).await;
             block_in_place(|| {
-                Fault::PowerCut.strike(&mut scene);
+                Fault::PowerCut.strike(&mut scenario);
                 // With two replicas in doubt, no quorum would have the records.
-                scene.settle();
+                scenario.settle();
             });
             stage.acknowledgements(20).await;
             verify(&stage, &mut verified).await;
             println!("cycle {cycle}: {} acknowledged", stage.acknowledged());
         }
-        calm_down(&mut scene, load).await;
+        calm_down(&mut scenario, load).await;
     });
     // Each came back by itself, and said so.
-    let given_back = scene.members().into_iter().any(|id| {
-        let log = scene.cluster.log(id);
+    let given_back = scenario.members().into_iter().any(|id| {
+        let log = scenario.cluster.log(id);
         log.contains("replica readmitted")
     });
     assert!(given_back, "no replica was in doubt");
-    conclude(&mut scene);
+    conclude(&mut scenario);
 }
 
 fn lines(count: usize) -> Vec<String> {
@@ -87,12 +87,12 @@ fn doubts(cluster: &Cluster, topic: &str) -> Vec<String> {
 #[test]
 fn when_the_power_of_all_is_cut_page_cache_topics_wait_for_an_operator_and_others_for_nobody() {
     let test = "page_cache::when_the_power_of_all_is_cut_page_cache_topics_wait_for_an_operator_and_others_for_nobody";
-    let ground = match Ground::of(test, &[Fault::PowerCutOfAll]) {
-        Ok(Some(ground)) => ground,
+    let fixture = match Fixture::of(test, &[Fault::PowerCutOfAll]) {
+        Ok(Some(fixture)) => fixture,
         Ok(None) => return,
         Err(lacking) => return skip(test, &lacking),
     };
-    let mut places = ground.places();
+    let mut places = fixture.places();
     places.truncate(BROKERS as usize);
     let mut cluster = Cluster::start_at(places, &[]);
     cluster.create_topic("lax", 1, BROKERS, &[LAX]).ok();
@@ -104,13 +104,13 @@ fn when_the_power_of_all_is_cut_page_cache_topics_wait_for_an_operator_and_other
         cluster.freeze(id);
     }
     for id in 0..BROKERS {
-        ground.disk(id).cut_power();
+        fixture.disk(id).cut_power();
     }
     for id in 0..BROKERS {
         cluster.kill(id);
     }
     for id in 0..BROKERS {
-        ground.disk(id).restore_power();
+        fixture.disk(id).restore_power();
         cluster.launch(id);
     }
     eventually("everybody's doubt is known", || {
@@ -162,17 +162,17 @@ fn when_the_power_of_all_is_cut_page_cache_topics_wait_for_an_operator_and_other
 fn a_power_cut_that_was_got_over_does_not_make_the_next_clean_stop_another() {
     let test =
         "page_cache::a_power_cut_that_was_got_over_does_not_make_the_next_clean_stop_another";
-    let ground = match Ground::of(test, &[Fault::PowerCut]) {
-        Ok(Some(ground)) => ground,
+    let fixture = match Fixture::of(test, &[Fault::PowerCut]) {
+        Ok(Some(fixture)) => fixture,
         Ok(None) => return,
         Err(lacking) => return skip(test, &lacking),
     };
-    let mut places = ground.places();
+    let mut places = fixture.places();
     places.truncate(BROKERS as usize);
     let mut cluster = Cluster::start_at(places, &[]);
     cluster.create_topic("lax", 1, BROKERS, &[LAX]).ok();
     produce(&cluster, "lax", &lines(500));
-    let (id, disk) = (1, ground.disk(1));
+    let (id, disk) = (1, fixture.disk(1));
     cluster.freeze(id);
     disk.cut_power();
     cluster.kill(id);

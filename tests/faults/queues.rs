@@ -9,8 +9,8 @@ use strandline_tests::chance::Chance;
 use strandline_tests::harness::{Cluster, JumpingClock, skip};
 
 use crate::fault::Fault;
-use crate::ground::Ground;
-use crate::trial::{BROKERS, cycles};
+use crate::fixture::Fixture;
+use crate::injection::{BROKERS, cycles};
 use load::QueueLoad;
 
 /// How far a jumping clock is off, in seconds.
@@ -21,7 +21,7 @@ fn no_message_is_lost_or_has_two_holders_while_leaders_are_killed_and_paused() {
     let mut chance = Chance::seeded();
     let kills_first = chance.below(2) == 0;
     let mut cluster = Cluster::start(BROKERS);
-    trial(
+    inject_at_leaders(
         &mut cluster,
         chance,
         Duration::ZERO,
@@ -39,16 +39,16 @@ fn no_message_is_lost_or_has_two_holders_while_leaders_are_killed_and_paused() {
 #[test]
 fn no_message_is_lost_or_has_two_holders_while_leaders_are_cut_off() {
     let test = "queues::no_message_is_lost_or_has_two_holders_while_leaders_are_cut_off";
-    let ground = match Ground::of(test, &[Fault::CutOff]) {
-        Ok(Some(ground)) => ground,
+    let fixture = match Fixture::of(test, &[Fault::CutOff]) {
+        Ok(Some(fixture)) => fixture,
         Ok(None) => return,
         Err(lacking) => return skip(test, &lacking),
     };
-    let mut places = ground.places();
+    let mut places = fixture.places();
     places.truncate(BROKERS as usize);
     let mut cluster = Cluster::start_at(places, &[]);
-    let network = ground.network();
-    trial(
+    let network = fixture.network();
+    inject_at_leaders(
         &mut cluster,
         Chance::seeded(),
         Duration::ZERO,
@@ -70,7 +70,7 @@ fn no_message_is_lost_while_clocks_jump_and_leaders_are_killed() {
     (0..BROKERS).for_each(|id| cluster.launch(id));
     cluster.await_all_ready();
     let apart = Duration::from_secs(2 * CLOCK_ERROR.unsigned_abs());
-    trial(
+    inject_at_leaders(
         &mut cluster,
         Chance::seeded(),
         apart,
@@ -93,7 +93,7 @@ fn kill(cluster: &mut Cluster, id: u32, progress: &dyn Fn()) {
 
 /// Injects a fault at each queue's leader in turn. `strike` gets the cycle, the leader, and a function that waits until
 /// both queues have made progress.
-fn trial(
+fn inject_at_leaders(
     cluster: &mut Cluster,
     mut chance: Chance,
     clocks_apart: Duration,

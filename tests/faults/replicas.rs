@@ -10,7 +10,7 @@ use checker::{ReplicaEntries, diverging};
 use strandline_tests::chance::Chance;
 use strandline_tests::harness::segment_files;
 
-use crate::scene::Scene;
+use crate::scenario::Scenario;
 
 /// A segment's file, and how many bytes of it are batches.
 #[derive(Clone, Debug)]
@@ -75,13 +75,13 @@ impl Segment {
 
 /// Fails where the disks of the members, none of which runs, do not hold the same.
 #[track_caller]
-pub(crate) fn assert_equal(scene: &Scene<'_>, partitions: u32) {
+pub(crate) fn assert_equal(scenario: &Scenario<'_>, partitions: u32) {
     for partition in 0..partitions {
         let entries = |id: u32| {
-            let log = read(scene.cluster.data(id), partition);
+            let log = read(scenario.cluster.data(id), partition);
             (format!("broker {id}"), log)
         };
-        let logs: BTreeMap<_, _> = scene.members().into_iter().map(entries).collect();
+        let logs: BTreeMap<_, _> = scenario.members().into_iter().map(entries).collect();
         let found = diverging(partition, &logs);
         let shown: Vec<_> = found.iter().take(10).map(ToString::to_string).collect();
         assert!(

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use strandline_tests::harness::eventually;
 
-use crate::scene::Scene;
+use crate::scenario::Scenario;
 
 /// Load multiplier of the surge, whose clients never pause.
 const CROWDS: usize = 5;
@@ -15,18 +15,18 @@ const LASTS: Duration = Duration::from_secs(4);
 const WINDOW: Duration = Duration::from_secs(1);
 
 /// The backlog is processed or refused, so the slowdown ends with the surge.
-pub(super) fn surge(scene: &mut Scene<'_>) {
-    scene.settle();
-    let usual = done(scene);
-    scene.crowd(CROWDS, LASTS);
+pub(super) fn surge(scenario: &mut Scenario<'_>) {
+    scenario.settle();
+    let usual = done(scenario);
+    scenario.crowd(CROWDS, LASTS);
     eventually("a cluster as quick as before", || {
-        (done(scene) >= usual / 2).then_some(())
+        (done(scenario) >= usual / 2).then_some(())
     });
 }
 
 /// How many batches are acknowledged in a while.
-fn done(scene: &Scene<'_>) -> u64 {
-    let before = scene.stage.acknowledged();
+fn done(scenario: &Scenario<'_>) -> u64 {
+    let before = scenario.stage.acknowledged();
     sleep(WINDOW);
-    scene.stage.acknowledged() - before
+    scenario.stage.acknowledged() - before
 }

@@ -4,65 +4,65 @@ use std::time::Duration;
 
 use strandline_tests::harness::eventually;
 
-use crate::scene::Scene;
+use crate::scenario::Scenario;
 
-pub(super) fn drain(scene: &mut Scene<'_>) {
-    scene.settle();
-    let victim = scene.any();
+pub(super) fn drain(scenario: &mut Scenario<'_>) {
+    scenario.settle();
+    let victim = scenario.any();
     let id = victim.to_string();
     let drain = ["cluster", "drain", &id, "--wait", "--timeout", "50s"];
-    scene.cluster.strand(&drain).ok();
+    scenario.cluster.strand(&drain).ok();
     // The drained broker still votes and may win an election, after which it transfers that leadership too.
     eventually("a drained broker that leads nothing", || {
-        let drained = scene.described(victim);
+        let drained = scenario.described(victim);
         (drained["state"] == "drained" && drained["leaders"] == 0).then_some(())
     });
-    scene.acknowledgements(50);
-    if scene.chance.below(2) == 0 {
-        scene.cluster.strand(&["cluster", "undrain", &id]).ok();
+    scenario.acknowledgements(50);
+    if scenario.chance.below(2) == 0 {
+        scenario.cluster.strand(&["cluster", "undrain", &id]).ok();
     } else {
         // A drain ends with the next start.
-        scene.stop(victim);
-        scene.cluster.restart(victim);
+        scenario.stop(victim);
+        scenario.cluster.restart(victim);
     }
     eventually("the end of the drain", || {
-        (scene.described(victim)["state"] == "active").then_some(())
+        (scenario.described(victim)["state"] == "active").then_some(())
     });
 }
 
-pub(super) fn decommission(scene: &mut Scene<'_>) {
-    scene.settle();
-    let newcomer = scene.spare();
-    scene.cluster.restart(newcomer);
-    let victim = scene.any();
+pub(super) fn decommission(scenario: &mut Scenario<'_>) {
+    scenario.settle();
+    let newcomer = scenario.spare();
+    scenario.cluster.restart(newcomer);
+    let victim = scenario.any();
     let id = victim.to_string();
     let command = ["cluster", "decommission", &id, "--yes", "--wait"];
-    scene
+    scenario
         .cluster
         .strand(&[&command[..], &["--timeout", "55s"]].concat())
         .ok();
-    let gone = scene.described(victim);
+    let gone = scenario.described(victim);
     assert_eq!(gone["state"], "decommissioned", "{gone}");
     assert_eq!(gone["replicas"], 0, "{gone}");
-    scene.swap(victim, newcomer);
-    scene.settle();
-    scene.stop(victim);
+    scenario.swap(victim, newcomer);
+    scenario.settle();
+    scenario.stop(victim);
     // On an empty disk it may come again.
-    scene.cluster.replace_disk(victim);
+    scenario.cluster.replace_disk(victim);
 }
 
-pub(super) fn move_away(scene: &mut Scene<'_>) {
-    let victim = scene.any();
-    if scene.chance.below(2) == 0 {
-        scene.stop(victim);
+pub(super) fn move_away(scenario: &mut Scenario<'_>) {
+    let victim = scenario.any();
+    if scenario.chance.below(2) == 0 {
+        scenario.stop(victim);
     } else {
-        scene.cluster.kill(victim);
+        scenario.cluster.kill(victim);
     }
-    scene.cluster.move_away(victim);
-    scene.pause(Duration::ZERO, Duration::from_secs(1));
-    scene.cluster.restart(victim);
+    scenario.cluster.move_away(victim);
+    scenario.pause(Duration::ZERO, Duration::from_secs(1));
+    scenario.cluster.restart(victim);
     eventually("its new address is known", || {
-        let address = scene.described(victim)["address"].clone();
-        (address == scene.cluster.grpc(victim)).then_some(())
+        let address = scenario.described(victim)["address"].clone();
+        (address == scenario.cluster.grpc(victim)).then_some(())
     });
 }

@@ -10,8 +10,8 @@ use strandline_tests::harness::{Cluster, eventually};
 use strandline_tests::load::{Crowd, PARTITIONS, Stage};
 use tokio::runtime::Handle;
 
-use crate::ground::Ground;
-use crate::trial::BROKERS;
+use crate::fixture::Fixture;
+use crate::injection::BROKERS;
 
 /// The topic under load.
 pub(crate) const TOPIC: &str = "under-load";
@@ -23,21 +23,21 @@ const PACE: Duration = Duration::from_millis(10);
 const FLAGS: [&str; 1] = ["--scrub-interval=1s"];
 
 /// Brokers of which three belong to the cluster.
-pub(crate) struct Scene<'a> {
+pub(crate) struct Scenario<'a> {
     pub(crate) cluster: Cluster,
-    pub(crate) ground: &'a Ground,
+    pub(crate) fixture: &'a Fixture,
     pub(crate) stage: Stage,
     pub(crate) chance: Chance,
     members: BTreeSet<u32>,
     runtime: Handle,
 }
 
-impl<'a> Scene<'a> {
+impl<'a> Scenario<'a> {
     /// Brokers that run, and a topic on them.
     #[track_caller]
-    pub(crate) fn set(ground: &'a Ground, config: &[&str], runtime: Handle) -> Self {
+    pub(crate) fn set(fixture: &'a Fixture, config: &[&str], runtime: Handle) -> Self {
         let chance = Chance::seeded();
-        let mut places = ground.places();
+        let mut places = fixture.places();
         let spare = places.split_off(BROKERS as usize);
         let mut cluster = Cluster::start_at(places, &FLAGS);
         for place in spare {
@@ -52,7 +52,7 @@ impl<'a> Scene<'a> {
         created.ok();
         Self {
             cluster,
-            ground,
+            fixture,
             stage,
             chance,
             members,

@@ -10,12 +10,12 @@ pub(crate) const PLACES: u32 = 4;
 const MEBIBYTES: u64 = 512;
 
 /// One slot per broker.
-pub(crate) struct Ground {
+pub(crate) struct Fixture {
     disks: Vec<LoopDisk>,
     network: Option<Network>,
 }
 
-impl Ground {
+impl Fixture {
     /// What these faults need. `None` in the process that only waits for the one within the test's network.
     ///
     /// # Errors
