@@ -7,7 +7,7 @@ use checker::history::Action;
 use serde_json::Value;
 use strandline_tests::chance::Chance;
 use strandline_tests::harness::{Cluster, eventually};
-use strandline_tests::load::{Crowd, PARTITIONS, Stage, judge, read_to_end};
+use strandline_tests::load::{PARTITIONS, Stage, Workload, judge, read_to_end};
 use tokio::runtime::Runtime;
 
 /// The cluster id that each broker reports.
@@ -78,7 +78,7 @@ fn serves(cluster: &Cluster, chance: &mut Chance) {
     let stage = Stage::new(topic.to_owned(), addresses.collect());
     Runtime::new().unwrap().block_on(async {
         stage.recorder.invoke(0, Action::Heal);
-        let load = Crowd::start(&stage, chance);
+        let load = Workload::start(&stage, chance);
         stage.acknowledgements_everywhere(200).await;
         load.stop().await;
         for partition in 0..PARTITIONS {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use checker::history::Action;
 use strandline_tests::chance::Chance;
 use strandline_tests::harness::Broker;
-use strandline_tests::load::{Crowd, PARTITIONS, Stage, judge, read_to_end, verify};
+use strandline_tests::load::{PARTITIONS, Stage, Workload, judge, read_to_end, verify};
 use tokio::runtime::Runtime;
 
 #[test]
@@ -50,7 +50,7 @@ fn run(durability: &str, cycles: u32, mut chance: Chance) {
     let stage = Stage::new(topic, vec![broker.grpc().to_owned()]);
     let runtime = Runtime::new().expect("a runtime starts");
     runtime.block_on(async {
-        let load = Crowd::start(&stage, &mut chance);
+        let load = Workload::start(&stage, &mut chance);
         let mut verified = [0; PARTITIONS as usize];
         for cycle in 1..=cycles {
             stage.acknowledgements(chance.below(300)).await;

@@ -5,7 +5,7 @@
 use checker::history::Action;
 use strandline_tests::chance::Chance;
 use strandline_tests::harness::{Broker, LoopDisk, Plan, skip};
-use strandline_tests::load::{Crowd, PARTITIONS, Stage, judge, read_to_end, verify};
+use strandline_tests::load::{PARTITIONS, Stage, Workload, judge, read_to_end, verify};
 use tokio::runtime::Runtime;
 
 #[test]
@@ -36,7 +36,7 @@ fn no_acknowledged_record_is_lost_when_the_power_of_a_broker_alone_is_cut() {
     let stage = Stage::new(topic.into(), vec![broker.grpc().to_owned()]);
     let runtime = Runtime::new().expect("a runtime starts");
     runtime.block_on(async {
-        let load = Crowd::start(&stage, &mut chance);
+        let load = Workload::start(&stage, &mut chance);
         let mut verified = [0; PARTITIONS as usize];
         for cut in 1..=cuts() {
             stage.acknowledgements(chance.below(200)).await;

@@ -2,7 +2,7 @@
 
 use checker::history::Action;
 use strandline_tests::harness::skip;
-use strandline_tests::load::{Crowd, PARTITIONS, judge, read_to_end, verify};
+use strandline_tests::load::{PARTITIONS, Workload, judge, read_to_end, verify};
 use tokio::runtime::Runtime;
 use tokio::task::block_in_place;
 
@@ -40,7 +40,7 @@ pub(crate) fn conclude(scenario: &mut Scenario<'_>) {
 
 async fn run(scenario: &mut Scenario<'_>, faults: &[Fault]) {
     let stage = scenario.stage.clone();
-    let load = Crowd::start(&stage, &mut scenario.chance);
+    let load = Workload::start(&stage, &mut scenario.chance);
     let mut verified = [0; PARTITIONS as usize];
     for cycle in 1..=cycles() {
         stage.acknowledgements(scenario.chance.below(200)).await;
@@ -57,7 +57,7 @@ async fn run(scenario: &mut Scenario<'_>, faults: &[Fault]) {
 }
 
 /// Ends the faults, checks that the load makes progress, then reads everything back.
-pub(crate) async fn calm_down(scenario: &mut Scenario<'_>, load: Crowd) {
+pub(crate) async fn calm_down(scenario: &mut Scenario<'_>, load: Workload) {
     let stage = scenario.stage.clone();
     block_in_place(|| scenario.settle());
     stage.recorder.invoke(0, Action::Heal);

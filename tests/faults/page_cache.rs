@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use strandline_tests::harness::{Cluster, eventually, skip};
-use strandline_tests::load::{Crowd, PARTITIONS, verify};
+use strandline_tests::load::{PARTITIONS, Workload, verify};
 use tokio::runtime::Runtime;
 use tokio::task::block_in_place;
 
@@ -25,7 +25,7 @@ fn no_record_on_page_cache_is_lost_when_the_power_of_one_broker_after_the_other_
     let mut scenario = Scenario::set(&fixture, &[LAX], runtime.handle().clone());
     runtime.block_on(async {
         let stage = scenario.stage.clone();
-        let load = Crowd::start(&stage, &mut scenario.chance);
+        let load = Workload::start(&stage, &mut scenario.chance);
         let mut verified = [0; PARTITIONS as usize];
         for cycle in 1..=3 {
             stage.acknowledgements(scenario.chance.below(200)).await;

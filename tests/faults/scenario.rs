@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::Value;
 use strandline_tests::chance::Chance;
 use strandline_tests::harness::{Cluster, eventually};
-use strandline_tests::load::{Crowd, PARTITIONS, Stage};
+use strandline_tests::load::{PARTITIONS, Stage, Workload};
 use tokio::runtime::Handle;
 
 use crate::fixture::Fixture;
@@ -129,15 +129,15 @@ impl<'a> Scenario<'a> {
         self.runtime.block_on(progress);
     }
 
-    /// Adds `crowds` sets of clients for `lasts`.
-    pub(crate) fn crowd(&mut self, crowds: usize, lasts: Duration) {
+    /// Adds `count` workloads for `lasts`.
+    pub(crate) fn add_workloads(&mut self, count: usize, lasts: Duration) {
         let (stage, chance) = (self.stage.without_rest(), &mut self.chance);
         self.runtime.block_on(async {
-            let crowds = (0..crowds).map(|_| Crowd::start(&stage, chance));
-            let crowds: Vec<_> = crowds.collect();
+            let workloads = (0..count).map(|_| Workload::start(&stage, chance));
+            let workloads: Vec<_> = workloads.collect();
             tokio::time::sleep(lasts).await;
-            for crowd in crowds {
-                crowd.stop().await;
+            for workload in workloads {
+                workload.stop().await;
             }
         });
     }

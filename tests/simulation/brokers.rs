@@ -42,7 +42,7 @@ const MEMBERS_LIVE: Duration = Duration::from_secs(15);
 const CONVERGE_WITHIN: Duration = Duration::from_secs(120);
 
 /// The number of kinds of faults and operator actions.
-pub(crate) const DEEDS: usize = 16;
+pub(crate) const ACTION_KINDS: usize = 16;
 
 /// From this seed on, the only fault is constant leadership transfer, under many producers with poor links.
 pub(crate) const HANDOVER_SEEDS: u64 = 1 << 32;

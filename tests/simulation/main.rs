@@ -126,7 +126,11 @@ fn no_seed_of_whole_brokers_breaks_a_promise() {
     let count = number("STRAND_SIM_BROKER_SEEDS").unwrap_or(BROKER_SEEDS);
     let done = run_brokers(count, &wanted);
     if count >= BROKER_SEEDS {
-        assert_eq!(done.len(), brokers::DEEDS, "some were never done: {done:?}");
+        assert_eq!(
+            done.len(),
+            brokers::ACTION_KINDS,
+            "some were never done: {done:?}"
+        );
     }
 }
 
@@ -142,8 +146,11 @@ fn no_seed_of_queues_breaks_a_promise() {
     let count = number("STRAND_SIM_QUEUE_SEEDS").unwrap_or(QUEUE_SEEDS);
     let done = run_brokers(count, &wanted);
     if count >= QUEUE_SEEDS {
-        for deed in brokers::queues::DEEDS {
-            assert!(done.contains_key(deed), "{deed} never happened: {done:?}");
+        for action in brokers::queues::EXPECTED_ACTIONS {
+            assert!(
+                done.contains_key(action),
+                "{action} never happened: {done:?}"
+            );
         }
     }
 }

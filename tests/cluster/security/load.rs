@@ -5,7 +5,7 @@ use std::time::Duration;
 use checker::history::Action;
 use strandline_tests::chance::Chance;
 use strandline_tests::harness::{Cluster, Login};
-use strandline_tests::load::{Crowd, PARTITIONS, Stage, judge, read_to_end, verify};
+use strandline_tests::load::{PARTITIONS, Stage, Workload, judge, read_to_end, verify};
 use tokio::runtime::Runtime;
 
 pub(super) const TOPIC: &str = "load";
@@ -15,7 +15,7 @@ const PACE: Duration = Duration::from_millis(40);
 
 /// Producers and consumers of [`TOPIC`]. They panic at a refusal that no retry would cure.
 pub(super) struct Load {
-    crowd: Crowd,
+    workload: Workload,
     stage: Stage,
     chance: Chance,
     runtime: Runtime,
@@ -29,9 +29,9 @@ impl Load {
         let stage = Stage::new(TOPIC.to_owned(), addresses.collect());
         let stage = stage.at_pace(PACE).logged_in(login);
         let (mut chance, runtime) = (Chance::seeded(), Runtime::new().unwrap());
-        let crowd = runtime.block_on(async { Crowd::start(&stage, &mut chance) });
+        let workload = runtime.block_on(async { Workload::start(&stage, &mut chance) });
         let load = Self {
-            crowd,
+            workload,
             stage,
             chance,
             runtime,
@@ -48,19 +48,19 @@ impl Load {
     /// Starts clients with another login, then stops the previous ones.
     pub(super) fn move_to(&mut self, login: Login) {
         self.stage = self.stage.logged_in(login);
-        let start = async { Crowd::start(&self.stage, &mut self.chance) };
-        let previous = std::mem::replace(&mut self.crowd, self.runtime.block_on(start));
+        let start = async { Workload::start(&self.stage, &mut self.chance) };
+        let previous = std::mem::replace(&mut self.workload, self.runtime.block_on(start));
         self.runtime.block_on(previous.stop());
         self.await_progress();
     }
 
     /// Stops, and checks that every acknowledged record is there once and the history is sound.
     pub(super) fn finish(self) {
-        let (crowd, stage) = (self.crowd, self.stage);
+        let (workload, stage) = (self.workload, self.stage);
         self.runtime.block_on(async {
             stage.recorder.invoke(0, Action::Heal);
             stage.acknowledgements_everywhere(10).await;
-            crowd.stop().await;
+            workload.stop().await;
             verify(&stage, &mut [0; PARTITIONS as usize]).await;
             for partition in 0..PARTITIONS {
                 read_to_end(&stage, partition, 0, true).await;

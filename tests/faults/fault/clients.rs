@@ -8,7 +8,7 @@ use strandline_tests::harness::eventually;
 use crate::scenario::Scenario;
 
 /// Load multiplier of the surge, whose clients never pause.
-const CROWDS: usize = 5;
+const WORKLOADS: usize = 5;
 const LASTS: Duration = Duration::from_secs(4);
 
 /// Window over which acknowledgements are counted.
@@ -18,7 +18,7 @@ const WINDOW: Duration = Duration::from_secs(1);
 pub(super) fn surge(scenario: &mut Scenario<'_>) {
     scenario.settle();
     let usual = done(scenario);
-    scenario.crowd(CROWDS, LASTS);
+    scenario.add_workloads(WORKLOADS, LASTS);
     eventually("a cluster as quick as before", || {
         (done(scenario) >= usual / 2).then_some(())
     });

@@ -26,7 +26,7 @@ use crate::trace::note;
 use clients::{Phase, QueueClient, message_of};
 
 /// What every few seeds must have done.
-pub(crate) const DEEDS: [&str; 8] = [
+pub(crate) const EXPECTED_ACTIONS: [&str; 8] = [
     "clock jump",
     "take, timed",
     "take, for the session",

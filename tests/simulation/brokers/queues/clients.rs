@@ -152,7 +152,7 @@ impl QueueClient {
         let queue = broker.find_queue(&self.path).await?;
         let end = Instant::now() + self.millis(300, 4_000);
         let timed = LeaseTerm::Timed(self.millis(400, 1_500));
-        let (lease, subscribes, deed) = match self.chance.below(4) {
+        let (lease, subscribes, counter) = match self.chance.below(4) {
             0 => (timed, false, "take, timed"),
             1 => (LeaseTerm::Session, false, "take, for the session"),
             2 => (timed, true, "subscription, timed"),
@@ -191,7 +191,7 @@ impl QueueClient {
             };
             let mut handlers = Vec::new();
             for delivery in deliveries? {
-                self.fleet.lock().count(deed);
+                self.fleet.lock().count(counter);
                 let lasts = match lease {
                     LeaseTerm::Timed(duration) if !subscribes => Some(duration),
                     _ => delivery.lease_left,

@@ -11,12 +11,12 @@ use crate::harness::TIMEOUT;
 
 /// Producers and consumers that outlive their brokers.
 #[derive(Debug)]
-pub struct Crowd {
+pub struct Workload {
     stage: Stage,
     tasks: JoinSet<()>,
 }
 
-impl Crowd {
+impl Workload {
     /// Per partition: a streaming producer with sequence numbers and one without, one that waits for each result, and
     /// a consumer; and one that asks for the ends.
     pub fn start(stage: &Stage, chance: &mut Chance) -> Self {
