@@ -90,14 +90,15 @@ impl ApacheKafka {
         let ports = free_ports(2)?;
         let (clients, controller) = (ports[0], ports[1]);
         let settings = data.with_extension("properties");
-        let places = format!(
+        let locations = format!(
             "listeners=PLAINTEXT://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{controller}\n\
              advertised.listeners=PLAINTEXT://127.0.0.1:{clients}\n\
              controller.quorum.bootstrap.servers=127.0.0.1:{controller}\n\
              log.dirs={}\n",
             data.display()
         );
-        fs::write(&settings, format!("{SETTINGS}{places}")).context("writing Kafka's settings")?;
+        fs::write(&settings, format!("{SETTINGS}{locations}"))
+            .context("writing Kafka's settings")?;
         self.format(&settings)?;
         let words_path = data.with_extension("log");
         let words = File::create(&words_path).context("creating a file for Kafka's words")?;

@@ -21,14 +21,14 @@ const WHOLE_WITHIN: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A broker's flags and data directory, reused across restarts.
-struct Place {
+struct MemberConfig {
     flags: Vec<String>,
     data: PathBuf,
 }
 
 pub(crate) struct Cluster {
     program: PathBuf,
-    places: Vec<Place>,
+    configs: Vec<MemberConfig>,
     /// `None` for a killed broker.
     brokers: Vec<Option<Broker>>,
 }
@@ -45,7 +45,7 @@ impl Cluster {
         let peers: Vec<_> = (0..BROKERS)
             .map(|id| format!("127.0.0.1:{}", ports[id * LISTENERS.len() + PEER_LISTENER]))
             .collect();
-        let place = |id: usize| {
+        let config = |id: usize| {
             let mut flags = vec!["--id".to_owned(), id.to_string()];
             flags.extend(["--cluster-peers".to_owned(), peers.join(",")]);
             let its_ports = ports[id * LISTENERS.len()..].iter();
@@ -54,14 +54,14 @@ impl Cluster {
             }
             flags.extend_from_slice(more);
             let data = home.join(format!("broker-{id}"));
-            Place { flags, data }
+            MemberConfig { flags, data }
         };
-        let places: Vec<_> = (0..BROKERS).map(place).collect();
+        let configs: Vec<_> = (0..BROKERS).map(config).collect();
         // Start them concurrently: none becomes ready until all are running.
         let brokers = thread::scope(|scope| {
-            let starts: Vec<_> = places
+            let starts: Vec<_> = configs
                 .iter()
-                .map(|place| scope.spawn(|| place.start(program)))
+                .map(|config| scope.spawn(|| config.start(program)))
                 .collect();
             let join = |start: thread::ScopedJoinHandle<'_, Result<Broker>>| {
                 let broker = start.join().map_err(|_| anyhow!("a start panicked"))?;
@@ -71,7 +71,7 @@ impl Cluster {
         })?;
         Ok(Self {
             program: program.to_owned(),
-            places,
+            configs,
             brokers,
         })
     }
@@ -171,7 +171,7 @@ impl Cluster {
 
     /// Restarts a killed broker and waits until all replicas are in sync.
     pub(crate) fn restart(&mut self, id: usize) -> Result<()> {
-        self.brokers[id] = Some(self.places[id].start(&self.program)?);
+        self.brokers[id] = Some(self.configs[id].start(&self.program)?);
         self.await_whole()
     }
 
@@ -191,7 +191,7 @@ impl Cluster {
     }
 }
 
-impl Place {
+impl MemberConfig {
     fn start(&self, program: &Path) -> Result<Broker> {
         Broker::start_with(program, &self.data, &self.flags)
     }

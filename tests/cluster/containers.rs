@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use strandline_tests::harness::{Cluster, Place, skip};
+use strandline_tests::harness::{Cluster, Location, skip};
 
 const UNSHARE: [&str; 2] = ["unshare", "--mount"];
 
@@ -14,11 +14,11 @@ fn a_page_cache_topic_needs_no_operator_after_most_brokers_were_killed_in_their_
     if !unshared.is_ok_and(|status| status.success()) {
         return skip(test, "it may not make mount namespaces");
     }
-    let place = Place {
+    let location = Location {
         under: UNSHARE.map(str::to_owned).to_vec(),
-        ..Place::default()
+        ..Location::default()
     };
-    let mut cluster = Cluster::start_at(vec![place; 3], &[]);
+    let mut cluster = Cluster::start_at(vec![location; 3], &[]);
     cluster
         .create_topic("lax", 1, 3, &["durability=page-cache"])
         .ok();

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use kafka_wire::ErrorCode;
 use strandline_tests::harness::kafka::{ask, metadata, produce};
-use strandline_tests::harness::{Cluster, Network, Place, TIMEOUT, eventually, skip, strand};
+use strandline_tests::harness::{Cluster, Location, Network, TIMEOUT, eventually, skip, strand};
 
 const TOPIC: &str = "numbered";
 
@@ -129,12 +129,12 @@ fn cluster_in_network(test: &str) -> Option<(Network, Cluster)> {
         skip("clients of a leader that is cut off", &reason);
         None
     })?;
-    let place = |id| Place {
+    let location = |id| Location {
         host: Some(network.address(id)),
         under: network.run_on(id),
-        ..Place::default()
+        ..Location::default()
     };
-    let cluster = Cluster::start_at((0..3).map(place).collect(), &[]);
+    let cluster = Cluster::start_at((0..3).map(location).collect(), &[]);
     cluster.create_topic(TOPIC, 1, 3, &[]).ok();
     Some((network, cluster))
 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use strandline_tests::harness::{
-    Cluster, Place, TIMEOUT, command_exists, eventually, is_root, run, skip, strand_binary,
+    Cluster, Location, TIMEOUT, command_exists, eventually, is_root, run, skip, strand_binary,
 };
 use tempfile::TempDir;
 
@@ -66,11 +66,11 @@ impl Names {
         }
     }
 
-    fn place(&self, broker: u32) -> Place {
-        Place {
+    fn location(&self, broker: u32) -> Location {
+        Location {
             host: Some(host(broker)),
             under: with_hosts(&self.file(broker)),
-            ..Place::default()
+            ..Location::default()
         }
     }
 }
@@ -107,8 +107,8 @@ fn brokers_that_know_one_name_form_one_cluster_once_it_stands_for_all_of_them() 
         return skip("forming by a name", "it needs root and `unshare`");
     }
     let names = Names::of_nobody();
-    let places = (0..BROKERS).map(|broker| names.place(broker)).collect();
-    let mut cluster = Cluster::plan_by_name(places, NAME);
+    let locations = (0..BROKERS).map(|broker| names.location(broker)).collect();
+    let mut cluster = Cluster::plan_by_name(locations, NAME);
     // At first brokers resolve only themselves, then two resolve each other.
     names.stands_for(0, &[0]);
     names.stands_for(1, &[1]);
@@ -150,11 +150,11 @@ fn a_broker_that_returns_under_its_name_and_another_address_is_found_by_all() {
     let names = Names::of_nobody();
     let mut hosts: Vec<_> = (0..BROKERS).map(host).collect();
     names.each_is_at(&hosts);
-    let place = |broker| Place {
+    let location = |broker| Location {
         under: with_host_name(&names.file(broker), broker),
-        ..names.place(broker)
+        ..names.location(broker)
     };
-    let mut cluster = Cluster::plan_by_name((0..BROKERS).map(place).collect(), NAME);
+    let mut cluster = Cluster::plan_by_name((0..BROKERS).map(location).collect(), NAME);
     for id in cluster.ids() {
         for (flag, address) in [
             ("--advertise-peer", cluster.peer(id)),

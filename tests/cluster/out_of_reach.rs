@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use strandline_tests::harness::{
-    Cluster, Place, Ran, TIMEOUT, command_exists, is_root, run, skip, strand_binary,
+    Cluster, Location, Ran, TIMEOUT, command_exists, is_root, run, skip, strand_binary,
 };
 
 use crate::lines::{all_there, numbered};
@@ -24,10 +24,10 @@ fn a_client_that_reaches_one_broker_only_produces_and_consumes_while_leaders_cha
         fs::write(&file, format!("{address} {NAME}\n")).unwrap();
         with_hosts(&file)
     };
-    let inside = Place {
+    let inside = Location {
         name: Some(NAME.to_owned()),
         under: hosts("inside", "127.0.0.1"),
-        ..Place::default()
+        ..Location::default()
     };
     // Nothing listens there.
     let outside = hosts("outside", "127.0.78.1");

@@ -100,12 +100,12 @@ fn readers_that_do_not_read_do_not_pile_up_memory() {
         let mut readers = Vec::new();
         for _ in 0..30 {
             let mut api = Api::connect(broker.grpc()).await.unwrap();
-            let place = FetchPartition {
+            let wanted = FetchPartition {
                 topic: "big".to_owned(),
                 ..FetchPartition::default()
             };
             let start = SubscribeStart {
-                partitions: vec![place],
+                partitions: vec![wanted],
                 credit_bytes: i64::MAX,
                 ..SubscribeStart::default()
             };

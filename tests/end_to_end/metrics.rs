@@ -122,7 +122,7 @@ fn what_goes_in_and_out_is_counted_by_broker_topic_and_partition() {
         );
     }
     let single = page(&broker, "/metrics/partitions");
-    let place = "{topic=\"seen\",partition=\"0\"}";
+    let labels = "{topic=\"seen\",partition=\"0\"}";
     for (name, expected) in [
         ("high_watermark_offset", 3.0),
         ("log_start_offset", 0.0),
@@ -133,7 +133,7 @@ fn what_goes_in_and_out_is_counted_by_broker_topic_and_partition() {
         ("has_leader", 1.0),
         ("in_sync_replicas", 1.0),
     ] {
-        let series = format!("strandline_partition_{name}{place}");
+        let series = format!("strandline_partition_{name}{labels}");
         assert_eq!(
             value(&single, &series),
             Some(expected),
@@ -154,11 +154,11 @@ fn what_goes_in_and_out_is_counted_by_broker_topic_and_partition() {
         ),
         value(
             &single,
-            &format!("strandline_partition_produced_bytes_total{place}"),
+            &format!("strandline_partition_produced_bytes_total{labels}"),
         ),
         value(
             &single,
-            &format!("strandline_partition_fetched_bytes_total{place}"),
+            &format!("strandline_partition_fetched_bytes_total{labels}"),
         ),
     ];
     let log_bytes = value(&whole, "strandline_topic_log_bytes{topic=\"seen\"}").unwrap();

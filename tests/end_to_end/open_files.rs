@@ -18,12 +18,12 @@ fn a_topic_of_more_partitions_than_the_soft_limit_of_open_files_is_served() {
         .ok();
     // The topic that comes after it is the first to lack a file.
     for (topic, partition) in [("many", "149"), ("later", "0")] {
-        let place = [topic, "--partition", partition];
-        let produce = [&["produce"], &place[..]].concat();
+        let target = [topic, "--partition", partition];
+        let produce = [&["produce"], &target[..]].concat();
         broker.strand_in(&produce, b"line\n").ok();
         let consume = [
             &["consume"],
-            &place[..],
+            &target[..],
             &["--from-beginning", "--until-end"],
         ]
         .concat();

@@ -69,8 +69,8 @@ async fn read(
         let chunk = chunk.expect("all records are there").unwrap().unwrap();
         for record in chunk.records() {
             let record = record.unwrap();
-            let place = (chunk.partition.partition, record.offset);
-            assert!(read.insert(place, record).is_none());
+            let position = (chunk.partition.partition, record.offset);
+            assert!(read.insert(position, record).is_none());
         }
     }
     read
@@ -79,7 +79,7 @@ async fn read(
 /// Checks that each number is there once, on its key's partition, in the order of its key; returns where.
 fn check(read: BTreeMap<(PartitionIndex, Offset), Record>, numbers: usize) -> Vec<(u32, Offset)> {
     let partitions = NonZeroU32::new(PARTITIONS).unwrap();
-    let mut places = vec![None; numbers];
+    let mut positions = vec![None; numbers];
     let mut last: BTreeMap<Bytes, usize> = BTreeMap::new();
     for ((partition, offset), record) in read {
         let (key, value) = (record.key.unwrap(), record.value.unwrap());
@@ -88,9 +88,9 @@ fn check(read: BTreeMap<(PartitionIndex, Offset), Record>, numbers: usize) -> Ve
         assert_eq!(partition, partition_for_key(&key, partitions));
         let before = last.insert(key, number);
         assert!(before.is_none_or(|before| before < number), "{number}");
-        assert_eq!(places[number].replace((partition.get(), offset)), None);
+        assert_eq!(positions[number].replace((partition.get(), offset)), None);
     }
-    places.into_iter().map(Option::unwrap).collect()
+    positions.into_iter().map(Option::unwrap).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,11 +1,11 @@
 //! The brokers' environment: disks whose power can be cut, hosts that can be isolated, or just this machine.
 
-use strandline_tests::harness::{LoopDisk, Network, Place};
+use strandline_tests::harness::{Location, LoopDisk, Network};
 
 use crate::fault::Fault;
 
 /// Three brokers and a spare.
-pub(crate) const PLACES: u32 = 4;
+pub(crate) const LOCATIONS: u32 = 4;
 
 const MEBIBYTES: u64 = 512;
 
@@ -24,13 +24,13 @@ impl Fixture {
     pub(crate) fn of(test: &str, faults: &[Fault]) -> Result<Option<Self>, String> {
         let mut network = None;
         if faults.iter().any(|fault| fault.needs_network()) {
-            network = Network::inside(test, PLACES)?;
+            network = Network::inside(test, LOCATIONS)?;
             if network.is_none() {
                 return Ok(None);
             }
         }
         let disks = match faults.iter().any(|fault| fault.needs_disks()) {
-            true => (0..PLACES).map(|_| LoopDisk::make(MEBIBYTES)).collect(),
+            true => (0..LOCATIONS).map(|_| LoopDisk::make(MEBIBYTES)).collect(),
             false => Ok(Vec::new()),
         };
         let disks = disks?;
@@ -38,18 +38,18 @@ impl Fixture {
     }
 
     /// Where each broker stands.
-    pub(crate) fn places(&self) -> Vec<Place> {
-        (0..PLACES).map(|id| self.place(id)).collect()
+    pub(crate) fn locations(&self) -> Vec<Location> {
+        (0..LOCATIONS).map(|id| self.location(id)).collect()
     }
 
-    fn place(&self, id: u32) -> Place {
+    fn location(&self, id: u32) -> Location {
         let disk = self.disks.get(id as usize);
         let network = self.network.as_ref();
-        Place {
+        Location {
             data: disk.map(|disk| disk.path().join("data")),
             host: network.map(|network| network.address(id)),
             under: network.map_or(Vec::new(), |network| network.run_on(id)),
-            ..Place::default()
+            ..Location::default()
         }
     }
 

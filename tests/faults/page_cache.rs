@@ -92,9 +92,9 @@ fn when_the_power_of_all_is_cut_page_cache_topics_wait_for_an_operator_and_other
         Ok(None) => return,
         Err(lacking) => return skip(test, &lacking),
     };
-    let mut places = fixture.places();
-    places.truncate(BROKERS as usize);
-    let mut cluster = Cluster::start_at(places, &[]);
+    let mut locations = fixture.locations();
+    locations.truncate(BROKERS as usize);
+    let mut cluster = Cluster::start_at(locations, &[]);
     cluster.create_topic("lax", 1, BROKERS, &[LAX]).ok();
     cluster.create_topic("strict", 1, BROKERS, &[]).ok();
     let written = lines(500);
@@ -167,9 +167,9 @@ fn a_power_cut_that_was_got_over_does_not_make_the_next_clean_stop_another() {
         Ok(None) => return,
         Err(lacking) => return skip(test, &lacking),
     };
-    let mut places = fixture.places();
-    places.truncate(BROKERS as usize);
-    let mut cluster = Cluster::start_at(places, &[]);
+    let mut locations = fixture.locations();
+    locations.truncate(BROKERS as usize);
+    let mut cluster = Cluster::start_at(locations, &[]);
     cluster.create_topic("lax", 1, BROKERS, &[LAX]).ok();
     produce(&cluster, "lax", &lines(500));
     let (id, disk) = (1, fixture.disk(1));

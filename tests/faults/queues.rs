@@ -44,9 +44,9 @@ fn no_message_is_lost_or_has_two_holders_while_leaders_are_cut_off() {
         Ok(None) => return,
         Err(lacking) => return skip(test, &lacking),
     };
-    let mut places = fixture.places();
-    places.truncate(BROKERS as usize);
-    let mut cluster = Cluster::start_at(places, &[]);
+    let mut locations = fixture.locations();
+    locations.truncate(BROKERS as usize);
+    let mut cluster = Cluster::start_at(locations, &[]);
     let network = fixture.network();
     inject_at_leaders(
         &mut cluster,

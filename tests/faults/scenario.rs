@@ -37,11 +37,11 @@ impl<'a> Scenario<'a> {
     #[track_caller]
     pub(crate) fn set(fixture: &'a Fixture, config: &[&str], runtime: Handle) -> Self {
         let chance = Chance::seeded();
-        let mut places = fixture.places();
-        let spare = places.split_off(BROKERS as usize);
-        let mut cluster = Cluster::start_at(places, &FLAGS);
-        for place in spare {
-            cluster.add_at(place);
+        let mut locations = fixture.locations();
+        let spare = locations.split_off(BROKERS as usize);
+        let mut cluster = Cluster::start_at(locations, &FLAGS);
+        for location in spare {
+            cluster.add_at(location);
         }
         let members: BTreeSet<_> = (0..BROKERS).collect();
         let addresses = members.iter().map(|id| cluster.grpc(*id)).collect();
@@ -90,7 +90,7 @@ impl<'a> Scenario<'a> {
     pub(crate) fn spare(&self) -> u32 {
         let mut ids = self.cluster.ids().into_iter();
         let spare = ids.find(|id| !self.members.contains(id));
-        spare.expect("there are more places than members")
+        spare.expect("there are more locations than members")
     }
 
     /// One broker has left, another one has come.

@@ -54,7 +54,7 @@ impl Harm {
 }
 
 /// A file range that may be damaged.
-struct Place {
+struct FileRange {
     path: PathBuf,
     /// Bytes of which damage is always noticed.
     bytes: Range<u64>,
@@ -63,18 +63,18 @@ struct Place {
 
 /// Lists damageable ranges in the group's files. Entries below `settled` have long been durable. Unless durable ends
 /// are certain to be journaled, only whole segments of such entries qualify.
-fn places(disk: &SimulatedDisk, (settled, notes): (u64, bool)) -> Vec<Place> {
+fn ranges(disk: &SimulatedDisk, (settled, notes): (u64, bool)) -> Vec<FileRange> {
     let Ok(files) = disk.list(&group_path()) else {
         return Vec::new();
     };
     let mut segments = Vec::new();
-    let mut places = Vec::new();
+    let mut ranges = Vec::new();
     for file in files {
         let path = group_path().join(&file.name);
         match first_index(&file.name) {
             Some(first) => segments.push((first, path, file.length)),
             None if file.is_directory || file.length == 0 => {}
-            None => places.push(Place {
+            None => ranges.push(FileRange {
                 path,
                 bytes: 0..file.length,
                 entries: None,
@@ -90,14 +90,14 @@ fn places(disk: &SimulatedDisk, (settled, notes): (u64, bool)) -> Vec<Place> {
             _ if notes => settled_bytes(disk, &path, settled.saturating_sub(first)),
             _ => 0,
         };
-        places.push(Place {
+        ranges.push(FileRange {
             path,
             bytes: 0..bytes,
             entries: Some(first..end.unwrap_or(u64::MAX)),
         });
     }
-    places.retain(|place| !place.bytes.is_empty());
-    places
+    ranges.retain(|range| !range.bytes.is_empty());
+    ranges
 }
 
 /// A segment's first entry, from its name.
@@ -133,30 +133,30 @@ pub(crate) fn harm(
     may_lose: bool,
     chance: &mut Chance,
 ) -> Option<Harm> {
-    let mut places = places(disk, settled);
+    let mut ranges = ranges(disk, settled);
     // Segments matter most, and the newest above all.
     // What lies beside them may be beyond repair.
     let wants_segment = misdirected || !may_lose || chance.below(3) > 0;
     if wants_segment {
-        places.retain(|place| place.entries.is_some());
+        ranges.retain(|range| range.entries.is_some());
         if chance.below(3) == 0 {
-            places.drain(..places.len().saturating_sub(1));
+            ranges.drain(..ranges.len().saturating_sub(1));
         }
     }
-    let place = places.get(chance.below(places.len() as u64) as usize)?;
+    let range = ranges.get(chance.below(ranges.len() as u64) as usize)?;
     let (position, bad) = match misdirected {
-        true => misdirected_write(disk, place, chance)?,
+        true => misdirected_write(disk, range, chance)?,
         false => {
-            let position = place.bytes.start + chance.below(place.bytes.end - place.bytes.start);
-            let byte = *disk.bytes(&place.path)?.get(position as usize)?;
+            let position = range.bytes.start + chance.below(range.bytes.end - range.bytes.start);
+            let byte = *disk.bytes(&range.path)?.get(position as usize)?;
             (position, vec![byte ^ (1 << chance.below(8))])
         }
     };
     let harm = Harm {
-        path: place.path.clone(),
+        path: range.path.clone(),
         position,
         bad,
-        entries: place.entries.clone(),
+        entries: range.entries.clone(),
     };
     let hides = others.iter().any(|other| other.overlaps(&harm));
     if hides || own.iter().any(|own| own.covers(&harm)) {
@@ -169,7 +169,7 @@ pub(crate) fn harm(
 /// Picks sectors from one of the group's segments, and a position to overwrite with them.
 fn misdirected_write(
     disk: &SimulatedDisk,
-    place: &Place,
+    range: &FileRange,
     chance: &mut Chance,
 ) -> Option<(u64, Vec<u8>)> {
     let sources: Vec<_> = disk.list(&group_path()).ok()?;
@@ -182,15 +182,15 @@ fn misdirected_write(
     let sector =
         |bytes: u64, chance: &mut Chance| chance.below(bytes.div_ceil(SECTOR_BYTES)) * SECTOR_BYTES;
     let from = sector(source.len() as u64, chance);
-    let to = sector(place.bytes.end, chance);
+    let to = sector(range.bytes.end, chance);
     let length = SECTOR_BYTES * (1 + chance.below(3));
     let length = length
         .min(source.len() as u64 - from)
-        .min(place.bytes.end - to);
+        .min(range.bytes.end - to);
     let bytes = source
         .get(from as usize..(from + length) as usize)?
         .to_vec();
-    let before = disk.bytes(&place.path)?;
+    let before = disk.bytes(&range.path)?;
     let same = before.get(to as usize..(to + length) as usize)? == bytes;
     (!same && !bytes.is_empty()).then_some((to, bytes))
 }

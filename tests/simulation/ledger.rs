@@ -26,8 +26,8 @@ impl StateMachine for Ledger {
     fn apply(&mut self, command: &[u8]) -> Result<Bytes, String> {
         let number = command.first_chunk().map_or(0, |n| u64::from_be_bytes(*n));
         self.0.push(number);
-        let place = self.0.len() as u64 - 1;
-        Ok(Bytes::copy_from_slice(&place.to_be_bytes()))
+        let position = self.0.len() as u64 - 1;
+        Ok(Bytes::copy_from_slice(&position.to_be_bytes()))
     }
 
     fn snapshot(&self) -> Bytes {

@@ -100,7 +100,9 @@ impl LedgerTruth {
         let differs = (0..known).find(|at| self.entries[*at] != entries[*at]);
         if let Some(at) = differs {
             let (was, is) = (self.entries[at], entries[at]);
-            return Some(format!("entry {is} at place {at}, another has {was} there"));
+            return Some(format!(
+                "entry {is} at position {at}, another has {was} there"
+            ));
         }
         self.entries.extend(&entries[known..]);
         None
@@ -113,25 +115,27 @@ impl LedgerTruth {
     }
 
     /// `after` is the last position acknowledged before this proposal.
-    fn end(&mut self, number: u64, after: Option<u64>, place: Option<u64>) -> Option<String> {
+    fn end(&mut self, number: u64, after: Option<u64>, position: Option<u64>) -> Option<String> {
         self.open -= 1;
-        let place = place?;
-        if after.is_some_and(|after| place <= after) {
-            let what = format!("entry {number} was put at place {place}, after that at {after:?}");
+        let position = position?;
+        if after.is_some_and(|after| position <= after) {
+            let what =
+                format!("entry {number} was put at position {position}, after that at {after:?}");
             return Some(what);
         }
-        let before = self.acknowledged.insert(place, number);
-        before.map(|other| format!("entries {other} and {number} both stand at place {place}"))
+        let before = self.acknowledged.insert(position, number);
+        before
+            .map(|other| format!("entries {other} and {number} both stand at position {position}"))
     }
 
     /// Returns the violations, once every replica has been compared.
     fn judge(&self) -> Vec<String> {
         let mut wrong = Vec::new();
-        for (place, number) in &self.acknowledged {
-            let there = self.entries.get(*place as usize);
+        for (position, number) in &self.acknowledged {
+            let there = self.entries.get(*position as usize);
             if there != Some(number) {
                 wrong.push(format!(
-                    "the ledger has {there:?} at place {place}, where entry {number} was acknowledged"
+                    "the ledger has {there:?} at position {position}, where entry {number} was acknowledged"
                 ));
             }
         }
@@ -188,8 +192,10 @@ async fn write_once(
         "ledger {number} through {}: {answer:?}",
         through.replica
     );
-    let place = match answer {
-        Ok(Ok(Ok(place))) => place.first_chunk().map(|place| u64::from_be_bytes(*place)),
+    let position = match answer {
+        Ok(Ok(Ok(position))) => position
+            .first_chunk()
+            .map(|position| u64::from_be_bytes(*position)),
         Ok(Ok(Err(error))) => {
             if error != ProposeError::Unknown {
                 truth.lock().unwrap().refused.insert(number);
@@ -198,11 +204,11 @@ async fn write_once(
         }
         _ => None,
     };
-    let wrong = truth.lock().unwrap().end(number, after, place);
+    let wrong = truth.lock().unwrap().end(number, after, position);
     if let Some(what) = wrong {
         cluster.violation(format!("the ledger: {what}"));
     }
-    place.is_some()
+    position.is_some()
 }
 
 /// Reconfigures the ledger towards its target members until aborted.

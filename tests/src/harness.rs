@@ -33,7 +33,7 @@ pub use api::{Api, ExtraHeaders, batch_of};
 pub use ballast::Ballast;
 pub use binary::{example_binary, strand_binary};
 pub use broker::{Broker, Ended, Plan};
-pub use cluster::{Cluster, Place};
+pub use cluster::{Cluster, Location};
 pub use flood::Flood;
 pub use http::{HttpAnswer, get, get_as};
 pub use jumping_clock::JumpingClock;

@@ -131,7 +131,7 @@ fn as_records(pass: Pass) -> Pass {
     }
 }
 
-fn place(topic: &str) -> Result<TopicPartition> {
+fn first_partition(topic: &str) -> Result<TopicPartition> {
     Ok(TopicPartition {
         topic: TopicName::new(topic)?,
         partition: PartitionIndex::new(0),
@@ -156,7 +156,7 @@ async fn produce(server: SocketAddr) -> Result<Pass> {
 
 async fn consume(server: SocketAddr) -> Result<Pass> {
     let client = Client::connect(&server.to_string())?;
-    let from = [(place(OUT)?, Offset::ZERO)];
+    let from = [(first_partition(OUT)?, Offset::ZERO)];
     let mut consumer = Consumer::assign(&client, from, ConsumerSettings::default());
     let began = Instant::now();
     for _ in 0..RECORDS {
@@ -182,7 +182,7 @@ async fn pass_through(server: SocketAddr) -> Result<Pass> {
     let next = written.offset.context("it was acknowledged")?.next();
     let mut consumer = Consumer::assign(
         &client,
-        [(place(THROUGH)?, next)],
+        [(first_partition(THROUGH)?, next)],
         ConsumerSettings::default(),
     );
     let mut latencies = Latencies::default();

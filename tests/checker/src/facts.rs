@@ -106,9 +106,9 @@ impl<'a> Facts<'a> {
 
 impl<'a> Partition<'a> {
     fn add_send(&mut self, send: Send<'a>) {
-        let place = self.sends.len();
+        let send_index = self.sends.len();
         for (index, value) in (0..).zip(send.values) {
-            self.sent.insert(value, (place, index));
+            self.sent.insert(value, (send_index, index));
             if let Some(base) = send.acked {
                 self.versions.entry(base + index).or_default().insert(value);
             }

@@ -144,13 +144,13 @@ fn until_end_stops_at_the_ends_of_all_partitions() {
         ])
         .ok()
         .json_lines();
-    let mut places: Vec<_> = read
+    let mut positions: Vec<_> = read
         .iter()
         .map(|r| (r["partition"].as_u64(), r["offset"].as_u64()))
         .collect();
-    places.sort_unstable();
+    positions.sort_unstable();
     let expected = [0, 2, 4].map(|partition| [0, 1].map(|offset| (Some(partition), Some(offset))));
-    assert_eq!(places, expected.concat());
+    assert_eq!(positions, expected.concat());
 }
 
 #[test]

@@ -193,15 +193,21 @@ fn equal_keys_go_to_one_partition() {
         .ok()
         .json_lines();
     assert_eq!(read.len(), 400);
-    let mut places: Vec<_> = read
+    let mut key_partitions: Vec<_> = read
         .iter()
         .map(|r| (r["key"].to_string(), r["partition"].to_string()))
         .collect();
-    places.sort();
-    places.dedup();
-    assert_eq!(places.len(), 20, "each key in one partition: {places:?}");
-    let partitions: std::collections::BTreeSet<_> =
-        places.iter().map(|(_, partition)| partition).collect();
+    key_partitions.sort();
+    key_partitions.dedup();
+    assert_eq!(
+        key_partitions.len(),
+        20,
+        "each key in one partition: {key_partitions:?}"
+    );
+    let partitions: std::collections::BTreeSet<_> = key_partitions
+        .iter()
+        .map(|(_, partition)| partition)
+        .collect();
     assert!(partitions.len() > 1, "all keys in {partitions:?}");
 }
 

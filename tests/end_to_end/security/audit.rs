@@ -108,7 +108,7 @@ fn no_secret_is_in_the_log_the_report_the_process_or_the_data_directory() {
         secrets.extend([STANDARD.encode(format!("app:{secret}")), secret]);
     }
 
-    let mut places = vec![
+    let mut sources = vec![
         ("the log".to_owned(), broker.log()),
         (
             "the report".to_owned(),
@@ -118,19 +118,19 @@ fn no_secret_is_in_the_log_the_report_the_process_or_the_data_directory() {
     for name in ["cmdline", "environ"] {
         let path = format!("/proc/{}/{name}", broker.pid());
         match fs::read(&path) {
-            Ok(bytes) => places.push((path, String::from_utf8_lossy(&bytes).into_owned())),
+            Ok(bytes) => sources.push((path, String::from_utf8_lossy(&bytes).into_owned())),
             Err(error) => assert_ne!(std::env::consts::OS, "linux", "{path}: {error}"),
         }
     }
     let files = data_files(broker.data());
-    places.extend(
+    sources.extend(
         files
             .iter()
             .map(|file| (file.display().to_string(), written_to(file))),
     );
-    for (place, text) in &places {
+    for (source, text) in &sources {
         for secret in &secrets {
-            assert!(!text.contains(secret.as_str()), "`{secret}` is in {place}");
+            assert!(!text.contains(secret.as_str()), "`{secret}` is in {source}");
         }
     }
 }

@@ -79,7 +79,7 @@ impl MemberTransport for Simulated {
         generation: u32,
         holds: &BTreeSet<u32>,
     ) -> Result<Told, Setback> {
-        let held: BTreeSet<_> = holds.iter().map(|one| place(*one)).collect();
+        let held: BTreeSet<_> = holds.iter().map(|one| named_partition(*one)).collect();
         let (member, holds) = (member(id), held);
         let beat = async move |broker: Arc<Broker>| {
             let by = Instant::now() + NEWS_WAIT;
@@ -101,7 +101,7 @@ impl MemberTransport for Simulated {
         let fetch = async move |broker: Arc<Broker>| {
             let request = FetchOffsets {
                 group: group(),
-                partitions: Some(vec![place(partition)]),
+                partitions: Some(vec![named_partition(partition)]),
             };
             broker.committed_offsets(request).await
         };
@@ -124,7 +124,7 @@ impl MemberTransport for Simulated {
                 epoch: by.generation,
                 must_own: true,
             }),
-            offsets: vec![(place(partition), new)],
+            offsets: vec![(named_partition(partition), new)],
         };
         let commit = async move |broker: Arc<Broker>| broker.commit_offsets(request).await;
         let results = self.ask(commit).await?;
@@ -181,7 +181,7 @@ fn member(name: &str) -> MemberId {
     MemberId::new(name).unwrap()
 }
 
-fn place(partition: u32) -> NamedPartition {
+fn named_partition(partition: u32) -> NamedPartition {
     (topic(), PartitionIndex::new(partition))
 }
 

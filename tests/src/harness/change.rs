@@ -66,9 +66,9 @@ impl Cluster {
 
 fn copy_files(from: &Path, to: &Path) {
     for file in data_files(from) {
-        let place = to.join(file.strip_prefix(from).expect("the file lies below"));
-        let parent = place.parent().expect("a file lies in a directory");
+        let target = to.join(file.strip_prefix(from).expect("the file lies below"));
+        let parent = target.parent().expect("a file lies in a directory");
         fs::create_dir_all(parent).expect("a directory is made");
-        fs::copy(&file, &place).expect("a file is copied");
+        fs::copy(&file, &target).expect("a file is copied");
     }
 }

@@ -29,9 +29,9 @@ pub struct Cluster {
     home: TempDir,
 }
 
-/// Overrides a broker's default location: loopback and a temporary directory.
+/// Where a broker runs, if not on loopback and in a temporary directory.
 #[derive(Clone, Debug, Default)]
-pub struct Place {
+pub struct Location {
     /// Its data directory.
     pub data: Option<PathBuf>,
     /// Its host's address.
@@ -119,11 +119,11 @@ impl Cluster {
 
     /// Starts one broker per location with these flags and waits until all are ready.
     #[track_caller]
-    pub fn start_at(places: Vec<Place>, flags: &[&str]) -> Self {
-        let brokers = u32::try_from(places.len()).expect("few brokers");
+    pub fn start_at(locations: Vec<Location>, flags: &[&str]) -> Self {
+        let brokers = u32::try_from(locations.len()).expect("few brokers");
         let mut cluster = Self::plan(brokers, flags);
-        for (member, place) in cluster.members.iter_mut().zip(places) {
-            member.stand_at(place);
+        for (member, location) in cluster.members.iter_mut().zip(locations) {
+            member.stand_at(location);
         }
         for id in 0..brokers {
             cluster.launch(id);
@@ -135,14 +135,14 @@ impl Cluster {
     /// Configures one broker per location without starting any. They discover each other through one name that resolves
     /// to all hosts, so they use the same peer port.
     #[track_caller]
-    pub fn plan_by_name(places: Vec<Place>, name: &str) -> Self {
-        let brokers = u32::try_from(places.len()).expect("few brokers");
+    pub fn plan_by_name(locations: Vec<Location>, name: &str) -> Self {
+        let brokers = u32::try_from(locations.len()).expect("few brokers");
         let mut cluster = Self::plan(brokers, &[]);
         let port = free_port();
         cluster.flags = vec![format!("--cluster-peers={name}:{port}")];
-        for (member, place) in cluster.members.iter_mut().zip(places) {
-            member.host = place.host.unwrap_or_else(|| member.host.clone());
-            member.under = place.under;
+        for (member, location) in cluster.members.iter_mut().zip(locations) {
+            member.host = location.host.unwrap_or_else(|| member.host.clone());
+            member.under = location.under;
             member.ports.peer = port;
         }
         cluster
@@ -167,9 +167,9 @@ impl Cluster {
     }
 
     /// Adds a stopped broker at this location and returns its id.
-    pub fn add_at(&mut self, place: Place) -> u32 {
+    pub fn add_at(&mut self, location: Location) -> u32 {
         let id = self.add(&[]);
-        self.member_mut(id).stand_at(place);
+        self.member_mut(id).stand_at(location);
         id
     }
 
@@ -492,11 +492,11 @@ impl Cluster {
 }
 
 impl Member {
-    fn stand_at(&mut self, place: Place) {
-        self.data = place.data.unwrap_or_else(|| self.data.clone());
-        self.host = place.host.unwrap_or_else(|| self.host.clone());
-        self.name = place.name;
-        self.under = place.under;
+    fn stand_at(&mut self, location: Location) {
+        self.data = location.data.unwrap_or_else(|| self.data.clone());
+        self.host = location.host.unwrap_or_else(|| self.host.clone());
+        self.name = location.name;
+        self.under = location.under;
     }
 
     fn address(&self, port: impl FnOnce(Ports) -> u16) -> String {

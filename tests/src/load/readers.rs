@@ -71,7 +71,7 @@ pub(super) async fn poll(
         seen,
     };
     let open = stage.recorder.invoke(process, action(None));
-    let place = FetchPartition {
+    let wanted = FetchPartition {
         topic: stage.topic.clone(),
         partition: partition as i32,
         offset: from as i64,
@@ -79,7 +79,7 @@ pub(super) async fn poll(
     };
     let asked = timeout(
         ANSWER_WAIT_MAX,
-        api.fetch(place, Duration::from_millis(200)),
+        api.fetch(wanted, Duration::from_millis(200)),
     );
     let Ok(answer) = asked.await else {
         stage.recorder.end(&open, Kind::Fail, action(None));

@@ -13,12 +13,14 @@ pub async fn verify(stage: &Stage, verified: &mut [u64]) {
     for (partition, verified) in (0..).zip(verified) {
         let acknowledged = stage.acknowledged_from(partition, *verified);
         let read = read_to_end(stage, partition, *verified, false).await;
-        let mut places: HashMap<&str, Vec<u64>> = HashMap::new();
+        let mut offsets_by_value: HashMap<&str, Vec<u64>> = HashMap::new();
         for (offset, value) in &read {
-            places.entry(value).or_default().push(*offset);
+            offsets_by_value.entry(value).or_default().push(*offset);
         }
         for (offset, value) in acknowledged {
-            let found = places.get(value.as_str()).map_or(&[][..], Vec::as_slice);
+            let found = offsets_by_value
+                .get(value.as_str())
+                .map_or(&[][..], Vec::as_slice);
             assert_eq!(
                 found,
                 [offset],

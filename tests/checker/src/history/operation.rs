@@ -89,8 +89,8 @@ pub fn operations(events: &[Event]) -> Result<Vec<Operation>, BadHistory> {
         before = t;
         let finish = match kind {
             Kind::Invoke => {
-                let place = found.len();
-                if *action != Action::Heal && going_on.insert((process, op), place).is_some() {
+                let slot = found.len();
+                if *action != Action::Heal && going_on.insert((process, op), slot).is_some() {
                     return Err(BadHistory::BeganTwice { index, op });
                 }
                 let (finish, ended) = match action {
@@ -111,10 +111,10 @@ pub fn operations(events: &[Event]) -> Result<Vec<Operation>, BadHistory> {
             Kind::Fail => Finish::Fail,
             Kind::Info => Finish::Info,
         };
-        let Some(place) = going_on.remove(&(process, op)) else {
+        let Some(slot) = going_on.remove(&(process, op)) else {
             return Err(BadHistory::NotGoingOn { index, process, op });
         };
-        let operation = &mut found[place];
+        let operation = &mut found[slot];
         operation.finish = finish;
         operation.ended = t;
         operation.action = action.clone();

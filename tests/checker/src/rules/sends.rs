@@ -76,12 +76,12 @@ fn misplaced(partition: u32, about: &Partition<'_>, send: &Send<'_>) -> Vec<Anom
 
 /// Whether values that are all misplaced are not even adjacent.
 fn torn(partition: u32, about: &Partition<'_>, send: &Send<'_>) -> Option<Anomaly> {
-    let mut places = send.values.iter().map_while(|value| {
+    let mut positions = send.values.iter().map_while(|value| {
         let seen = *about.seen.get(value.as_str())?.first()?;
         Some((value, seen))
     });
-    let (_, mut last) = places.next()?;
-    places.find_map(|(value, seen)| {
+    let (_, mut last) = positions.next()?;
+    positions.find_map(|(value, seen)| {
         let expected = last + 1;
         last = seen;
         let (op, value) = (send.operation.op, value.clone());

@@ -150,12 +150,12 @@ impl Admin {
                 partition,
                 before,
             } => {
-                let mut places = TopicPartitionList::new();
-                places.add_partition_offset(&topic, partition, Offset::Offset(before))?;
-                let done = block_on(self.client.delete_records(&places, &options))?;
+                let mut list = TopicPartitionList::new();
+                list.add_partition_offset(&topic, partition, Offset::Offset(before))?;
+                let done = block_on(self.client.delete_records(&list, &options))?;
                 done.elements()
                     .first()
-                    .map_or(Ok(()), |place| place.error())?;
+                    .map_or(Ok(()), |element| element.error())?;
                 Ok(Value::Null)
             }
         }
@@ -201,19 +201,21 @@ impl Admin {
     fn committed(&self, group: &str, topic: &str) -> Result<Value> {
         let consumer = self.consumer(group)?;
         let metadata = consumer.fetch_metadata(Some(topic), TIMEOUT)?;
-        let mut places = TopicPartitionList::new();
+        let mut list = TopicPartitionList::new();
         for partition in metadata
             .topics()
             .iter()
             .flat_map(|found| found.partitions())
         {
-            places.add_partition(topic, partition.id());
+            list.add_partition(topic, partition.id());
         }
-        let found = consumer.committed_offsets(places, TIMEOUT)?;
+        let found = consumer.committed_offsets(list, TIMEOUT)?;
         let offsets: BTreeMap<_, _> = found
             .elements()
             .iter()
-            .filter_map(|place| Some((place.partition().to_string(), place.offset().to_raw()?)))
+            .filter_map(|element| {
+                Some((element.partition().to_string(), element.offset().to_raw()?))
+            })
             .collect();
         Ok(json!({ "offsets": offsets }))
     }
@@ -222,13 +224,13 @@ impl Admin {
         let consumer = self.consumer("none")?;
         let offset = match at {
             At::Time(time) => {
-                let mut places = TopicPartitionList::new();
-                places.add_partition_offset(topic, partition, Offset::Offset(time))?;
-                let found = consumer.offsets_for_times(places, TIMEOUT)?;
+                let mut list = TopicPartitionList::new();
+                list.add_partition_offset(topic, partition, Offset::Offset(time))?;
+                let found = consumer.offsets_for_times(list, TIMEOUT)?;
                 found
                     .elements()
                     .first()
-                    .and_then(|place| place.offset().to_raw())
+                    .and_then(|element| element.offset().to_raw())
             }
             At::End(name) => {
                 let (low, high) = consumer.fetch_watermarks(topic, partition, TIMEOUT)?;

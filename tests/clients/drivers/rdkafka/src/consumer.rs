@@ -48,15 +48,15 @@ impl Reader {
             consumer.subscribe(&[topic])?;
         } else {
             let metadata = consumer.fetch_metadata(Some(topic), TIMEOUT)?;
-            let mut places = TopicPartitionList::new();
+            let mut assignment = TopicPartitionList::new();
             for partition in metadata
                 .topics()
                 .iter()
                 .flat_map(|found| found.partitions())
             {
-                places.add_partition_offset(topic, partition.id(), Offset::Offset(0))?;
+                assignment.add_partition_offset(topic, partition.id(), Offset::Offset(0))?;
             }
-            consumer.assign(&places)?;
+            consumer.assign(&assignment)?;
         }
         Ok(Self { consumer })
     }
