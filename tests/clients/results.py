@@ -1,6 +1,6 @@
-"""Records the scenarios' results and writes them into a README as tables.
+"""Records the scenarios' results and writes them into a page as tables.
 
-    python results.py RESULTS README
+    python results.py RESULTS PAGE
 
 A table goes between two comments, such as `<!-- kafka clients -->` and `<!-- end of kafka clients -->`."""
 
@@ -69,15 +69,15 @@ def table(head, body):
     return "".join(f"| {' | '.join(row)} |\n" for row in [head, ["---"] * len(head), *body])
 
 
-def write(results, readme):
+def write(results, page):
     noted = [json.loads(line) for line in pathlib.Path(results).read_text().splitlines()]
-    text = pathlib.Path(readme).read_text()
+    text = pathlib.Path(page).read_text()
     for name, found in {"kafka clients": clients_table(noted), "security": security_table(noted)}.items():
         parts = re.split(f"(<!-- {name} -->\n).*?(<!-- end of {name} -->)", text, flags=re.DOTALL)
         if len(parts) != 4:
-            sys.exit(f"{readme} needs exactly one place for the table `{name}`")
+            sys.exit(f"{page} needs exactly one place for the table `{name}`")
         text = "".join([*parts[:2], found, *parts[2:]])
-    pathlib.Path(readme).write_text(text)
+    pathlib.Path(page).write_text(text)
 
 
 if __name__ == "__main__":
