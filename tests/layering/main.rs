@@ -2,6 +2,7 @@
 
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 
+mod links;
 mod words;
 
 use std::collections::BTreeMap;
