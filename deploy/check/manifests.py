@@ -1,14 +1,14 @@
 """Builds the overlays with kustomize and caches the result."""
 
-import atexit
 import functools
 import pathlib
 import shutil
 import subprocess
-import sys
 import unittest
 
 import yaml
+
+from skips import list_skip
 
 DEPLOY = pathlib.Path(__file__).resolve().parent.parent
 WITH_OUTSIDE = "../check/with-outside"
@@ -16,16 +16,10 @@ OVERLAYS = ["base", "overlays/development", "overlays/production", WITH_OUTSIDE]
 
 
 def needs(tool, lacking):
-    """Skips a test if the tool is missing, and reports that at the end of the run."""
+    """Skips a test if the tool is missing, and reports that."""
     if not tool:
-        say_at_the_end(f"deploy/check: CHECKS WERE SKIPPED: {lacking}")
+        list_skip("some checks of deploy/", lacking)
     return unittest.skipUnless(tool, lacking)
-
-
-@functools.cache
-def say_at_the_end(line):
-    """Prints the line once, at exit."""
-    atexit.register(print, line, file=sys.stderr)
 
 
 def builder():

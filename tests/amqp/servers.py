@@ -10,10 +10,11 @@ import socket
 import subprocess
 import tempfile
 import time
-import unittest
 from collections.abc import Iterator
 from pathlib import Path
-from typing import NamedTuple, NoReturn
+from typing import NamedTuple
+
+from skips import skip
 
 HERE = Path(__file__).parent
 READY_SECONDS = 120
@@ -26,13 +27,6 @@ RABBITMQ = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")
 class Strandline(NamedTuple):
     grpc: str
     amqp_port: int
-
-
-def skip(reason: str) -> NoReturn:
-    if os.environ.get("STRAND_TEST_NO_SKIPS") == "1":
-        raise AssertionError(f"STRAND_TEST_NO_SKIPS=1, but {reason}")
-    print(f"SKIPPED: {reason}", flush=True)
-    raise unittest.SkipTest(reason)
 
 
 def without_settings() -> dict[str, str]:
@@ -71,7 +65,7 @@ def wait_until_ready(process: "subprocess.Popen[str]") -> Strandline:
 def rabbitmq(config: str, port: int = 0, disk: str | None = None) -> Iterator[int]:
     """The AMQP port of a ready node with these lines in its `rabbitmq.conf`. It has a port mapper of its own."""
     if not RABBITMQ.exists() or not shutil.which("epmd"):
-        skip("Debian's package rabbitmq-server is not installed")
+        skip("the AMQP tests with rabbitmq-server", "it cannot be installed")
     free_port, mapper_port, node_port = free_ports(3)
     port = port or free_port
     with tempfile.TemporaryDirectory(prefix="strandline-rabbitmq-", dir=disk) as home:

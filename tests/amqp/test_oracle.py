@@ -8,7 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 from oracle import connections, consuming, declarations, full_disk, routing  # noqa: F401
 from oracle.client import SCRIPTS, Play
-from servers import HERE, own_disk, rabbitmq, skip, strandline
+from servers import HERE, own_disk, rabbitmq, strandline
+from skips import skip
 
 KNOWN = tomllib.loads((HERE / "known_differences.toml").read_text())
 ALONE = full_disk.full_disk_blocks_publishers.__name__
@@ -23,7 +24,7 @@ class Oracle(unittest.TestCase):
     def test_strandline_answers_as_rabbitmq_does(self):
         with own_disk() as disk, rabbitmq(RABBITMQ_CONFIG, disk=disk) as port:
             if not (version := version_at(port)).startswith(KNOWN["rabbitmq"] + "."):
-                skip(f"the known differences are those to RabbitMQ {KNOWN['rabbitmq']}, and this is {version}")
+                skip("the comparison with RabbitMQ", f"it needs version {KNOWN['rabbitmq']}, and this is {version}")
             theirs = play_all(port, disk)
         with own_disk() as disk, strandline("--amqp-consumer-timeout", f"{CONSUMER_TIMEOUT_MILLIS}ms", disk=disk) as broker:
             ours = play_all(broker.amqp_port, disk)
@@ -41,7 +42,7 @@ class Oracle(unittest.TestCase):
         answers = sum(map(len, theirs.values()))
         print(f"RabbitMQ {version}: {len(theirs)} scripts, {answers} answers, {differing} scripts differ", flush=True)
         if ALONE not in theirs:
-            skip(f"{ALONE} needs a mount namespace")
+            skip(f"the AMQP script {ALONE}", "it needs a mount namespace")
 
 
 def play_all(port, disk):

@@ -9,7 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 from xml.etree import ElementTree
 
 import management
-from servers import HERE, own_disk, skip, strandline
+from servers import HERE, own_disk, strandline
+from skips import skip
 
 EXPECTED = tomllib.loads((HERE / "expected_failures.toml").read_text())
 SUITE_SECONDS = 600
@@ -70,7 +71,7 @@ class Suites(unittest.TestCase):
 
 def installed(suite, mark):
     if not (HERE / mark).exists():
-        skip(f"{suite} is not installed")
+        skip(f"the AMQP tests with {suite}", "it cannot be installed")
     return HERE / mark
 
 

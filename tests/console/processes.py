@@ -5,9 +5,8 @@ import os
 import signal
 import subprocess
 import time
-import unittest
 from collections.abc import Callable, Iterator
-from typing import Any, NoReturn, TypeVar
+from typing import Any, TypeVar
 
 # The limit of every wait. It only ends a test that has failed, so it allows for a busy machine.
 PATIENCE_SECONDS = 60.0
@@ -24,13 +23,6 @@ def wait_until(what: str, condition: Callable[[], T | None], seconds: float = PA
         time.sleep(pause)
         pause = min(pause * 1.3, 0.5)
     return value
-
-
-def skip(reason: str) -> NoReturn:
-    if os.environ.get("STRAND_TEST_NO_SKIPS") == "1":
-        raise AssertionError(f"STRAND_TEST_NO_SKIPS=1, but {reason}")
-    print(f"SKIPPED: {reason}", flush=True)
-    raise unittest.SkipTest(reason)
 
 
 def without_settings() -> dict[str, str]:

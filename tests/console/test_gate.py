@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from brokers import cluster
 from chromium import FOREIGN_NAME
 from plain_http import ask
-from processes import skip
 from shared import BrowserTest, filled
+from skips import skip
 from tab import element, field
 from visitors import MouseVisitor
 
@@ -19,7 +19,8 @@ CREATE, CREATE_FORM = "/create-topic?name=planted", {"partitions": "1", "replica
 
 def outside() -> str:
     """An address of this network namespace that is not loopback. A client that connects to it also comes from it."""
-    return os.environ.get("STRAND_TEST_OUTSIDE") or skip("this user may not make a network namespace")
+    address = os.environ.get("STRAND_TEST_OUTSIDE")
+    return address or skip("the console's tests from another address", "this user may not make a network namespace")
 
 
 @contextlib.contextmanager

@@ -17,6 +17,8 @@ import sys
 import tempfile
 from pathlib import Path
 
+from skips import list_skip
+
 from .deployment import CHECKOUT, CURRENT, RELEASED
 from .steps import Failure, say, step
 
@@ -41,7 +43,7 @@ def main() -> int:
         with step("all"), tempfile.TemporaryDirectory(prefix="strandline-kubernetes-") as directory:
             test(Path(directory))
     except Skipped as why:
-        say(f"SKIPPED: {why}")
+        list_skip("the test on Kubernetes", str(why))
     except Failure as failure:
         say(f"FAILED: {failure}")
         return 1

@@ -1,4 +1,4 @@
-# Takes from the StatefulSet what the last release (87c8b2a) lacks: the cluster key, the admin socket and /startedz.
+# Takes from the StatefulSet what the first release (87c8b2a) lacks: the cluster key, the admin socket and /startedz.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

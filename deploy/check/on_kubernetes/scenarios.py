@@ -12,6 +12,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
+from skips import list_skip
+
 from . import records, security
 from .deployment import CURRENT, RELEASED, Deployment, Overlay, Pod
 from .kafka_metadata import Address, advertised_brokers
@@ -55,7 +57,7 @@ def fresh_cluster(deployment: Deployment) -> None:
 
 def upgraded_cluster(deployment: Deployment) -> None:
     """An anonymous producer writes through the upgrade and all later operations. No record is lost or duplicated."""
-    with step("apply the last release, and write"):
+    with step("apply the first release, and write"):
         deployment.apply(Overlay(RELEASED))
         deployment.create_topic("numbers", "--partitions=4")
         producer = records.Producer(deployment, "numbers")
@@ -94,7 +96,7 @@ def close(deployment: Deployment, overlay: Overlay) -> None:
 def crash_two_containers(deployment: Deployment) -> None:
     """The page cache outlives containers, so no partition waits for an operator to accept a loss."""
     if not can_witness_page_cache(deployment.directory):
-        say("SKIPPED: the crash of two containers: it counts as a power cut where volumes are not on ext4, xfs or f2fs")
+        list_skip("the crash of two containers", "it counts as a power cut where volumes are not on ext4, xfs or f2fs")
         return
     deployment.create_topic("cached", "--partitions=3", "--config=durability=page-cache")
     records.write(deployment, "cached", 1000)

@@ -2,12 +2,12 @@
 
 import pathlib
 import subprocess
-import sys
 import tempfile
 import time
-import unittest
 from collections.abc import Callable
 from typing import Self
+
+from skips import skip
 
 TARGET = pathlib.Path(__file__).with_name("target")
 # Generous: CI shares two cores with the compiler.
@@ -26,9 +26,7 @@ OPTIONS = [
 def require_installed() -> None:
     """Skips the calling tests, with a notice, if Apache Kafka is not installed."""
     if not (TARGET / "classes" / "compiled").exists():
-        reason = "Apache Kafka is not installed: see tests/clients/apache/install"
-        print(f"SKIPPED: {reason}", file=sys.stderr)
-        raise unittest.SkipTest(reason)
+        skip("Apache Kafka's broker, tools, Connect and Streams", "they cannot be installed")
 
 
 class Jvm:

@@ -14,6 +14,7 @@ from confluent_kafka import (
     TopicPartition,
     admin,
 )
+
 from line_loop import error_of, record_of, serve, to_bytes
 from security_settings import for_librdkafka
 

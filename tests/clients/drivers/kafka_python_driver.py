@@ -8,6 +8,7 @@ from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import ConfigResource
 from kafka.errors import KafkaError, for_code
 from kafka.net.sasl.oauth import AbstractTokenProvider
+
 from line_loop import error_of, record_of, serve, to_bytes
 from security_settings import for_pure_python, raise_logged_failures
 

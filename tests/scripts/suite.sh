@@ -1,0 +1,84 @@
+# shellcheck shell=bash
+# Sourced by the scripts that install and run a suite.
+
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+# For skips.py.
+export PYTHONPATH=$root/tests/scripts
+
+# list_skip WHAT WHY: reports a check that does not run, also in the file that STRAND_TEST_SKIPPED names.
+list_skip() {
+  echo "SKIPPED $1: $2" >&2
+  echo "$1: $2" >>"${STRAND_TEST_SKIPPED:-/dev/null}"
+}
+
+# skip WHAT WHY: the same for lack of root, namespaces or a tool. With STRAND_TEST_NO_SKIPS=1 it ends the script with a failure.
+skip() {
+  if [ "${STRAND_TEST_NO_SKIPS:-}" = 1 ]; then
+    echo "STRAND_TEST_NO_SKIPS=1, but $1 would be skipped: $2" >&2
+    exit 1
+  fi
+  list_skip "$@"
+}
+
+# quietly COMMAND...: runs it in a subshell, and prints the end of its output only if it fails.
+quietly() {
+  local output
+  output=$("$@" 2>&1) && return
+  tail -n 20 <<<"$output" >&2
+  return 1
+}
+
+# install_packages PACKAGE...: needs root and Debian's apt. The package index is updated only if it is missing or outdated.
+install_packages() {
+  local apt=(env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=120 -y --no-install-recommends)
+  [ "$(id -u)" = 0 ] && type -P apt-get >/dev/null || return
+  "${apt[@]}" install "$@" || { "${apt[@]}" update && "${apt[@]}" install "$@"; }
+}
+
+# ensure COMMAND PACKAGE...: installs packages if a command is missing.
+ensure() {
+  type -P "$1" >/dev/null || install_packages "${@:2}"
+}
+
+# ensure_venv: makes ./.venv hold ./requirements.txt. A virtual environment works only at its own path, with its own Python.
+ensure_venv() {
+  local wanted
+  wanted=$(pwd -P && python3 -VV && cat requirements.txt) || return
+  [ "$wanted" != "$(cat .venv/installed.txt 2>/dev/null)" ] || return 0
+  python3 -m venv --clear .venv &&
+    .venv/bin/pip install --quiet --disable-pip-version-check --no-compile --requirement requirements.txt &&
+    echo "$wanted" >.venv/installed.txt
+}
+
+# Installs what ./package-lock.json names.
+ensure_node_modules() {
+  ensure npm nodejs npm || return
+  cmp -s package-lock.json node_modules/installed.json && return
+  npm ci --no-audit --no-fund && cp package-lock.json node_modules/installed.json
+}
+
+# Maven's runs are short: the optimizing compiler would only cost CPU time.
+maven() {
+  MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${MAVEN_OPTS:-}" mvn --quiet --batch-mode "$@"
+}
+
+# Compiles ./*.java into target/classes, and copies the dependencies of ./pom.xml into target/lib.
+ensure_java_program() {
+  ensure javac default-jdk-headless && ensure mvn maven || return
+  cmp -s <(cat pom.xml ./*.java) target/installed && return
+  rm -rf target
+  maven compile dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=target/lib &&
+    cat pom.xml ./*.java >target/installed
+}
+
+# Builds the broker, unless STRAND names one.
+ensure_strand() {
+  [ -z "${STRAND:-}" ] || return 0
+  cargo build --quiet --manifest-path "$root/Cargo.toml" --package strandline
+  export STRAND=$root/target/debug/strand
+}
+
+# has_commit COMMIT: false in a shallow clone that ends before it, and in an unpacked archive.
+has_commit() {
+  git -C "$root" cat-file -e "$1^{commit}" 2>/dev/null
+}
