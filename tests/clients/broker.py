@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 
 READY_S = 60
+LOG_LEVEL = "error,audit=off"
 READY = re.compile(r"strand broker \d+ ready: grpc ([^,]+), kafka ([^,]+), http ([^,]+), ")
 # Below Linux's ephemeral ports: an outgoing connection could take one of those while its broker is not listening.
 PORTS = range(10_000, 32_768)
@@ -22,9 +23,10 @@ ports = itertools.islice(itertools.cycle(PORTS), random.randrange(len(PORTS)), N
 class Broker:
     """A broker that is ready; use it as a context manager."""
 
-    def __init__(self, *flags):
+    def __init__(self, *flags, **logging):
+        """`logging` is passed to `start`."""
         self.home = tempfile.TemporaryDirectory(prefix="strandline-clients-")
-        self.process = start(self.home.name, "--grpc", "127.0.0.1:0", "--kafka", "127.0.0.1:0", *flags)
+        self.process = start(self.home.name, "--grpc", "127.0.0.1:0", "--kafka", "127.0.0.1:0", *flags, **logging)
         try:
             self.grpc, self.kafka, self.http = wait_until_ready(self.process)
         except RuntimeError:
@@ -81,10 +83,11 @@ class Cluster:
         self.home.cleanup()
 
 
-def start(home, *flags):
-    settings = ["--http", "127.0.0.1:0", "--log-level", "error,audit=off", "--data", os.path.join(home, "data")]
+def start(home, *flags, log_level=LOG_LEVEL, log=None):
+    """`log` is a file that takes the broker's log instead of the standard error."""
+    settings = ["--http", "127.0.0.1:0", "--log-level", log_level, "--data", os.path.join(home, "data")]
     command = [os.environ["STRAND"], "broker", *settings, *flags]
-    return subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=without_settings())
+    return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True, env=without_settings())
 
 
 def without_settings():

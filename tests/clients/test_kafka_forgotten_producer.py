@@ -1,10 +1,11 @@
 """A partition expires the state of an idle producer."""
 
 import functools
-import time
+import pathlib
+import tempfile
 import unittest
 
-from broker import Broker
+from broker import LOG_LEVEL, Broker
 from kafka_clients import start_client
 from records import record
 from scenario import AGAINST, Scenarios, scenario
@@ -14,9 +15,20 @@ LOOKS_EVERY_S = 0.1
 
 
 @functools.cache
+def log():
+    """Only the broker's log shows that a producer has expired."""
+    return pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()), "log")
+
+
+def expiries(topic):
+    return sum("idle producers are forgotten" in line and topic in line for line in log().read_text().splitlines())
+
+
+@functools.cache
 def broker():
     flags = [f"--producer-expiry={EXPIRY_S}s", f"--retention-check-interval={int(LOOKS_EVERY_S * 1000)}ms"]
-    found = Broker(*flags)
+    with log().open("w") as file:
+        found = Broker(*flags, log_level=f"{LOG_LEVEL},broker::retention=debug", log=file)
     unittest.addModuleCleanup(found.close)
     return found
 
@@ -36,8 +48,8 @@ class ForgottenProducer(Scenarios):
         offsets = []
         for _ in range(2):
             records = [record(str(number)) for number in range(3)]
+            before = expiries(topic)
             offsets += client.do("send", topic=topic, records=records)["offsets"]
-            # Producer state expires only when its segment ages.
-            time.sleep(4 * EXPIRY_S)
+            self.wait_until("the producer has expired", lambda before=before: expiries(topic) > before)
         offsets += client.do("send", topic=topic, records=[record("last")])["offsets"]
         self.assertEqual(offsets, list(range(7)))

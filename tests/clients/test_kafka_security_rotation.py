@@ -10,6 +10,7 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 
 from closed_broker import ClosedBroker, security_of, strand
+from driver import ANSWER_S
 from issuers import Authority
 from scenario import WAIT_S
 from secure_scenario import SecureScenarios, commit, consumer, producer, read, send
@@ -65,9 +66,10 @@ class Rotation(SecureScenarios):
 
     def wait_for_a_round(self):
         """Skips clients that have failed."""
-        before = dict(self.rounds)
+        before, deadline = dict(self.rounds), time.monotonic() + 2 * ANSWER_S
         for client, count in before.items():
             while count is not None and self.rounds[client] == count:
+                self.assertLess(time.monotonic(), deadline, f"{client.name} does not finish a round")
                 time.sleep(0.01)
 
     def wait_until_served(self, is_expected):

@@ -82,6 +82,8 @@ def cluster(size: int, *flags: str, is_closed: bool = False, ports: list[dict[st
         brokers = Cluster(home, ports or free_ports(size), stack)
         shared = {"--amqp": "off", "--log-level": "error,audit=off"}
         if size > 1:
+            # A page may fail while a leader is replaced, so a broker that the browser starves of CPU time must stay leader.
+            shared["--election-timeout"] = "5s"
             shared["--cluster-peers"] = ",".join(f"127.0.0.1:{own['peer']}" for own in brokers.ports)
         if is_closed:
             shared["--cluster-key"] = str(Path(home, "cluster.pem"))
