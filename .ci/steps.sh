@@ -1,0 +1,190 @@
+# shellcheck shell=bash
+# The steps of .ci/run and .ci/full. Each runs in a shell of its own, in the repository's root, and ends at its first failing
+# command. `tier` is `run` or `full`. A new step needs a function here, a line in `budgets`, and a place in one of the scripts.
+
+source tests/scripts/suite.sh
+
+LAST_RELEASE=2aca2bb5
+SEMVER_CHECKS_VERSION=0.51.0
+
+# The argument that chooses a suite's part.
+part=()
+[ "${tier:-}" = full ] || part=(--short)
+
+# The steps that must have passed before a step can run.
+needs_of() {
+  case $1 in
+    static) echo build ;;
+    rust | kubernetes | release) echo build static ;;
+    clients | amqp | console | deployment) echo install build static ;;
+  esac
+}
+
+# shellcheck disable=SC2154 # runner.sh exports it.
+is_chosen() { [[ $chosen = *" $1 "* ]]; }
+
+# A Rust toolchain brings cargo; the rest comes by package name where it is missing.
+step_system() {
+  local pair missing=()
+  for pair in cc:gcc cc:libc6-dev strace:strace ip:iproute2 mkfs.ext4:e2fsprogs unshare:util-linux mount:mount nft:nftables \
+    xz:xz-utils; do
+    type -P "${pair%:*}" >/dev/null || missing+=("${pair#*:}")
+  done
+  python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3 python3-venv)
+  [ ${#missing[@]} = 0 ] || quietly install_packages "${missing[@]}" || echo "not installed: ${missing[*]}"
+}
+
+step_format() {
+  cargo fmt --all --check
+}
+
+# The tests have no network, so what they need is installed first.
+step_install() {
+  forbid_needless_skips
+  ! is_chosen clients || tests/clients/run "${part[@]}" --install
+  ! is_chosen amqp || tests/amqp/run "${part[@]}" --install
+  ! is_chosen console || tests/console/run "${part[@]}" --install
+  ! is_chosen deployment || deploy/check/run --install
+}
+
+step_script_lints() {
+  forbid_needless_skips
+  (cd .ci && ensure_venv)
+  .ci/.venv/bin/ruff check --no-cache .
+  check_types tests/amqp --strict oracle servers.py management.py rabbitmqctl
+  check_types tests/console --strict .
+  check_types deploy/check --strict on_kubernetes
+  # These programs have few annotations, and their libraries are not installed here.
+  check_types tests/clients --check-untyped-defs --disable-error-code var-annotated --ignore-missing-imports \
+    --follow-imports silent apache cost.py group_member.py results.py
+  if quietly ensure shellcheck shellcheck; then
+    grep -rlZE '^#(!/.*\b(ba)?sh$| shellcheck shell=)' --exclude-dir={.git,.venv,node_modules,target} . |
+      xargs -0 shellcheck --external-sources --source-path=SCRIPTDIR
+  else
+    skip shellcheck "it cannot be installed"
+  fi
+}
+
+# check_types DIRECTORY ARGUMENT...
+check_types() {
+  (cd "$1" && MYPYPATH=$root/tests/scripts "$root/.ci/.venv/bin/mypy" --cache-dir "$root/.ci/.venv/mypy/$1" "${@:2}")
+}
+
+step_build() {
+  cargo test --workspace --locked --no-run
+}
+
+# The image's binary, linked from the libraries of the test build. Every test of a whole broker runs it.
+step_static() {
+  deploy/image/build-static test target/static
+  # A copy, because a test that builds what it lacks may replace it.
+  cp target/debug/checker target/static/checker
+}
+
+# In a directory of its own, so that it does not wait for the lock of the tests' build.
+step_clippy() {
+  nice -n 19 cargo clippy --workspace --all-targets --target-dir target/clippy -- -D warnings
+}
+
+step_clients() {
+  prepare_tests
+  alone tests/clients/run "${part[@]}"
+}
+
+# This suite and the console's make their own namespaces.
+step_amqp() {
+  prepare_tests
+  tests/amqp/run "${part[@]}"
+}
+
+step_console() {
+  prepare_tests
+  tests/console/run "${part[@]}"
+}
+
+step_deployment() {
+  prepare_tests
+  deploy/check/run
+}
+
+# All of `cargo test --workspace`, in parts; each selects the same features, so that nothing is compiled again. Tests with
+# elections in real time run one suite after the other. Simulations have a clock of their own and take what the others leave.
+step_rust() {
+  prepare_tests
+  local others simulation log status=0
+  others=$(cargo metadata --no-deps --format-version 1 | python3 -c '
+import json, sys
+targets = [target for package in json.load(sys.stdin)["packages"] for target in package["targets"]]
+names = {target["name"] for target in targets if "test" in target["kind"]} - set(sys.argv[1:])
+print(*(f"--test={name}" for name in sorted(names)))' simulation)
+  log=$(mktemp)
+  nice -n 19 cargo test --workspace --test simulation >"$log" 2>&1 &
+  simulation=$!
+  # shellcheck disable=SC2086
+  alone cargo test --workspace --no-fail-fast --lib --bins $others || status=1
+  cargo test --workspace --no-fail-fast --doc || status=1
+  wait "$simulation" || status=1
+  cat "$log" && rm "$log"
+  return "$status"
+}
+
+# In this machine's network: it makes namespaces of its own.
+step_kubernetes() {
+  prepare_tests
+  deploy/check/on-kubernetes
+}
+
+# The binary of the README's first command. Unlike the static one, it is optimized, aborts on a panic and has no test-only code.
+step_release() {
+  cargo build --release --locked
+  prepare_tests
+  STRAND_TEST_BINARY=$root/target/release/strand \
+    alone cargo test --workspace --no-fail-fast --test end_to_end --test cluster --test faults
+}
+
+step_fuzz() {
+  forbid_needless_skips
+  tests/fuzz/run
+}
+
+step_packages() {
+  tests/packages/run
+}
+
+step_semver() {
+  if ! has_commit $LAST_RELEASE; then
+    list_skip "the client's compatibility with the last release" "this clone's history lacks commit $LAST_RELEASE"
+    return
+  fi
+  local tools=$root/target/semver-checks-$SEMVER_CHECKS_VERSION
+  PATH+=:$tools/bin
+  # Unoptimized, because compiling it takes far longer than running it.
+  type -P cargo-semver-checks >/dev/null ||
+    cargo install --locked --debug --config profile.dev.debug=false --root "$tools" cargo-semver-checks@$SEMVER_CHECKS_VERSION
+  # From 0.1 to 0.2 counts as a major release, which may break anything.
+  cargo semver-checks --package strandline-client --baseline-rev $LAST_RELEASE --release-type minor
+}
+
+# A skipped test is as good as none. That is let pass only without root, or in a container that may not mount, make
+# namespaces or trace.
+forbid_needless_skips() {
+  if { [ "$(id -u)" = 0 ] && losetup --find && unshare --mount --net --uts true && strace -o /dev/null true; } &>/dev/null; then
+    export STRAND_TEST_NO_SKIPS=1
+  fi
+}
+
+prepare_tests() {
+  forbid_needless_skips
+  local static=$root/target/static
+  export STRAND=$static/strand STRAND_TEST_BINARY=$static/strand STRAND_STATIC_BINARY=$static/strand
+  export STRAND_TEST_CHECKER=$static/checker
+}
+
+# alone COMMAND...: in a network of its own, if that can be: brokers restart on ports that another suite must not take.
+alone() {
+  if unshare --net ip link set lo up 2>/dev/null; then
+    unshare --net sh -c 'ip link set lo up && exec "$@"' - "$@"
+  else
+    "$@"
+  fi
+}
