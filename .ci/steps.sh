@@ -58,8 +58,8 @@ step_script_lints() {
   check_types tests/clients --check-untyped-defs --disable-error-code var-annotated --ignore-missing-imports \
     --follow-imports silent apache cost.py group_member.py results.py
   if quietly ensure shellcheck shellcheck; then
-    grep -rlZE '^#(!/.*\b(ba)?sh$| shellcheck shell=)' --exclude-dir={.git,.venv,node_modules,target} . |
-      xargs -0 shellcheck --external-sources --source-path=SCRIPTDIR
+    grep -rnIE '^#(!/.*\b(ba)?sh$| shellcheck shell=)' --exclude-dir={.git,.venv,node_modules,target} . |
+      sed -n 's/:1:#.*//p' | xargs shellcheck --external-sources --source-path=SCRIPTDIR
   else
     skip shellcheck "it cannot be installed"
   fi
