@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
-use strandline_tests::harness::{Cluster, eventually, skip};
+use strandline_tests::harness::{Cluster, eventually, skip_optional};
 use tempfile::TempDir;
 
 const SHARED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared");
@@ -49,7 +49,7 @@ impl Release {
         let packed = format!("{SHARED}/released/{}/{name}.xz", self.commit);
         let test = format!("{test} ({})", self.commit);
         if !Path::new(&packed).exists() {
-            skip(&test, &format!("there is no {packed}"));
+            skip_optional(&test, &format!("there is no {packed}"));
             return None;
         }
         let unpacked = home.path().join(name);
@@ -59,7 +59,7 @@ impl Release {
         match xz.status() {
             Ok(status) => assert!(status.success(), "{packed} cannot be unpacked: {status}"),
             Err(error) => {
-                skip(&test, &format!("xz: {error}"));
+                skip_optional(&test, &format!("xz: {error}"));
                 return None;
             }
         }

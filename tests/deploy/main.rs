@@ -1,7 +1,7 @@
 //! What is deployed: the static binary as the image holds it, in an empty read-only root, as an unprivileged user.
 //!
 //! There is no container engine in a test run; Linux primitives create the same environment. They need root, and
-//! `STRAND_STATIC_BINARY`: `deploy/image/build-static dev target/static` builds one.
+//! `STRAND_STATIC_BINARY`: `deploy/image/build-static test target/static` builds one.
 
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 

@@ -2,6 +2,7 @@
 
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 
+mod features;
 mod links;
 mod words;
 
@@ -82,8 +83,6 @@ const ARROWS: &[(&str, &[&str])] = &[
 const ONLY_UNSAFE_FILE: &str = "crates/segment-log/src/disk/mapping.rs";
 /// The one of the tests: it takes the place of a function of the C library, so that simulations repeat themselves.
 const ONLY_UNSAFE_TEST: &str = "tests/simulation/entropy.rs";
-/// Bugs on purpose: of the tests alone.
-const TEST_ONLY_FEATURE: &str = "planted-bugs";
 /// Larger than any file should be, in lines; most are under 400.
 const FILE_LINES_MAX: usize = 600;
 
@@ -153,36 +152,6 @@ fn no_crate_writes_unescaped_markup() {
 }
 
 #[test]
-fn only_tests_can_switch_the_planted_bugs_on() {
-    for (path, text) in manifests() {
-        let is_ours = ["queues", "replication", "segment-log"]
-            .map(|name| format!("crates/{name}/Cargo.toml"));
-        let may = is_ours.iter().any(|ours| path == Path::new(ours));
-        let naming = text.lines().filter(|line| line.contains(TEST_ONLY_FEATURE));
-        // A crate that has it may define it, and hand it on to the one below.
-        let mut wrong = naming.filter(|line| !(may && line.starts_with(TEST_ONLY_FEATURE)));
-        assert_eq!(wrong.next(), None, "{}", path.display());
-        assert!(!text.contains("default = ["), "{}", path.display());
-    }
-}
-
-/// The tests' own dev-dependencies switch them on, and so does `cargo test` for the `strand` that it builds beside.
-#[test]
-fn strand_is_built_without_planted_bugs() {
-    let output = Command::new(env!("CARGO"))
-        .args(["tree", "--offline", "--package", "strandline"])
-        .args(["--edges", "no-dev", "--format", "{p} [{f}]"])
-        .current_dir(root())
-        .output()
-        .expect("cargo runs");
-    let tree = String::from_utf8_lossy(&output.stdout);
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "cargo tree: {complaint}");
-    assert!(tree.contains("segment-log v"), "{tree}");
-    assert!(!tree.contains(TEST_ONLY_FEATURE), "{tree}");
-}
-
-#[test]
 fn no_source_file_is_too_long_to_be_read() {
     for (path, text) in sources() {
         let lines = text.lines().count();
@@ -201,24 +170,29 @@ fn root() -> PathBuf {
         .to_owned()
 }
 
-/// Every crate below `crates/` and what it names, for building and running: tests may name more.
-fn crates() -> Vec<(String, Vec<String>)> {
+/// What a cargo command prints.
+fn cargo(arguments: &[&str]) -> String {
     let output = Command::new(env!("CARGO"))
-        .args([
-            "metadata",
-            "--no-deps",
-            "--format-version",
-            "1",
-            "--offline",
-        ])
+        .args(arguments)
+        .arg("--offline")
         .current_dir(root())
         .output()
         .expect("cargo runs");
-    let text = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "cargo metadata: {text}");
-    let metadata: Value = serde_json::from_slice(&output.stdout).expect("cargo speaks JSON");
-    let packages = metadata["packages"].as_array().expect("packages");
-    let mut found: Vec<_> = packages
+    let complaint = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "cargo {arguments:?}: {complaint}");
+    String::from_utf8(output.stdout).expect("UTF-8")
+}
+
+/// The workspace's members.
+fn packages() -> Vec<Value> {
+    let metadata = cargo(&["metadata", "--no-deps", "--format-version", "1"]);
+    let metadata: Value = serde_json::from_str(&metadata).expect("cargo speaks JSON");
+    metadata["packages"].as_array().expect("packages").clone()
+}
+
+/// Every crate below `crates/` and what it names, for building and running: tests may name more.
+fn crates() -> Vec<(String, Vec<String>)> {
+    let mut found: Vec<_> = packages()
         .iter()
         .filter(|package| {
             let manifest = Path::new(package["manifest_path"].as_str().unwrap());
@@ -244,21 +218,6 @@ fn named_by(package: &Value) -> Vec<String> {
         .iter()
         .filter(|dependency| dependency["kind"] != "dev")
         .map(|dependency| dependency["name"].as_str().unwrap().to_owned())
-        .collect()
-}
-
-/// The manifest of every crate below `crates/`, relative to the root.
-fn manifests() -> Vec<(PathBuf, String)> {
-    let crates = fs::read_dir(root().join("crates")).expect("the crates");
-    crates
-        .map(|entry| entry.expect("an entry"))
-        .filter(|entry| entry.path().is_dir())
-        .map(|entry| {
-            let name = entry.file_name();
-            let path = Path::new("crates").join(name).join("Cargo.toml");
-            let text = fs::read_to_string(root().join(&path)).expect("a manifest");
-            (path, text)
-        })
         .collect()
 }
 

@@ -50,4 +50,4 @@ pub use secret_files::{SecretFiles, new_cluster_key};
 pub use secured::SecuredBroker;
 pub use segments::{bytes_on_disk, data_files, segment_files};
 pub use tampered_syncs::TamperedSyncs;
-pub use wait::{eventually, skip};
+pub use wait::{eventually, skip, skip_optional};

@@ -29,6 +29,7 @@ mod exchange;
 mod failure;
 mod forward;
 #[doc(hidden)]
+#[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod group;
 mod health;

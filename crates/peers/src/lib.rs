@@ -22,6 +22,7 @@ mod authentication;
 mod call_error;
 mod closed;
 #[doc(hidden)]
+#[cfg(feature = "testing")]
 pub mod conformance;
 mod dial;
 mod discovery;

@@ -1,4 +1,4 @@
-//! Deliberate bugs that prove the tests can detect them. Only tests enable the `planted-bugs` feature.
+//! Deliberate bugs that prove the tests can detect them. Only tests enable the `testing` feature.
 //!
 //! Each keeps the engine's invariants, so only a history of the clients' calls reveals it.
 
@@ -31,23 +31,23 @@ impl QueueBug {
     ];
 }
 
-#[cfg(any(test, feature = "planted-bugs"))]
+#[cfg(feature = "testing")]
 static PLANTED: std::sync::OnceLock<QueueBug> = std::sync::OnceLock::new();
 
 /// Plants a bug for the life of the process. Only the first call has an effect.
-#[cfg(any(test, feature = "planted-bugs"))]
+#[cfg(feature = "testing")]
 pub fn plant(bug: QueueBug) {
     PLANTED.get_or_init(|| bug);
 }
 
 /// Whether this bug is planted.
-#[cfg(any(test, feature = "planted-bugs"))]
+#[cfg(feature = "testing")]
 pub(crate) fn has(bug: QueueBug) -> bool {
     PLANTED.get() == Some(&bug)
 }
 
 /// Always false without the feature.
-#[cfg(not(any(test, feature = "planted-bugs")))]
+#[cfg(not(feature = "testing"))]
 #[inline(always)]
 pub(crate) const fn has(_bug: QueueBug) -> bool {
     false

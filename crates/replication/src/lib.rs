@@ -16,6 +16,7 @@ mod byte_budget;
 mod cores;
 mod error;
 #[doc(hidden)]
+#[cfg(feature = "testing")]
 pub mod fuzzing;
 mod group;
 mod group_handle;

@@ -1,9 +1,10 @@
 //! Spawning, blocking calls and randomness, routed through the current process.
 //!
-//! Normally these are tokio's tasks and threads. Inside a [`SimulatedProcess`], spawned tasks pause and die with that
+//! Normally these are tokio's tasks and threads. Inside a `SimulatedProcess` (feature `testing`), spawned tasks pause and die with that
 //! process, blocking calls run on the caller's thread after a simulated delay, and randomness comes from its seed. So a
 //! whole cluster on one thread, with tokio's paused clock, is deterministic for a seed.
 
+#[cfg(feature = "testing")]
 mod simulated;
 
 use std::cell::Cell;
@@ -15,6 +16,7 @@ use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
 use tokio_util::task::TaskTracker;
 
+#[cfg(feature = "testing")]
 pub use simulated::SimulatedProcess;
 
 /// Spawns a task on the caller's runtime.
@@ -24,10 +26,11 @@ where
     F: Future + Send + 'static,
     F::Output: Send + 'static,
 {
-    match simulated::current() {
-        None => tokio::spawn(task),
-        Some(process) => process.spawn(task),
+    #[cfg(feature = "testing")]
+    if let Some(process) = simulated::current() {
+        return process.spawn(task);
     }
+    tokio::spawn(task)
 }
 
 /// Spawns a task on another runtime.
@@ -37,10 +40,11 @@ where
     F: Future + Send + 'static,
     F::Output: Send + 'static,
 {
-    match simulated::current() {
-        None => home.spawn(task),
-        Some(process) => process.spawn(task),
+    #[cfg(feature = "testing")]
+    if let Some(process) = simulated::current() {
+        return process.spawn(task);
     }
+    home.spawn(task)
 }
 
 tokio::task_local! {
@@ -62,15 +66,14 @@ where
     T: Send + 'static,
     F: FnOnce() -> T + Send + 'static,
 {
-    match simulated::current() {
-        None => {
-            let counted = CALLS.try_with(TaskTracker::token).ok();
-            // Tuple order drops the result before the token.
-            let (given, _) = tokio::task::spawn_blocking(move || (act(), counted)).await?;
-            Ok(given)
-        }
-        Some(process) => Ok(process.blocking(act).await),
+    #[cfg(feature = "testing")]
+    if let Some(process) = simulated::current() {
+        return Ok(process.blocking(act).await);
     }
+    let counted = CALLS.try_with(TaskTracker::token).ok();
+    // Tuple order drops the result before the token.
+    let (given, _) = tokio::task::spawn_blocking(move || (act(), counted)).await?;
+    Ok(given)
 }
 
 /// Like [`blocking`], on another runtime.
@@ -79,10 +82,11 @@ where
     T: Send + 'static,
     F: FnOnce() -> T + Send + 'static,
 {
-    match simulated::current() {
-        None => home.spawn_blocking(act).await,
-        Some(process) => Ok(process.blocking(act).await),
+    #[cfg(feature = "testing")]
+    if let Some(process) = simulated::current() {
+        return Ok(process.blocking(act).await);
     }
+    home.spawn_blocking(act).await
 }
 
 /// A random number for timeouts and jitter; not cryptographically secure.
@@ -90,14 +94,15 @@ pub fn random_u64() -> u64 {
     thread_local! {
         static STATE: Cell<u64> = Cell::new(RandomState::new().hash_one(0));
     }
-    match simulated::current() {
-        None => STATE.with(|state| {
-            let (next, number) = split_mix(state.get());
-            state.set(next);
-            number
-        }),
-        Some(process) => process.chance(),
+    #[cfg(feature = "testing")]
+    if let Some(process) = simulated::current() {
+        return process.chance();
     }
+    STATE.with(|state| {
+        let (next, number) = split_mix(state.get());
+        state.set(next);
+        number
+    })
 }
 
 /// SplitMix64: the next state, and the number.

@@ -12,6 +12,7 @@
 //! durable ──── crash-safe actions made of these                       replace, create, remove
 //! ```
 
+#[cfg(feature = "testing")]
 pub mod conformance;
 pub mod durable;
 mod inner_path;
@@ -19,6 +20,7 @@ mod linux;
 mod mapped_ranges;
 mod mapping;
 mod real;
+#[cfg(feature = "testing")]
 mod simulated;
 mod traits;
 
@@ -27,5 +29,6 @@ pub use durable::{
 };
 pub use mapping::{BUS_ERROR_EXIT_CODE, install_bus_error_handler, unmap_free_heap};
 pub use real::RealDisk;
+#[cfg(feature = "testing")]
 pub use simulated::SimulatedDisk;
 pub use traits::{CacheId, DirectoryEntry, Disk, DiskFile};

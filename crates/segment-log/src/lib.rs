@@ -19,6 +19,7 @@ pub mod error;
 mod file_part;
 mod flusher;
 #[doc(hidden)]
+#[cfg(feature = "testing")]
 pub mod fuzzing;
 pub mod journal;
 pub mod log;

@@ -1,4 +1,4 @@
-//! Deliberate bugs that prove the tests can detect them. Only tests enable the `planted-bugs` feature.
+//! Deliberate bugs that prove the tests can detect them. Only tests enable the `testing` feature.
 
 /// A bug that a test can plant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,25 +60,25 @@ impl Bug {
 }
 
 /// Whether bugs can be planted in this build.
-pub const PRESENT: bool = cfg!(feature = "planted-bugs");
+pub const PRESENT: bool = cfg!(feature = "testing");
 
-#[cfg(feature = "planted-bugs")]
+#[cfg(feature = "testing")]
 static PLANTED: std::sync::OnceLock<Bug> = std::sync::OnceLock::new();
 
 /// Plants a bug for the life of the process. Only the first call has an effect.
-#[cfg(feature = "planted-bugs")]
+#[cfg(feature = "testing")]
 pub fn plant(bug: Bug) {
     PLANTED.get_or_init(|| bug);
 }
 
 /// Whether this bug is planted.
-#[cfg(feature = "planted-bugs")]
+#[cfg(feature = "testing")]
 pub fn has(bug: Bug) -> bool {
     PLANTED.get() == Some(&bug)
 }
 
 /// Always false without the feature.
-#[cfg(not(feature = "planted-bugs"))]
+#[cfg(not(feature = "testing"))]
 #[inline(always)]
 pub const fn has(_bug: Bug) -> bool {
     false

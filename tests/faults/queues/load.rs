@@ -190,7 +190,7 @@ async fn send(queue: WorkQueue, sender: u32, recorder: QueueRecorder, mut chance
         let sending = async {
             match queue.send_one(OutgoingMessage::new(value.clone())).await {
                 Ok(()) => Outcome::Done(recorder.now()),
-                Err(CallError::Refused(refusal)) if refusal.is_passing() => Outcome::Refused,
+                Err(CallError::Refused(refusal)) if refusal.is_transient() => Outcome::Refused,
                 Err(_) => Outcome::Unknown,
             }
         };

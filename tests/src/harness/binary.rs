@@ -13,13 +13,13 @@ pub fn strand_binary() -> &'static Path {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
     BINARY.get_or_init(|| match std::env::var_os("STRAND_TEST_BINARY") {
         Some(path) => path.into(),
-        None => built("--bin", "", "strand", |_| true),
+        None => built("", "strand", |_| true),
     })
 }
 
 /// A dynamically linked `strand` of the test's profile. `deploy/image/build-static` leaves a static one in its place.
 pub(super) fn linked_binary() -> PathBuf {
-    built("--bin", "", "strand", |binary| {
+    built("", "strand", |binary| {
         // The loader's path follows the program headers.
         let mut start = [0; 4096];
         let read = fs::File::open(binary).and_then(|mut file| file.read_exact(&mut start));
@@ -29,10 +29,10 @@ pub(super) fn linked_binary() -> PathBuf {
 
 /// An example of this workspace. `cargo test --workspace` has built it already.
 pub fn example_binary(name: &str) -> PathBuf {
-    built("--example", "examples", name, |_| true)
+    built("examples", name, |_| true)
 }
 
-fn built(kind: &str, directory: &str, name: &str, suits: fn(&Path) -> bool) -> PathBuf {
+fn built(directory: &str, name: &str, suits: fn(&Path) -> bool) -> PathBuf {
     // target/<profile>/deps/<this test>
     let test = std::env::current_exe().expect("a test knows its own path");
     let profile = test
@@ -41,7 +41,7 @@ fn built(kind: &str, directory: &str, name: &str, suits: fn(&Path) -> bool) -> P
         .expect("tests lie in target/<profile>/deps");
     let binary = (profile.join(directory)).join(format!("{name}{}", std::env::consts::EXE_SUFFIX));
     if !is_fresh(&binary) || !suits(&binary) {
-        build(profile, kind, name);
+        build(profile);
     }
     assert!(
         binary.exists() && suits(&binary),
@@ -71,7 +71,7 @@ fn is_fresh(binary: &Path) -> bool {
     sources.split_whitespace().all(is_older)
 }
 
-fn build(profile: &Path, kind: &str, binary: &str) {
+fn build(profile: &Path) {
     let target = profile
         .parent()
         .expect("a profile's directory lies in target");
@@ -81,20 +81,21 @@ fn build(profile: &Path, kind: &str, binary: &str) {
     };
     let workspace = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
     let status = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
-        // The whole workspace: dependencies are shared with `cargo test --workspace` as far as their features allow.
+        // With examples, cargo selects the features of `cargo test --workspace`, so both share one build.
         .args([
             "build",
             "--quiet",
             "--workspace",
-            kind,
-            binary,
-            "--profile",
-            name,
-            "--target-dir",
+            "--bin=strand",
+            "--examples",
         ])
+        .args(["--profile", name, "--target-dir"])
         .arg(target)
         .current_dir(workspace)
         .status()
         .expect("cargo runs");
-    assert!(status.success(), "cargo cannot build {binary}: {status}");
+    assert!(
+        status.success(),
+        "cargo cannot build `strand` and the examples: {status}"
+    );
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::task::{AbortHandle, JoinHandle};
 
@@ -65,7 +66,7 @@ impl SimulatedProcess {
         F: Future + Send + 'static,
         F::Output: Send + 'static,
     {
-        let handle = tokio::spawn(SimulatedTask {
+        let handle = tokio::spawn(SimulatedTask::<F::Output> {
             process: self.clone(),
             task: Some(Box::pin(task)),
         });
@@ -153,15 +154,16 @@ impl Inner {
 }
 
 /// A task of a simulated process.
-struct SimulatedTask<F> {
+struct SimulatedTask<T> {
     process: SimulatedProcess,
-    task: Option<Pin<Box<F>>>,
+    /// Erased, so that the task's code is compiled once, and tokio's once for each type of output.
+    task: Option<BoxFuture<'static, T>>,
 }
 
-impl<F: Future> Future for SimulatedTask<F> {
-    type Output = F::Output;
+impl<T> Future for SimulatedTask<T> {
+    type Output = T;
 
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
         {
             let mut inner = self.process.inner.lock();
             if inner.paused || inner.killed {
@@ -177,7 +179,7 @@ impl<F: Future> Future for SimulatedTask<F> {
     }
 }
 
-impl<F> Drop for SimulatedTask<F> {
+impl<T> Drop for SimulatedTask<T> {
     fn drop(&mut self) {
         // Destructors may spawn or use randomness, so run them as this process.
         let _entered = Entered::new(self.process.clone());

@@ -5,6 +5,7 @@
 
 mod append_journal;
 mod damage;
+mod disk_conformance;
 mod faults;
 mod full_disk;
 mod handles;
@@ -16,6 +17,7 @@ mod reads;
 mod real_disk;
 mod repair;
 mod sent;
+mod skip;
 mod small_files;
 mod snapshots;
 mod terms;

@@ -96,7 +96,10 @@ fn a_busy_log_finds_its_next_segment_made_and_keeps_no_block_that_it_does_not_us
     append(15);
     assert!(spare.exists());
     if allocated(&spare) == 0 {
-        eprintln!("skipped: this filesystem allocates no blocks ahead");
+        crate::skip::skip(
+            "spare segments",
+            "this filesystem allocates no blocks ahead",
+        );
         return;
     }
     append(7);

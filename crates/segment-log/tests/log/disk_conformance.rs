@@ -36,9 +36,7 @@ fn a_full_simulated_disk_refuses_and_recovers() {
 #[test]
 fn a_full_real_disk_refuses_and_recovers() {
     let Some(mounted) = SmallFilesystem::mount() else {
-        eprintln!(
-            "SKIPPED a_full_real_disk_refuses_and_recovers: mounting a tmpfs is not allowed here"
-        );
+        crate::skip::skip("a full real disk", "mounting a tmpfs is not allowed here");
         return;
     };
     a_full_disk_refuses_and_recovers(&RealDisk::new(mounted.path())).unwrap();
