@@ -13,9 +13,10 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// The arrows of the picture in `crates/README.md`: each crate and what it may name, besides `model`.
+/// The arrows of the picture in `crates/README.md`: each crate and what it may name, besides `model` and `boxed`.
 const ARROWS: &[(&str, &[&str])] = &[
     ("model", &[]),
+    ("boxed", &[]),
     ("segment-log", &[]),
     ("metadata", &[]),
     ("rpc", &[]),
@@ -99,7 +100,10 @@ fn no_crate_names_another_that_the_picture_does_not_let_it_name() {
         };
         for dependency in &dependencies {
             let is_ours = known.contains_key(dependency.as_str());
-            if is_ours && dependency != "model" && !allowed.contains(&dependency.as_str()) {
+            if is_ours
+                && !["model", "boxed"].contains(&dependency.as_str())
+                && !allowed.contains(&dependency.as_str())
+            {
                 wrong.push(format!("{name} must not name {dependency}"));
             }
         }

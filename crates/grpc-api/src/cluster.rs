@@ -127,7 +127,7 @@ impl ClusterService {
     }
 }
 
-#[tonic::async_trait]
+#[boxed::boxed]
 impl Cluster for ClusterService {
     async fn describe_cluster(
         &self,

@@ -9,7 +9,6 @@ pub(crate) mod request;
 mod respond;
 mod subscribe;
 
-use std::pin::Pin;
 use std::sync::Arc;
 
 use broker::Broker;
@@ -17,6 +16,7 @@ use futures_util::Stream;
 use model::Offset;
 use rpc::v1;
 use rpc::v1::consumer_server::Consumer;
+use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::access::GrpcCaller;
@@ -121,7 +121,7 @@ impl ConsumerService {
     }
 }
 
-#[tonic::async_trait]
+#[boxed::boxed]
 impl Consumer for ConsumerService {
     async fn fetch(
         &self,
@@ -136,13 +136,12 @@ impl Consumer for ConsumerService {
         Ok(response)
     }
 
-    type SubscribeStream =
-        Pin<Box<dyn Stream<Item = Result<v1::SubscribeResponse, Status>> + Send>>;
+    type SubscribeStream = BoxStream<v1::SubscribeResponse>;
 
     async fn subscribe(
         &self,
         request: Request<Streaming<v1::SubscribeRequest>>,
-    ) -> Result<Response<Self::SubscribeStream>, Status> {
+    ) -> Result<Response<BoxStream<v1::SubscribeResponse>>, Status> {
         let caller = GrpcCaller::of(&request)?;
         let messages = self.stream(request.into_inner(), caller);
         Ok(Response::new(Box::pin(messages)))

@@ -266,7 +266,7 @@ fn partitions_of(group: &GroupDetails) -> std::collections::BTreeSet<NamedPartit
 
 macro_rules! calls {
     ($($rpc:ident($request:ident) -> $response:ident = $work:ident, $meter:ident, $call:ident;)*) => {
-        #[tonic::async_trait]
+        #[boxed::boxed]
         impl Group for GroupService {
             $(async fn $rpc(
                 &self,

@@ -8,7 +8,6 @@ mod session;
 mod stream;
 
 use std::collections::VecDeque;
-use std::pin::Pin;
 use std::sync::Arc;
 
 use broker::Broker;
@@ -17,6 +16,7 @@ use model::access::QuotaKey;
 use model::{Acks, Clock};
 use rpc::v1::producer_server::Producer;
 use rpc::{InvalidField, v1};
+use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::access::GrpcCaller;
@@ -163,7 +163,7 @@ impl ProducerService {
     }
 }
 
-#[tonic::async_trait]
+#[boxed::boxed]
 impl Producer for ProducerService {
     async fn init_producer(
         &self,
@@ -185,13 +185,12 @@ impl Producer for ProducerService {
         self.meters.produce.call(work).await
     }
 
-    type ProduceStreamStream =
-        Pin<Box<dyn Stream<Item = Result<v1::ProduceStreamResponse, Status>> + Send>>;
+    type ProduceStreamStream = BoxStream<v1::ProduceStreamResponse>;
 
     async fn produce_stream(
         &self,
         request: Request<Streaming<v1::ProduceStreamRequest>>,
-    ) -> Result<Response<Self::ProduceStreamStream>, Status> {
+    ) -> Result<Response<BoxStream<v1::ProduceStreamResponse>>, Status> {
         let caller = GrpcCaller::of(&request)?;
         let results = self.stream(request.into_inner(), caller);
         Ok(Response::new(Box::pin(results)))

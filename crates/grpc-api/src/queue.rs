@@ -12,7 +12,6 @@ mod send;
 mod settle;
 mod take;
 
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +20,7 @@ use futures_util::Stream;
 use model::access::Operation;
 use rpc::v1::queue_server::Queue;
 use rpc::{Reason, v1};
+use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::access::GrpcCaller;
@@ -117,12 +117,12 @@ served! {
             Meter::of("ListDeadLetters").call_joined(&self.broker, work).await.map(with_permit)
         }
 
-        type ReceiveStream = Pin<Box<dyn Stream<Item = Result<v1::ReceiveResponse, Status>> + Send>>;
+        type ReceiveStream = BoxStream<v1::ReceiveResponse>;
 
         async fn receive(
             &self,
             request: Request<Streaming<v1::ReceiveRequest>>,
-        ) -> Result<Response<Self::ReceiveStream>, Status> {
+        ) -> Result<Response<BoxStream<v1::ReceiveResponse>>, Status> {
             let caller = GrpcCaller::of(&request)?.for_stream();
             let responses = self.open_stream(caller, request.into_inner()).await?;
             Ok(Response::new(Box::pin(responses)))

@@ -60,7 +60,7 @@ impl SecurityService {
 /// Implements each RPC by the method named after the arrow. These calls are rare, so each looks up its meter.
 macro_rules! served {
     ($($name:literal $rpc:ident($Request:ident) -> $Response:ident => $method:ident;)*) => {
-        #[tonic::async_trait]
+        #[boxed::boxed]
         impl Security for SecurityService {
             async fn get_report(
                 &self,

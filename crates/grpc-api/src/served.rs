@@ -6,7 +6,7 @@ macro_rules! served {
         impl $Api:ident for $Service:ident { $($others:tt)* }
         $($name:literal $rpc:ident($Request:ident) -> $Response:ident => $method:ident;)*
     ) => {
-        #[tonic::async_trait]
+        #[boxed::boxed]
         impl $Api for $Service {
             $($others)*
 

@@ -229,7 +229,7 @@ fn visible(caller: &GrpcCaller, mut topic: TopicDetails) -> v1::TopicInfo {
     describe::topic(topic)
 }
 
-#[tonic::async_trait]
+#[boxed::boxed]
 impl Topic for TopicService {
     async fn create_topic(
         &self,
