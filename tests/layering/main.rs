@@ -32,23 +32,34 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("topology", &["queues", "amqp-wire"]),
     (
         "broker",
-        &[
-            "replication",
-            "metadata",
-            "credentials",
-            "groups",
-            "queues",
-            "topology",
-        ],
+        &["replication", "metadata", "credentials", "groups"],
+    ),
+    (
+        "queue-service",
+        &["broker", "replication", "metadata", "queues", "topology"],
     ),
     ("readable", &[]),
     ("web-console", &["rpc", "readable"]),
     (
         "grpc-api",
-        &["broker", "rpc", "peer-rpc", "tls", "amqp-wire", "readable"],
+        &[
+            "broker",
+            "queue-service",
+            "rpc",
+            "peer-rpc",
+            "tls",
+            "amqp-wire",
+            "readable",
+        ],
     ),
-    ("amqp-listener", &["broker", "amqp-wire", "tls"]),
-    ("kafka-listener", &["broker", "kafka-wire", "tls"]),
+    (
+        "amqp-listener",
+        &["broker", "queue-service", "amqp-wire", "tls"],
+    ),
+    (
+        "kafka-listener",
+        &["broker", "queue-service", "kafka-wire", "tls"],
+    ),
     (
         "server",
         &[
@@ -62,6 +73,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "peers",
             "replication",
             "broker",
+            "queue-service",
             "grpc-api",
             "kafka-listener",
             "amqp-listener",

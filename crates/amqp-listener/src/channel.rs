@@ -18,7 +18,7 @@ use std::sync::Arc;
 use amqp_wire::{AmqpMethod, ShortText};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use broker::Settlement;
+use queue_service::Settlement;
 use uuid::Uuid;
 
 use crate::client::AmqpClient;

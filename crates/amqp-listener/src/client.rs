@@ -4,9 +4,11 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{Broker, Caller, ConnectionOwner, ExchangePath, QueuePath, with_busy_time};
+use broker::{Broker, Caller, with_busy_time};
 use model::access::QuotaKey;
 use parking_lot::Mutex;
+use queue_service::QueueService;
+use queue_service::{ConnectionOwner, ExchangePath, QueuePath};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
@@ -46,6 +48,10 @@ pub(crate) struct AmqpClient {
 impl AmqpClient {
     pub(crate) fn broker(&self) -> &Arc<Broker> {
         &self.listener.broker
+    }
+
+    pub(crate) fn queues(&self) -> &Arc<QueueService> {
+        &self.listener.queues
     }
 
     /// The caller for one method, or why the connection must close.

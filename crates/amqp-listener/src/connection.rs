@@ -12,12 +12,13 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use amqp_wire::{AmqpMethod, ReplyCode};
-use broker::{ClientOrigin, MESSAGE_BYTES_MAX, QueueConnection, QueueConnectionEvent};
+use broker::ClientOrigin;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use model::access::Principal;
+use queue_service::{MESSAGE_BYTES_MAX, QueueConnection, QueueConnectionEvent};
 use tokio::sync::watch;
 use tokio::task::coop;
 use tokio::time::{Instant, sleep};

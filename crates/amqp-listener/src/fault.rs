@@ -4,7 +4,8 @@ use std::fmt::Display;
 use std::io;
 
 use amqp_wire::{AmqpDecodeError, AmqpMethod, ReplyCode};
-use broker::{AccessDenied, LoginError, QueueError, TopologyError, TopologyErrorKind};
+use broker::{AccessDenied, LoginError};
+use queue_service::{QueueError, TopologyError, TopologyErrorKind};
 use thiserror::Error;
 
 /// The class id and method id of `basic.publish`.

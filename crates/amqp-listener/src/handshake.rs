@@ -10,9 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, FieldTable, FieldValue, FramePayload, PROTOCOL_HEADER, ReplyCode};
-use broker::{ClientOrigin, QueueConnection, QueueConnectionDetails};
+use broker::ClientOrigin;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use queue_service::{QueueConnection, QueueConnectionDetails};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
@@ -100,7 +101,7 @@ impl AmqpHandshake<'_, '_> {
             peer_address: self.peer.to_string(),
             client_properties: properties.clone(),
         };
-        let registration = self.listener.broker.open_queue_connection(details);
+        let registration = self.listener.queues.open_queue_connection(details);
         let client = Arc::new(AmqpClient {
             listener: self.listener.clone(),
             output: self.output.clone(),
@@ -208,11 +209,11 @@ impl AmqpHandshake<'_, '_> {
         let AmqpMethod::ConnectionOpen { virtual_host } = &method else {
             return Err(unexpected(&method, "connection.open"));
         };
-        let broker = &self.listener.broker;
+        let queues = &self.listener.queues;
         // With a stale topology, the connection would drop messages as unroutable.
-        let fault = match broker.refresh_topology().await {
+        let fault = match queues.refresh_topology().await {
             Err(error) => AmqpFault::from(error),
-            Ok(()) if broker.topology(|topology| topology.has_vhost(virtual_host)) => {
+            Ok(()) if queues.topology(|topology| topology.has_vhost(virtual_host)) => {
                 return Ok(virtual_host.as_str().into());
             }
             Ok(()) => {

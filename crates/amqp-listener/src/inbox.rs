@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use amqp_wire::AmqpMethod;
-use broker::{AmqpMessage, DirectReplyMemory, RequestMemory};
+use broker::RequestMemory;
 use parking_lot::Mutex;
+use queue_service::{AmqpMessage, DirectReplyMemory};
 use tokio::sync::Notify;
 
 use crate::fault::AmqpFault;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use broker::Broker;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use queue_service::QueueService;
 use tls::Socket;
 use tokio::sync::watch;
 
@@ -22,6 +23,7 @@ use crate::settings::AmqpListenerSettings;
 /// Serves AMQP 0-9-1 connections. The caller accepts them.
 pub struct AmqpProtocolListener {
     pub(crate) broker: Arc<Broker>,
+    pub(crate) queues: Arc<QueueService>,
     pub(crate) settings: AmqpListenerSettings,
     pub(crate) meters: AmqpMeters,
     /// The addresses of this broker's consumers of direct replies.
@@ -29,10 +31,11 @@ pub struct AmqpProtocolListener {
 }
 
 impl AmqpProtocolListener {
-    /// Creates a listener for a broker.
-    pub fn new(broker: Arc<Broker>, settings: AmqpListenerSettings) -> Arc<Self> {
+    /// Creates a listener for a broker and its queues.
+    pub fn new(queues: Arc<QueueService>, settings: AmqpListenerSettings) -> Arc<Self> {
         Arc::new(Self {
-            broker,
+            broker: queues.broker().clone(),
+            queues,
             settings,
             meters: AmqpMeters::default(),
             reply_addresses: Mutex::default(),

@@ -10,9 +10,9 @@ use std::mem;
 use std::task::{Poll, Waker};
 
 use amqp_wire::{AmqpMethod, put_method};
-use broker::DirectReplyMemory;
 use bytes::BytesMut;
 use parking_lot::{Mutex, MutexGuard};
+use queue_service::DirectReplyMemory;
 use tls::Socket;
 use tokio::sync::Notify;
 use tokio::time::timeout;

@@ -8,9 +8,9 @@
 use std::sync::Arc;
 
 use amqp_wire::ShortText;
-use broker::{AmqpMessage, ConnectionOwner};
 use bytes::Bytes;
 use model::ReplicaId;
+use queue_service::{AmqpMessage, ConnectionOwner};
 use uuid::Uuid;
 
 use crate::client::AmqpClient;
@@ -62,7 +62,7 @@ pub(crate) async fn send_reply(client: &AmqpClient, address: &[u8], message: Amq
     if is_local && !client.listener.reply_addresses.lock().contains(address) {
         return false;
     }
-    client.broker().publish_reply(to, channel, message).await
+    client.queues().publish_reply(to, channel, message).await
 }
 
 /// Whether [`send_reply`] would succeed.

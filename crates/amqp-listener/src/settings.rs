@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use broker::{ByteBudget, MESSAGE_BYTES_MAX, RequestMemoryPool};
+use broker::{ByteBudget, RequestMemoryPool};
+use queue_service::MESSAGE_BYTES_MAX;
 
 /// Under memory pressure, a client may stall for [`AmqpListenerSettings::stall_max`] divided by this.
 const SILENCE_PART: u32 = 6;

@@ -1,8 +1,8 @@
 //! The state that all broker operations share.
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 
 use model::{Clock, ReplicaId};
 use parking_lot::Mutex;
@@ -17,13 +17,13 @@ use crate::fetch::FetchBudget;
 use crate::meters::BrokerMeters;
 use crate::partitions::PartitionTable;
 use crate::producer_ids::ProducerIds;
-use crate::queues::{QueueClients, QueueLogs, TopologyGroup};
 use crate::security::BrokerSecurity;
+use crate::services::RegisteredServices;
 use crate::state::ClusterMachine;
 use crate::topics::PendingPlacements;
 use crate::{BrokerSettings, NotJoined, StartError};
 
-/// A running broker. Shared as an `Arc`; [`Broker::start`] makes it.
+/// A running broker. Shared as an `Arc`; [`StartingBroker::start`](crate::StartingBroker::start) makes it.
 pub struct Broker {
     pub(crate) settings: BrokerSettings,
     pub(crate) clock: Arc<dyn Clock>,
@@ -40,9 +40,8 @@ pub struct Broker {
     pub(crate) auto_creation: tokio::sync::Mutex<()>,
     pub(crate) placing: PendingPlacements,
     pub(crate) coordinators: CoordinatorShards,
-    pub(crate) topology: TopologyGroup,
-    pub(crate) queue_logs: QueueLogs,
-    pub(crate) queue_clients: QueueClients,
+    /// Set when the start begins.
+    pub(crate) services: OnceLock<RegisteredServices>,
     pub(crate) meters: Arc<BrokerMeters>,
     pub(crate) security: Arc<BrokerSecurity>,
     pub(crate) background: Mutex<Vec<JoinHandle<()>>>,
@@ -67,7 +66,7 @@ impl Broker {
     }
 
     /// This broker's replica id.
-    pub(crate) fn replica(&self) -> ReplicaId {
+    pub fn replica(&self) -> ReplicaId {
         self.replication.settings().replica
     }
 
@@ -113,12 +112,12 @@ impl Broker {
     }
 
     /// Whether shutdown has begun.
-    pub(crate) fn is_stopping(&self) -> bool {
+    pub fn is_stopping(&self) -> bool {
         *self.stop.borrow()
     }
 
     /// Waits until shutdown begins.
-    pub(crate) async fn wait_for_shutdown(&self) {
+    pub async fn wait_for_shutdown(&self) {
         // Cannot fail: `self` owns the sender.
         let _ = self.stop.subscribe().wait_for(|stopping| *stopping).await;
     }

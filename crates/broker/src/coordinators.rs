@@ -7,7 +7,7 @@ mod machine;
 mod positions;
 
 use std::num::NonZeroU32;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use groups::CoordinatorWork;
 use model::partitioner::partition_for_key;
@@ -16,8 +16,7 @@ use parking_lot::Mutex;
 use replication::StateGroup;
 use tokio::sync::mpsc;
 
-use crate::Broker;
-use crate::start::{StateGroupId, open_state_group};
+use crate::{Broker, StartingBroker, StateGroupFounding, StateGroupId, StateGroupSlot};
 use machine::CoordinatorMachine;
 
 pub use positions::CoordinatedGroups;
@@ -44,10 +43,7 @@ const WAITING_MAX: usize = 4_096;
 /// This broker's replica of one coordinator.
 pub(crate) struct CoordinatorShard {
     id: StateGroupId,
-    /// Once it is open.
-    group: OnceLock<StateGroup<CoordinatorMachine>>,
-    /// Why opening failed.
-    problem: OnceLock<String>,
+    slot: Arc<StateGroupSlot<CoordinatorMachine>>,
     queue: mpsc::Sender<Box<dyn CoordinatorWork>>,
     asked: Mutex<Option<mpsc::Receiver<Box<dyn CoordinatorWork>>>>,
 }
@@ -60,8 +56,11 @@ impl Default for CoordinatorShards {
             let (queue, asked) = mpsc::channel(WAITING_MAX);
             CoordinatorShard {
                 id,
-                group: OnceLock::new(),
-                problem: OnceLock::new(),
+                slot: Arc::new(StateGroupSlot::new(
+                    id,
+                    "the state of consumer groups",
+                    StateGroupFounding::WithCluster,
+                )),
                 queue,
                 asked: Mutex::new(Some(asked)),
             }
@@ -70,8 +69,6 @@ impl Default for CoordinatorShards {
 }
 
 impl CoordinatorShards {
-    pub(crate) const COUNT: usize = COORDINATORS.len();
-
     pub(crate) fn iter(&self) -> impl Iterator<Item = &CoordinatorShard> {
         self.0.iter()
     }
@@ -88,12 +85,12 @@ impl CoordinatorShards {
 impl CoordinatorShard {
     /// Its replicated state, once that is open.
     pub(crate) fn group(&self) -> Option<&StateGroup<CoordinatorMachine>> {
-        self.group.get()
+        self.slot.get()
     }
 
     /// Why opening failed.
-    pub(crate) fn problem(&self) -> Option<&str> {
-        self.problem.get().map(String::as_str)
+    pub(crate) fn problem(&self) -> Option<String> {
+        self.slot.problem()
     }
 
     /// Its name on the disk and in the log.
@@ -107,33 +104,35 @@ impl CoordinatorShard {
     }
 }
 
+/// Registers the coordinators' state groups.
+pub(crate) fn register(starting: &mut StartingBroker) {
+    let broker = starting.broker().clone();
+    for (number, coordinator) in broker.coordinators.iter().enumerate() {
+        starting.add_state_group(&coordinator.slot, Box::pin(run(broker.clone(), number)));
+    }
+}
+
 /// Opens a coordinator's state and coordinates whenever this broker leads it, until it stops.
-pub(crate) async fn run(broker: Arc<Broker>, number: usize) {
+async fn run(broker: Arc<Broker>, number: usize) {
     let Some(coordinator) = broker.coordinators.0.get(number) else {
         return;
     };
     let Some(asked) = coordinator.asked.lock().take() else {
         return;
     };
-    let formation = broker.settings.formation;
-    let opening = open_state_group(
-        &broker.replication,
-        &broker.gossip,
-        formation,
-        coordinator.id,
-    );
+    let opening = broker.open_state_group(coordinator.id, None);
     let opened = tokio::select! {
         opened = opening => opened,
         () = broker.wait_for_shutdown() => return,
     };
     match opened {
         Ok(group) => {
-            let _ = coordinator.group.set(group.clone());
+            coordinator.slot.set(group.clone());
             coordinator::run(broker.clone(), group, asked).await;
         }
         Err(reason) => {
             tracing::error!(group = coordinator.id.name, %reason, "consumer groups are not coordinated here");
-            let _ = coordinator.problem.set(reason);
+            coordinator.slot.set_problem(&reason);
         }
     }
 }

@@ -35,7 +35,7 @@ impl Broker {
     }
 
     /// This broker and its epoch, if it leads with a valid lease.
-    pub(crate) fn own_leadership(&self, own: &LocalPartition) -> Option<(BrokerId, Term)> {
+    pub fn own_leadership(&self, own: &LocalPartition) -> Option<(BrokerId, Term)> {
         let group = &own.group;
         let leads = group.serves() && group.is_confirmed();
         leads.then(|| (self.settings.identity.broker, group.leader().1))

@@ -9,6 +9,7 @@
 //!   ├─ partitions      which topics there are and which local partitions are open; kept in step with the
 //!   │                  cluster's state by one loop (`reconcile`)
 //!   ├─ security        logins, checks of rights, quotas, the report and the audit log
+//!   ├─ services        the seam where the queues and other crates register their state groups, tasks and peer calls
 //!   └─ in background   reconcile, retention, scrub, gossip, leadership, replica moves, group coordinators
 //! ```
 
@@ -30,13 +31,12 @@ mod movement;
 mod partitions;
 mod produce;
 mod producer_ids;
-mod queues;
 mod readiness;
 mod retention;
 mod scrub;
 mod security;
+mod services;
 mod settings;
-mod share_groups;
 mod shutdown;
 mod start;
 mod state;
@@ -57,13 +57,6 @@ pub use metadata::{
     UserRecord,
 };
 
-pub use ::queues::{
-    ConsumerTerms, DeadLetterPolicy, DeathReason, HandedRun, LeaseClaim, LeaseFault, LeaseRun,
-    LeaseTerm, MessageId, MessageRun, OwnerTag, QueueCounts, QueueNumber, QueueOverflow,
-    QueueSettings, Settlement,
-};
-pub use topology::*;
-
 pub use replication::{ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd};
 
 pub use arrival::{MessageReservation, RequestMemory, RequestMemoryPool};
@@ -78,7 +71,7 @@ pub use coordinators::CoordinatedGroups;
 pub use error::{
     At, ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, Explain, FetchError,
     GroupError, InitProducerError, ListOffsetsError, MissingTopicError, NotJoined, PartitionError,
-    ProduceBatchError, QueueError, RegistrationError, StartError, TransferLeadershipError,
+    ProduceBatchError, RegistrationError, StartError, TransferLeadershipError,
 };
 pub use fetch::{
     FetchOutput, FetchParams, FetchPermit, FetchedPartition, PartitionFetch, PartitionReader,
@@ -96,28 +89,20 @@ pub use groups::{
     SESSION_TIMEOUT, ServerAssignor, ShareHeartbeat, SyncClassicGroup, TopicSubscription,
 };
 pub use list_offsets::{FoundOffset, OffsetAt, OffsetQuery};
+pub use partitions::{LocalPartition, Located};
 pub use produce::{
     CommittedBatch, Destination, OwnSlot, ProduceResult, ProduceResults, ProduceSession,
-};
-pub use queues::{
-    DeadLetter, DirectReplyMemory, MESSAGE_BYTES_MAX, MessageLease, PublishTicket, QueueConnection,
-    QueueConnectionDetails, QueueConnectionEvent, QueueDelivery, QueueFigures, QueueStatus,
-    QueueSubscription, SessionLosses, SettleTicket, StreamCursor, StreamStart, TakeMessages,
-    TakenMessages,
 };
 pub use readiness::{NotReady, NotReadyReason, Readiness};
 pub use security::{
     AccessChangeError, AccessChanged, AccessDenied, Caller, ClientOrigin, HeaderLogins, LoginError,
     PasswordLogin, SaslExchange, SaslStep, SecuritySettings, with_busy_time,
 };
+pub use services::{LeaveHook, ServiceTask, StartingBroker, StateGroupFounding, StateGroupSlot};
 pub use settings::{BrokerIdentity, BrokerSettings, Formation};
-pub use share_groups::{
-    AcquireError, AcquireOutput, AcquireParams, AcquiredBatches, ShareAssignment, SharePartition,
-    share_owner,
-};
-pub use start::{registered_replica, registration};
+pub use start::{StateGroupId, registered_replica, registration};
 pub use throttles::Throttle;
 pub use topics::{
-    CreateTopic, DoubtDetails, LossAcceptance, PartitionDetails, TopicCreation, TopicDetails,
-    TopicListing, TopicLookup,
+    BROKERS_WAIT_MAX, CreateTopic, DoubtDetails, LossAcceptance, PartitionDetails, TopicCreation,
+    TopicDetails, TopicListing, TopicLookup, TopicPlanner,
 };

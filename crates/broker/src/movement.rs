@@ -13,6 +13,7 @@ use model::{PartitionIndex, ReplicaId};
 use replication::{GroupHandle, Members, ReconfigureError, Reconfigured};
 
 use crate::partitions::LocalPartition;
+use crate::services::{AnyStateGroup, StateGroupFounding};
 use crate::{Broker, gossip};
 
 /// The pause between passes while a move is in progress.
@@ -77,18 +78,23 @@ async fn pass(broker: &Broker) -> bool {
 
 /// Reconfigures the state groups led here to their reachable target members.
 async fn reconfigure_state_groups(broker: &Broker) -> bool {
-    let mut is_busy = may_soon_lead_topology(broker);
+    let mut is_busy = broker
+        .service_groups()
+        .any(|slot| may_soon_lead(broker, slot));
     for open in broker.state_groups() {
         is_busy |= reconfigure(broker, open.group, open.name).await;
     }
     is_busy
 }
 
-/// Whether the topology is being opened or elects a leader. The first use of queues on a broker that is no founder
-/// waits until that leader has added it.
-fn may_soon_lead_topology(broker: &Broker) -> bool {
-    let Some(group) = broker.topology_group() else {
-        return broker.queues_enabled() && broker.topology.problem().is_none();
+/// Whether a group that is founded at its first use is being opened or elects a leader. That use, on a broker that is no
+/// founder, waits until the leader has added it.
+fn may_soon_lead(broker: &Broker, slot: &dyn AnyStateGroup) -> bool {
+    let StateGroupFounding::OnFirstUse(is_used) = slot.founding() else {
+        return false;
+    };
+    let Some(group) = slot.handle() else {
+        return broker.state(is_used) && slot.problem().is_none();
     };
     let (status, here) = (group.status(), broker.replica());
     let is_undecided = !status.serves && status.leader.is_none_or(|leader| leader == here);

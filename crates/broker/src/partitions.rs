@@ -19,8 +19,8 @@ use model::TopicName;
 use parking_lot::RwLock;
 use tokio::sync::{Notify, watch};
 
-pub(crate) use local::LocalPartition;
-pub(crate) use lookup::Located;
+pub use local::LocalPartition;
+pub use lookup::Located;
 pub(crate) use names::ReplicaNames;
 pub(crate) use reconcile::{Reconciler, stored_groups};
 pub(crate) use slot::{LocalReplicaState, PartitionSlot};

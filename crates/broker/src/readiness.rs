@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use metadata::{Partition, Topic};
 use model::{GroupId, Offset, PartitionIndex, ReplicaId, TopicId, TopicName};
-use replication::{StateGroup, StateMachine};
+use replication::GroupHandle;
 
-use crate::coordinators::CoordinatorShard;
 use crate::error::SHUTTING_DOWN;
 use crate::partitions::{LocalPartition, LocalReplicaState};
+use crate::services::{AnyStateGroup, StateGroupFounding};
 use crate::{At, Broker, NotJoined, PartitionError};
 
 /// How long after its start a broker stays unready for partitions that need an unreachable broker: they may have been
@@ -163,37 +163,23 @@ impl Broker {
         let metadata = "the cluster's metadata";
         self.state_group_problem(&self.metadata, metadata)
             .or_else(|| {
-                let mut coordinators = self.coordinators.iter();
-                coordinators.find_map(|coordinator| self.coordinator_problem(coordinator))
+                self.service_groups()
+                    .find_map(|slot| self.service_problem(slot))
             })
-            .or_else(|| self.topology_problem())
     }
 
-    fn topology_problem(&self) -> Option<String> {
-        let what = "the topology of queues";
-        match self.topology_group() {
-            Some(group) => self.state_group_problem(group, what),
-            None if self.queues_enabled() => {
-                let problem = self.topology.problem();
-                Some(problem.unwrap_or_else(|| format!("{what} is being opened")))
-            }
-            None => None,
+    fn service_problem(&self, slot: &dyn AnyStateGroup) -> Option<String> {
+        let what = slot.description();
+        match (slot.handle(), slot.founding()) {
+            (Some(group), _) => self.state_group_problem(group, what),
+            (None, StateGroupFounding::OnFirstUse(is_used)) if !self.state(is_used) => None,
+            (None, _) => slot
+                .problem()
+                .or_else(|| Some(format!("{what} is being opened"))),
         }
     }
 
-    fn coordinator_problem(&self, coordinator: &CoordinatorShard) -> Option<String> {
-        match (coordinator.group(), coordinator.problem()) {
-            (Some(group), _) => self.state_group_problem(group, "the state of consumer groups"),
-            (None, Some(problem)) => Some(problem.to_owned()),
-            (None, None) => Some("the state of consumer groups is being opened".to_owned()),
-        }
-    }
-
-    fn state_group_problem<M: StateMachine>(
-        &self,
-        group: &StateGroup<M>,
-        what: &str,
-    ) -> Option<String> {
+    fn state_group_problem(&self, group: &GroupHandle, what: &str) -> Option<String> {
         let status = group.status();
         let voters = group.members().voters;
         // With two brokers the survivor serves what it can, as with partitions.

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use model::{Offset, PartitionIndex, TopicId, TopicName};
 
 use crate::partitions::{LocalPartition, OpenTopic};
-use crate::queues::QueueMachine;
 use crate::{At, Broker, ChangeError, DeleteRecordsError};
 use decide::{RetentionInputs, decide};
 
@@ -115,7 +114,7 @@ impl Broker {
             log_start: ends.log_start,
             high_watermark: ends.high_watermark,
             now: self.clock.now(),
-            has_commands: (partition.group.read_attached(|_: &QueueMachine| ())).is_some(),
+            has_commands: partition.group.has_attached(),
         };
         Some(decide(&segments, topic.config(), facts))
     }

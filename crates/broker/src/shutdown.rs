@@ -20,13 +20,15 @@ impl Broker {
         }
         let now = Instant::now();
         let deadline = now + deadline.saturating_duration_since(now) / 2;
-        // While the logs still have their leaders, so that held messages return at once. It may use half of the time.
-        let sessions_deadline = now + deadline.saturating_duration_since(now) / 2;
-        if timeout_at(sessions_deadline, self.end_queue_sessions())
-            .await
-            .is_err()
+        // The services may use half of the time.
+        let services_deadline = now + deadline.saturating_duration_since(now) / 2;
+        for hook in self
+            .services
+            .get()
+            .into_iter()
+            .flat_map(|services| &services.leave_hooks)
         {
-            tracing::warn!("queue sessions not ended in time, they will expire");
+            hook(services_deadline).await;
         }
         // Keeps peers from transferring leaderships to this broker.
         self.gossip.publish_load(self.load());

@@ -9,12 +9,10 @@ mod metadata;
 mod state_group;
 
 pub use join::{registered_replica, registration};
-pub(crate) use state_group::{
-    StateGroupId, open as open_state_group, open_as as open_state_group_as,
-};
+pub use state_group::StateGroupId;
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use model::Clock;
@@ -24,14 +22,14 @@ use replication::{ByteBudget, Replication};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
-use crate::cluster_gossip::{ClusterGossip, NoGossip};
+use crate::cluster_gossip::ClusterGossip;
 use crate::coordinators::{self, CoordinatorShards};
 use crate::fetch::FetchBudget;
 use crate::meters::BrokerMeters;
 use crate::partitions::{PartitionTable, Reconciler, free_memory, heal};
 use crate::producer_ids::ProducerIds;
-use crate::queues::{QueueClients, QueueLogs, QueueMachine, TopologyGroup};
 use crate::security::BrokerSecurity;
+use crate::services::{PeerCallRouter, RegisteredServices, ServiceTask, StartingBroker};
 use crate::state::ClusterMachine;
 use crate::topics::PendingPlacements;
 use crate::{Broker, BrokerSettings, Formation, StartError};
@@ -43,41 +41,20 @@ const JOIN_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Each may decompress a batch to 64 MiB.
 const SURVEYS_MAX: usize = 2;
 
-impl Broker {
-    /// Starts a broker alone on the groups of its data directory; forms a cluster where there is none. When this
-    /// returns, every local partition was opened or is known to be unusable; see [`Broker::readiness`].
-    ///
-    /// # Errors
-    /// [`StartError`]. A damaged partition is no reason: it refuses what is asked of it.
-    pub async fn start(
-        replication: Arc<Replication>,
-        clock: Arc<dyn Clock>,
-        settings: BrokerSettings,
-    ) -> Result<Arc<Self>, StartError> {
-        let gossip = NoGossip {
-            broker: settings.identity.broker,
-        };
-        Self::start_with_peers(replication, Arc::new(gossip), clock, settings).await
-    }
-
-    /// Starts a cluster member, which reaches its peers through `replication` and gets gossip from `gossip`. It may
-    /// return before the broker has joined; then the partitions with local files are open and it keeps trying: see
-    /// [`Broker::readiness`] and [`Broker::wait_until_rejected`].
-    ///
-    /// # Errors
-    /// [`StartError`]. A damaged partition does not prevent a start; its requests fail.
-    pub async fn start_with_peers(
+impl StartingBroker {
+    /// Opens the metadata in a data directory, or forms a cluster where there is none. The broker reaches its peers
+    /// through `replication` and hears of them from `gossip`; a standalone one takes [`NoGossip`](crate::NoGossip).
+    pub async fn open(
         replication: Arc<Replication>,
         gossip: Arc<dyn ClusterGossip>,
         clock: Arc<dyn Clock>,
         settings: BrokerSettings,
-    ) -> Result<Arc<Self>, StartError> {
+    ) -> Result<Self, StartError> {
         let formation = settings.formation;
-        replication.attach::<QueueMachine>();
         let metadata = metadata::open(&replication, &gossip, formation).await?;
         let access = metadata.read(ClusterMachine::access);
         let security = BrokerSecurity::new(access, clock.clone(), &settings.security);
-        let broker = Arc::new(Self {
+        let broker = Arc::new(Broker {
             produce_budget: ByteBudget::new(settings.produce_bytes_in_flight_max),
             fetch_budget: FetchBudget::new(settings.fetch_bytes_in_flight_max),
             surveys: [(); 2].map(|()| Arc::new(Semaphore::new(SURVEYS_MAX))),
@@ -86,9 +63,7 @@ impl Broker {
             auto_creation: tokio::sync::Mutex::default(),
             placing: PendingPlacements::default(),
             coordinators: CoordinatorShards::default(),
-            topology: TopologyGroup::default(),
-            queue_logs: QueueLogs::default(),
-            queue_clients: QueueClients::default(),
+            services: OnceLock::new(),
             meters: Arc::new(BrokerMeters::new()),
             security: Arc::new(security),
             background: Mutex::default(),
@@ -105,7 +80,29 @@ impl Broker {
             replication,
             metadata,
         });
-        broker.spawn_state_groups();
+        let mut starting = Self {
+            broker,
+            services: RegisteredServices::default(),
+            openers: Vec::new(),
+            tasks: Vec::new(),
+            peer_calls: PeerCallRouter::default(),
+        };
+        coordinators::register(&mut starting);
+        Ok(starting)
+    }
+
+    /// Opens the local partitions and starts the tasks. A standalone broker has joined when this returns. A cluster
+    /// member may not have, and keeps trying: see [`Broker::readiness`] and [`Broker::wait_until_rejected`].
+    ///
+    /// # Errors
+    /// [`StartError`]. A damaged partition does not prevent a start; its requests fail.
+    pub async fn start(self) -> Result<Arc<Broker>, StartError> {
+        let broker = self.broker;
+        broker.services.get_or_init(|| self.services);
+        broker
+            .background
+            .lock()
+            .extend(self.openers.into_iter().map(spawn));
         let is_joined = broker.try_initial_join().await?;
         let mut reconciler = Reconciler::new(&broker).await?;
         reconciler.pass(&broker).await;
@@ -113,21 +110,20 @@ impl Broker {
             let joining = spawn(join::run(broker.clone()));
             broker.background.lock().push(joining);
         }
-        broker.spawn_background(reconciler);
+        broker.spawn_background(reconciler, self.peer_calls, self.tasks);
         Ok(broker)
     }
+}
 
-    /// Opens the state groups other than the metadata, in the background.
-    fn spawn_state_groups(self: &Arc<Self>) {
+impl Broker {
+    fn spawn_background(
+        self: &Arc<Self>,
+        reconciler: Reconciler,
+        peer_calls: PeerCallRouter,
+        tasks: Vec<ServiceTask>,
+    ) {
         let mut background = self.background.lock();
-        for number in 0..CoordinatorShards::COUNT {
-            background.push(spawn(coordinators::run(self.clone(), number)));
-        }
-        background.push(spawn(self.clone().open_topology()));
-    }
-
-    fn spawn_background(self: &Arc<Self>, reconciler: Reconciler) {
-        self.background.lock().extend([
+        background.extend([
             spawn(reconciler.run(self.clone())),
             spawn(movement::run(self.clone())),
             spawn(leadership::run(self.clone())),
@@ -138,9 +134,14 @@ impl Broker {
             spawn(listeners::run(self.clone())),
             spawn(throttles::run(self.clone())),
             spawn(free_memory::run(self.clone())),
-            spawn(crate::queues::run_logs(self.clone())),
-            spawn(crate::queues::run_topology(self.clone())),
+            spawn(self.clone().serve_peer_calls(peer_calls)),
         ]);
+        background.extend(tasks.into_iter().map(spawn));
+    }
+
+    async fn serve_peer_calls(self: Arc<Self>, router: PeerCallRouter) {
+        let _registration = self.replication.serve(Arc::new(router));
+        self.wait_for_shutdown().await;
     }
 
     /// Joins within `JOIN_WAIT_MAX`, or returns false. A standalone broker waits until it has joined.

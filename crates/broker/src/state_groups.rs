@@ -6,7 +6,7 @@ use model::GroupId;
 use replication::GroupHandle;
 
 use crate::Broker;
-use crate::queues::TopologyGroup;
+use crate::services::AnyStateGroup;
 
 /// The local replica of a state group.
 pub(crate) struct OpenStateGroup<'a> {
@@ -17,26 +17,28 @@ pub(crate) struct OpenStateGroup<'a> {
 }
 
 impl Broker {
-    /// The metadata, the coordinators and the topology, as far as they are open.
+    /// The metadata and the services' groups, as far as they are open.
     pub(crate) fn state_groups(&self) -> Vec<OpenStateGroup<'_>> {
         let metadata = OpenStateGroup {
             id: GroupId::METADATA,
             name: "metadata",
             group: &self.metadata,
         };
-        let coordinators = self.coordinators.iter().filter_map(|coordinator| {
-            let group = coordinator.group()?;
+        let others = self.service_groups().filter_map(|slot| {
             Some(OpenStateGroup {
-                id: coordinator.group_id(),
-                name: coordinator.name(),
-                group,
+                id: GroupId::State(slot.id().number),
+                name: slot.id().name,
+                group: slot.handle()?,
             })
         });
-        let topology = self.topology_group().map(|group| OpenStateGroup {
-            id: GroupId::State(TopologyGroup::ID.number),
-            name: TopologyGroup::ID.name,
-            group,
-        });
-        once(metadata).chain(coordinators).chain(topology).collect()
+        once(metadata).chain(others).collect()
+    }
+
+    /// The state groups that services have registered, open or not.
+    pub(crate) fn service_groups(&self) -> impl Iterator<Item = &dyn AnyStateGroup> {
+        let services = self.services.get().into_iter();
+        services
+            .flat_map(|services| &services.state_groups)
+            .map(|slot| &**slot)
     }
 }

@@ -19,7 +19,8 @@ use model::{BrokerId, Offset, PartitionIndex, Term, TopicId, TopicName};
 use crate::{At, PartitionError};
 
 pub use accept_loss::LossAcceptance;
-pub(crate) use create::BROKERS_WAIT_MAX;
+pub use create::BROKERS_WAIT_MAX;
+pub use create::TopicPlanner;
 pub(crate) use placing::PendingPlacements;
 
 /// A request to create a topic.

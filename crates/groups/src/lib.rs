@@ -64,7 +64,7 @@ pub use positions::{CommitPosition, GroupPositions};
 pub use request::{CoordinatorRequest, DecisionContext};
 pub use round::NamedPartition;
 pub use sessions::{HEARTBEAT_INTERVAL, MemberSessions, SESSION_TIMEOUT, TICK};
-pub use share::ShareHeartbeat;
 pub use share::{LeaveShareGroup, RequireEmptyShareGroup};
+pub use share::{ShareHeartbeat, ShareMembership};
 pub use tenure::{CoordinatorTenure, DecidedRound, ROUND_REQUESTS_MAX, RoundInputs};
 pub use work::{CoordinatorWork, coordinator_work};

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use amqp_wire::{BasicProperties, FieldTable, FieldValue, SHORT_STRING_BYTES_MAX, TABLE_DEPTH_MAX};
-use broker::{DEFAULT_VHOST, ExchangePath, QueuePath};
 use bytes::Bytes;
+use queue_service::{DEFAULT_VHOST, ExchangePath, QueuePath};
 use rpc::v1::amqp_value::Kind;
 use rpc::{InvalidField, v1};
 

@@ -7,7 +7,9 @@ mod vhosts;
 
 use std::sync::Arc;
 
-use broker::{Broker, TopologyChange};
+use broker::Broker;
+use queue_service::QueueService;
+use queue_service::TopologyChange;
 use rpc::v1;
 use rpc::v1::exchange_server::Exchange;
 
@@ -17,11 +19,15 @@ use crate::served::served;
 
 pub(crate) struct ExchangeService {
     broker: Arc<Broker>,
+    queues: Arc<QueueService>,
 }
 
 impl ExchangeService {
-    pub(crate) fn new(broker: Arc<Broker>) -> Self {
-        Self { broker }
+    pub(crate) fn new(queues: Arc<QueueService>) -> Self {
+        Self {
+            broker: Arc::clone(queues.broker()),
+            queues,
+        }
     }
 
     /// Makes and audits a change. Returns false if the topology was that way already.
@@ -32,7 +38,7 @@ impl ExchangeService {
         change: TopologyChange,
     ) -> Result<bool, v1::Error> {
         let pending = caller.begin_change(description);
-        let outcome = self.broker.change_topology(change).await;
+        let outcome = self.queues.change_topology(change).await;
         let is_changed = outcome.map(|outcome| outcome.is_changed);
         let pending = pending.unless(matches!(is_changed, Ok(false)));
         pending.finish_with(is_changed.map_err(failure::queue))

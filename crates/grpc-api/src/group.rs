@@ -13,6 +13,7 @@ use broker::{Broker, FetchOffsets, GroupDetails, LeaveGroup, NamedPartition};
 use futures_util::FutureExt;
 use model::access::{Operation, Resource};
 use model::{Clock, GroupName, MemberId};
+use queue_service::QueueService;
 use rpc::v1;
 use rpc::v1::group_server::Group;
 use tonic::{Request, Response, Status};
@@ -28,6 +29,7 @@ pub(crate) use routing::coordinator_failure;
 
 pub(crate) struct GroupService {
     broker: Arc<Broker>,
+    queues: Arc<QueueService>,
     clock: Arc<dyn Clock>,
     /// Looks up end offsets at the partition leaders.
     consumer: Arc<ConsumerService>,
@@ -49,13 +51,14 @@ struct GroupRpcMeters {
 
 impl GroupService {
     pub(crate) fn new(
-        broker: Arc<Broker>,
+        queues: Arc<QueueService>,
         clock: Arc<dyn Clock>,
         consumer: Arc<ConsumerService>,
         forward: Forwarder,
     ) -> Self {
         Self {
-            broker,
+            broker: Arc::clone(queues.broker()),
+            queues,
             clock,
             consumer,
             forward,
@@ -248,7 +251,7 @@ impl GroupService {
         let group = rights::allowed_group(&caller, Operation::Delete, &call.message.group).await?;
         let change = caller.begin_change(format!("deleted {}", Resource::group(group.as_str())));
         let here = async {
-            self.broker.delete_group(group.clone()).await?;
+            self.queues.delete_group(group.clone()).await?;
             Ok(v1::DeleteGroupResponse {})
         };
         let deleted = self.at_coordinator(&group, call, here, |mut api, request| async move {

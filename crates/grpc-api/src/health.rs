@@ -10,7 +10,7 @@ use crate::exchange::ExchangeService;
 use crate::group::GroupService;
 use crate::monitor::MonitorService;
 use crate::producer::ProducerService;
-use crate::queue::QueueService;
+use crate::queue::QueueRpcService;
 use crate::security::SecurityService;
 use crate::topic::TopicService;
 use rpc::v1::cluster_server::ClusterServer;
@@ -32,7 +32,7 @@ pub const SERVICES: [&str; 10] = [
     TopicServer::<TopicService>::NAME,
     ClusterServer::<ClusterService>::NAME,
     SecurityServer::<SecurityService>::NAME,
-    QueueServer::<QueueService>::NAME,
+    QueueServer::<QueueRpcService>::NAME,
     ExchangeServer::<ExchangeService>::NAME,
     MonitorServer::<MonitorService>::NAME,
 ];

@@ -24,6 +24,7 @@ use std::time::Duration;
 use broker::Broker;
 use futures_util::future::{BoxFuture, join_all};
 use model::Clock;
+use queue_service::QueueService;
 use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::monitor_server::Monitor;
 use tokio::runtime::Handle;
@@ -84,17 +85,18 @@ pub(crate) struct MonitorService {
 
 impl MonitorService {
     pub(crate) fn new(
-        broker: Arc<Broker>,
+        queues: Arc<QueueService>,
         clock: Arc<dyn Clock>,
         stop: StopSignal,
         settings: &GrpcApiSettings,
     ) -> Arc<Self> {
+        let broker = Arc::clone(queues.broker());
         let forward = Forwarder::new(Arc::clone(&broker), settings);
         let jobs = CodecJobs::new(settings.codec_jobs_max);
         let consumer =
             ConsumerService::new(Arc::clone(&broker), jobs, forward.clone(), stop, settings);
         let groups = GroupService::new(
-            Arc::clone(&broker),
+            queues,
             Arc::clone(&clock),
             Arc::new(consumer),
             forward.clone(),

@@ -15,9 +15,11 @@ mod take;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{Broker, QueueDefinition};
-use futures_util::Stream;
+use broker::Broker;
 use model::access::Operation;
+use queue_service::QueueDefinition;
+use queue_service::QueueRights;
+use queue_service::QueueService;
 use rpc::v1::queue_server::Queue;
 use rpc::{Reason, v1};
 use tonic::codegen::BoxStream;
@@ -33,18 +35,24 @@ use crate::stop::StopSignal;
 use crate::{amqp_fields, failure};
 
 #[derive(Clone)]
-pub(crate) struct QueueService {
+pub(crate) struct QueueRpcService {
     broker: Arc<Broker>,
+    queues: Arc<QueueService>,
     stop: StopSignal,
     /// The limit for the messages of one response.
     response_bytes_max: usize,
     heartbeat_interval: Duration,
 }
 
-impl QueueService {
-    pub(crate) fn new(broker: Arc<Broker>, stop: StopSignal, settings: &GrpcApiSettings) -> Self {
+impl QueueRpcService {
+    pub(crate) fn new(
+        queues: Arc<QueueService>,
+        stop: StopSignal,
+        settings: &GrpcApiSettings,
+    ) -> Self {
         Self {
-            broker,
+            broker: Arc::clone(queues.broker()),
+            queues,
             stop,
             response_bytes_max: settings.message_bytes_max + RESPONSE_EXTRA_BYTES / 2,
             heartbeat_interval: settings.heartbeat_interval,
@@ -61,7 +69,7 @@ impl QueueService {
     ) -> Result<Arc<QueueDefinition>, v1::Error> {
         let path = amqp_fields::queue_path(vhost, name)?;
         caller.require(|who| who.check_queue(operation, &path))?;
-        let queue = self.broker.find_queue(&path).await;
+        let queue = self.queues.find_queue(&path).await;
         let queue = queue.map_err(|error| failure::queue(error).with("queue", name))?;
         if matches!(operation, Operation::Read | Operation::Write) {
             caller.require(|who| who.check_queue_topic(operation, &queue))?;
@@ -82,7 +90,7 @@ pub(crate) fn check_not_exclusive(queue: &QueueDefinition) -> Result<(), v1::Err
     Err(v1::Error::new(Reason::QueueLocked, message).with("queue", &path.name))
 }
 
-/// For a call that has waited since [`QueueService::find`].
+/// For a call that has waited since [`QueueRpcService::find`].
 fn check_still_readable(caller: &GrpcCaller, queue: &QueueDefinition) -> Result<(), v1::Error> {
     caller.require(|who| who.check_queue(Operation::Read, queue.path()))?;
     caller.require(|who| who.check_queue_topic(Operation::Read, queue))
@@ -96,7 +104,7 @@ fn with_permit<T>(answer: Response<(T, ResponsePermit)>) -> Response<T> {
 }
 
 served! {
-    impl Queue for QueueService {
+    impl Queue for QueueRpcService {
         async fn take(
             &self,
             request: Request<v1::TakeRequest>,

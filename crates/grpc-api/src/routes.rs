@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use broker::Broker;
 use model::Clock;
+use queue_service::QueueService;
 use rpc::v1::cluster_server::ClusterServer;
 use rpc::v1::consumer_server::ConsumerServer;
 use rpc::v1::exchange_server::ExchangeServer;
@@ -29,7 +29,7 @@ use crate::group::GroupService;
 use crate::health::set_serving;
 use crate::monitor::{GrpcMonitor, MonitorService};
 use crate::producer::ProducerService;
-use crate::queue::QueueService;
+use crate::queue::QueueRpcService;
 use crate::security::SecurityService;
 use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
 use crate::stop::StreamStopper;
@@ -52,20 +52,24 @@ pub struct GrpcApi {
 
 /// Builds the API for a broker. Fails only if the built-in descriptors are invalid.
 pub async fn routes(
-    broker: Arc<Broker>,
+    queues: Arc<QueueService>,
     clock: Arc<dyn Clock>,
     settings: GrpcApiSettings,
 ) -> Result<GrpcApi, ReflectionError> {
     let stop = StreamStopper::new();
     let access = Arc::new(GrpcAccess {
-        broker,
+        broker: Arc::clone(queues.broker()),
         stop: stop.signal(),
         has_cluster_key: settings.tls.has_cluster_key(),
     });
-    let broker = Arc::clone(&access.broker);
-    let monitor = MonitorService::new(broker, Arc::clone(&clock), stop.signal(), &settings);
-    let routes = services(&access, Arc::clone(&clock), &monitor, &settings);
-    let console_routes = services(&access, clock, &monitor, &settings).prepare();
+    let monitor = MonitorService::new(
+        Arc::clone(&queues),
+        Arc::clone(&clock),
+        stop.signal(),
+        &settings,
+    );
+    let routes = services(&access, &queues, Arc::clone(&clock), &monitor, &settings);
+    let console_routes = services(&access, &queues, clock, &monitor, &settings).prepare();
     let (health, health_server) = tonic_health::server::health_reporter();
     set_serving(&health, false).await;
     let routes = routes
@@ -85,6 +89,7 @@ pub async fn routes(
 /// The services of `strandline.v1`.
 fn services(
     access: &Arc<GrpcAccess>,
+    queues: &Arc<QueueService>,
     clock: Arc<dyn Clock>,
     monitor: &Arc<MonitorService>,
     settings: &GrpcApiSettings,
@@ -122,7 +127,7 @@ fn services(
         message_bytes_max: incoming,
     };
     let group = Arc::new(GroupService::new(
-        broker(),
+        Arc::clone(queues),
         Arc::clone(&clock),
         Arc::clone(&consumer),
         forward.clone(),
@@ -135,8 +140,8 @@ fn services(
         forward,
         settings.tls.clone(),
     ));
-    let queue = Arc::new(QueueService::new(broker(), stop(), settings));
-    let exchange = Arc::new(ExchangeService::new(broker()));
+    let queue = Arc::new(QueueRpcService::new(Arc::clone(queues), stop(), settings));
+    let exchange = Arc::new(ExchangeService::new(Arc::clone(queues)));
     Routes::new(access.guard(Bulk::new(produce, limited!(ProducerServer, producer))))
         .add_service(access.guard(Bulk::new(consume, limited!(ConsumerServer, consumer))))
         .add_service(access.guard(limited!(GroupServer, group)))

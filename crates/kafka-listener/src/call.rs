@@ -8,6 +8,7 @@ use broker::{Broker, Caller};
 use kafka_wire::ErrorCode;
 use model::access::QuotaKey;
 use model::{TopicId, TopicName};
+use queue_service::QueueService;
 
 use crate::numbers;
 use crate::rights::KafkaRefusal;
@@ -18,6 +19,7 @@ const MESSAGES_MAX: u32 = 1_000;
 
 pub(crate) struct KafkaRequestContext {
     pub(crate) broker: Arc<Broker>,
+    pub(crate) queues: Arc<QueueService>,
     pub(crate) settings: Arc<KafkaListenerSettings>,
     /// This request's view of the client. Handlers check their rights with it.
     pub(crate) caller: Caller,

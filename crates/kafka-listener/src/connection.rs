@@ -301,6 +301,7 @@ impl ConnectionIo<'_> {
     fn context(&self, asked: &mut ReceivedKafkaRequest, caller: Caller) -> KafkaRequestContext {
         KafkaRequestContext {
             broker: self.listener.broker.clone(),
+            queues: self.listener.queues.clone(),
             settings: self.listener.settings.clone(),
             caller: caller.ignoring_expiry(),
             version: asked.header.version,

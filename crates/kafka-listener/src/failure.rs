@@ -7,11 +7,12 @@ mod metadata_refusal;
 
 use broker::{
     At, ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, FetchError, GroupError,
-    GroupProtocol, ListOffsetsError, PartitionError, ProduceBatchError, ProduceRefusal, QueueError,
-    TopologyErrorKind, TransferLeadershipError,
+    GroupProtocol, ListOffsetsError, PartitionError, ProduceBatchError, ProduceRefusal,
+    TransferLeadershipError,
 };
 use kafka_wire::ErrorCode;
 use model::batch::{BatchError, HeaderError, InvalidBatch};
+use queue_service::{QueueError, TopologyErrorKind};
 
 pub(crate) use metadata_refusal::access;
 

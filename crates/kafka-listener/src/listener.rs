@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use broker::{Broker, ClientOrigin};
+use queue_service::QueueService;
 use tls::Socket;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -19,6 +20,7 @@ use crate::share_sessions::ShareSessions;
 /// Serves Kafka connections. The caller accepts them.
 pub struct KafkaProtocolListener {
     pub(crate) broker: Arc<Broker>,
+    pub(crate) queues: Arc<QueueService>,
     pub(crate) settings: Arc<KafkaListenerSettings>,
     pub(crate) meters: KafkaMeters,
     pub(crate) own_call: ProbeClientId,
@@ -34,10 +36,11 @@ pub(crate) struct KafkaClientInfo {
 }
 
 impl KafkaProtocolListener {
-    /// Creates a listener for a broker.
-    pub fn new(broker: Arc<Broker>, settings: KafkaListenerSettings) -> Arc<Self> {
+    /// Creates a listener for a broker and its queues.
+    pub fn new(queues: Arc<QueueService>, settings: KafkaListenerSettings) -> Arc<Self> {
         Arc::new(Self {
-            broker,
+            broker: queues.broker().clone(),
+            queues,
             settings: Arc::new(settings),
             meters: KafkaMeters::default(),
             own_call: ProbeClientId::default(),

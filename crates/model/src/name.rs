@@ -12,6 +12,9 @@ pub const TOPIC_NAME_BYTES_MAX: usize = 249;
 /// The internal topic whose partitions hold the messages of queues.
 pub const QUEUE_LOGS_TOPIC: &str = "__strandline_queues";
 
+/// The virtual host that always exists.
+pub const DEFAULT_VHOST: &str = "/";
+
 /// A topic's name: 1 to 249 bytes of `[a-zA-Z0-9._-]`, neither `.` nor `..`. It never becomes a path.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String")]

@@ -48,6 +48,11 @@ impl ServiceReply {
         let entries = bodies;
         self.0.answer(PeerReply { head, entries });
     }
+
+    /// Reports that the request had no effect.
+    pub fn refuse(self, reason: &str) {
+        self.0.refuse(reason);
+    }
 }
 
 /// Unregisters the service when dropped.

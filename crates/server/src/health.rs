@@ -8,6 +8,7 @@ use broker::Broker;
 use grpc_api::{GroupLag, GrpcMonitor};
 use parking_lot::Mutex;
 use peers::PeerNetwork;
+use queue_service::QueueService;
 use serde::Serialize;
 use tonic_health::server::HealthReporter;
 
@@ -31,7 +32,8 @@ pub(crate) const RECOVERING: &str = "the broker is starting: recovering its data
 /// Shared readiness state of the process.
 #[derive(Default)]
 pub(crate) struct Health {
-    broker: OnceLock<Arc<Broker>>,
+    /// With the broker, once that has started.
+    queues: OnceLock<Arc<QueueService>>,
     network: OnceLock<Arc<PeerNetwork>>,
     lags: OnceLock<GrpcMonitor>,
     /// Not-ready reason until the broker has started.
@@ -66,9 +68,9 @@ impl Health {
     }
 
     /// Delegates readiness to the started broker.
-    pub(crate) fn started(&self, broker: Arc<Broker>) {
+    pub(crate) fn started(&self, queues: Arc<QueueService>) {
         // Only startup sets this, once.
-        let _ = self.broker.set(broker);
+        let _ = self.queues.set(queues);
     }
 
     /// Makes the peer network available to metrics.
@@ -98,7 +100,12 @@ impl Health {
 
     /// The broker, once it has started.
     pub(crate) fn broker(&self) -> Option<Arc<Broker>> {
-        self.broker.get().cloned()
+        self.queues.get().map(|queues| queues.broker().clone())
+    }
+
+    /// The queues, once the broker has started.
+    pub(crate) fn queues(&self) -> Option<Arc<QueueService>> {
+        self.queues.get().cloned()
     }
 
     /// Reports the broker as not ready from now on.
@@ -107,7 +114,7 @@ impl Health {
     }
 
     pub(crate) fn report(&self) -> ReadinessReport {
-        let Some(broker) = self.broker.get() else {
+        let Some(broker) = self.broker() else {
             let stage = self.stage.lock().clone();
             return ReadinessReport::unready(stage.as_deref().unwrap_or(RECOVERING));
         };

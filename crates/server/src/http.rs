@@ -87,9 +87,9 @@ async fn broker_metrics(
     check_describe(&shown, &client, &headers, "/metrics").await?;
     let lags = shown.health.group_lags().await;
     let page = text(move || {
-        let (broker, network) = (shown.health.broker(), shown.health.network());
+        let (queues, network) = (shown.health.queues(), shown.health.network());
         shown.metrics.render(&metrics::MetricsSources {
-            broker: broker.as_deref(),
+            queues: queues.as_deref(),
             peers: network.map_or_else(Vec::new, |network| network.stats()),
             lags,
             is_ready: shown.health.report().ready,
@@ -107,9 +107,9 @@ async fn partitions(
     check_describe(&shown, &client, &headers, "/metrics/partitions").await?;
     let lags = shown.health.group_lags().await;
     let page = text(move || {
-        let broker = shown.health.broker();
-        broker.map_or_else(String::new, |broker| {
-            metrics::render_partitions(&broker, &lags)
+        let queues = shown.health.queues();
+        queues.map_or_else(String::new, |queues| {
+            metrics::render_partitions(&queues, &lags)
         })
     });
     Ok(page.await)

@@ -11,12 +11,12 @@ use crate::settings::LogFormat;
 /// Log targets of earlier releases and their current paths. The first match applies.
 const MOVED_TARGETS: [(&str, &str); 9] = [
     (
-        "broker::leadership::even",
-        "broker::leadership::apply_balance_plan",
+        "queue_service::leadership::even",
+        "queue_service::leadership::apply_balance_plan",
     ),
     (
-        "broker::movement::departures",
-        "broker::movement::decommission",
+        "queue_service::movement::departures",
+        "queue_service::movement::decommission",
     ),
     ("segment_log::log::round", "segment_log::log::flush"),
     (

@@ -13,10 +13,10 @@ mod text;
 use std::path::Path;
 use std::sync::OnceLock;
 
-use ::broker::Broker;
 use ::peers::PeerStats;
 use grpc_api::GroupLag;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
+use queue_service::QueueService;
 
 use histograms::{HistogramRecorder, Histograms};
 use text::MetricWriter;
@@ -30,8 +30,8 @@ pub(crate) struct Metrics {
 
 /// The state that is rendered along with the counters.
 pub(crate) struct MetricsSources<'a> {
-    /// The broker, once it has started.
-    pub(crate) broker: Option<&'a Broker>,
+    /// With the broker, once that has started.
+    pub(crate) queues: Option<&'a QueueService>,
     pub(crate) peers: Vec<PeerStats>,
     pub(crate) lags: Vec<GroupLag>,
     pub(crate) is_ready: bool,
@@ -50,10 +50,11 @@ impl Metrics {
     /// Renders all but the per-partition series. Blocks briefly on the file system.
     pub(crate) fn render(&self, shown: &MetricsSources<'_>) -> String {
         let mut text = String::new();
-        if let Some(broker) = shown.broker {
+        if let Some(service) = shown.queues {
+            let broker = service.broker();
             // First, because it updates counters that are rendered below.
             broker::render(&mut text, &broker.figures());
-            queues::render(&mut text, &broker.queue_figures());
+            queues::render(&mut text, &service.queue_figures());
             let help = "1 while the cluster refuses what no rule allows.";
             let closed = u64::from(broker.is_closed());
             MetricWriter::begin(&mut text, "strandline_cluster_closed", "gauge", help)
@@ -73,11 +74,11 @@ impl Metrics {
 }
 
 /// Renders the per-partition and per-queue series.
-pub(crate) fn render_partitions(broker: &Broker, lags: &[GroupLag]) -> String {
+pub(crate) fn render_partitions(service: &QueueService, lags: &[GroupLag]) -> String {
     let mut text = String::new();
-    broker::render_partitions(&mut text, &broker.figures());
+    broker::render_partitions(&mut text, &service.broker().figures());
     groups::render_partitions(&mut text, lags);
-    queues::render_each(&mut text, &broker.queue_figures());
+    queues::render_each(&mut text, &service.queue_figures());
     text
 }
 

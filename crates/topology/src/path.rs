@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-/// The virtual host that always exists.
-pub const DEFAULT_VHOST: &str = "/";
+pub use model::name::DEFAULT_VHOST;
 
 macro_rules! path {
     ($(#[$doc:meta])* $name:ident, $noun:literal) => {

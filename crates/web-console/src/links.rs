@@ -5,7 +5,7 @@
 
 use crate::address::PageAddress;
 
-pub(crate) const DEFAULT_VHOST: &str = "/";
+pub(crate) use model::name::DEFAULT_VHOST;
 
 /// A page without parameters: `topics`, `group/reset`; the empty path is the overview.
 pub(crate) fn page(path: &str) -> PageAddress {

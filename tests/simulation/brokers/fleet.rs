@@ -5,8 +5,12 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use broker::{Broker, BrokerIdentity, BrokerSettings, Formation, registered_replica, registration};
+use broker::{
+    Broker, BrokerIdentity, BrokerSettings, Formation, StartingBroker, registered_replica,
+    registration,
+};
 use model::{BrokerId, ClusterId, DiskEpoch, DiskId, ProducerId, ReplicaId, TopicName};
+use queue_service::QueueService;
 use replication::process::{SimulatedProcess, blocking};
 use replication::{Cores, Replication, ReplicationSettings};
 use segment_log::LogDirectory;
@@ -83,7 +87,7 @@ struct Running {
 #[derive(Clone)]
 enum Boot {
     Opening,
-    Up(Arc<Broker>),
+    Up(Arc<QueueService>),
     Failed(String),
 }
 
@@ -93,6 +97,7 @@ pub(super) struct Found {
     pub(super) id: BrokerId,
     pub(super) process: SimulatedProcess,
     pub(super) broker: Arc<Broker>,
+    pub(super) queues: Arc<QueueService>,
 }
 
 impl Fleet {
@@ -215,8 +220,13 @@ impl Fleet {
                 Err(reason) => Err(reason),
                 Ok((directory, groups, clock)) => {
                     flush(&directory, within);
-                    let started = Broker::start_with_peers(groups, gossip, clock, settings).await;
-                    started.map_err(|error| error.to_string())
+                    let started = async {
+                        let mut starting =
+                            StartingBroker::open(groups, gossip, clock, settings).await?;
+                        let queues = QueueService::register(&mut starting);
+                        starting.start().await.map(|_| queues)
+                    };
+                    started.await.map_err(|error| error.to_string())
                 }
             };
             note!(
@@ -224,17 +234,17 @@ impl Fleet {
                 "broker {id} is up: {:?}",
                 started.as_ref().err()
             );
-            let broker = match started {
-                Ok(broker) => broker,
+            let queues = match started {
+                Ok(queues) => queues,
                 Err(reason) => {
                     // Disks never fail in this simulation.
                     fleet.violation(format!("broker {id} does not start: {reason}"));
                     return *state_of_it.lock().unwrap() = Boot::Failed(reason);
                 }
             };
-            *state_of_it.lock().unwrap() = Boot::Up(broker.clone());
+            *state_of_it.lock().unwrap() = Boot::Up(queues.clone());
             // No broker here runs under another's id, so none may be evicted.
-            let why = broker.wait_until_rejected().await;
+            let why = queues.broker().wait_until_rejected().await;
             fleet.violation(format!("broker {id} was cast out: {why}"));
         });
         member.running = Some(Running { process, boot });
@@ -334,10 +344,11 @@ impl Fleet {
         let up = state.members.iter().filter_map(|member| {
             let running = member.running.as_ref()?;
             match &*running.boot.lock().unwrap() {
-                Boot::Up(broker) => Some(Found {
+                Boot::Up(queues) => Some(Found {
+                    broker: queues.broker().clone(),
                     id: member.id,
                     process: running.process.clone(),
-                    broker: broker.clone(),
+                    queues: queues.clone(),
                 }),
                 _ => None,
             }
@@ -366,7 +377,8 @@ impl Fleet {
                 None => "down".to_owned(),
                 Some(Boot::Opening) => "opening".to_owned(),
                 Some(Boot::Failed(reason)) => format!("failed: {reason}"),
-                Some(Boot::Up(broker)) => {
+                Some(Boot::Up(queues)) => {
+                    let broker = queues.broker();
                     format!("{:?}, moves {:?}", broker.readiness(), broker.moves(None))
                 }
             };

@@ -6,13 +6,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{
-    Broker, DEFAULT_VHOST, DeadLetter, DeathReason, FieldValue, MessageId, QueueDeclaration,
-    QueueDefinition, QueueError, QueuePath,
-};
 use checker::queues::{Dead, QueueExpectations, check_queue};
 use model::TopicName;
 use model::name::QUEUE_LOGS_TOPIC;
+use queue_service::QueueService;
+use queue_service::{
+    DEFAULT_VHOST, DeadLetter, DeathReason, FieldValue, MessageId, QueueDeclaration,
+    QueueDefinition, QueueError, QueuePath,
+};
 use strandline_tests::chance::Chance;
 use strandline_tests::queue_recorder::QueueRecorder;
 use tokio::sync::watch;
@@ -132,18 +133,20 @@ async fn declare(client: &mut QueueClient, window: Option<TopicName>) {
     loop {
         sleep(RETRY_INTERVAL).await;
         let Some(Found {
-            process, broker, ..
+            process, queues, ..
         }) = client.fleet.any(&mut client.chance)
         else {
             continue;
         };
         let declaration = declaration.clone();
         let declaring = process.spawn(async move {
-            let declared = broker.declare_queue(declaration).await;
+            let declared = queues.declare_queue(declaration).await;
             declared.map_err(|error| error.to_string())?;
             let logs = TopicName::new(QUEUE_LOGS_TOPIC).unwrap();
             let set = [("segment.bytes".to_owned(), "65536".to_owned())].into();
-            let updated = broker.update_topic(&logs, set, BTreeSet::new(), false);
+            let updated = queues
+                .broker()
+                .update_topic(&logs, set, BTreeSet::new(), false);
             updated.await.map(drop).map_err(|error| error.to_string())
         });
         let declared = timeout(ANSWER_WITHIN, declaring).await;
@@ -203,17 +206,17 @@ async fn drain(client: &mut QueueClient, phase: &watch::Sender<Phase>) {
 }
 
 async fn dead_letters_if_empty(
-    broker: Arc<Broker>,
+    queues: Arc<QueueService>,
     queue: Arc<QueueDefinition>,
 ) -> Result<Option<Vec<DeadLetter>>, QueueError> {
-    let counts = broker.queue_status(&queue).await?.total;
+    let counts = queues.queue_status(&queue).await?.total;
     if counts.ready + counts.delayed + counts.held > 0 {
         return Ok(None);
     }
     let mut letters: Vec<DeadLetter> = Vec::new();
     loop {
         let from = (letters.last()).map(|last| (last.partition, MessageId(last.id.0 + 1)));
-        let page = broker.dead_letters(&queue, from, 20, 1 << 20).await?;
+        let page = queues.dead_letters(&queue, from, 20, 1 << 20).await?;
         if page.is_empty() {
             return Ok(Some(letters));
         }

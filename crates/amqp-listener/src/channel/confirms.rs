@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::future::pending;
 
 use amqp_wire::AmqpMethod;
-use broker::{PublishTicket, QueueError};
+use queue_service::{PublishTicket, QueueError};
 
 use crate::client::AmqpClient;
 use crate::fault::{AmqpFault, PUBLISH_IDS};

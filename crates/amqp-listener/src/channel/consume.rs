@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, FieldTable, FieldValue, ReplyCode, ShortText};
-use broker::{
-    Caller, ConsumerTerms, LeaseTerm, QueueDefinition, QueueStorage, StreamStart, TakeMessages,
-};
+use broker::Caller;
 use model::Timestamp;
 use model::access::Operation;
+use queue_service::QueueRights;
+use queue_service::{
+    ConsumerTerms, LeaseTerm, QueueDefinition, QueueStorage, StreamStart, TakeMessages,
+};
 
 use super::consumers::{AmqpConsumer, AmqpDelivery, ConsumerCredit, ConsumerFeed, WINDOW_MESSAGES};
 use super::held::{DeliverySource, HELD_MAX};
@@ -100,7 +102,7 @@ impl AmqpChannel {
             lease: LeaseTerm::Session,
             wait: Duration::ZERO,
         };
-        let taken = self.client.broker().take_messages(&queue, wanted).await?;
+        let taken = self.client.queues().take_messages(&queue, wanted).await?;
         let messages = taken.deliveries.into_iter().map(AmqpDelivery::from);
         let messages: Vec<_> = messages.collect();
         if messages.is_empty() {
@@ -183,7 +185,7 @@ impl AmqpChannel {
             is_pulling: false,
             lease: LeaseTerm::Session,
         };
-        let subscription = self.client.broker().subscribe_queue(queue, terms).await?;
+        let subscription = self.client.queues().subscribe_queue(queue, terms).await?;
         Ok((ConsumerFeed::Queue(Box::new(subscription)), credit))
     }
 
@@ -207,7 +209,7 @@ impl AmqpChannel {
             Some(value) => stream_start(&value)
                 .ok_or_else(|| invalid_argument("x-stream-offset", queue, expected))?,
         };
-        let cursor = self.client.broker().read_stream(queue, start).await?;
+        let cursor = self.client.queues().read_stream(queue, start).await?;
         let credit = ConsumerCredit::Local(self.prefetch.into());
         Ok((ConsumerFeed::Stream(Box::new(cursor)), credit))
     }
@@ -217,7 +219,7 @@ impl AmqpChannel {
         let millis = |table: &FieldTable, key: &str| u64::try_from(table.get(key)?.as_i64()?).ok();
         let of_consumer = consumer.and_then(|table| millis(table, "x-consumer-timeout"));
         let of_queue = millis(&queue.declared.arguments, "x-consumer-timeout");
-        let of_policy = self.client.broker().topology(|topology| {
+        let of_policy = self.client.queues().topology(|topology| {
             millis(&topology.policy_of(queue)?.definition, "consumer-timeout")
         });
         let chosen = of_consumer.or(of_queue.into_iter().chain(of_policy).min());

@@ -5,9 +5,9 @@ use std::mem;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use broker::{MessageLease, QueueDelivery, QueueError, QueueSubscription, StreamCursor};
 use futures_util::future::{BoxFuture, join_all};
 use model::batch::Record;
+use queue_service::{MessageLease, QueueDelivery, QueueError, QueueSubscription, StreamCursor};
 use tokio::sync::{Mutex, OwnedSemaphorePermit};
 use tokio::time::{Instant, sleep_until};
 

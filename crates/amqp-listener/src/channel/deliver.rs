@@ -5,11 +5,13 @@ use std::sync::Arc;
 use amqp_wire::{
     AmqpMethod, BasicProperties, FieldValue, ReplyCode, ShortText, put_content, put_method,
 };
-use broker::{
-    AmqpMessage, Caller, DirectReplyMemory, LeaseClaim, QueueDefinition, QueueError, Settlement,
-};
+use broker::Caller;
 use bytes::Bytes;
 use model::access::{Operation, QuotaKey};
+use queue_service::QueueRights;
+use queue_service::{
+    AmqpMessage, DirectReplyMemory, LeaseClaim, QueueDefinition, QueueError, Settlement,
+};
 use tokio::time::Instant;
 
 use super::AmqpChannel;
@@ -36,8 +38,8 @@ impl AmqpChannel {
             self.consumers.pause();
             let leases: Vec<_> = messages.iter().filter_map(|each| each.lease).collect();
             if !leases.is_empty() {
-                let broker = self.client.broker();
-                drop(broker.settle(&source.queue, &leases, Settlement::Unsent));
+                let queues = self.client.queues();
+                drop(queues.settle(&source.queue, &leases, Settlement::Unsent));
             }
             return Err(fault);
         }

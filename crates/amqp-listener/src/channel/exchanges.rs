@@ -3,11 +3,13 @@
 use std::fmt::Display;
 
 use amqp_wire::{FieldTable, FieldValue, ReplyCode};
-use broker::{
-    BindingTarget, Caller, ExchangeBinding, ExchangeDefinition, ExchangeKind, ExchangePath,
-    QueueError, TopologyChange,
-};
+use broker::Caller;
 use model::access::Operation;
+use queue_service::QueueRights;
+use queue_service::{
+    BindingTarget, ExchangeBinding, ExchangeDefinition, ExchangeKind, ExchangePath, QueueError,
+    TopologyChange,
+};
 
 use super::AmqpChannel;
 use super::queues::BindArguments;
@@ -64,10 +66,10 @@ impl AmqpChannel {
     ) -> Result<(), AmqpFault> {
         let path = self.named_exchange(name)?;
         caller.check_exchange(Operation::Describe, &path)?;
-        let broker = self.client.broker();
-        let find = || broker.topology(|all| all.exchange(&path.vhost, &path.name).map(drop));
+        let queues = self.client.queues();
+        let find = || queues.topology(|all| all.exchange(&path.vhost, &path.name).map(drop));
         if find().is_err() {
-            broker.refresh_topology().await?;
+            queues.refresh_topology().await?;
         }
         Ok(find()?)
     }
@@ -116,7 +118,7 @@ impl AmqpChannel {
         change: TopologyChange,
         audited: Option<String>,
     ) -> Result<(), AmqpFault> {
-        let changed = self.client.broker().change_topology(change).await;
+        let changed = self.client.queues().change_topology(change).await;
         let is_unchanged = changed.as_ref().is_ok_and(|outcome| !outcome.is_changed);
         if let Some(audited) = audited.filter(|_| !is_unchanged) {
             audit(caller, &changed, audited);
@@ -136,7 +138,7 @@ impl AmqpChannel {
     }
 
     fn is_auto_delete(&self, path: &ExchangePath) -> bool {
-        self.client.broker().topology(|all| {
+        self.client.queues().topology(|all| {
             let exchange = all.exchange(&path.vhost, &path.name);
             exchange.is_ok_and(|exchange| exchange.is_auto_delete)
         })

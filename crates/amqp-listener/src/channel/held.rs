@@ -9,13 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_wire::ShortText;
-use broker::{
-    Broker, LeaseFault, MessageLease, QueueDefinition, QueueError, QueueStorage, SessionLosses,
-    SettleTicket, Settlement,
-};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use queue_service::QueueService;
+use queue_service::{
+    LeaseFault, MessageLease, QueueDefinition, QueueError, QueueStorage, SessionLosses,
+    SettleTicket, Settlement,
+};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::client::AmqpClient;
@@ -76,7 +77,7 @@ impl HeldDelivery {
 impl HeldDeliveries {
     pub(super) fn new(client: Arc<AmqpClient>) -> Self {
         Self {
-            losses: client.broker().session_losses(),
+            losses: client.queues().session_losses(),
             client,
             last_tag: 0,
             unacked: BTreeMap::new(),
@@ -143,9 +144,9 @@ impl HeldDeliveries {
     /// Passes the gathered settlements to the broker.
     pub(super) fn submit(&mut self) {
         for (queue, leases, how) in mem::take(&mut self.unsubmitted) {
-            let broker = self.client.broker().clone();
-            let ticket = broker.settle(&queue, &leases, how);
-            let applied = apply(broker, ticket, (queue, leases, how));
+            let queues = self.client.queues().clone();
+            let ticket = queues.settle(&queue, &leases, how);
+            let applied = apply(queues, ticket, (queue, leases, how));
             self.submitted.push(Box::pin(applied));
         }
     }
@@ -308,7 +309,7 @@ impl HeldDeliveries {
 /// Waits for a settlement, and repeats it while the queue has no leader: these leases do not time out. Fails if
 /// a message that it was to remove has returned to its queue.
 async fn apply(
-    broker: Arc<Broker>,
+    queues: Arc<QueueService>,
     mut ticket: SettleTicket,
     (queue, leases, how): LeaseSettlement,
 ) -> Result<(), AmqpFault> {
@@ -331,7 +332,7 @@ async fn apply(
         // An earlier attempt to reject may have ended the lease itself, and left a dead letter.
         removes = how == Settlement::Accept;
         sleep(RETRY_INTERVAL).await;
-        ticket = broker.settle(&queue, &leases, how);
+        ticket = queues.settle(&queue, &leases, how);
     }
 }
 

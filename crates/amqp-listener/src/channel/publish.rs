@@ -1,9 +1,10 @@
 //! `basic.publish`: checks a message, routes it, and passes it to the broker without waiting for the outcome.
 
 use amqp_wire::{AmqpMethod, BasicProperties, ReplyCode, put_content, put_method};
-use broker::{AmqpMessage, Publication, QueueError, QueuePath};
 use bytes::Bytes;
 use model::access::Operation;
+use queue_service::QueueRights;
+use queue_service::{AmqpMessage, Publication, QueueError, QueuePath};
 
 use super::AmqpChannel;
 use super::confirms::PublishProgress;
@@ -43,7 +44,7 @@ impl AmqpChannel {
             self.check_target(message, allowed)?;
             let routed = self
                 .client
-                .broker()
+                .queues()
                 .route(&self.client.vhost, message)
                 .await;
             publications = match routed {
@@ -65,7 +66,7 @@ impl AmqpChannel {
             Box::pin(self.pass_on_unqueued(command)).await;
             PublishProgress::Done
         } else {
-            PublishProgress::Storing(self.client.broker().publish(&publications).await)
+            PublishProgress::Storing(self.client.queues().publish(&publications).await)
         };
         self.publishes.push(progress);
         Ok(())

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use amqp_wire::{AmqpMethod, FieldTable, ReplyCode};
-use broker::{
-    BindingTarget, Caller, ExchangeBinding, QueueDeclaration, QueueDefinition, QueueError,
-    QueuePath, TopologyChange,
-};
+use broker::Caller;
 use model::access::{Operation, QuotaKey};
+use queue_service::QueueRights;
+use queue_service::{
+    BindingTarget, ExchangeBinding, QueueDeclaration, QueueDefinition, QueueError, QueuePath,
+    TopologyChange,
+};
 
 use super::exchanges::{audit, describe_binding};
 use super::{AmqpChannel, generated_name};
@@ -52,7 +54,7 @@ impl AmqpChannel {
         let (queue, is_new) = if wanted.is_passive {
             let found = self.usable_queue(caller, Operation::Describe, wanted.name);
             let queue = found.await??;
-            self.client.broker().touch_queue(&queue);
+            self.client.queues().touch_queue(&queue);
             (queue, false)
         } else {
             self.create_queue(caller, &wanted).await?
@@ -62,7 +64,7 @@ impl AmqpChannel {
         if !wanted.wants_counts || (is_new && queue.topic().is_none()) {
             return Ok(declare_ok(name, 0, 0));
         }
-        let counts = self.client.broker().queue_status(&queue).await?.total;
+        let counts = self.client.queues().queue_status(&queue).await?.total;
         Ok(declare_ok(name, counts.ready, counts.consumers))
     }
 
@@ -78,8 +80,8 @@ impl AmqpChannel {
             return Ok(0);
         };
         caller.check_deleted_with(&queue)?;
-        let broker = self.client.broker();
-        let deleted = broker.delete_queue(&queue, if_unused, if_empty).await;
+        let queues = self.client.queues();
+        let deleted = queues.delete_queue(&queue, if_unused, if_empty).await;
         if !is_temporary(&queue.declared) {
             audit(caller, &deleted, format_args!("deleted {}", queue.path()));
         }
@@ -99,7 +101,7 @@ impl AmqpChannel {
         name: &str,
     ) -> Result<u32, AmqpFault> {
         let queue = self.readable_queue(caller, name).await?;
-        let purged = self.client.broker().purge_queue(&queue).await;
+        let purged = self.client.queues().purge_queue(&queue).await;
         if !is_temporary(&queue.declared) {
             audit(caller, &purged, format_args!("purged {}", queue.path()));
         }
@@ -148,7 +150,7 @@ impl AmqpChannel {
     ) -> Result<Result<Arc<QueueDefinition>, QueueError>, AmqpFault> {
         let path = self.queue_or_last(name)?;
         caller.check_queue(operation, &path)?;
-        let queue = match self.client.broker().find_queue(&path).await {
+        let queue = match self.client.queues().find_queue(&path).await {
             Err(error) if is_missing_queue(&error) => return Ok(Err(error)),
             found => found?,
         };
@@ -188,7 +190,7 @@ impl AmqpChannel {
         };
         caller.check_declare(&mut declaration)?;
         let is_audited = !is_temporary(&declaration);
-        let declared = self.client.broker().declare_queue(declaration).await;
+        let declared = self.client.queues().declare_queue(declaration).await;
         if is_audited && !matches!(declared, Ok((_, false))) {
             audit(caller, &declared, format_args!("declared {path}"));
         }

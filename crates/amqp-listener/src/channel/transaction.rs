@@ -4,7 +4,8 @@ use std::future::pending;
 use std::mem;
 
 use amqp_wire::ReplyCode;
-use broker::{ByteShare, MESSAGE_BYTES_MAX, Publication, QueueError};
+use broker::ByteShare;
+use queue_service::{MESSAGE_BYTES_MAX, Publication, QueueError};
 use tokio::time::{Instant, sleep};
 
 use super::AmqpChannel;
@@ -104,8 +105,8 @@ impl AmqpChannel {
         let transaction = self.take_transaction()?;
         let (publications, settles) = (&transaction.publications, self.held.uncommitted()?);
         if !publications.is_empty() || !settles.is_empty() {
-            let broker = self.client.broker();
-            let committed = broker.commit_queue_transaction(publications, settles).await;
+            let queues = self.client.queues();
+            let committed = queues.commit_queue_transaction(publications, settles).await;
             committed.map_err(|error| match error {
                 QueueError::QueueFull { .. } => {
                     AmqpFault::precondition(format!("partial tx completion: {error}"))

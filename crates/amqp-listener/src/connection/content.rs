@@ -6,8 +6,8 @@
 use std::mem;
 
 use amqp_wire::{BASIC_CLASS, ReplyCode, ShortText};
-use broker::{AmqpMessage, MESSAGE_BYTES_MAX};
 use bytes::Bytes;
+use queue_service::{AmqpMessage, MESSAGE_BYTES_MAX};
 
 use crate::client::without_line_ends;
 use crate::fault::{AmqpFault, PUBLISH_IDS};

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use amqp_wire::{AmqpMethod, FramePayload, ReplyCode};
-use broker::MESSAGE_BYTES_MAX;
 use bytes::Bytes;
 use model::access::QuotaKey;
+use queue_service::MESSAGE_BYTES_MAX;
 use tokio::time::Instant;
 
 use super::content::ArrivingContent;

@@ -67,7 +67,7 @@ impl AmqpConnection<'_, '_> {
             return Err(std::io::Error::from(std::io::ErrorKind::BrokenPipe).into());
         }
         client.caller("connection.open")?;
-        if !(client.broker()).topology(|topology| topology.has_vhost(&client.vhost)) {
+        if !(client.queues()).topology(|topology| topology.has_vhost(&client.vhost)) {
             let text = format!("vhost '{}' was deleted", client.vhost);
             return Err(AmqpFault::new(ReplyCode::ConnectionForced, text).into());
         }
@@ -85,7 +85,7 @@ impl AmqpConnection<'_, '_> {
 
     /// Stops reading if publishers must pause.
     pub(super) fn block_if_needed(&mut self) {
-        let Some(reason) = self.client.broker().queues_blocked() else {
+        let Some(reason) = self.client.queues().queues_blocked() else {
             return;
         };
         self.resume_at = Some(Instant::now() + BLOCKED_INTERVAL);

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, FieldValue};
-use broker::{QueuePath, TopologyChange, TopologyPolicy};
 use model::{Offset, PartitionIndex};
+use queue_service::{QueuePath, TopologyChange, TopologyPolicy};
 
 use crate::methods::{
     Flag, ack, cancel, consume, consume_as, declare, declare_as, declare_typed, delete, get, nack,
@@ -313,7 +313,7 @@ async fn the_short_timeout_of_a_policy_does_not_wait_for_an_older_delivery() {
         priority: 0,
         definition: table(&[("consumer-timeout", FieldValue::I32(200))]),
     });
-    stage.broker.change_topology(policy).await.unwrap();
+    stage.queues.change_topology(policy).await.unwrap();
     client.put("q", &["older"]).await;
     client.put("short", &["newer"]).await;
     client.get("q", false).await.unwrap();
@@ -334,9 +334,11 @@ async fn acknowledging_a_lost_lease_closes_the_channel() {
     client.put("w", &["a"]).await;
     client.reopen().await;
     client.get("w", false).await.unwrap();
-    let (broker, path) = (&stage.broker, QueuePath::new("/", "w"));
-    let window = broker.find_queue(&path).await.unwrap();
-    let reset = broker.reset_window(&window, PartitionIndex::new(0), Offset::ZERO);
+    let path = QueuePath::new("/", "w");
+    let window = stage.queues.find_queue(&path).await.unwrap();
+    let reset = stage
+        .queues
+        .reset_window(&window, PartitionIndex::new(0), Offset::ZERO);
     reset.await.unwrap();
     assert_eq!(client.refused(ack(1, false)).await.code, 406);
     assert_eq!(client.get("w", true).await.unwrap().body, "a");

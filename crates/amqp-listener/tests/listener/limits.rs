@@ -97,7 +97,7 @@ async fn a_full_disk_blocks_publishers_but_not_consumers() {
     publisher.put("q", &["before"]).await;
     assert_eq!(publisher.depth("q").await, 1);
     stage.leave_free(7 << 20);
-    eventually(async || stage.broker.queues_blocked().is_some()).await;
+    eventually(async || stage.queues.queues_blocked().is_some()).await;
     publisher.put("q", &["after"]).await;
     assert_eq!(publisher.next().await.method.name(), "connection.blocked");
     assert_eq!(consumer.get("q", true).await.unwrap().body, "before");

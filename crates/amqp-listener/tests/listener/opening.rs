@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use amqp_wire::{AmqpMethod, FieldValue, FramePayload, PROTOCOL_HEADER};
-use broker::TopologyChange;
+use queue_service::TopologyChange;
 
 use crate::client::FRAME_MAX;
 use crate::methods::{
@@ -54,7 +54,7 @@ async fn connecting_does_not_switch_queues_on() {
     let mut client = stage.client().await;
     assert_eq!(client.refused(passive("q")).await.code, 404);
     client.close().await;
-    assert!(!stage.broker.queues_enabled());
+    assert!(!stage.queues.queues_enabled());
 }
 
 #[tokio::test]
@@ -109,14 +109,14 @@ async fn vhosts_are_separate_and_deleting_one_closes_its_connections() {
     let stage = Stage::open().await;
     let _other = stage.client_of_q().await;
     let create = TopologyChange::CreateVhost("v".into());
-    stage.broker.change_topology(create).await.unwrap();
+    stage.queues.change_topology(create).await.unwrap();
     let mut client = stage.connect().await;
     client.log_in("PLAIN", GUEST).await;
     let mut client = client.opened("v").await;
     let refusal = client.refused(passive("q")).await;
     assert_eq!(refusal.text, "NOT_FOUND - no queue 'q' in vhost 'v'");
     let delete = TopologyChange::DeleteVhost("v".into());
-    stage.broker.change_topology(delete).await.unwrap();
+    stage.queues.change_topology(delete).await.unwrap();
     assert_eq!(client.refusal().await.code, 320);
 }
 
@@ -190,7 +190,7 @@ async fn close_ok_follows_the_stored_messages_and_the_deletion_of_exclusive_queu
         .await;
     client.put("q", &["x"; 1000]).await;
     client.close().await;
-    assert!(stage.broker.topology(|all| all.queue("/", "mine").is_err()));
+    assert!(stage.queues.topology(|all| all.queue("/", "mine").is_err()));
     assert_eq!(stage.counts("q").await.ready, 1000);
 }
 
@@ -204,16 +204,16 @@ async fn a_lost_connection_still_publishes_and_loses_its_exclusive_queues() {
     client.put("q", &["x"; 1000]).await;
     drop(client);
     stage.wait_for_counts("q", 1000, 0).await;
-    eventually(async || stage.broker.topology(|all| all.queue("/", "mine").is_err())).await;
+    eventually(async || stage.queues.topology(|all| all.queue("/", "mine").is_err())).await;
 }
 
 #[tokio::test]
 async fn an_operator_or_a_shutdown_forces_connections_to_close() {
     let stage = Stage::open().await;
     let mut first = stage.client().await;
-    let (number, details) = stage.broker.queue_connections().remove(0);
+    let (number, details) = stage.queues.queue_connections().remove(0);
     assert_eq!((&*details.user, &*details.vhost), ("guest", "/"));
-    assert!(stage.broker.close_queue_connection(number, "enough"));
+    assert!(stage.queues.close_queue_connection(number, "enough"));
     assert_eq!(first.refusal().await.text, "CONNECTION_FORCED - enough");
     let mut second = stage.client_of_q().await;
     second.put("q", &["a"]).await;

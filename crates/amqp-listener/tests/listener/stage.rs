@@ -5,21 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_listener::{AmqpListenerSettings, AmqpProtocolListener};
-use broker::{
-    AccessChange, Broker, BrokerIdentity, BrokerSettings, DEFAULT_VHOST, QueueCounts, QueuePath,
-    SecuritySettings, UserChange, UserExpectation,
-};
+use broker::{AccessChange, Broker, BrokerSettings, SecuritySettings, UserChange, UserExpectation};
+use broker_fixture::{StartedBroker, identity};
 use model::access::{
     AccessRule, Grantee, Operation, PatternType, Permission, ResourceType, Secret, UserName,
 };
-use model::{BrokerId, Clock, DiskEpoch, DiskId, ReplicaId, SystemClock};
-use peers::NoPeers;
-use replication::{Cores, Replication, ReplicationSettings};
+use model::{Clock, SystemClock};
+use queue_service::QueueService;
+use queue_service::{DEFAULT_VHOST, QueueCounts, QueuePath};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 use segment_log::disk::{Disk, SimulatedDisk};
-use segment_log::{LogDirectory, LogDirectorySettings};
 use tempfile::NamedTempFile;
 use tls::{BrokerTls, ClusterKey, TlsSettings};
 use tokio::net::{TcpListener, TcpStream};
@@ -39,6 +36,7 @@ pub(crate) const PASSWORD: &str = "correct horse";
 /// A broker whose AMQP port is served until this is dropped.
 pub(crate) struct Stage {
     pub(crate) broker: Arc<Broker>,
+    pub(crate) queues: Arc<QueueService>,
     pub(crate) stop: watch::Sender<bool>,
     /// Owns the connections' tasks.
     pub(crate) accepting: JoinSet<()>,
@@ -46,7 +44,7 @@ pub(crate) struct Stage {
     mounted: Arc<dyn Disk>,
     tls: BrokerTls,
     pub(crate) address: SocketAddr,
-    _cores: Arc<Cores>,
+    _started: StartedBroker,
 }
 
 impl Stage {
@@ -76,36 +74,16 @@ impl Stage {
             true => with_cluster_key(),
             false => BrokerTls::default(),
         };
-        let clock: Arc<dyn Clock> = Arc::new(SystemClock);
-        let cores = Arc::new(Cores::start(1.try_into().unwrap()).unwrap());
         let disk = SimulatedDisk::new(0);
         let mounted = disk.mount();
-        let logs = LogDirectory::open(
-            mounted.clone(),
-            clock.clone(),
-            LogDirectorySettings::default(),
-        );
-        let settings = ReplicationSettings::new(ReplicaId::new(0));
-        let peers = Arc::new(NoPeers);
-        let replication =
-            Replication::open(logs.unwrap(), clock.clone(), cores.clone(), settings, peers);
-        let mut settings = BrokerSettings::new(BrokerIdentity {
-            broker: BrokerId::new(0),
-            disk: DiskId::from_bytes([7; 16]),
-            start_counter: 1,
-            epoch: DiskEpoch::default(),
-            grpc_address: "127.0.0.1:7700".to_owned(),
-            peer_address: "127.0.0.1:7701".to_owned(),
-            kafka_address: None,
-            rack: None,
-        });
+        let mut settings = BrokerSettings::new(identity(0));
         settings.security = security;
-        let broker = Broker::start(replication.unwrap(), clock, settings);
-        let broker = broker.await.unwrap();
+        let started = StartedBroker::alone(mounted.clone(), settings).await;
+        let (broker, queues) = (started.broker.clone(), started.queues.clone());
         let mut settings = AmqpListenerSettings::new(256 << 20);
         settings.check_interval = Duration::from_millis(100);
         set(&mut settings);
-        let amqp = AmqpProtocolListener::new(broker.clone(), settings);
+        let amqp = AmqpProtocolListener::new(queues.clone(), settings);
         let port = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = port.local_addr().unwrap();
         let (stop, stopped) = watch::channel(false);
@@ -113,13 +91,14 @@ impl Stage {
         accepting.spawn(accept(port, amqp, tls.clone(), stopped));
         Self {
             broker,
+            queues,
             disk,
             mounted,
             stop,
             accepting,
             tls,
             address,
-            _cores: cores,
+            _started: started,
         }
     }
 
@@ -227,8 +206,8 @@ impl Stage {
 
     pub(crate) async fn counts(&self, queue: &str) -> QueueCounts {
         let path = QueuePath::new(DEFAULT_VHOST, queue);
-        let queue = self.broker.find_queue(&path).await.unwrap();
-        self.broker.queue_status(&queue).await.unwrap().total
+        let queue = self.queues.find_queue(&path).await.unwrap();
+        self.queues.queue_status(&queue).await.unwrap().total
     }
 
     /// Waits until a queue has these counts of ready and held messages.

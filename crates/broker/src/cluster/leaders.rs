@@ -27,13 +27,13 @@ impl Broker {
     }
 
     /// Whether a replica's broker is reachable. Followers without a quorum keep naming a dead leader.
-    pub(crate) fn is_replica_reachable(&self, leader: ReplicaId) -> bool {
+    pub fn is_replica_reachable(&self, leader: ReplicaId) -> bool {
         let broker = self.broker_of(leader);
         leader == self.replica() || broker.is_some_and(|broker| self.gossip.is_reachable(broker))
     }
 
     /// The leader's own view, local or gossiped; otherwise the leader that the local replica follows.
-    pub(crate) fn leader_view(&self, topic: &TopicName, group: GroupId) -> Option<LeaderView> {
+    pub fn leader_view(&self, topic: &TopicName, group: GroupId) -> Option<LeaderView> {
         let GroupId::Log { partition, .. } = group else {
             return self.gossip.leader(group);
         };

@@ -1,14 +1,13 @@
 //! The group API of [`Broker`]: queues requests for a coordinator that this broker leads.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use groups::{
     ClassicHeartbeat, CommitOffsets, CommittedOffset, CoordinatorRequest, DeleteGroup,
     DeleteOffsets, DescribeGroup, FetchOffsets, GroupDetails, GroupHeartbeat, GroupOverview,
-    JoinClassicGroup, JoinGroup, JoinedGeneration, LeaveGroup, MemberAssignment, SyncClassicGroup,
-    coordinator_work,
+    JoinClassicGroup, JoinGroup, JoinedGeneration, LeaveGroup, LeaveShareGroup, MemberAssignment,
+    RequireEmptyShareGroup, ShareHeartbeat, ShareMembership, SyncClassicGroup, coordinator_work,
 };
 use model::{BrokerId, GroupName};
 use tokio::sync::oneshot;
@@ -133,18 +132,33 @@ impl Broker {
         self.call_coordinator(DescribeGroup { group }).await
     }
 
-    /// Deletes a group that has no members, with all that it has committed, or a share group with its queues.
-    pub async fn delete_group(self: &Arc<Self>, group: GroupName) -> Result<(), GroupError> {
-        let request = DeleteGroup {
-            group: group.clone(),
-        };
-        let deleted = self.call_coordinator(request).await;
-        // A failed request may have deleted a share group and left its queues.
-        let is_gone = matches!(deleted, Ok(()) | Err(GroupError::UnknownGroup { .. }));
-        if is_gone && self.queues_enabled() && self.delete_share_queues(&group).await? {
-            return Ok(());
-        }
-        deleted
+    /// Deletes a group that has no members, with all that it has committed. A share group's queues stay: clients' requests
+    /// go through the queue service's `delete_group`.
+    pub async fn delete_group_state(&self, group: GroupName) -> Result<(), GroupError> {
+        self.call_coordinator(DeleteGroup { group }).await
+    }
+
+    /// Joins a share group or renews a member's session.
+    pub async fn heartbeat_share_member(
+        &self,
+        request: ShareHeartbeat,
+    ) -> Result<ShareMembership, GroupError> {
+        self.call_coordinator(request).await
+    }
+
+    /// Leaves a share group. The member's leases end with its share sessions, or by their time.
+    pub async fn leave_share_group(&self, request: LeaveGroup) -> Result<(), GroupError> {
+        self.call_coordinator(LeaveShareGroup(request)).await
+    }
+
+    /// Checks that a share group has no members. `creates` creates a missing group.
+    pub async fn check_share_group_is_empty(
+        &self,
+        group: GroupName,
+        creates: bool,
+    ) -> Result<(), GroupError> {
+        self.call_coordinator(RequireEmptyShareGroup { group, creates })
+            .await
     }
 
     /// Joins a classic group; returns once the join phase completes.
@@ -170,7 +184,7 @@ impl Broker {
     }
 
     /// Queues a request, waiting up to `COORDINATOR_WAIT_MAX` for an election.
-    pub(crate) async fn call_coordinator<R: CoordinatorRequest>(
+    async fn call_coordinator<R: CoordinatorRequest>(
         &self,
         request: R,
     ) -> Result<R::Answer, GroupError> {
@@ -187,9 +201,7 @@ impl Broker {
                 return Err(unavailable(ChangeError::ShuttingDown));
             }
             if let Some(reason) = coordinator.problem() {
-                return Err(unavailable(ChangeError::Stopped {
-                    reason: reason.to_owned(),
-                }));
+                return Err(unavailable(ChangeError::Stopped { reason }));
             }
             if coordinator
                 .group()

@@ -17,17 +17,17 @@ const READ_BYTES: Range<u64> = 16 << 10..4 << 20;
 
 /// Whole batches, by offset.
 #[derive(Debug, Default)]
-pub(crate) struct CoveringBatches {
-    pub(crate) batches: Vec<Bytes>,
-    pub(crate) bytes: u64,
+pub struct CoveringBatches {
+    pub batches: Vec<Bytes>,
+    pub bytes: u64,
     /// They hold every wanted offset below this one.
-    pub(crate) end_offset: Offset,
+    pub end_offset: Offset,
 }
 
 impl Broker {
     /// Reads the batches that overlap ascending, disjoint `ranges`, up to `bytes_max`. With `is_first` the first batch
     /// may exceed that. Reserve the bytes with [`Broker::reserve_fetched`].
-    pub(crate) async fn read_covering(
+    pub async fn read_covering(
         &self,
         partition: &Arc<LocalPartition>,
         ranges: &[Range<Offset>],

@@ -13,10 +13,14 @@ use super::ReplicaNames;
 use crate::figures::Traffic;
 use crate::{At, PartitionError};
 
-pub(crate) struct LocalPartition {
-    pub(crate) topic: TopicName,
-    pub(crate) partition: PartitionIndex,
-    pub(crate) group: LogGroup,
+/// The local replica of a partition, once it is open.
+pub struct LocalPartition {
+    /// Its topic.
+    pub topic: TopicName,
+    /// Its number in the topic.
+    pub partition: PartitionIndex,
+    /// Its Raft group, with the log.
+    pub group: LogGroup,
     here: ReplicaId,
     names: ReplicaNames,
     /// The durable end (exclusive) when the partition was opened.
@@ -86,7 +90,7 @@ impl LocalPartition {
     }
 
     /// Whether this replica may answer clients.
-    pub(crate) fn check_serves(&self) -> Result<(), PartitionError> {
+    pub fn check_serves(&self) -> Result<(), PartitionError> {
         if self.group.serves() {
             return Ok(());
         }
@@ -115,7 +119,7 @@ impl LocalPartition {
     }
 
     /// Adds this partition's topic and index to an error.
-    pub(crate) fn at<E>(&self, error: E) -> At<E> {
+    pub fn at<E>(&self, error: E) -> At<E> {
         At::new(&self.topic, self.partition, error)
     }
 
@@ -134,7 +138,7 @@ impl LocalPartition {
     }
 
     /// Why this replica could not be confirmed as the leader.
-    pub(crate) fn unconfirmed(&self, error: ReadIndexError) -> PartitionError {
+    pub fn unconfirmed(&self, error: ReadIndexError) -> PartitionError {
         match error {
             ReadIndexError::NotLeader { leader } => self.not_leader(leader),
             ReadIndexError::Stopped { reason } => self.stopped(&reason),

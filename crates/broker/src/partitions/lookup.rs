@@ -15,14 +15,20 @@ const OPENING_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// An open partition and its topic.
 #[derive(Clone, Debug)]
-pub(crate) struct Located {
+pub struct Located {
     pub(crate) topic: Arc<OpenTopic>,
-    pub(crate) partition: Arc<LocalPartition>,
+    /// The local replica.
+    pub partition: Arc<LocalPartition>,
 }
 
 impl Located {
+    /// The id of the partition's topic.
+    pub fn topic_id(&self) -> TopicId {
+        self.topic.topic.id()
+    }
+
     /// Checks the topic id, if given: the topic may have been deleted and recreated.
-    pub(crate) fn check_id(&self, meant: Option<TopicId>) -> Result<(), PartitionError> {
+    pub fn check_id(&self, meant: Option<TopicId>) -> Result<(), PartitionError> {
         match meant {
             Some(id) if id != self.topic.topic.id() => Err(PartitionError::UnknownTopic),
             _ => Ok(()),
@@ -60,7 +66,7 @@ impl PartitionTable {
 
 impl Broker {
     /// The partition, if need be after the table has caught up with the cluster's state.
-    pub(crate) async fn locate(
+    pub async fn locate(
         &self,
         name: &TopicName,
         partition: PartitionIndex,

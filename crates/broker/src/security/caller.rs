@@ -315,7 +315,7 @@ impl Caller {
 
 impl Broker {
     /// The declarer of a queue, for whom the broker forwards dead letters. It has no login that could end.
-    pub(crate) fn stored_caller(&self, principal: Principal, host: Option<IpAddr>) -> Caller {
+    pub fn stored_caller(&self, principal: Principal, host: Option<IpAddr>) -> Caller {
         Caller {
             api: "dead-letter",
             ..Caller::new(ClientSession::new(&self.security, principal, host))

@@ -9,8 +9,8 @@ use metadata::AccessDecision;
 use model::access::{
     AccessRule, Grantee, Operation, PatternType, Permission, Principal, Resource, ResourceType,
 };
+use model::name::DEFAULT_VHOST;
 use thiserror::Error;
-use topology::DEFAULT_VHOST;
 
 use super::LoginError;
 use super::question::{AccessQuestion, AccessQuestionKind, ClientRights};

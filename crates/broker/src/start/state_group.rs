@@ -1,4 +1,4 @@
-//! Opens the local replica of a state group (metadata, coordinator or topology). A damaged one is first repaired from
+//! Opens the local replica of a state group (the metadata or a service's). A damaged one is first repaired from
 //! the reachable peers, without a timeout.
 
 use std::path::Path;
@@ -9,24 +9,48 @@ use metadata::members::founding_voters;
 use model::ReplicaId;
 use replication::{GroupStart, OpenGroupError, Replication, StateGroup, StateMachine};
 
-use crate::Formation;
 use crate::cluster_gossip::ClusterGossip;
+use crate::{Broker, Formation};
 
 /// How often to check whether a repair has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A state group by its reserved number, and its name on the disk.
+/// A state group by its reserved number and its name.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct StateGroupId {
-    pub(crate) number: u16,
-    pub(crate) name: &'static str,
+pub struct StateGroupId {
+    /// Unique among all state groups: 0 is the metadata, 1 to 3 the coordinators, 4 the topology.
+    pub number: u16,
+    /// Its name on the disk and in the log.
+    pub name: &'static str,
+}
+
+impl Broker {
+    /// Opens the local replica of a service's state group. `founders` are its first voters, unless it was founded with
+    /// the cluster.
+    ///
+    /// # Errors
+    /// A text, naming file and byte where it is damaged and this broker is alone.
+    pub async fn open_state_group<M: StateMachine>(
+        &self,
+        id: StateGroupId,
+        founders: Option<Vec<ReplicaId>>,
+    ) -> Result<StateGroup<M>, String> {
+        let formation = self.settings.formation;
+        let start = match founders {
+            None => group_start(self.replica(), formation),
+            Some(founders) if founders.contains(&self.replica()) => GroupStart::Found(founders),
+            // A founder's replacement disk has another replica id, so it joins like a broker that is added later.
+            Some(_) => GroupStart::Join,
+        };
+        open_as(&self.replication, &self.gossip, formation, id, start).await
+    }
 }
 
 /// Opens a state group that was founded with the cluster.
 ///
 /// # Errors
 /// A text, naming file and byte where it is damaged and this broker is alone.
-pub(crate) async fn open<M: StateMachine>(
+pub(super) async fn open<M: StateMachine>(
     replication: &Arc<Replication>,
     gossip: &Arc<dyn ClusterGossip>,
     formation: Formation,
@@ -37,7 +61,7 @@ pub(crate) async fn open<M: StateMachine>(
 }
 
 /// Like [`open`], for a group that begins as `start` says where it has no files here.
-pub(crate) async fn open_as<M: StateMachine>(
+async fn open_as<M: StateMachine>(
     replication: &Arc<Replication>,
     gossip: &Arc<dyn ClusterGossip>,
     formation: Formation,

@@ -25,7 +25,7 @@ const REFRESH_WAIT_MAX: Duration = Duration::from_millis(500);
 
 impl Broker {
     /// Proposes a command, wherever the metadata is led, and waits until it is applied here.
-    pub(crate) async fn change(&self, command: Command) -> Result<CommandReply, ChangeError> {
+    pub async fn change(&self, command: Command) -> Result<CommandReply, ChangeError> {
         let deadline = Instant::now() + LEADER_WAIT_MAX;
         let answer = loop {
             match self.change_once(&command).await {
@@ -149,12 +149,12 @@ impl Broker {
     }
 
     /// Reads the locally applied metadata.
-    pub(crate) fn state<R>(&self, look: impl FnOnce(&ClusterState) -> R) -> R {
+    pub fn state<R>(&self, look: impl FnOnce(&ClusterState) -> R) -> R {
         self.metadata.read(|machine| look(machine.state()))
     }
 
     /// The broker with this replica id.
-    pub(crate) fn broker_of(&self, replica: ReplicaId) -> Option<BrokerId> {
+    pub fn broker_of(&self, replica: ReplicaId) -> Option<BrokerId> {
         self.state(|state| state.broker_of_replica(replica).map(|broker| broker.id))
     }
 

@@ -15,12 +15,17 @@ use super::{CreateTopic, TopicCreation, TopicDetails};
 use crate::{Broker, ChangeError};
 
 /// How long creation waits for the initial brokers to register before it returns a retryable error.
-pub(crate) const BROKERS_WAIT_MAX: Duration = Duration::from_secs(5);
+pub const BROKERS_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// How long creation waits for the new partitions' leaders. Earlier requests get a retryable error.
 const LEADERS_WAIT_MAX: Duration = Duration::from_secs(3);
 
 const LEADERS_RETRY: Duration = Duration::from_millis(5);
+
+/// Plans a command that creates a topic with the given id.
+pub type TopicPlanner<'a> = dyn Fn(&ClusterState, &PlacementHints, TopicId) -> Result<TopicPlan, MetadataRefusal>
+    + Sync
+    + 'a;
 
 impl Broker {
     /// Creates a topic, and waits until its local partitions are open.
@@ -55,30 +60,36 @@ impl Broker {
         new: &TopicSpec,
         deadline: Instant,
     ) -> Result<Option<TopicWarning>, ChangeError> {
-        let (plan, coming) = self.plan_topic(new, deadline).await?;
+        let plan =
+            |state: &ClusterState, known: &PlacementHints, id| state.plan_topic(known, id, new);
+        let warning = self.propose_planned(deadline, &plan).await?;
+        self.wait_until_led(&new.name).await;
+        Ok(warning)
+    }
+
+    /// Proposes the command that `plan` makes of the metadata and a new topic id, and waits until it is applied here.
+    /// Until the deadline it waits for the cluster's first brokers; [`BROKERS_WAIT_MAX`] is usual.
+    pub async fn propose_planned(
+        &self,
+        deadline: Instant,
+        plan: &TopicPlanner<'_>,
+    ) -> Result<Option<TopicWarning>, ChangeError> {
+        let (plan, _pending) = self.plan_placed(deadline, plan).await?;
         self.change(plan.command).await?;
-        drop(coming);
-        self.caught_up().await;
-        self.wait_for_leaders(&new.name).await;
         Ok(plan.warning)
     }
 
-    async fn plan_topic(
-        &self,
-        new: &TopicSpec,
-        deadline: Instant,
-    ) -> Result<(TopicPlan, PlacementGuard<'_>), ChangeError> {
-        let planned = self.plan_placed(deadline, |state, known, id| {
-            state.plan_topic(known, id, new)
-        });
-        planned.await
+    /// Waits, for a bounded time, until a new topic's partitions are open here and have known leaders.
+    pub async fn wait_until_led(&self, topic: &TopicName) {
+        self.caught_up().await;
+        self.wait_for_leaders(topic).await;
     }
 
     /// Plans a command that creates a topic under a new id. Until the deadline it waits for the cluster's first brokers.
-    pub(crate) async fn plan_placed(
+    async fn plan_placed(
         &self,
         deadline: Instant,
-        plan: impl Fn(&ClusterState, &PlacementHints, TopicId) -> Result<TopicPlan, MetadataRefusal>,
+        plan: &TopicPlanner<'_>,
     ) -> Result<(TopicPlan, PlacementGuard<'_>), ChangeError> {
         let id = TopicId::from_bytes(rand::random());
         let mut applied = self.metadata.applied();
@@ -113,7 +124,9 @@ impl Broker {
         new: &TopicSpec,
         deadline: Instant,
     ) -> Result<TopicCreation, ChangeError> {
-        let (plan, _) = self.plan_topic(new, deadline).await?;
+        let plan =
+            |state: &ClusterState, known: &PlacementHints, id| state.plan_topic(known, id, new);
+        let (plan, _) = self.plan_placed(deadline, &plan).await?;
         let (partitions, factor) = match &plan.command {
             Command::CreateTopic(CreateCommand {
                 partitions,

@@ -55,7 +55,7 @@ impl Broker {
     }
 
     /// Seals the active segment. A failure stops the log, which its group reports.
-    pub(crate) async fn roll(&self, partition: &Arc<LocalPartition>) {
+    pub async fn roll(&self, partition: &Arc<LocalPartition>) {
         let log = partition.group.log().clone();
         match blocking(move || log.roll()).await {
             Ok(Ok(_)) => {}
@@ -68,7 +68,7 @@ impl Broker {
     }
 
     /// Proposes a new log start, with the cutoff for silent producers.
-    pub(crate) async fn move_log_start(
+    pub async fn move_log_start(
         &self,
         partition: &LocalPartition,
         to: Offset,

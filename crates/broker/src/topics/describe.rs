@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use metadata::{Partition, Topic};
+use model::name::QUEUE_LOGS_TOPIC;
 use model::{BrokerId, GroupId, Offset, PartitionIndex, ReplicaId, Term, TopicName};
 
 use super::{DoubtDetails, PartitionDetails, TopicDetails, TopicListing, TopicLookup};
@@ -11,6 +12,12 @@ use crate::partitions::{LocalPartition, LocalReplicaState, OpenTopic};
 use crate::{At, Broker, ChangeError, PartitionError, TopicConfigDescription};
 
 impl Broker {
+    /// Whether only the queue engine may write and trim this topic. Takes no lock for topics of other names.
+    pub(crate) fn is_queue_logs(&self, topic: &Topic) -> bool {
+        topic.name().as_str() == QUEUE_LOGS_TOPIC
+            && self.state(|state| state.is_internal(topic.id()))
+    }
+
     /// The default replication factor and configs.
     pub fn topic_defaults(&self) -> (u16, Vec<TopicConfigDescription>) {
         let factor = self.state(|state| state.resolve_replication_factor(None));

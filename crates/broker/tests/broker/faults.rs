@@ -5,7 +5,7 @@ use broker::{At, BrokerSettings, FetchError, NotReadyReason, PartitionError, Pro
 use model::Offset;
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{batch, eventually, name, numbered, settings, start, start_with};
+use broker_fixture::{batch, eventually, name, numbered, settings, start, start_with};
 
 #[tokio::test]
 async fn a_full_disk_refuses_batches_serves_reads_and_recovers_without_a_restart() {

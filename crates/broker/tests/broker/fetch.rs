@@ -4,7 +4,7 @@ use broker::{At, BrokerSettings, FetchError, FetchParams, PartitionError, Partit
 use model::{Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{
+use broker_fixture::{
     Node, PATIENCE, batch, name, numbered, request, settings, start, start_with, values_in,
 };
 

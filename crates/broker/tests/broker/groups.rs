@@ -9,7 +9,7 @@ use model::batch::Batch;
 use model::{GroupName, Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{name, start};
+use broker_fixture::{name, start};
 
 const COMMITS: u32 = 200;
 

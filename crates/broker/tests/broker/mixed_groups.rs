@@ -13,7 +13,7 @@ use peers::NoPeers;
 use replication::ReplicationSettings;
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{Around, name, settings, start_among};
+use broker_fixture::{Around, name, settings, start_among};
 
 /// No member expires during a test.
 const TIMEOUT_MS: u32 = 10 * 60 * 1000;

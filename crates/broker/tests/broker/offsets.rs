@@ -5,7 +5,7 @@ use model::batch::{BatchBuilder, Codec};
 use model::{Offset, PartitionIndex, Term, Timestamp};
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{Node, START, batch_at, name, start};
+use broker_fixture::{Node, START, batch_at, name, start};
 
 async fn at(
     node: &Node,

@@ -6,7 +6,7 @@ use model::batch::{Batch, BatchBuilder, Codec, InvalidBatch, ProducerStamp};
 use model::{Acks, Durability, Offset, PartitionIndex, ProducerId, Timestamp, TimestampType};
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{Node, START, batch, batch_at, name, numbered, settings, start, start_with};
+use broker_fixture::{Node, START, batch, batch_at, name, numbered, settings, start, start_with};
 
 async fn node() -> Node {
     start(SimulatedDisk::new(1).mount()).await

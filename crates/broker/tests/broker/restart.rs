@@ -6,7 +6,7 @@ use model::PartitionIndex;
 use segment_log::KeyedJournal;
 use segment_log::disk::{Disk, RealDisk, SimulatedDisk};
 
-use crate::harness::{Node, batch, name, numbered, settings, start, start_with};
+use broker_fixture::{Node, batch, name, numbered, settings, start, start_with};
 
 /// The same disk, started once more.
 fn again(counter: u64) -> BrokerSettings {

@@ -5,7 +5,7 @@ use model::batch::{BatchBuilder, Codec};
 use model::{Clock, Offset, Timestamp};
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{Node, batch_at, eventually, name, settings, start, start_with};
+use broker_fixture::{Node, batch_at, eventually, name, settings, start, start_with};
 
 async fn retain(node: &Node) -> Offset {
     let applied = node.broker.apply_retention(&name("t")).await.unwrap();

@@ -19,7 +19,7 @@ use model::access::{
 };
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{Node, settings, start_with};
+use broker_fixture::{Node, settings, start_with};
 
 pub(crate) fn with_key(assume_closed: bool) -> SecuritySettings {
     SecuritySettings {

@@ -5,7 +5,7 @@ use metadata::{ConfigError, ConfigSource, MetadataRefusal};
 use model::{BrokerId, Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{Node, batch, eventually, name, numbered, start};
+use broker_fixture::{Node, batch, eventually, name, numbered, start};
 
 async fn node() -> Node {
     start(SimulatedDisk::new(1).mount()).await

@@ -3,8 +3,9 @@
 use std::iter;
 use std::sync::Arc;
 
-use broker::{BindingTarget, ExchangeBinding, ExchangePath, QueuePath, TopologyChange};
 use model::access::Operation;
+use queue_service::QueueRights;
+use queue_service::{BindingTarget, ExchangeBinding, ExchangePath, QueuePath, TopologyChange};
 use rpc::{InvalidField, v1};
 
 use super::ExchangeService;
@@ -24,7 +25,7 @@ impl ExchangeService {
         let binding = allowed_binding(caller, &request.vhost, request.binding)?;
         if let BindingTarget::Queue(name) = &binding.target {
             let path = queue_in(&binding.source.vhost, name);
-            let queue = self.broker.find_queue(&path).await;
+            let queue = self.queues.find_queue(&path).await;
             let queue = queue.map_err(failure::queue)?;
             caller.require(|who| who.check_queue_topic(Operation::Write, &queue))?;
             check_not_exclusive(&queue)?;
@@ -44,7 +45,7 @@ impl ExchangeService {
         if let BindingTarget::Queue(name) = &binding.target {
             let path = queue_in(&binding.source.vhost, name);
             // A missing queue has no binding, which is no error.
-            if let Ok(queue) = self.broker.find_queue(&path).await {
+            if let Ok(queue) = self.queues.find_queue(&path).await {
                 check_not_exclusive(&queue)?;
             }
         }
@@ -69,7 +70,7 @@ impl ExchangeService {
             Some((Arc::<str>::from(source), listed.parse::<usize>().ok()?))
         })?;
         let (first, listed) = position.unwrap_or_default();
-        refresh_vhost(&self.broker, &vhost).await?;
+        refresh_vhost(&self.queues, &vhost).await?;
         let source = request.source.as_deref();
         let visible = self.bindings_by_source(caller, &vhost, source, target.as_ref(), &first);
         let unlisted = visible
@@ -101,12 +102,12 @@ impl ExchangeService {
     ) -> impl Iterator<Item = ExchangeBinding> + use<'a> {
         let from = move |name: Arc<str>| {
             let path = exchange_in(vhost, &name);
-            self.broker.topology(|known| known.bindings_from(&path))
+            self.queues.topology(|known| known.bindings_from(&path))
         };
         let found: Box<dyn Iterator<Item = ExchangeBinding> + 'a> = match (source, target) {
             (_, Some(target)) => {
                 let mut found = self
-                    .broker
+                    .queues
                     .topology(|known| known.bindings_to(vhost, target));
                 found.sort_by(|one, other| one.source.name.cmp(&other.source.name));
                 Box::new(found.into_iter())

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use amqp_wire::FieldValue;
-use broker::{ExchangeDefinition, ExchangeKind, ExchangePath, TopologyChange};
 use model::access::Operation;
+use queue_service::QueueRights;
+use queue_service::{ExchangeDefinition, ExchangeKind, ExchangePath, TopologyChange};
 use rpc::{InvalidField, Reason, v1};
 
 use super::ExchangeService;
@@ -78,7 +79,7 @@ impl ExchangeService {
         path: &ExchangePath,
     ) -> Result<ExchangeDefinition, v1::Error> {
         let found = self
-            .broker
+            .queues
             .topology(|known| known.exchange(&path.vhost, &path.name).cloned());
         found.map_err(failure::topology)
     }
@@ -92,7 +93,7 @@ impl ExchangeService {
         let vhost = amqp_fields::vhost(&request.vhost)?;
         let size = page::size(request.page_size)?;
         let after = page::position(&request.page_token, |name| Some(Arc::from(name)))?;
-        refresh_vhost(&self.broker, &vhost).await?;
+        refresh_vhost(&self.queues, &vhost).await?;
         let visible = self.visible_exchanges(caller, &vhost, after);
         let (exchanges, has_more) = first_page(visible, size, |one| &one.arguments);
         caller.check_still_admitted()?;
@@ -111,7 +112,7 @@ impl ExchangeService {
         after: Option<Arc<str>>,
     ) -> impl Iterator<Item = ExchangeDefinition> {
         let all = scan::<ExchangeDefinition>(
-            &self.broker,
+            &self.queues,
             after,
             move |known, after| {
                 known

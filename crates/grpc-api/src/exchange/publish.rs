@@ -1,9 +1,10 @@
 //! Publishes to an exchange, and explains where a message would go.
 
-use broker::{AmqpMessage, ExchangePath, Publication, PublishTicket};
 use bytes::Bytes;
 use model::access::{Operation, Principal, QuotaKey, Resource};
 use prost::Message as _;
+use queue_service::QueueRights;
+use queue_service::{AmqpMessage, ExchangePath, Publication, PublishTicket};
 use rpc::{InvalidField, v1};
 
 use super::ExchangeService;
@@ -37,7 +38,7 @@ impl ExchangeService {
         check_entries("messages", &request.messages)?;
         caller.check_debt(QuotaKey::ProduceBytes)?;
         if self.known_exchange(&path).is_err() {
-            refresh_vhost(&self.broker, &path.vhost).await?;
+            refresh_vhost(&self.queues, &path.vhost).await?;
             self.known_exchange(&path)?;
         }
         let mut names_left = NAME_BYTES_MAX;
@@ -47,7 +48,7 @@ impl ExchangeService {
             let ticket = match self.route(caller, &path, entry).await {
                 Ok(publications) => {
                     result = reached(caller, &publications, &mut names_left);
-                    Some(self.broker.publish(&publications).await)
+                    Some(self.queues.publish(&publications).await)
                 }
                 Err(error) => {
                     result.error = Some(error);
@@ -83,7 +84,7 @@ impl ExchangeService {
             caller.check_now(Operation::Write, Resource::topic(&named.resource_name()))?;
         }
         caller.charge(QuotaKey::ProduceBytes, || bytes);
-        let publications = self.broker.route(&exchange.vhost, &message).await;
+        let publications = self.queues.route(&exchange.vhost, &message).await;
         let publications = publications.map_err(failure::queue)?;
         if is_direct {
             for queue in publications.iter().flat_map(|one| &one.queues) {
@@ -122,9 +123,9 @@ impl ExchangeService {
         caller.require(|who| who.check_exchange(Operation::Describe, &path))?;
         let properties = request.properties.unwrap_or_default();
         let message = message(&path, request.routing_key, properties, Bytes::new())?;
-        refresh_vhost(&self.broker, &path.vhost).await?;
+        refresh_vhost(&self.queues, &path.vhost).await?;
         let steps = self
-            .broker
+            .queues
             .topology(|known| known.explain_route(&path.vhost, &message));
         let steps = steps.map_err(failure::topology)?.into_iter();
         let visible = steps.filter(|step| {

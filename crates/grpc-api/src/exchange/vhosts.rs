@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::{QueueConnectionDetails, TopologyChange, TopologyPolicy};
+use queue_service::{QueueConnectionDetails, TopologyChange, TopologyPolicy};
 use rpc::{Reason, v1};
 
 use super::ExchangeService;
@@ -44,10 +44,10 @@ impl ExchangeService {
         _: &GrpcCaller,
         _: v1::ListVhostsRequest,
     ) -> Result<v1::ListVhostsResponse, v1::Error> {
-        let refreshed = self.broker.refresh_topology().await;
+        let refreshed = self.queues.refresh_topology().await;
         refreshed.map_err(failure::queue)?;
         let vhosts = self
-            .broker
+            .queues
             .topology(|known| known.vhosts().map(ToString::to_string).collect());
         Ok(v1::ListVhostsResponse { vhosts })
     }
@@ -98,7 +98,7 @@ impl ExchangeService {
         request: v1::ListPoliciesRequest,
     ) -> Result<v1::ListPoliciesResponse, v1::Error> {
         let vhost = amqp_fields::vhost(&request.vhost)?;
-        refresh_vhost(&self.broker, &vhost).await?;
+        refresh_vhost(&self.queues, &vhost).await?;
         let info = |policy: TopologyPolicy| v1::PolicyInfo {
             name: policy.name.to_string(),
             pattern: policy.pattern,
@@ -106,7 +106,7 @@ impl ExchangeService {
             priority: policy.priority,
             definition: amqp_fields::show_table(&policy.definition),
         };
-        let policies = self.broker.topology(|known| known.policies(&vhost));
+        let policies = self.queues.topology(|known| known.policies(&vhost));
         let policies = policies.into_iter().map(info).collect();
         Ok(v1::ListPoliciesResponse { policies })
     }
@@ -123,7 +123,7 @@ impl ExchangeService {
             .as_deref()
             .map(amqp_fields::vhost)
             .transpose()?;
-        let open = self.broker.queue_connections().into_iter();
+        let open = self.queues.queue_connections().into_iter();
         let wanted = open.filter(|(id, details)| {
             Some(*id) > after && vhost.as_deref().is_none_or(|vhost| details.vhost == vhost)
         });
@@ -154,7 +154,7 @@ impl ExchangeService {
             reason => (request.id, reason),
         };
         let change = caller.begin_change(format!("closed AMQP connection {id}"));
-        let close = |id| self.broker.close_queue_connection(id, reason);
+        let close = |id| self.queues.close_queue_connection(id, reason);
         change.finish_with(match u64::try_from(id).is_ok_and(close) {
             true => Ok(v1::CloseConnectionResponse {}),
             false => {

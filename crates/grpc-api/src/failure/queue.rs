@@ -1,6 +1,6 @@
 //! Maps the errors of queues and of their topology.
 
-use broker::{QueueError, QueuePath, TopologyError, TopologyErrorKind};
+use queue_service::{QueueError, QueuePath, TopologyError, TopologyErrorKind};
 use rpc::{Reason, v1};
 
 use super::{change, reworded};

@@ -1,21 +1,21 @@
 //! Lists, redrives and drops dead letters.
 
-use broker::{DeathReason, MessageId};
 use model::PartitionIndex;
 use model::access::{Operation, QuotaKey};
 use prost::Message as _;
+use queue_service::{DeathReason, MessageId};
 use rpc::{InvalidField, v1};
 
 use super::definitions::audited;
 use super::deliver::{READ_BYTES, read_bytes};
-use super::{QueueService, fields};
+use super::{QueueRpcService, fields};
 use crate::access::GrpcCaller;
 use crate::failure;
 use crate::permit_body::ResponsePermit;
 use crate::topic::describe::count;
 use crate::topic::page;
 
-impl QueueService {
+impl QueueRpcService {
     pub(super) async fn dead_page(
         &self,
         caller: &GrpcCaller,
@@ -31,7 +31,7 @@ impl QueueService {
         })?;
         caller.check_debt(QuotaKey::FetchBytes)?;
         let found = self
-            .broker
+            .queues
             .dead_letters(&queue, from, most, read_bytes(caller, READ_BYTES));
         let mut response = v1::ListDeadLettersResponse::default();
         let mut size = self.response_size();
@@ -64,7 +64,7 @@ impl QueueService {
         let which = selection(&request.ids, request.all)?;
         let name = audited(&queue.declared);
         let change = caller.begin_change(format!("redrove dead letters of {name}"));
-        let done = self.broker.redrive(&queue, which.as_deref()).await;
+        let done = self.queues.redrive(&queue, which.as_deref()).await;
         let messages = count(change.finish_with(done.map_err(failure::queue))?);
         Ok(v1::RedriveResponse { messages })
     }
@@ -81,7 +81,7 @@ impl QueueService {
         let name = audited(&queue.declared);
         let change = caller.begin_change(format!("deleted dead letters of {name}"));
         let done = self
-            .broker
+            .queues
             .remove_dead_letters(&queue, which.as_deref())
             .await;
         let messages = count(change.finish_with(done.map_err(failure::queue))?);

@@ -2,19 +2,20 @@
 
 use std::sync::Arc;
 
-use broker::{QueueDeclaration, QueueDefinition, WantedStorage};
 use model::access::Operation;
+use queue_service::QueueRights;
+use queue_service::{QueueDeclaration, QueueDefinition, WantedStorage};
 use rpc::{Reason, v1};
 
 use super::arguments::RequestedArguments;
 use super::listing::{SCAN_STEP, first_page, refresh_vhost, scan};
-use super::{QueueService, describe};
+use super::{QueueRpcService, describe};
 use crate::access::GrpcCaller;
 use crate::topic::describe::count;
 use crate::topic::page;
 use crate::{amqp_fields, failure};
 
-impl QueueService {
+impl QueueRpcService {
     pub(super) async fn declare(
         &self,
         caller: &GrpcCaller,
@@ -26,9 +27,9 @@ impl QueueService {
         let (is_durable, is_auto_delete) = (!request.transient, request.auto_delete);
         let requested = RequestedArguments::read(request)?;
         // Nothing of the lookup shows before the check below.
-        let refreshed = self.broker.refresh_topology().await;
+        let refreshed = self.queues.refresh_topology().await;
         refreshed.map_err(failure::queue)?;
-        let existing = self.broker.topology(|known| {
+        let existing = self.queues.topology(|known| {
             let queue = known.queue(&path.vhost, &path.name).ok()?;
             Some(queue.declared.arguments.clone())
         });
@@ -55,7 +56,7 @@ impl QueueService {
             admit_new(caller, &declaration)?;
         }
         let change = caller.begin_change(format!("created {}", audited(&declaration)));
-        let declared = self.broker.declare_queue(declaration).await;
+        let declared = self.queues.declare_queue(declaration).await;
         let change = change.unless(matches!(declared, Ok((_, false))));
         let (queue, created) = change.finish_with(declared.map_err(failure::queue))?;
         let queue = Some(describe::info(&queue, None));
@@ -76,7 +77,7 @@ impl QueueService {
         }
         let change = caller.begin_change(format!("deleted {}", audited(&queue.declared)));
         let deleted = self
-            .broker
+            .queues
             .delete_queue(&queue, request.if_unused, request.if_empty);
         let messages = count(change.finish_with(deleted.await.map_err(failure::queue))?);
         Ok(v1::DeleteQueueResponse { messages })
@@ -91,7 +92,7 @@ impl QueueService {
             .find(caller, Operation::Read, &request.vhost, &request.queue)
             .await?;
         let change = caller.begin_change(format!("purged {}", audited(&queue.declared)));
-        let purged = self.broker.purge_queue(&queue).await;
+        let purged = self.queues.purge_queue(&queue).await;
         let messages = count(change.finish_with(purged.map_err(failure::queue))?);
         Ok(v1::PurgeQueueResponse { messages })
     }
@@ -102,12 +103,12 @@ impl QueueService {
         request: v1::DescribeQueueRequest,
     ) -> Result<v1::DescribeQueueResponse, v1::Error> {
         // A deletion or a policy that another broker has acknowledged must show.
-        let refreshed = self.broker.refresh_topology().await;
+        let refreshed = self.queues.refresh_topology().await;
         refreshed.map_err(failure::queue)?;
         let queue = self
             .find(caller, Operation::Describe, &request.vhost, &request.queue)
             .await?;
-        let status = self.broker.queue_status(&queue).await;
+        let status = self.queues.queue_status(&queue).await;
         let status = status.map_err(failure::queue)?;
         let partitions = status.partitions.iter().filter(|_| queue.topic().is_some());
         let partitions = partitions.map(|(partition, counts)| v1::QueuePartition {
@@ -128,10 +129,10 @@ impl QueueService {
     ) -> Result<v1::ListQueuesResponse, v1::Error> {
         caller.check_admitted()?;
         let vhost = amqp_fields::vhost(&request.vhost)?;
-        refresh_vhost(&self.broker, &vhost).await?;
+        refresh_vhost(&self.queues, &vhost).await?;
         let (queues, has_more) = self.visible_queues(caller, &vhost, &request)?;
         caller.check_still_admitted()?;
-        let totals = self.broker.queue_totals(&queues).await;
+        let totals = self.queues.queue_totals(&queues).await;
         let last = queues.last().filter(|_| has_more);
         let infos = queues.iter().zip(totals);
         let infos = infos.map(|(queue, counts)| describe::info(queue, counts.as_ref()));
@@ -151,7 +152,7 @@ impl QueueService {
         let after = page::position(&request.page_token, |name| Some(Arc::from(name)))?;
         let prefix = request.prefix.as_str();
         let queues = scan::<Arc<QueueDefinition>>(
-            &self.broker,
+            &self.queues,
             after,
             |known, after| {
                 known

@@ -4,16 +4,16 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{
-    AmqpMessage, Broker, FetchPermit, MessageLease, QueueDefinition, QueueDelivery, Settlement,
-};
+use broker::FetchPermit;
 use model::access::QuotaKey;
 use model::batch::Record;
 use prost::Message as _;
+use queue_service::QueueService;
+use queue_service::{AmqpMessage, MessageLease, QueueDefinition, QueueDelivery, Settlement};
 use rpc::{Reason, v1};
 
 use super::describe::millis;
-use super::{QueueService, check_still_readable, fields};
+use super::{QueueRpcService, check_still_readable, fields};
 use crate::access::GrpcCaller;
 use crate::amqp_fields::{DECODED_GROWTH, lossy, show_properties};
 
@@ -25,7 +25,7 @@ const FRAME_BYTES: usize = 1 << 10;
 
 /// Leased messages on their way into a response. Dropping them returns them without counting an attempt.
 pub(super) struct UnsentMessages {
-    broker: Arc<Broker>,
+    queues: Arc<QueueService>,
     queue: Arc<QueueDefinition>,
     leases: Vec<MessageLease>,
     messages: Vec<v1::LeasedMessage>,
@@ -41,7 +41,7 @@ impl UnsentMessages {
 
     fn settle(&self, leases: &[MessageLease], how: Settlement) {
         if !leases.is_empty() {
-            drop(self.broker.settle(&self.queue, leases, how));
+            drop(self.queues.settle(&self.queue, leases, how));
         }
     }
 }
@@ -58,7 +58,7 @@ pub(super) struct ResponseSize {
     limit: usize,
 }
 
-impl QueueService {
+impl QueueRpcService {
     pub(super) fn response_size(&self) -> ResponseSize {
         ResponseSize {
             bytes: 0,
@@ -75,7 +75,7 @@ impl QueueService {
         lease: Duration,
     ) -> Result<UnsentMessages, v1::Error> {
         let mut unsent = UnsentMessages {
-            broker: Arc::clone(&self.broker),
+            queues: Arc::clone(&self.queues),
             queue: Arc::clone(queue),
             leases: deliveries.iter().map(|delivery| delivery.lease).collect(),
             messages: Vec::with_capacity(deliveries.len()),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use broker::{
+use queue_service::{
     DeadLetterPolicy, DeadLetterTarget, QueueCounts, QueueDefinition, QueueOverflow, QueueStorage,
 };
 use rpc::v1;

@@ -7,8 +7,8 @@
 
 use std::time::Duration;
 
-use broker::{LeaseClaim, MessageId, MessageLease, QueueDefinition, QueueNumber};
 use model::PartitionIndex;
+use queue_service::{LeaseClaim, MessageId, MessageLease, QueueDefinition, QueueNumber};
 use rpc::InvalidField;
 
 /// The most messages or leases of one request.

@@ -4,7 +4,8 @@ use std::iter;
 use std::sync::Arc;
 
 use amqp_wire::FieldTable;
-use broker::{Broker, Topology};
+use queue_service::QueueService;
+use queue_service::Topology;
 use rpc::{Reason, v1};
 
 use crate::failure;
@@ -16,9 +17,9 @@ pub(crate) const SCAN_STEP: usize = 1_024;
 const PAGE_TABLE_BYTES: usize = 128 << 10;
 
 /// Catches up with the topology, and checks that the vhost exists.
-pub(crate) async fn refresh_vhost(broker: &Broker, vhost: &str) -> Result<(), v1::Error> {
-    broker.refresh_topology().await.map_err(failure::queue)?;
-    match broker.topology(|known| known.has_vhost(vhost)) {
+pub(crate) async fn refresh_vhost(queues: &QueueService, vhost: &str) -> Result<(), v1::Error> {
+    queues.refresh_topology().await.map_err(failure::queue)?;
+    match queues.topology(|known| known.has_vhost(vhost)) {
         true => Ok(()),
         false => Err(unknown_vhost(vhost)),
     }
@@ -30,13 +31,13 @@ pub(crate) fn unknown_vhost(vhost: &str) -> v1::Error {
 
 /// All entries whose names follow `after`. `step` returns the next [`SCAN_STEP`] after a name.
 pub(crate) fn scan<T>(
-    broker: &Broker,
+    queues: &QueueService,
     mut after: Option<Arc<str>>,
     step: impl Fn(&Topology, Option<&str>) -> Vec<T>,
     name: fn(&T) -> &Arc<str>,
 ) -> impl Iterator<Item = T> {
     let steps = iter::from_fn(move || {
-        let entries = broker.topology(|known| step(known, after.as_deref()));
+        let entries = queues.topology(|known| step(known, after.as_deref()));
         after = Some(Arc::clone(name(entries.last()?)));
         Some(entries)
     });

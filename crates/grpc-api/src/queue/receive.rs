@@ -6,12 +6,11 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{
-    ConsumerTerms, FetchPermit, LeaseTerm, QueueDefinition, QueueSubscription, Settlement,
-};
+use broker::FetchPermit;
 use futures_util::stream::{self, FuturesOrdered};
 use futures_util::{Stream, StreamExt};
 use model::access::{Operation, QuotaKey};
+use queue_service::{ConsumerTerms, LeaseTerm, QueueDefinition, QueueSubscription, Settlement};
 use rpc::v1::receive_request::Request;
 use rpc::{InvalidField, v1};
 use tokio::sync::mpsc;
@@ -21,7 +20,7 @@ use tonic::{Status, Streaming};
 
 use super::deliver::{READ_BYTES, UnsentMessages, read_bytes};
 use super::settle::{self, PendingSettlement};
-use super::{QueueService, check_still_readable, fields};
+use super::{QueueRpcService, check_still_readable, fields};
 use crate::access::GrpcCaller;
 use crate::broken_message::explained;
 use crate::failure;
@@ -41,7 +40,7 @@ enum ReceiveOutput {
 }
 
 struct ReceiveSession {
-    service: QueueService,
+    service: QueueRpcService,
     caller: GrpcCaller,
     queue: Arc<QueueDefinition>,
     held_max: u32,
@@ -50,7 +49,7 @@ struct ReceiveSession {
     results: mpsc::Sender<ReceiveOutput>,
 }
 
-impl QueueService {
+impl QueueRpcService {
     /// Reads the first request, attaches a consumer, and returns the response stream.
     pub(super) async fn open_stream(
         &self,
@@ -97,7 +96,7 @@ impl QueueService {
             is_pulling: false,
             lease: LeaseTerm::Timed(lease),
         };
-        let subscription = self.broker.subscribe_queue(&queue, terms).await;
+        let subscription = self.queues.subscribe_queue(&queue, terms).await;
         let session = ReceiveSession {
             service: self.clone(),
             caller,

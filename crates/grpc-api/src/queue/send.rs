@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use broker::{Publication, QueueDefinition, QueueError};
 use model::access::{Operation, QuotaKey};
 use model::batch::RecordHeader;
 use prost::Message as _;
+use queue_service::{Publication, QueueDefinition, QueueError};
 use rpc::{InvalidField, v1};
 
 use super::deliver::is_amqp_header;
-use super::{QueueService, fields};
+use super::{QueueRpcService, fields};
 use crate::access::GrpcCaller;
 use crate::{amqp_fields, failure};
 
-impl QueueService {
+impl QueueRpcService {
     pub(super) async fn enqueue(
         &self,
         caller: &GrpcCaller,
@@ -28,7 +28,7 @@ impl QueueService {
         let mut tickets = Vec::with_capacity(request.messages.len());
         for entry in request.messages {
             tickets.push(match publication(&queue, entry) {
-                Ok(publication) => Ok(self.broker.publish(&[publication]).await),
+                Ok(publication) => Ok(self.queues.publish(&[publication]).await),
                 Err(error) => Err(error),
             });
         }

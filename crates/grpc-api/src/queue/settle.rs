@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use broker::{LeaseFault, MessageId, MessageLease, QueueDefinition, SettleTicket, Settlement};
 use model::PartitionIndex;
 use model::access::Operation;
+use queue_service::{
+    LeaseFault, MessageId, MessageLease, QueueDefinition, SettleTicket, Settlement,
+};
 use rpc::{InvalidField, Reason, v1};
 
-use super::{QueueService, fields};
+use super::{QueueRpcService, fields};
 use crate::access::GrpcCaller;
 use crate::failure;
 
@@ -23,7 +25,7 @@ pub(super) struct PendingSettlement {
     tickets: Vec<(PartitionLeases, SettleTicket)>,
 }
 
-impl QueueService {
+impl QueueRpcService {
     pub(super) async fn accept_messages(
         &self,
         caller: &GrpcCaller,
@@ -90,7 +92,7 @@ impl QueueService {
         let mut results: Vec<_> = leases.into_iter().map(result).collect();
         let submit = |leases: PartitionLeases| {
             let ordered: Vec<_> = leases.values().map(|(_, lease)| *lease).collect();
-            (leases, self.broker.settle(queue, &ordered, how))
+            (leases, self.queues.settle(queue, &ordered, how))
         };
         let partitions = by_partition(queue, &mut results).into_values();
         Ok(PendingSettlement {

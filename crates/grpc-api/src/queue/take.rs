@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use broker::{LeaseTerm, TakeMessages};
 use model::access::{Operation, QuotaKey};
+use queue_service::{LeaseTerm, TakeMessages};
 use rpc::v1;
 
 use super::deliver::{READ_BYTES, read_bytes};
-use super::{QueueService, fields};
+use super::{QueueRpcService, fields};
 use crate::access::GrpcCaller;
 use crate::deadline::Deadline;
 use crate::failure;
@@ -17,7 +17,7 @@ use crate::topic::describe::count;
 
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
-impl QueueService {
+impl QueueRpcService {
     pub(super) async fn lease_messages(
         &self,
         caller: &GrpcCaller,
@@ -43,7 +43,7 @@ impl QueueService {
         caller.check_debt(QuotaKey::FetchBytes)?;
         let mut stop = self.stop.clone();
         let taken = tokio::select! {
-            taken = self.broker.take_messages(&queue, wanted) => taken.map_err(failure::queue)?,
+            taken = self.queues.take_messages(&queue, wanted) => taken.map_err(failure::queue)?,
             () = stop.stopped() => return Err(shutting_down()),
         };
         let unsent = self

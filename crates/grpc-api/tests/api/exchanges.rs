@@ -1,6 +1,6 @@
 //! The service `Exchange`.
 
-use broker::{QueueConnectionDetails, QueueConnectionEvent};
+use queue_service::{QueueConnectionDetails, QueueConnectionEvent};
 use rpc::v1;
 use rpc::v1::amqp_value::Kind;
 use rpc::v1::exchange_client::ExchangeClient;
@@ -303,7 +303,7 @@ async fn a_vhost_has_its_own_queues_and_policies() {
 #[tokio::test]
 async fn a_listed_connection_can_be_closed() {
     let stage = Stage::open().await;
-    let mut connection = stage.broker.open_queue_connection(QueueConnectionDetails {
+    let mut connection = stage.queues.open_queue_connection(QueueConnectionDetails {
         user: "app".to_owned(),
         ..Default::default()
     });

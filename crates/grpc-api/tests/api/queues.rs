@@ -4,7 +4,7 @@ mod leases;
 mod receive;
 
 use amqp_wire::FieldValue;
-use broker::{QueueDeclaration, QueuePath, TopologyChange, TopologyPolicy};
+use queue_service::{QueueDeclaration, QueuePath, TopologyChange, TopologyPolicy};
 use rpc::v1;
 use rpc::v1::amqp_value::Kind;
 use rpc::v1::queue_client::QueueClient;
@@ -192,7 +192,7 @@ async fn an_amqp_client_can_redeclare_it_as_a_plain_durable_queue() {
         arguments: Default::default(),
         share_group: None,
     };
-    let (queue, is_new) = stage.broker.declare_queue(declaration).await.unwrap();
+    let (queue, is_new) = stage.queues.declare_queue(declaration).await.unwrap();
     assert_eq!((is_new, queue.settings.failures_max), (false, Some(5)));
 }
 
@@ -215,10 +215,10 @@ async fn a_policy_overrides_the_defaults_but_not_what_was_chosen() {
         priority: 0,
         definition: definition.into_iter().collect(),
     });
-    stage.broker.change_topology(policy).await.unwrap();
+    stage.queues.change_topology(policy).await.unwrap();
     for (name, failures_max) in [("q", 9), ("chosen", 5)] {
         let path = QueuePath::new("/", name);
-        let queue = stage.broker.find_queue(&path).await.unwrap();
+        let queue = stage.queues.find_queue(&path).await.unwrap();
         assert_eq!(queue.settings.failures_max, Some(failures_max));
         assert_eq!(queue.settings.backoff.as_millis(), 7);
     }
@@ -256,7 +256,7 @@ async fn invalid_definitions_are_refused_and_do_not_switch_queues_on() {
         reason(stage.queues().take(of_q!(TakeRequest)).await),
         "UNKNOWN_QUEUE"
     );
-    assert!(!stage.broker.queues_enabled());
+    assert!(!stage.queues.queues_enabled());
 }
 
 #[tokio::test]

@@ -1,14 +1,8 @@
 //! Three brokers in one process: each serves any request and reports the leader.
 
 mod full;
-#[allow(dead_code, reason = "it serves the broker's own tests, too")]
-#[path = "../../../broker/tests/broker/cluster/gossip.rs"]
-mod gossip;
 mod joining;
 mod monitor;
-#[allow(dead_code, reason = "it serves other tests, too")]
-#[path = "../../../replication/tests/groups/network.rs"]
-mod network;
 mod passed_on;
 mod relay;
 
@@ -16,19 +10,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{Broker, BrokerIdentity, BrokerSettings, Formation};
+use broker_fixture::{Around, FakeGossip, Network, StartedBroker, identity};
 use futures_util::future::join_all;
 use grpc_api::GrpcApiSettings;
 use model::batch::Codec;
-use model::{
-    BrokerId, Clock, ClusterId, DiskId, PartitionIndex, ReplicaId, SystemClock, TopicName,
-};
-use replication::{Cores, Replication, ReplicationSettings};
+use model::{BrokerId, Clock, ClusterId, PartitionIndex, ReplicaId, SystemClock, TopicName};
+use replication::ReplicationSettings;
 use rpc::v1;
 use rpc::v1::consumer_client::ConsumerClient;
 use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::topic_client::TopicClient;
 use segment_log::disk::SimulatedDisk;
-use segment_log::{LogDirectory, LogDirectorySettings};
 use tokio::net::TcpListener;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::TcpListenerStream;
@@ -52,7 +44,7 @@ struct Member {
     channel: Channel,
     /// Proxies the other brokers' connections to this API.
     relay: Arc<Relay>,
-    _cores: Arc<Cores>,
+    _started: StartedBroker,
 }
 
 /// Three brokers that have formed a cluster.
@@ -63,8 +55,8 @@ impl Several {
         Self::open_on(Arc::default()).await
     }
 
-    async fn open_on(network: Arc<network::Network>) -> Self {
-        let gossip = Arc::<gossip::FakeGossip>::default();
+    async fn open_on(network: Arc<Network>) -> Self {
+        let gossip = Arc::<FakeGossip>::default();
         let starting = (0..BROKERS).map(|id| member(id, network.clone(), gossip.clone()));
         let several = Self(join_all(starting).await);
         for member in &several.0 {
@@ -123,50 +115,40 @@ impl Several {
     }
 }
 
-async fn member(
-    id: u32,
-    network: Arc<network::Network>,
-    gossip: Arc<gossip::FakeGossip>,
-) -> Member {
+async fn member(id: u32, network: Arc<Network>, gossip: Arc<FakeGossip>) -> Member {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let direct = listener.local_addr().unwrap();
     let relay = Relay::before(direct).await;
     let address = relay.address.to_string();
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
-    let cores = Arc::new(Cores::start(1.try_into().unwrap()).unwrap());
     let disk = SimulatedDisk::new(id.into());
-    let logs = LogDirectory::open(disk.mount(), clock.clone(), LogDirectorySettings::default());
     let replica = ReplicaId::new(id.into());
-    let replication = Replication::open(
-        logs.unwrap(),
-        clock.clone(),
-        cores.clone(),
-        ReplicationSettings {
-            uncommitted_bytes_max: UNCOMMITTED_BYTES_MAX,
-            ..ReplicationSettings::new(replica)
-        },
-        network.of(replica),
-    );
     let settings = BrokerSettings {
         formation: Formation::Founded {
             cluster: ClusterId::from_bytes([3; 16]),
             initial_brokers: BROKERS,
         },
         ..BrokerSettings::new(BrokerIdentity {
-            broker: BrokerId::new(id),
-            disk: DiskId::from_bytes([id as u8; 16]),
-            start_counter: 1,
-            epoch: model::DiskEpoch::default(),
             grpc_address: address.clone(),
             peer_address: format!("broker-{id}:7701"),
-            kafka_address: None,
-            rack: None,
+            ..identity(id as u8)
         })
     };
-    let gossip = gossip.of(BrokerId::new(id));
-    let broker = Broker::start_with_peers(replication.unwrap(), gossip, clock.clone(), settings);
-    let broker = broker.await.unwrap();
-    let api = grpc_api::routes(broker.clone(), clock, GrpcApiSettings::new("0.0.0-test"));
+    let around = Around {
+        groups: ReplicationSettings {
+            uncommitted_bytes_max: UNCOMMITTED_BYTES_MAX,
+            ..ReplicationSettings::new(replica)
+        },
+        peers: network.of(replica),
+        gossip: gossip.of(BrokerId::new(id)),
+    };
+    let started = StartedBroker::start(disk.mount(), clock.clone(), settings, around);
+    let started = started.await.unwrap();
+    let api = grpc_api::routes(
+        started.queues.clone(),
+        clock,
+        GrpcApiSettings::new("0.0.0-test"),
+    );
     let server = grpc_api::tuned(Server::builder(), 100)
         .initial_connection_window_size(WINDOW_BYTES)
         .initial_stream_window_size(WINDOW_BYTES)
@@ -175,11 +157,11 @@ async fn member(
     tokio::spawn(async move { serving.await.unwrap() });
     let channel = Endpoint::from_shared(format!("http://{direct}")).unwrap();
     Member {
-        broker,
+        broker: started.broker.clone(),
         channel: channel.connect_lazy(),
         address,
         relay,
-        _cores: cores,
+        _started: started,
     }
 }
 

@@ -2,20 +2,19 @@
 
 use std::sync::Arc;
 
-use broker::{Broker, BrokerIdentity, BrokerSettings};
+use broker::{Broker, BrokerSettings};
+use broker_fixture::{StartedBroker, identity};
 use bytes::Bytes;
 use grpc_api::{GrpcApiSettings, StreamStopper};
 use model::batch::{Batch, Codec};
-use model::{BrokerId, Clock, DiskId, ReplicaId, SystemClock, Timestamp};
-use peers::NoPeers;
-use replication::{Cores, Replication, ReplicationSettings};
+use model::{Clock, SystemClock, Timestamp};
+use queue_service::QueueService;
 use rpc::v1;
 use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::consumer_client::ConsumerClient;
 use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::topic_client::TopicClient;
 use segment_log::disk::RealDisk;
-use segment_log::{LogDirectory, LogDirectorySettings};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
@@ -26,11 +25,12 @@ use tonic::transport::{Channel, Endpoint, Server};
 /// A broker whose API is served until this is dropped.
 pub(crate) struct Stage {
     pub(crate) broker: Arc<Broker>,
+    pub(crate) queues: Arc<QueueService>,
     pub(crate) channel: Channel,
     /// The same services without a connection. A request brings its origin in its extensions.
     pub(crate) routes: Routes,
     pub(crate) stop: StreamStopper,
-    _cores: Arc<Cores>,
+    _started: StartedBroker,
     _directory: TempDir,
 }
 
@@ -44,33 +44,14 @@ impl Stage {
         set_api: impl FnOnce(&mut GrpcApiSettings),
     ) -> Self {
         let directory = TempDir::new().unwrap();
-        let clock: Arc<dyn Clock> = Arc::new(SystemClock);
-        let cores = Arc::new(Cores::start(1.try_into().unwrap()).unwrap());
         let disk = Arc::new(RealDisk::new(directory.path()));
-        let logs = LogDirectory::open(disk, clock.clone(), LogDirectorySettings::default());
-        let replication = Replication::open(
-            logs.unwrap(),
-            clock.clone(),
-            cores.clone(),
-            ReplicationSettings::new(ReplicaId::new(0)),
-            Arc::new(NoPeers),
-        );
-        let mut broker_settings = BrokerSettings::new(BrokerIdentity {
-            broker: BrokerId::new(0),
-            disk: DiskId::from_bytes([7; 16]),
-            start_counter: 1,
-            epoch: model::DiskEpoch::default(),
-            grpc_address: "127.0.0.1:7700".to_owned(),
-            peer_address: "127.0.0.1:7701".to_owned(),
-            kafka_address: None,
-            rack: None,
-        });
+        let mut broker_settings = BrokerSettings::new(identity(0));
         set_broker(&mut broker_settings);
-        let broker = Broker::start(replication.unwrap(), clock.clone(), broker_settings);
-        let broker = broker.await.unwrap();
+        let started = StartedBroker::alone(disk, broker_settings).await;
+        let (broker, queues) = (started.broker.clone(), started.queues.clone());
         let mut settings = GrpcApiSettings::new("0.0.0-test");
         set_api(&mut settings);
-        let api = grpc_api::routes(broker.clone(), clock, settings)
+        let api = grpc_api::routes(queues.clone(), Arc::new(SystemClock), settings)
             .await
             .unwrap();
         grpc_api::set_serving(&api.health, true).await;
@@ -83,10 +64,11 @@ impl Stage {
             .connect_lazy();
         Self {
             broker,
+            queues,
             channel,
             routes: api.routes,
             stop: api.stop,
-            _cores: cores,
+            _started: started,
             _directory: directory,
         }
     }

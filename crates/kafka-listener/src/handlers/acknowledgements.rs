@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use broker::{LeaseClaim, LeaseRun, MessageId, MessageRun, OwnerTag, Settlement};
 use kafka_wire::messages::share_acknowledge::AcknowledgementBatch;
+use queue_service::{LeaseClaim, LeaseRun, MessageId, MessageRun, OwnerTag, Settlement};
 
 /// Acknowledge types.
 const GAP: i8 = 0;

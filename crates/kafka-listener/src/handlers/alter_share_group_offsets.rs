@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use broker::{QueueDefinition, QueueError};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition,
@@ -11,6 +10,7 @@ use kafka_wire::messages::alter_share_group_offsets::{
 };
 use model::GroupName;
 use model::access::Operation;
+use queue_service::{QueueDefinition, QueueError};
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
@@ -40,12 +40,12 @@ async fn alter(
         });
         // A request that can change nothing creates no group.
         if topic.is_ok() && !is_empty {
-            let checked = call.broker.require_empty_share_group(&group, true).await;
+            let checked = call.queues.require_empty_share_group(&group, true).await;
             checked.map_err(|error| KafkaRefusal::new(failure::group(&error), error))?;
             is_empty = true;
         }
         let queue = match topic {
-            Ok(topic) => (call.broker.declare_share_queue(&group, &topic).await).map_err(refused),
+            Ok(topic) => (call.queues.declare_share_queue(&group, &topic).await).map_err(refused),
             Err(refusal) => Err(refusal),
         };
         responses.push(of_topic(&group, asked, queue, call).await);
@@ -94,7 +94,7 @@ async fn reset(
         let reason = "a start offset cannot be negative; delete the topic's offsets instead";
         KafkaRefusal::new(ErrorCode::InvalidRequest, reason)
     })?;
-    let reset = call.broker.reset_window(queue, partition, offset).await;
+    let reset = call.queues.reset_window(queue, partition, offset).await;
     let code = reset.as_ref().err().map_or(ErrorCode::None, failure::queue);
     let change = format!(
         "reset share group {group:?} to offset {offset} of partition {partition} of topic `{topic}`"

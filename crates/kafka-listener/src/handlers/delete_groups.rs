@@ -30,7 +30,7 @@ impl KafkaHandler for DeleteGroupsRequest {
 
 async fn delete(name: &str, call: &KafkaRequestContext) -> Result<(), ErrorCode> {
     let group = rights::group(call, Operation::Delete, name)?;
-    let deleted = call.broker.delete_group(group).await;
+    let deleted = call.queues.delete_group(group).await;
     let deleted = deleted.map_err(|error| failure::group(&error));
     let code = deleted.err().unwrap_or(ErrorCode::None);
     rights::audit(

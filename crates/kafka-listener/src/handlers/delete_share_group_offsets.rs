@@ -1,6 +1,5 @@
 //! Deletes the queues of single topics from a share group that has no members.
 
-use broker::TopologyChange;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::delete_share_group_offsets::{
     DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
@@ -8,6 +7,7 @@ use kafka_wire::messages::delete_share_group_offsets::{
 };
 use model::access::Operation;
 use model::{GroupName, TopicId, TopicName};
+use queue_service::TopologyChange;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
@@ -33,9 +33,9 @@ async fn delete_all(
     for asked in request.topics {
         let topic = rights::topic(call, Operation::Read, &asked.topic_name);
         if topic.is_ok() && !is_empty {
-            let checked = call.broker.require_empty_share_group(&group, false).await;
+            let checked = call.queues.require_empty_share_group(&group, false).await;
             checked.map_err(|error| KafkaRefusal::new(failure::group(&error), error))?;
-            let refreshed = call.broker.refresh_topology().await;
+            let refreshed = call.queues.refresh_topology().await;
             let unavailable = ErrorCode::CoordinatorNotAvailable;
             refreshed.map_err(|error| KafkaRefusal::new(unavailable, error))?;
             is_empty = true;
@@ -61,7 +61,7 @@ async fn delete(
     topic: &TopicName,
     call: &KafkaRequestContext,
 ) -> Result<TopicId, KafkaRefusal> {
-    let queue = call.broker.share_queue(group, topic);
+    let queue = call.queues.share_queue(group, topic);
     let Some((number, id)) = queue.and_then(|queue| Some((queue.number, queue.topic()?.1))) else {
         let reason = format!("share group `{group}` has no offsets of topic `{topic}`");
         return Err(KafkaRefusal::new(
@@ -70,7 +70,7 @@ async fn delete(
         ));
     };
     let change = TopologyChange::DeleteQueues(vec![number]);
-    let error = call.broker.change_topology(change).await.err();
+    let error = call.queues.change_topology(change).await.err();
     let code = error.as_ref().map_or(ErrorCode::None, failure::queue);
     let change = format!("deleted the offsets of share group {group:?} in topic `{topic}`");
     rights::audit(call, code, change);

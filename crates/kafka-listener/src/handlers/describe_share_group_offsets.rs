@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use broker::{QueueCounts, QueueStatus};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
@@ -11,6 +10,7 @@ use kafka_wire::messages::describe_share_group_offsets::{
 };
 use model::access::Operation;
 use model::{GroupName, PartitionIndex, TopicName};
+use queue_service::{QueueCounts, QueueStatus};
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
@@ -47,7 +47,7 @@ async fn of_group(
     call: &KafkaRequestContext,
 ) -> Result<Vec<DescribeShareGroupOffsetsResponseTopic>, KafkaRefusal> {
     let group = rights::group(call, Operation::Describe, &asked.group_id)?;
-    let refreshed = call.broker.refresh_topology().await;
+    let refreshed = call.queues.refresh_topology().await;
     refreshed.map_err(|error| KafkaRefusal::new(ErrorCode::CoordinatorNotAvailable, error))?;
     let mut wanted: BTreeMap<String, Vec<i32>> = BTreeMap::new();
     match asked.topics {
@@ -69,7 +69,9 @@ async fn of_group(
 /// All partitions of the group's topics that the caller may describe.
 fn visible_partitions(group: &GroupName, call: &KafkaRequestContext) -> BTreeMap<String, Vec<i32>> {
     let broker = &call.broker;
-    let queues = broker.topology(|topology| topology.share_queues(group.as_str()));
+    let queues = call
+        .queues
+        .topology(|topology| topology.share_queues(group.as_str()));
     let topics = queues.iter().filter_map(|queue| {
         let (topic, _) = queue.topic()?;
         let indexes = 0..broker.partition_count(topic)?.cast_signed();
@@ -120,10 +122,10 @@ async fn counts(
     topic: &TopicName,
     call: &KafkaRequestContext,
 ) -> Result<BTreeMap<PartitionIndex, QueueCounts>, KafkaRefusal> {
-    let Some(queue) = call.broker.share_queue(group, topic) else {
+    let Some(queue) = call.queues.share_queue(group, topic) else {
         return Ok(BTreeMap::new());
     };
-    match call.broker.queue_status(&queue).await {
+    match call.queues.queue_status(&queue).await {
         Ok(QueueStatus { partitions, .. }) => Ok(partitions.into_iter().collect()),
         Err(error) => Err(KafkaRefusal::new(failure::queue(&error), error)),
     }

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::{QueueError, SHARE_GROUP_CONFIGS, ShareGroupConfig, TopologyChange};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::describe_configs::{
     DescribeConfigsResourceResult, DescribeConfigsSynonym,
 };
 use model::GroupName;
 use model::access::{Operation, Resource};
+use queue_service::{QueueError, SHARE_GROUP_CONFIGS, ShareGroupConfig, TopologyChange};
 
 use super::configs::{BOOLEAN, ConfigRejection, INT, SOURCE_DEFAULT, STRING};
 use crate::call::KafkaRequestContext;
@@ -24,8 +24,8 @@ pub(super) async fn describe(
     call: &KafkaRequestContext,
 ) -> Result<Vec<DescribeConfigsResourceResult>, ConfigRejection> {
     check_name(name)?;
-    call.broker.refresh_topology().await.map_err(rejection)?;
-    let mut set = (call.broker).topology(|topology| topology.share_group_configs(name));
+    call.queues.refresh_topology().await.map_err(rejection)?;
+    let mut set = (call.queues).topology(|topology| topology.share_group_configs(name));
     let configs = SHARE_GROUP_CONFIGS.iter();
     Ok(configs.map(|one| show(one, set.remove(one.name))).collect())
 }
@@ -88,11 +88,11 @@ pub(super) async fn update(
         remove,
     };
     if validate_only {
-        let answer = (call.broker).topology(|topology| topology.answer_without_change(&change));
+        let answer = (call.queues).topology(|topology| topology.answer_without_change(&change));
         let checked = answer.transpose().map(drop);
         return checked.map_err(|error| rejection(QueueError::Topology(error)));
     }
-    let changed = call.broker.change_topology(change).await;
+    let changed = call.queues.change_topology(change).await;
     let changed = changed.map(drop).map_err(rejection);
     let code = (changed.as_ref().err()).map_or(ErrorCode::None, |(code, _)| *code);
     rights::audit(call, code, audited);

@@ -40,9 +40,9 @@ async fn list(
     let is_wanted = |kind| kinds.contains(&kind) || (kinds.is_empty() && call.version > 0);
     let mut names = Vec::new();
     if is_wanted(GROUP) {
-        let refreshed = call.broker.refresh_topology().await;
+        let refreshed = call.queues.refresh_topology().await;
         refreshed.map_err(|error| failure::queue(&error))?;
-        let groups = (call.broker).topology(|topology| topology.configured_share_groups());
+        let groups = (call.queues).topology(|topology| topology.configured_share_groups());
         names.extend(groups.iter().map(|group| (GROUP, group.to_string())));
     }
     if is_wanted(TOPIC) {

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker::{AcquireError, AcquireParams, AcquiredBatches, FetchPermit, HandedRun};
+use broker::FetchPermit;
 use kafka_wire::messages::share_fetch::{
     AcquiredRecords, ShareFetchPartitionData, ShareFetchRequest, ShareFetchResponse,
     ShareFetchableTopicResponse,
@@ -13,6 +13,7 @@ use kafka_wire::messages::share_fetch::{
 use kafka_wire::{Api, ChunkedBytes, ErrorCode, Wire, WireWriter};
 use model::access::{Operation, QuotaKey};
 use model::{BrokerId, Offset};
+use queue_service::{AcquireError, AcquireParams, AcquiredBatches, HandedRun};
 
 use super::share_member::{ShareMember, by_topic_id, named_partitions};
 use crate::call::KafkaRequestContext;
@@ -183,7 +184,7 @@ async fn acquire(
             false => Duration::ZERO,
         },
     };
-    let output = call.broker.acquire_records(&params).await;
+    let output = call.queues.acquire_records(&params).await;
     for (at, outcome) in valid.into_iter().zip(output.partitions) {
         let outcome = outcome.map_err(refusal_of).transpose();
         outcomes.extend(outcome.map(|outcome| (at, outcome)));

@@ -69,7 +69,7 @@ async fn answer(
         client_id: call.client_id.clone(),
         client_host: format!("/{}", call.client_host),
     };
-    let assigned = call.broker.heartbeat_share_group(heartbeat).await;
+    let assigned = call.queues.heartbeat_share_group(heartbeat).await;
     let assigned = assigned.map_err(refused)?;
     let topic = |(id, count): (TopicId, u32)| TopicPartitions {
         topic_id: *id.as_bytes(),

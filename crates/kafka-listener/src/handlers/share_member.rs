@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use broker::{OwnerTag, QueueDefinition, SettleTicket, SharePartition, share_owner};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::share_acknowledge::{AcknowledgeTopic, AcknowledgementBatch};
 use model::access::Operation;
 use model::{MemberId, TopicId};
+use queue_service::{OwnerTag, QueueDefinition, SettleTicket, SharePartition, share_owner};
 
 use super::acknowledgements::AcknowledgementReader;
 use crate::call::KafkaRequestContext;
@@ -53,7 +53,7 @@ impl<'a> ShareMember<'a> {
     /// Checks the right to read these partitions' topics, and finds their queues. Only a heartbeat declares a queue.
     pub(super) async fn find_queues(&mut self, lists: [&[WirePartition]; 2]) {
         let ids: BTreeSet<_> = lists.into_iter().flatten().map(|(id, _)| *id).collect();
-        let (broker, group) = (&self.call.broker, &self.key.0);
+        let (queues, group) = (&self.call.queues, &self.key.0);
         let mut is_refreshed = false;
         for id in ids {
             let topic = match rights::topic_of_id(self.call, Operation::Read, id) {
@@ -63,12 +63,12 @@ impl<'a> ShareMember<'a> {
                     continue;
                 }
             };
-            let mut queue = broker.share_queue(group, &topic);
+            let mut queue = queues.share_queue(group, &topic);
             if queue.is_none() && !is_refreshed {
                 is_refreshed = true;
                 // If this fails the queue stays unknown, and the client retries.
-                let _ = broker.refresh_topology().await;
-                queue = broker.share_queue(group, &topic);
+                let _ = queues.refresh_topology().await;
+                queue = queues.share_queue(group, &topic);
             }
             let meant = Some((&topic, TopicId::from_bytes(id)));
             let queue = queue.filter(|queue| queue.topic() == meant).ok_or_else(|| {
@@ -140,14 +140,14 @@ impl<'a> ShareMember<'a> {
         let SharePartition { queue, partition } = self.partition(at)?;
         let settlements = (reader.read(batches, queue.lease))
             .map_err(|reason| KafkaRefusal::new(ErrorCode::InvalidRequest, reason))?;
-        let settle = |(how, runs)| self.call.broker.settle_runs(&queue, partition, runs, how);
+        let settle = |(how, runs)| self.call.queues.settle_runs(&queue, partition, runs, how);
         Ok(settlements.into_iter().map(settle).collect())
     }
 
     /// Releases what the member still holds in the partitions of its closed session.
     pub(super) async fn release(&self, session: &[WirePartition]) {
         let held: Vec<_> = (session.iter().filter_map(|at| self.partition(*at).ok())).collect();
-        self.call.broker.release_records(self.owner, &held).await;
+        self.call.queues.release_records(self.owner, &held).await;
     }
 }
 

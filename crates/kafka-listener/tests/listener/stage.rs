@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use broker::{Broker, BrokerIdentity, BrokerSettings, SecuritySettings};
+use broker_fixture::{StartedBroker, identity};
 use bytes::Bytes;
 use kafka_listener::{KafkaListenerSettings, KafkaProtocolListener};
 use kafka_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
@@ -13,11 +14,9 @@ use kafka_wire::messages::produce::{
 };
 use kafka_wire::{ApiRequest, Wire, WireReader, request_frame};
 use model::batch::{Batch, BatchBuilder, CRC_COVERS_FROM, Codec, ProducerStamp};
-use model::{BrokerId, Clock, DiskId, ReplicaId, SystemClock};
-use peers::NoPeers;
-use replication::{Cores, Replication, ReplicationSettings};
+use model::{Clock, SystemClock};
+use queue_service::QueueService;
 use segment_log::disk::RealDisk;
-use segment_log::{LogDirectory, LogDirectorySettings};
 use tempfile::{NamedTempFile, TempDir};
 use tls::{BrokerTls, ClusterKey, TlsSettings};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -34,13 +33,14 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 /// A broker whose Kafka port is served until this is dropped.
 pub(crate) struct Stage {
     pub(crate) broker: Arc<Broker>,
+    pub(crate) queues: Arc<QueueService>,
     pub(crate) kafka: Arc<KafkaProtocolListener>,
     pub(crate) tls: BrokerTls,
     pub(crate) address: std::net::SocketAddr,
     /// How many requests have counted as activity.
     pub(crate) activity: Arc<AtomicUsize>,
     pub(crate) stop: watch::Sender<bool>,
-    _cores: Arc<Cores>,
+    _started: StartedBroker,
     _directory: TempDir,
 }
 
@@ -76,38 +76,21 @@ impl Stage {
             true => with_cluster_key(),
             false => BrokerTls::default(),
         };
-        let clock: Arc<dyn Clock> = Arc::new(SystemClock);
-        let cores = Arc::new(Cores::start(1.try_into().unwrap()).unwrap());
         let disk = Arc::new(RealDisk::new(directory.path()));
-        let logs = LogDirectory::open(disk, clock.clone(), LogDirectorySettings::default());
-        let settings = ReplicationSettings::new(ReplicaId::new(0));
-        let replication = Replication::open(
-            logs.unwrap(),
-            clock.clone(),
-            cores.clone(),
-            settings,
-            Arc::new(NoPeers),
-        );
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let identity = BrokerIdentity {
-            broker: BrokerId::new(0),
-            disk: DiskId::from_bytes([7; 16]),
-            start_counter: 1,
-            epoch: model::DiskEpoch::default(),
-            grpc_address: "127.0.0.1:7700".to_owned(),
-            peer_address: "127.0.0.1:7701".to_owned(),
             kafka_address: Some(address.to_string()),
-            rack: None,
+            ..identity(0)
         };
         let mut settings = BrokerSettings::new(identity);
         settings.security = security;
-        let broker = Broker::start(replication.unwrap(), clock, settings);
-        let broker = broker.await.unwrap();
+        let started = StartedBroker::alone(disk, settings).await;
+        let (broker, queues) = (started.broker.clone(), started.queues.clone());
         let mut settings = KafkaListenerSettings::new(16 << 20, 64 << 20);
         settings.tls = tls.clone();
         set(&mut settings);
-        let kafka = KafkaProtocolListener::new(broker.clone(), settings);
+        let kafka = KafkaProtocolListener::new(queues.clone(), settings);
         let (stop, stopped) = watch::channel(false);
         let activity = Arc::new(AtomicUsize::new(0));
         tokio::spawn(accept(
@@ -119,12 +102,13 @@ impl Stage {
         ));
         Self {
             broker,
+            queues,
             kafka,
             tls,
             address,
             activity,
             stop,
-            _cores: cores,
+            _started: started,
             _directory: directory,
         }
     }

@@ -105,6 +105,12 @@ impl LogGroup {
         attached.downcast_ref().map(look)
     }
 
+    /// Whether the log has commands, and so an attached machine.
+    pub fn has_attached(&self) -> bool {
+        let applied = self.group.shared.applied.read();
+        applied.machine.attached().is_some()
+    }
+
     /// Changes after commands or a log start were applied to the attached machine, and after a snapshot is installed.
     /// For batches, see [`LogGroup::watch`].
     pub fn attached_changes(&self) -> watch::Receiver<u64> {

@@ -148,6 +148,7 @@ impl Votes {
 }
 
 /// For fuzzing: whether the bytes decode as a vote. Asserts the round trip.
+#[cfg(feature = "testing")]
 pub(crate) fn round_trips(bytes: &[u8]) -> bool {
     let row = decode(bytes);
     row.inspect(|row| assert_eq!(encode(*row), bytes)).is_some()

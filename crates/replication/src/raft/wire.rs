@@ -357,6 +357,7 @@ fn get_flag(bytes: &mut impl Buf) -> Option<bool> {
 }
 
 /// For fuzzing: counts the message kinds that the bytes decode as, and asserts their round trips.
+#[cfg(feature = "testing")]
 pub(crate) fn count_round_trips(bytes: &[u8]) -> usize {
     let again = [
         Append::decode(Bytes::copy_from_slice(bytes), Vec::new()).map(|append| append.encode().0),

@@ -18,6 +18,7 @@ mod hibernation_alone;
 mod lost_snapshots;
 mod lost_votes;
 mod members;
+#[allow(unreachable_pub, reason = "`broker-fixture` exports it")]
 mod network;
 mod obstacles;
 mod producers;

@@ -24,7 +24,7 @@ const SLOW: Duration = Duration::from_millis(80);
 
 /// The network of a test.
 #[derive(Default)]
-pub(crate) struct Network {
+pub struct Network {
     inboxes: Mutex<HashMap<(ReplicaId, GroupId), Registered>>,
     cuts: Mutex<HashSet<(ReplicaId, ReplicaId)>>,
     alter: Mutex<Option<Alter>>,
@@ -35,7 +35,7 @@ pub(crate) struct Network {
 
 impl Network {
     /// The network as one replica sees it.
-    pub(crate) fn of(self: &Arc<Self>, replica: ReplicaId) -> Arc<dyn Peers> {
+    pub fn of(self: &Arc<Self>, replica: ReplicaId) -> Arc<dyn Peers> {
         Arc::new(Place {
             replica,
             network: self.clone(),
@@ -43,31 +43,31 @@ impl Network {
     }
 
     /// Cuts the link in both directions.
-    pub(crate) fn cut(&self, one: u64, other: u64) {
+    pub fn cut(&self, one: u64, other: u64) {
         let (one, other) = (ReplicaId::new(one), ReplicaId::new(other));
         self.cuts.lock().extend([(one, other), (other, one)]);
     }
 
     /// Drops requests and responses in one direction only.
-    pub(crate) fn cut_one_way(&self, from: u64, to: u64) {
+    pub fn cut_one_way(&self, from: u64, to: u64) {
         let way = (ReplicaId::new(from), ReplicaId::new(to));
         self.cuts.lock().insert(way);
     }
 
     /// Delays a replica's response to every append except heartbeats.
-    pub(crate) fn slow_down(&self, replica: u64) {
+    pub fn slow_down(&self, replica: u64) {
         let mut slow = self.slow.lock();
         slow.insert(ReplicaId::new(replica), Arc::default());
     }
 
     /// Restores all links.
-    pub(crate) fn heal(&self) {
+    pub fn heal(&self) {
         self.cuts.lock().clear();
         self.slow.lock().clear();
     }
 
     /// Passes every request to `alter` before delivery.
-    pub(crate) fn alter(
+    pub fn alter(
         &self,
         alter: impl Fn(ReplicaId, ReplicaId, &mut PeerRequest) + Send + Sync + 'static,
     ) {
@@ -75,7 +75,7 @@ impl Network {
     }
 
     /// Delivers a request as if `from` had sent it.
-    pub(crate) async fn send(
+    pub async fn send(
         self: &Arc<Self>,
         from: u64,
         to: u64,

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use broker::{QueueCounts, QueueFigures};
+use queue_service::{QueueCounts, QueueFigures};
 
 use super::text::{MetricWriter, label};
 

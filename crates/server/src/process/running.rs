@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_listener::AmqpProtocolListener;
-use broker::{Broker, SecuritySettings};
+use broker::{Broker, ClusterGossip, NoGossip, SecuritySettings, StartingBroker};
 use futures_util::future::OptionFuture;
 use kafka_listener::KafkaProtocolListener;
+use queue_service::QueueService;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, timeout, timeout_at};
 use tonic_health::server::HealthReporter;
@@ -54,11 +55,12 @@ impl Running {
     ) -> Result<Self, RunError> {
         let (settings, health, tls) = (&process.settings, &process.health, &process.tls);
         let replica = place.replica;
-        let broker = start_broker(process, storage, place, &listeners).await?;
+        let queues = start_broker(process, storage, place, &listeners).await?;
+        let broker = queues.broker().clone();
         let mut background = follow_security(process, &broker);
-        health.started(broker.clone());
+        health.started(queues.clone());
         let clock = process.clock.clone();
-        let api = grpc_api::routes(broker.clone(), clock, api_settings(settings, tls));
+        let api = grpc_api::routes(queues.clone(), clock, api_settings(settings, tls));
         let api = api.await.map_err(RunError::Descriptors)?;
         // Recovery is complete here; readiness also waits for replicas to catch up.
         health.set_group_lags(api.monitor.clone());
@@ -74,10 +76,10 @@ impl Running {
             .chain(further)
             .collect();
         let kafka_listener =
-            KafkaProtocolListener::new(broker.clone(), kafka::listener_settings(settings, tls));
+            KafkaProtocolListener::new(queues.clone(), kafka::listener_settings(settings, tls));
         let kafka = ClientPortServer::start(ports, cores, kafka_listener.clone(), tls, settings)?;
         // Created without a port too, so that its metrics exist.
-        let amqp = AmqpProtocolListener::new(broker.clone(), amqp::listener_settings(settings));
+        let amqp = AmqpProtocolListener::new(queues.clone(), amqp::listener_settings(settings));
         let ports = listeners.amqp.map(|bound| vec![(None, bound.listener)]);
         let amqp = ports.map(|ports| ClientPortServer::start(ports, cores, amqp, tls, settings));
         if let Some(admin_socket) = &process.admin_socket {
@@ -194,12 +196,13 @@ impl Running {
     }
 }
 
+/// Starts the broker with its services.
 async fn start_broker(
     process: &BrokerProcess,
     storage: &Storage,
     place: LocalMembership,
     listeners: &ClientListeners,
-) -> Result<Arc<Broker>, RunError> {
+) -> Result<Arc<QueueService>, RunError> {
     let security = SecuritySettings {
         has_cluster_key: process.tls.has_cluster_key(),
         assume_closed: process.assume_closed,
@@ -213,16 +216,23 @@ async fn start_broker(
         security,
     );
     let (replication, clock) = (storage.replication().clone(), process.clock.clone());
-    let Some(network) = storage.network() else {
-        let broker = Broker::start(replication, clock, settings).await?;
-        let formed = broker.describe_cluster().cluster;
-        membership::record_standalone_cluster(&process.directory, formed, place.replica)?;
-        return Ok(broker);
+    let gossip: Arc<dyn ClusterGossip> = match storage.network() {
+        Some(network) => Arc::new(PeerGossip::new(network.clone())),
+        None => Arc::new(NoGossip {
+            broker: settings.identity.broker,
+        }),
     };
-    let gossip = Arc::new(PeerGossip::new(network.clone()));
-    let broker = Broker::start_with_peers(replication, gossip, clock, settings).await?;
-    cluster::install_peer_policy(network, &broker);
-    Ok(broker)
+    let mut starting = StartingBroker::open(replication, gossip, clock, settings).await?;
+    let queues = QueueService::register(&mut starting);
+    let broker = starting.start().await?;
+    match storage.network() {
+        Some(network) => cluster::install_peer_policy(network, &broker),
+        None => {
+            let formed = broker.describe_cluster().cluster;
+            membership::record_standalone_cluster(&process.directory, formed, place.replica)?;
+        }
+    }
+    Ok(queues)
 }
 
 fn address_probe(

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{
-    Broker, ConsumerTerms, LeaseClaim, LeaseTerm, MessageId, Publication, QueueDefinition,
-    QueueDelivery, QueueError, QueuePath, Settlement, TakeMessages,
-};
 use checker::queues::{Delivered, Message, Outcome, Settled, Verdict};
 use futures_util::future::join_all;
 use model::PartitionIndex;
 use model::batch::Record;
+use queue_service::QueueService;
+use queue_service::{
+    ConsumerTerms, LeaseClaim, LeaseTerm, MessageId, Publication, QueueDefinition, QueueDelivery,
+    QueueError, QueuePath, Settlement, TakeMessages,
+};
 use strandline_tests::chance::Chance;
 use strandline_tests::queue_recorder::QueueRecorder;
 use tokio::sync::watch;
@@ -66,16 +67,16 @@ impl QueueClient {
     /// Runs a request at any broker. `None` if there is no answer.
     pub(super) async fn ask<T: Send + 'static, F>(
         &mut self,
-        request: impl FnOnce(Arc<Broker>, Arc<QueueDefinition>) -> F + Send + 'static,
+        request: impl FnOnce(Arc<QueueService>, Arc<QueueDefinition>) -> F + Send + 'static,
     ) -> Option<Result<T, QueueError>>
     where
         F: Future<Output = Result<T, QueueError>> + Send + 'static,
     {
         let found = self.fleet.any(&mut self.chance)?;
-        let (broker, path) = (found.broker, self.path.clone());
+        let (queues, path) = (found.queues, self.path.clone());
         let asking = found.process.spawn(async move {
-            let queue = broker.find_queue(&path).await?;
-            request(broker, queue).await
+            let queue = queues.find_queue(&path).await?;
+            request(queues, queue).await
         });
         timeout(ANSWER_WITHIN, asking).await.ok()?.ok()
     }
@@ -110,7 +111,7 @@ impl QueueClient {
     async fn send_one(mut self, value: String) {
         let body = format!("{value:<BODY_BYTES$}");
         let delay = (self.chance.below(10) == 0).then(|| self.millis(1, 2_000));
-        let publish = move |broker: Arc<Broker>, queue: Arc<QueueDefinition>| async move {
+        let publish = move |queues: Arc<QueueService>, queue: Arc<QueueDefinition>| async move {
             let publications = [Publication {
                 delay: delay
                     .filter(|_| queue.topic().is_none())
@@ -119,7 +120,7 @@ impl QueueClient {
                 value: Some(body.into()),
                 ..Publication::default()
             }];
-            let ticket = broker.publish(&publications).await;
+            let ticket = queues.publish(&publications).await;
             ticket.wait().await
         };
         let recorder = self.recorder.clone();
@@ -148,8 +149,8 @@ impl QueueClient {
     }
 
     async fn work_at(mut self, at: Found) -> Result<(), QueueError> {
-        let broker = at.broker.clone();
-        let queue = broker.find_queue(&self.path).await?;
+        let queues = at.queues.clone();
+        let queue = queues.find_queue(&self.path).await?;
         let end = Instant::now() + self.millis(300, 4_000);
         let timed = LeaseTerm::Timed(self.millis(400, 1_500));
         let (lease, subscribes, counter) = match self.chance.below(4) {
@@ -166,7 +167,7 @@ impl QueueClient {
             lease,
         };
         let mut subscription = match subscribes {
-            true => Some(broker.subscribe_queue(&queue, terms).await?),
+            true => Some(queues.subscribe_queue(&queue, terms).await?),
             false => None,
         };
         let shift = Shift { at, queue, lease };
@@ -181,7 +182,7 @@ impl QueueClient {
             let receiving = async {
                 match &mut subscription {
                     Some(subscription) => subscription.next(wanted.count, wanted.bytes_max).await,
-                    None => (broker.take_messages(&shift.queue, wanted).await)
+                    None => (queues.take_messages(&shift.queue, wanted).await)
                         .map(|taken| taken.deliveries),
                 }
             };
@@ -268,8 +269,8 @@ impl QueueClient {
             history.settlements.push(settled.clone());
             history.settlements.len() - 1
         };
-        let (broker, queue, leases) = (at.broker, shift.queue.clone(), [delivery.lease]);
-        let settling = async move { broker.settle(&queue, &leases, how).wait().await };
+        let (queues, queue, leases) = (at.queues, shift.queue.clone(), [delivery.lease]);
+        let settling = async move { queues.settle(&queue, &leases, how).wait().await };
         settled.outcome = match timeout(ANSWER_WITHIN, at.process.spawn(settling)).await {
             Ok(Ok(Ok(faults))) if faults.is_empty() => Outcome::Done(self.recorder.now()),
             Ok(Ok(Ok(_))) => Outcome::Refused,

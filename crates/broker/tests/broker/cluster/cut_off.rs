@@ -2,8 +2,8 @@
 
 use model::BrokerId;
 
-use super::stage::{Stage, partition};
-use crate::harness::{eventually, name};
+use broker_fixture::{Stage, partition};
+use broker_fixture::{eventually, name};
 
 /// The leader that each broker names to clients.
 fn named(stage: &Stage) -> Vec<Option<BrokerId>> {

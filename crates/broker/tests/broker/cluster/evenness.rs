@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 
-use super::stage::Stage;
-use crate::harness::{eventually, name};
+use broker_fixture::Stage;
+use broker_fixture::{eventually, name};
 
 /// How many of these topics' first partitions prefer each broker, and how many have a replica there.
 fn loads(stage: &Stage, topics: &[String]) -> BTreeMap<u32, (u32, u32)> {

@@ -5,8 +5,8 @@ use broker::{
 };
 use model::{BrokerId, Timestamp};
 
-use super::stage::{Stage, partition};
-use crate::harness::{PATIENCE, batch, eventually, name, numbered};
+use broker_fixture::{PATIENCE, batch, eventually, name, numbered};
+use broker_fixture::{Stage, partition};
 
 #[tokio::test]
 async fn three_brokers_form_a_cluster_and_any_of_them_creates_topics() {
@@ -16,7 +16,7 @@ async fn three_brokers_form_a_cluster_and_any_of_them_creates_topics() {
     }
     for via in 0..3 {
         let cluster = stage.broker(via).describe_cluster();
-        assert_eq!(cluster.cluster, Some(super::stage::CLUSTER));
+        assert_eq!(cluster.cluster, Some(broker_fixture::CLUSTER));
         assert_eq!(cluster.brokers.len(), 3);
         assert_eq!(cluster.partitions, 9);
         eventually("all is led and in sync", async || {

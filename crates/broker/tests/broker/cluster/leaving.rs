@@ -3,8 +3,8 @@
 use broker::{BrokerAdminState, ChangeError, MetadataRefusal, StartError};
 use model::BrokerId;
 
-use super::stage::{Stage, partition};
-use crate::harness::{batch, eventually, name, numbered};
+use broker_fixture::{Stage, partition};
+use broker_fixture::{batch, eventually, name, numbered};
 
 #[tokio::test]
 async fn a_drained_broker_leads_nothing_until_it_starts_again() {

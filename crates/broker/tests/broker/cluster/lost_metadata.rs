@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 
-use super::stage::Stage;
-use crate::harness::{batch, name, numbered};
+use broker_fixture::Stage;
+use broker_fixture::{batch, name, numbered};
 
 #[tokio::test]
 async fn a_broker_whose_metadata_is_damaged_has_it_repaired_before_it_starts() {

@@ -9,8 +9,8 @@ use broker::{
 };
 use model::BrokerId;
 
-use super::stage::{Stage, partition};
-use crate::harness::{batch, eventually, name, numbered, request};
+use broker_fixture::{Stage, partition};
+use broker_fixture::{batch, eventually, name, numbered, request};
 
 fn wish(topic: &str, index: u32, brokers: &[u32]) -> ReassignmentRequest {
     ReassignmentRequest {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use broker::{ChangeError, CreateTopic, DoubtStatus, MetadataRefusal};
 use model::PartitionIndex;
 
-use super::stage::Stage;
-use crate::harness::{eventually, name, numbered};
+use broker_fixture::Stage;
+use broker_fixture::{eventually, name, numbered};
 
 async fn create_lax(stage: &Stage) {
     let configs = [("durability".to_owned(), "page-cache".to_owned())];

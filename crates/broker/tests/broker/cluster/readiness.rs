@@ -5,8 +5,8 @@ use model::{BrokerId, GroupId, ReplicaId, Term};
 use peers::RequestKind;
 use replication::ReplicationSettings;
 
-use super::stage::{Stage, partition};
-use crate::harness::{eventually, name, numbered};
+use broker_fixture::{Stage, partition};
+use broker_fixture::{eventually, name, numbered};
 
 /// Why partitions of a broker are not ready.
 fn missing(stage: &Stage, broker: u32) -> Vec<NotReadyReason> {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use broker::{At, PartitionError, ProduceBatchError};
 use model::Offset;
 
-use super::stage::{Stage, partition};
-use crate::harness::{batch, eventually, name, numbered};
+use broker_fixture::{Stage, partition};
+use broker_fixture::{batch, eventually, name, numbered};
 
 #[tokio::test]
 async fn a_broker_that_finds_no_peer_starts_and_reports_what_it_waits_for() {
@@ -161,7 +161,7 @@ async fn a_topic_deleted_while_a_broker_was_away_leaves_no_files_on_it() {
     stage.start(2).await;
     stage.all_ready().await;
     let path = format!("partitions/{id}");
-    crate::harness::eventually("the files are gone", async || !stage.has_path(2, &path)).await;
+    broker_fixture::eventually("the files are gone", async || !stage.has_path(2, &path)).await;
     assert!(stage.has_files(2, "stays"));
 }
 

@@ -1,9 +1,9 @@
 use broker::{AccessChange, AccessChangeError, AccessChanged, ChangeError, LoginError};
 use model::BrokerId;
 
-use super::stage::Stage;
-use crate::harness::eventually;
 use crate::security::{certified, change, origin, plain, put_user, user, with_key};
+use broker_fixture::Stage;
+use broker_fixture::eventually;
 
 #[tokio::test]
 async fn a_user_or_token_created_on_one_broker_logs_in_on_the_others_at_once() {

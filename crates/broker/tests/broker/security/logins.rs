@@ -15,7 +15,7 @@ use super::{
     basic, certified, certified_until, change, findings, origin, plain, put_user, sasl, start,
     user, with_key,
 };
-use crate::harness::START;
+use broker_fixture::START;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

@@ -12,7 +12,7 @@ use segment_log::disk::SimulatedDisk;
 use super::{
     add_rule, allow, certified, change, findings, origin, put_user, start, user, with_key,
 };
-use crate::harness::{Node, batch, eventually, name, settings, start_with};
+use broker_fixture::{Node, batch, eventually, name, settings, start_with};
 
 const ORDERS: Resource<'static> = Resource::topic("orders");
 

@@ -2,19 +2,20 @@
 
 use std::sync::Arc;
 
+use broker_fixture::Network;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use rpc::v1;
 use rpc::v1::producer_client::ProducerClient;
 use tokio::runtime::Runtime;
 
-use super::{PATIENCE, Several, UNCOMMITTED_BYTES_MAX, WINDOW_BYTES, eventually, network};
+use super::{PATIENCE, Several, UNCOMMITTED_BYTES_MAX, WINDOW_BYTES, eventually};
 use crate::stage::{from, plain, values};
 
 const VALUE_BYTES: u64 = 200_000;
 
 /// Stops large batches from reaching followers.
-fn refuse_large_batches(network: &network::Network) {
+fn refuse_large_batches(network: &Network) {
     network.alter(|_, _, request| {
         let bytes: usize = request.entries.iter().map(Bytes::len).sum();
         if bytes as u64 >= VALUE_BYTES {
@@ -42,7 +43,7 @@ fn taken() -> u64 {
 
 #[tokio::test]
 async fn nothing_is_kept_for_a_client_that_left_while_its_partition_was_full() {
-    let network = Arc::<network::Network>::default();
+    let network = Arc::<Network>::default();
     let several = Several::open_on(network.clone()).await;
     several.create("t", 1).await;
     let leader = &several.0[several.leader("t", 0).await];
@@ -65,7 +66,7 @@ async fn nothing_is_kept_for_a_client_that_left_while_its_partition_was_full() {
 
 #[tokio::test]
 async fn a_full_partition_does_not_block_readers_of_another() {
-    let network = Arc::<network::Network>::default();
+    let network = Arc::<Network>::default();
     let several = Several::open_on(network.clone()).await;
     several.create("t", 4).await;
     let mut leaders = Vec::new();

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use broker_fixture::{FakeGossip, Network};
 use futures_util::future::join_all;
 use rpc::v1;
 use rpc::v1::cluster_client::ClusterClient;
@@ -10,15 +11,15 @@ use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::topic_client::TopicClient;
 use tonic::{Code, Status};
 
-use super::{BROKERS, Member, eventually, gossip, member, network};
+use super::{BROKERS, Member, eventually, member};
 use crate::stage::{from, plain};
 
 const TOPIC: &str = "t";
 
 #[tokio::test]
 async fn a_broker_that_has_not_joined_says_not_ready_instead_of_what_it_knew() {
-    let network = Arc::<network::Network>::default();
-    let gossip = Arc::<gossip::FakeGossip>::default();
+    let network = Arc::<Network>::default();
+    let gossip = Arc::<FakeGossip>::default();
     for other in 0..2 {
         network.cut(2, other);
     }

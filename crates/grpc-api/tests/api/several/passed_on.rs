@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
+use broker_fixture::Network;
 use rpc::v1;
 use rpc::v1::topic_client::TopicClient;
 
-use super::{PATIENCE, Several, eventually, network};
+use super::{PATIENCE, Several, eventually};
 use crate::stage::{from, plain, reason_in, values};
 
 fn request(value: &str) -> v1::ProduceRequest {
@@ -17,21 +18,21 @@ fn request(value: &str) -> v1::ProduceRequest {
 }
 
 /// Three brokers, the leader of the one partition, and another one.
-async fn stage(network: Arc<network::Network>) -> (Several, usize, usize) {
+async fn stage(network: Arc<Network>) -> (Several, usize, usize) {
     let several = Several::open_on(network).await;
     several.create("t", 1).await;
     let leader = several.leader("t", 0).await;
     (several, leader, (leader + 1) % 3)
 }
 
-fn cut_off(network: &network::Network, leader: usize) {
+fn cut_off(network: &Network, leader: usize) {
     for other in (0..3).filter(|other| *other != leader) {
         network.cut(leader as u64, other as u64);
     }
 }
 
 /// Waits until the old leader knows its successor, then checks that only this value is stored.
-async fn only_this_is_there(several: &Several, network: &network::Network, old: usize) {
+async fn only_this_is_there(several: &Several, network: &Network, old: usize) {
     let others = (0..3).filter(|other| *other != old);
     let others: Vec<_> = others.map(|other| &several.0[other].broker).collect();
     let topic = model::TopicName::new("t").unwrap();
@@ -59,7 +60,7 @@ async fn only_this_is_there(several: &Several, network: &network::Network, old: 
 #[tokio::test]
 async fn a_batch_whose_leader_lost_its_quorum_has_an_unknown_outcome_and_is_not_sent_to_the_next_one()
  {
-    let network = Arc::<network::Network>::default();
+    let network = Arc::<Network>::default();
     let (several, leader, via) = stage(network.clone()).await;
     cut_off(&network, leader);
     let mut api = several.producer(via);
@@ -73,7 +74,7 @@ async fn a_batch_whose_leader_lost_its_quorum_has_an_unknown_outcome_and_is_not_
 #[tokio::test]
 async fn a_batch_in_flight_on_a_broken_connection_has_an_unknown_outcome_and_is_not_resent() {
     const BYTES: usize = 1 << 18;
-    let network = Arc::<network::Network>::default();
+    let network = Arc::<Network>::default();
     let (several, leader, via) = stage(network.clone()).await;
     cut_off(&network, leader);
     let relay = &several.0[leader].relay;

@@ -136,7 +136,7 @@ async fn a_share_group_keeps_its_name_until_it_is_deleted_with_its_queues() {
     assert_eq!(delete_group(client).await, 0);
     assert!(
         stage
-            .broker
+            .queues
             .topology(|known| known.share_groups().is_empty())
     );
     assert_eq!(client.ask(&consumer, 1).await.error_code, 0);
@@ -152,7 +152,7 @@ async fn configs_are_checked_and_apply_to_a_later_group() {
         let code = set_config(client, name, value).await;
         assert_eq!(code, ErrorCode::InvalidConfig as i16);
     }
-    assert!(!stage.broker.queues_enabled());
+    assert!(!stage.queues.queues_enabled());
     produce(client, 1).await;
     assert_eq!(set_config(client, RESET, "by_duration:PT1H").await, 0);
     let describe = DescribeConfigsRequest {

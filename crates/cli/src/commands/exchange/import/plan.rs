@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use model::exchange::{ExchangeKind, PREDECLARED_EXCHANGES};
+use model::name::DEFAULT_VHOST;
 use serde_json::Value;
 use strandline_client::{
     AmqpTable, AmqpValue, BindingDescription, BindingDestination, ExchangeDescription, NewQueue,
@@ -17,8 +18,6 @@ use super::report::{ImportKind, ImportReport};
 use crate::commands::exchange::bindings::binding_text;
 use crate::commands::exchange::type_and_name;
 use crate::failure::{CliError, ExitKind};
-
-const DEFAULT_VHOST: &str = "/";
 
 /// Beyond this, not every integer is a double.
 const EXACT_DOUBLE_MAX: f64 = (1_u64 << 53) as f64;

@@ -1,0 +1,219 @@
+//! Declares a queue.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use futures_util::future::try_join_all;
+use metadata::config::in_stored_form;
+use metadata::{MetadataRefusal, TopicSpec};
+use model::{Offset, PartitionIndex, TopicId, TopicName};
+use queues::QueueOperation;
+use tokio::time::Instant;
+use topology::{
+    QueueDeclaration, QueueDefinition, QueueStorage, TopologyChange, TopologyErrorKind,
+    WantedStorage, WindowStart,
+};
+
+use crate::logs::{LogPoint, QueueLogId};
+use crate::operate::{is_stream, not_enabled_here};
+use crate::{QueueError, QueueService};
+use broker::ChangeError;
+use broker::{BROKERS_WAIT_MAX, TopicPlanner};
+
+impl QueueService {
+    /// Creates a queue, or checks that the existing one is equivalent. Also returns whether it is new.
+    pub async fn declare_queue(
+        self: &Arc<Self>,
+        declaration: QueueDeclaration,
+    ) -> Result<(Arc<QueueDefinition>, bool), QueueError> {
+        self.confirm_topology().await?;
+        if let Some(queue) = self.topology(|known| known.redeclared(&declaration))?
+            && self.survives(&queue).boxed().await?
+        {
+            Box::pin(self.spread_topology()).await;
+            return Ok((queue, false));
+        }
+        let wanted = declaration.wanted_storage()?;
+        let storage = self.provide_storage(wanted).boxed().await?;
+        let path = declaration.path.clone();
+        let change = TopologyChange::DeclareQueue {
+            declaration,
+            storage,
+        };
+        let outcome = self.propose_topology(&change).await?;
+        let find = |number| self.topology(|known| known.queue_by_number(number).cloned());
+        let queue = outcome.queue.and_then(find);
+        let queue = queue.ok_or(QueueError::Deleted { queue: path })?;
+        // A list reaches its log with its first use, unless a timer must start. A window has a depth at once.
+        if queue.settings.unused_after.is_some() || queue.topic().is_some() {
+            self.submit_touch(&queue);
+        }
+        Ok((queue, outcome.is_changed))
+    }
+
+    /// Restarts the timer of a queue that expires when it is unused.
+    pub fn touch_queue(self: &Arc<Self>, queue: &Arc<QueueDefinition>) {
+        if queue.settings.unused_after.is_some() {
+            self.submit_touch(queue);
+        }
+    }
+
+    fn submit_touch(self: &Arc<Self>, queue: &Arc<QueueDefinition>) {
+        if !is_stream(queue) {
+            for log in self.logs_of(queue).unwrap_or_default() {
+                self.queue_link(&log).submit(queue, QueueOperation::Touch);
+            }
+        }
+    }
+
+    /// Touches a queue that deletes itself. If that deletion has begun, completes it and returns false.
+    async fn survives(self: &Arc<Self>, queue: &Arc<QueueDefinition>) -> Result<bool, QueueError> {
+        let settings = &queue.settings;
+        let is_orphan = |(_, id)| self.broker.state(|state| state.was_deleted(id));
+        if queue.topic().is_some() {
+            self.broker.refresh_metadata().await;
+        }
+        if !queue.topic().is_some_and(is_orphan) {
+            if is_stream(queue) || !(settings.is_auto_delete || settings.unused_after.is_some()) {
+                return Ok(true);
+            }
+            match self.operate_everywhere(queue, QueueOperation::Touch).await {
+                Err(QueueError::Deleted { .. }) => {}
+                touched => return touched.map(|_| true),
+            }
+        }
+        self.delete_unused_queues(vec![queue.number]).await?;
+        Ok(false)
+    }
+
+    async fn provide_storage(
+        self: &Arc<Self>,
+        wanted: WantedStorage,
+    ) -> Result<QueueStorage, QueueError> {
+        self.enable_queues().await.map_err(QueueError::NotEnabled)?;
+        Ok(match wanted {
+            WantedStorage::List => {
+                let logs = self.queue_logs().ok_or_else(not_enabled_here)?;
+                let log = PartitionIndex::new(logs.partitions);
+                QueueStorage::List { log }
+            }
+            WantedStorage::Window { topic, start } => {
+                let (id, logs) = self.partitions_of(&topic).await?;
+                let starts = logs.iter().map(|log| self.window_start(log, &start));
+                let starts = try_join_all(starts).await?;
+                QueueStorage::Window { topic, id, starts }
+            }
+            WantedStorage::Stream {
+                topic,
+                is_own,
+                configs,
+            } => {
+                let id = match is_own {
+                    true => self.provide_stream_topic(&topic, configs).await?,
+                    false => self.partitions_of(&topic).await?.0,
+                };
+                QueueStorage::Stream { topic, id, is_own }
+            }
+        })
+    }
+
+    async fn window_start(
+        self: &Arc<Self>,
+        log: &QueueLogId,
+        start: &WindowStart,
+    ) -> Result<Offset, QueueError> {
+        let point = match start {
+            WindowStart::Earliest => return Ok(Offset::ZERO),
+            WindowStart::Latest => LogPoint::End,
+            WindowStart::Since(time) => LogPoint::Time(*time),
+            WindowStart::Ago(age) => LogPoint::Time(self.broker.clock().now().minus(*age)),
+        };
+        self.offset_in(log, point).await
+    }
+
+    async fn partitions_of(
+        &self,
+        topic: &TopicName,
+    ) -> Result<(TopicId, Vec<QueueLogId>), QueueError> {
+        self.broker.refresh_metadata().await;
+        let found = self.broker.state(|state| {
+            let found = state.require_topic(topic);
+            found.map(|found| (found.id(), found.partition_count()))
+        });
+        let (id, count) = found.map_err(|missing| {
+            QueueError::of_kind(TopologyErrorKind::UnknownTopic, missing.to_string())
+        })?;
+        if self.queue_logs().is_some_and(|logs| logs.id == id) {
+            let text =
+                format!("topic `{topic}` holds the messages of all queues; name another topic");
+            return Err(QueueError::of_kind(
+                TopologyErrorKind::InvalidArgument,
+                text,
+            ));
+        }
+        let log = |index| QueueLogId {
+            topic: topic.clone(),
+            id,
+            partition: PartitionIndex::new(index),
+        };
+        Ok((id, (0..count).map(log).collect()))
+    }
+
+    /// Creates a stream's topic, or adopts the unwritten one of a concurrent or interrupted declaration.
+    async fn provide_stream_topic(
+        self: &Arc<Self>,
+        topic: &TopicName,
+        configs: BTreeMap<String, String>,
+    ) -> Result<TopicId, QueueError> {
+        let is_new = match self.create_stream_topic(topic, configs).await {
+            Ok(()) => true,
+            Err(ChangeError::Refused(MetadataRefusal::TopicExists { .. })) => false,
+            Err(ChangeError::Refused(refusal)) => {
+                let reason = refusal.to_string();
+                return Err(QueueError::Refused { reason });
+            }
+            Err(error) => return Err(QueueError::unavailable(error)),
+        };
+        let (id, logs) = self.partitions_of(topic).await?;
+        if id == stream_topic_id(id)
+            && let [log] = &logs[..]
+            && (is_new || self.offset_in(log, LogPoint::End).await? == Offset::ZERO)
+        {
+            return Ok(id);
+        }
+        let text = format!(
+            "the name `{topic}` is in use by a topic; choose another, or read that topic with the argument x-strandline-topic"
+        );
+        Err(QueueError::of_kind(TopologyErrorKind::OtherKind, text))
+    }
+
+    async fn create_stream_topic(
+        &self,
+        topic: &TopicName,
+        configs: BTreeMap<String, String>,
+    ) -> Result<(), ChangeError> {
+        let new = TopicSpec {
+            name: topic.clone(),
+            partitions: 1,
+            replication_factor: None,
+            placement: None,
+            configs: in_stored_form(configs).map_err(MetadataRefusal::from)?,
+        };
+        let deadline = Instant::now() + BROKERS_WAIT_MAX;
+        let plan: &TopicPlanner<'_> =
+            &|state, known, id| state.plan_topic(known, stream_topic_id(id), &new);
+        self.broker.propose_planned(deadline, plan).await?;
+        self.broker.wait_until_led(topic).await;
+        Ok(())
+    }
+}
+
+/// Marks a random id as that of a stream's own topic: its second half follows from its first. Any other topic's id has
+/// this form with a chance of 2^-64.
+fn stream_topic_id(random: TopicId) -> TopicId {
+    const FACTOR: u64 = u64::from_be_bytes(*b"streams!");
+    let first = (u128::from_be_bytes(*random.as_bytes()) >> 64) as u64;
+    let marked = (u128::from(first) << 64) | u128::from(first.wrapping_mul(FACTOR));
+    TopicId::from_bytes(marked.to_be_bytes())
+}

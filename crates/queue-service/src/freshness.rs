@@ -1,0 +1,180 @@
+//! Decides whether the local copy of the topology is current, and waits until it is.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use replication::StateGroup;
+use tokio::time::{Instant, sleep, timeout};
+use topology::Topology;
+
+use crate::machine::TopologyMachine;
+use crate::{QueueError, QueueService};
+
+/// How long a change, or a read that must be current, waits for the topology's leader. It outlasts an election.
+pub(crate) const LEADER_WAIT_MAX: Duration = Duration::from_secs(10);
+
+pub(crate) const LEADER_RETRY: Duration = Duration::from_millis(20);
+
+/// After this long, clients are served from the local copy.
+pub(crate) const REFRESH_WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// How long one attempt to catch up may take.
+const ATTEMPT_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// How long a change waits for the other brokers to apply it.
+pub(crate) const SPREAD_WAIT_MAX: Duration = Duration::from_millis(500);
+
+const CONTACT_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// For this long after a publish has failed, the next one does not wait for a leader.
+const FAILURE_MEMORY: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(crate) struct TopologyFreshness {
+    /// Whether the copy has caught up with its leader since the start.
+    has_caught_up: AtomicBool,
+    /// Whether it has followed the leader since it last caught up. A flag, because every publish reads it.
+    is_following: AtomicBool,
+    /// When a publish last failed for lack of a leader.
+    failed_at: Mutex<Option<Instant>>,
+    /// The highest version for which this broker has waited at the others.
+    spread: AtomicU64,
+}
+
+impl QueueService {
+    /// Waits briefly until all acknowledged changes of the topology are applied here. Without a leader, the local copy
+    /// may stay behind.
+    ///
+    /// # Errors
+    /// The local copy dates from before this start, and no leader is in reach.
+    pub async fn refresh_topology(&self) -> Result<(), QueueError> {
+        if let Some(group) = self.caught_up_topology() {
+            group.catch_up(REFRESH_WAIT_MAX).await;
+            return Ok(());
+        }
+        let registered = timeout(LEADER_WAIT_MAX, self.broker.registered()).await;
+        registered.map_err(|_| no_leader())?;
+        if !self.queues_enabled() {
+            self.broker.refresh_metadata().await;
+        }
+        match self.queues_enabled() {
+            true => self.confirm_topology().await,
+            false => Ok(()),
+        }
+    }
+
+    /// Waits until all acknowledged changes of the topology are applied here, or fails.
+    pub(crate) async fn confirm_topology(&self) -> Result<(), QueueError> {
+        let attempts = Box::pin(async {
+            self.broker.registered().await;
+            while !self.try_catch_up().await {
+                sleep(LEADER_RETRY).await;
+            }
+        });
+        let confirmed = timeout(LEADER_WAIT_MAX, attempts).await;
+        confirmed.map_err(|_| no_leader())
+    }
+
+    /// Like [`QueueService::confirm_topology`], but of a series of publishes only the first waits for a leader.
+    pub(crate) async fn confirm_topology_to_route(&self) -> Result<(), QueueError> {
+        let failed_at = &self.queue_clients.freshness.failed_at;
+        let last = *failed_at.lock();
+        let is_current = match last.is_some_and(|at| at.elapsed() < FAILURE_MEMORY) {
+            true => self.try_catch_up().await,
+            false => self.confirm_topology().await.is_ok(),
+        };
+        *failed_at.lock() = (!is_current).then(Instant::now);
+        is_current.then_some(()).ok_or_else(no_leader)
+    }
+
+    async fn try_catch_up(&self) -> bool {
+        if !self.queues_enabled() {
+            // Only current metadata proves that there is no topology.
+            let is_current = self.broker.catch_up_metadata(ATTEMPT_WAIT_MAX).await;
+            if !self.queues_enabled() {
+                return is_current;
+            }
+        }
+        let Some(group) = self.topology_group() else {
+            return false;
+        };
+        let is_current = group.catch_up(ATTEMPT_WAIT_MAX).await;
+        if is_current {
+            let freshness = &self.queue_clients.freshness;
+            freshness.has_caught_up.store(true, Ordering::Release);
+            freshness.is_following.store(true, Ordering::Release);
+        }
+        is_current
+    }
+
+    /// The topology's group, once it has caught up since this start.
+    pub(crate) fn caught_up_topology(&self) -> Option<&StateGroup<TopologyMachine>> {
+        let has_caught_up = &self.queue_clients.freshness.has_caught_up;
+        (self.topology_group()).filter(|_| has_caught_up.load(Ordering::Acquire))
+    }
+
+    /// The topology's group, unless it may have fallen behind its leader.
+    pub(crate) fn following_topology(&self) -> Option<&StateGroup<TopologyMachine>> {
+        let is_following = &self.queue_clients.freshness.is_following;
+        (self.topology_group()).filter(|_| is_following.load(Ordering::Acquire))
+    }
+
+    /// Makes publishes catch up first whenever the topology's leader has been silent. Never returns.
+    pub(crate) async fn watch_topology_leader(&self) {
+        let group = self.topology_opened().await;
+        let is_following = &self.queue_clients.freshness.is_following;
+        loop {
+            sleep(CONTACT_CHECK_INTERVAL).await;
+            if !group.hears_leader() {
+                is_following.store(false, Ordering::Release);
+            }
+        }
+    }
+
+    /// Waits until this version is applied here. If that takes too long, publishes catch up first.
+    pub(crate) async fn await_topology(&self, version: u64, within: Duration) -> bool {
+        let shows = async {
+            let mut applied = self.topology_opened().await.applied();
+            while self.topology(Topology::version) < version {
+                // A snapshot install sends no notification.
+                let _ = timeout(REFRESH_WAIT_MAX, applied.changed()).await;
+            }
+        };
+        let is_applied = timeout(within, shows).await.is_ok();
+        if !is_applied {
+            let is_following = &self.queue_clients.freshness.is_following;
+            is_following.store(false, Ordering::Release);
+        }
+        is_applied
+    }
+
+    /// Waits briefly until every reachable broker has applied the local version, so that an acknowledged change is in
+    /// force at every broker.
+    pub(crate) async fn spread_topology(&self) {
+        let version = self.topology(Topology::version);
+        let spread = &self.queue_clients.freshness.spread;
+        if version <= spread.load(Ordering::Acquire) {
+            return;
+        }
+        let mut others: Vec<_> = self
+            .broker
+            .state(|state| state.brokers().map(|known| known.replica).collect());
+        others.retain(|other| {
+            *other != self.broker.replica() && self.broker.is_replica_reachable(*other)
+        });
+        let mut asked = Vec::new();
+        for other in others {
+            asked.push(self.await_topology_at(other, version));
+        }
+        let _ = timeout(SPREAD_WAIT_MAX, join_all(asked)).await;
+        spread.fetch_max(version, Ordering::AcqRel);
+    }
+}
+
+pub(crate) fn no_leader() -> QueueError {
+    QueueError::unavailable(
+        "no quorum of the brokers that keep queues and exchanges answers; try again",
+    )
+}

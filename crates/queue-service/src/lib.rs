@@ -1,0 +1,63 @@
+//! Work queues: declaring, publishing, consuming and settling, for every protocol.
+//!
+//! ```text
+//! listener ─▶ use cases (one file each) ─▶ link: one per log ─▶ the log's leader ─▶ engine, on every replica
+//!                └─ definitions: the topology, a state group on every broker
+//! ```
+//! A *list* lives in one partition of the queue logs' topic, a *window* in every partition of its own topic. A *stream*
+//! is a topic read by offset. Any broker serves any queue.
+
+mod connections;
+mod dead_letters;
+mod declare;
+mod definitions;
+mod delete;
+mod enable;
+mod freshness;
+mod logs;
+mod machine;
+mod orphans;
+mod publish;
+mod pull;
+mod rights;
+mod settle;
+mod status;
+mod stream;
+mod subscription;
+mod take;
+mod transaction;
+mod unread;
+
+mod error;
+mod operate;
+mod service;
+mod share_groups;
+#[cfg(test)]
+mod test_seed;
+
+// Types in results and errors, re-exported so that users need not depend on their crates.
+pub use queues::{
+    ConsumerTerms, DeadLetterPolicy, DeathReason, HandedRun, LeaseClaim, LeaseFault, LeaseRun,
+    LeaseTerm, MessageId, MessageRun, OwnerTag, QueueCounts, QueueNumber, QueueOverflow,
+    QueueSettings, Settlement,
+};
+pub use topology::*;
+
+pub use connections::{
+    DirectReplyMemory, QueueConnection, QueueConnectionDetails, QueueConnectionEvent,
+};
+pub use error::QueueError;
+pub use logs::{DeadLetter, QueueFigures, SessionLosses};
+pub use publish::{MESSAGE_BYTES_MAX, PublishTicket};
+pub use rights::QueueRights;
+pub use service::QueueService;
+pub use settle::{MessageLease, SettleTicket};
+pub use share_groups::{
+    AcquireError, AcquireOutput, AcquireParams, AcquiredBatches, ShareAssignment, SharePartition,
+    share_owner,
+};
+pub use status::QueueStatus;
+pub use stream::{StreamCursor, StreamStart};
+pub use subscription::QueueSubscription;
+pub use take::{TakeMessages, TakenMessages};
+pub use unread::QueueDelivery;

@@ -1,0 +1,201 @@
+//! Sends a request to a log's leader: this broker or a peer.
+
+use std::future::ready;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use model::batch::Batch;
+use model::{GroupId, ReplicaId};
+use queues::QueueNumber;
+use replication::{ServiceCallError, ServiceMessage};
+use tokio::time::{Instant, sleep};
+use topology::{DEFAULT_VHOST, QueuePath};
+
+use super::protocol::{
+    LeaderFault, LeaderRequest, LeaderResult, QueueCall, decode_answer, encode_batch, encode_head,
+};
+use super::{ANSWER_WAIT_MAX, QueueLogId, service};
+use crate::{QueueError, QueueService};
+
+/// How long a peer may take beyond a request's own wait.
+const CALL_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// The same for a poll: it is sent again well before the leader takes the session for silent.
+const POLL_CALL_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// How often an unanswered request checks whether another broker leads by now.
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+const RETRY_PAUSE_MIN: Duration = Duration::from_millis(2);
+const RETRY_PAUSE_MAX: Duration = Duration::from_millis(200);
+
+/// A pause that doubles with each failure.
+#[derive(Default)]
+pub(super) struct RetryPause(Duration);
+
+impl RetryPause {
+    pub(super) async fn wait(&mut self) {
+        self.0 = (self.0 * 2).clamp(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX);
+        sleep(self.0).await;
+    }
+}
+
+/// Sends a request once, after all earlier calls that have returned. The result resolves to the answer.
+pub(super) async fn send(
+    service: &Arc<QueueService>,
+    log: &QueueLogId,
+    request: LeaderRequest,
+    batch: Option<Batch>,
+) -> BoxFuture<'static, LeaderResult> {
+    let leader = match leader_of(service, log) {
+        Ok(leader) => leader,
+        Err(fault) => return ready(Err(fault)).boxed(),
+    };
+    let begun = match leader == service.broker.replica() {
+        true => service::begin(service, log, request, batch).await,
+        false => call(service, leader, log, request, batch).await,
+    };
+    let answer = match begun {
+        Ok(answer) => answer,
+        Err(fault) => return ready(Err(fault)).boxed(),
+    };
+    let (service, log) = (service.clone(), log.clone());
+    Box::pin(async move {
+        tokio::select! {
+            biased;
+            answer = answer => answer,
+            fault = leader_replaced(&service, &log, leader) => Err(fault),
+        }
+    })
+}
+
+async fn call(
+    service: &QueueService,
+    leader: ReplicaId,
+    log: &QueueLogId,
+    request: LeaderRequest,
+    batch: Option<Batch>,
+) -> Result<BoxFuture<'static, LeaderResult>, LeaderFault> {
+    let fault = |error: ServiceCallError| match error.is_without_effect() {
+        true => LeaderFault::Unavailable(error.to_string()),
+        false => LeaderFault::Unknown(error.to_string()),
+    };
+    let (wait, is_poll) = (
+        request.wait(),
+        matches!(request, LeaderRequest::Poll { .. }),
+    );
+    let message = ServiceMessage {
+        head: encode_head(&QueueCall::Log(log.clone(), request)),
+        bodies: encode_batch(batch),
+    };
+    let replication = service.broker.replication();
+    // A poll keeps its session alive, so it must not wait behind the rounds of a slow log.
+    let queued = match is_poll {
+        true => replication.call_service_urgently(leader, message, wait + POLL_CALL_WAIT_MAX),
+        false => replication.call_service(leader, message, wait + CALL_WAIT_MAX),
+    };
+    // The queue to a peer that is cut off may be full.
+    let reply = tokio::select! {
+        biased;
+        reply = queued => reply.map_err(fault)?,
+        fault = leader_replaced(service, log, leader) => return Err(fault),
+    };
+    Ok(Box::pin(async move {
+        decode_answer(&reply.await.map_err(fault)?)
+    }))
+}
+
+fn leader_of(service: &QueueService, log: &QueueLogId) -> Result<ReplicaId, LeaderFault> {
+    if let Ok(found) = service.broker.find_partition(&log.topic, log.partition)
+        && found.check_id(Some(log.id)).is_ok()
+        && service.broker.own_leadership(&found.partition).is_some()
+    {
+        return Ok(service.broker.replica());
+    }
+    if service.broker.state(|state| state.was_deleted(log.id)) {
+        return Err(LeaderFault::TopicDeleted);
+    }
+    let (topic, partition) = (&log.topic, log.partition);
+    let group = GroupId::Log {
+        topic: log.id,
+        partition,
+    };
+    let view = service.broker.leader_view(topic, group);
+    view.map(|view| view.leader).ok_or_else(|| {
+        LeaderFault::Unavailable(format!(
+            "partition {partition} of topic `{topic}` has no leader; see `strand topic describe {topic}`"
+        ))
+    })
+}
+
+/// Resolves once a request to `asked` is no longer worth waiting for.
+async fn leader_replaced(
+    service: &QueueService,
+    log: &QueueLogId,
+    asked: ReplicaId,
+) -> LeaderFault {
+    loop {
+        sleep(LEADER_CHECK_INTERVAL).await;
+        match leader_of(service, log) {
+            Ok(leader) if leader != asked => {
+                return LeaderFault::Unknown("the log's leader has changed".to_owned());
+            }
+            Err(LeaderFault::TopicDeleted) => return LeaderFault::TopicDeleted,
+            _ if service.broker.is_stopping() => {
+                return LeaderFault::Unknown("the broker is shutting down".to_owned());
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Sends a request that may be repeated until a leader answers it, for 30 s at most.
+pub(super) async fn ask(
+    service: &Arc<QueueService>,
+    log: &QueueLogId,
+    request: LeaderRequest,
+) -> LeaderResult {
+    let deadline = Instant::now() + ANSWER_WAIT_MAX;
+    let mut pause = RetryPause::default();
+    loop {
+        // Erases the type, which is too deep for the compiler in the listeners' futures.
+        match send(service, log, request.clone(), None)
+            .boxed()
+            .await
+            .await
+        {
+            Err(LeaderFault::Unavailable(reason) | LeaderFault::Unknown(reason)) => {
+                if Instant::now() >= deadline || service.broker.is_stopping() {
+                    return Err(LeaderFault::Unavailable(reason));
+                }
+                pause.wait().await;
+            }
+            answer => return answer,
+        }
+    }
+}
+
+/// The error for a failed request about a queue, or about a stream.
+pub(super) fn error_of(
+    service: &QueueService,
+    log: &QueueLogId,
+    queue: Option<QueueNumber>,
+    fault: LeaderFault,
+) -> QueueError {
+    match fault {
+        LeaderFault::Unavailable(reason) => QueueError::Unavailable { reason },
+        LeaderFault::Unknown(reason) => QueueError::OutcomeUnknown { reason },
+        LeaderFault::NoSpace(reason) => QueueError::NoSpace { reason },
+        LeaderFault::Refused(reason) => QueueError::Refused { reason },
+        LeaderFault::TooLarge { bytes, limit } => QueueError::TooLarge { bytes, limit },
+        LeaderFault::TopicDeleted => {
+            let known = queue.and_then(|queue| {
+                service.topology(|topology| Some(topology.queue_by_number(queue)?.path().clone()))
+            });
+            let queue = known.unwrap_or_else(|| QueuePath::new(DEFAULT_VHOST, log.topic.as_str()));
+            QueueError::Deleted { queue }
+        }
+    }
+}

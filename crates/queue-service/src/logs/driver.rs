@@ -1,0 +1,204 @@
+//! A link's task: sends its rounds, polls its events, and ends its session.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use queues::{QueueAction, QueueSessionId};
+use replication::process::spawn;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::call::{RetryPause, ask, send};
+use super::ledger::IDLE_MAX;
+use super::protocol::{LeaderFault, LeaderReply, LeaderRequest};
+use super::service::skip_deleted;
+use super::{QueueLink, missed, shutting_down};
+use crate::QueueService;
+
+const TICK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a poll waits for events. Each poll shows the leader that the session lives. An outage may begin two
+/// waits after the last answered poll was sent, which shortens what `UNHEARD_MAX` leaves for a failover.
+const POLL_WAIT: Duration = Duration::from_secs(1);
+
+/// How long a shutdown waits for operations in flight, and then for the session's end.
+const CLOSE_STEP_WAIT_MAX: Duration = Duration::from_millis(500);
+
+enum DriverExit {
+    /// The ledger is reset already, and may have a new driver.
+    Idle(Option<QueueSessionId>),
+    TopicDeleted,
+    Shutdown,
+}
+
+pub(super) async fn run(service: Arc<QueueService>, link: Arc<QueueLink>) {
+    let opened = Notify::new();
+    let closing = async {
+        let mut closing = service.queue_logs.closing.subscribe();
+        drop(closing.wait_for(|closing| *closing).await);
+        let _ = timeout(CLOSE_STEP_WAIT_MAX, link.flushed()).await;
+    };
+    let exit = tokio::select! {
+        biased;
+        () = poll_events(&service, &link, &opened) => DriverExit::TopicDeleted,
+        () = send_rounds(&service, &link, &opened) => DriverExit::TopicDeleted,
+        session = tick_until_idle(&link) => DriverExit::Idle(session),
+        () = forget_settled_queues(&service, &link) => DriverExit::Shutdown,
+        () = closing => DriverExit::Shutdown,
+        () = service.broker.wait_for_shutdown() => DriverExit::Shutdown,
+    };
+    let session = match exit {
+        DriverExit::Idle(session) => session,
+        exit => link.update(|ledger| {
+            if matches!(exit, DriverExit::TopicDeleted) {
+                ledger.topic_deleted();
+            }
+            ledger.is_running = false;
+            // Clients learn of a shutdown or a deletion in other ways.
+            ledger.holding.clear();
+            ledger.reset(&shutting_down())
+        }),
+    };
+    if let Some(session) = session {
+        let end = LeaderRequest::Command(QueueAction::End(session));
+        // If this fails, the leader ends the session once it is silent.
+        let _ = timeout(CLOSE_STEP_WAIT_MAX, ask(&service, &link.log, end)).await;
+    }
+    (service.queue_logs.running).send_modify(|running| *running -= 1);
+}
+
+/// Sends rounds in order, without waiting for their answers. Returns if the topic is deleted.
+async fn send_rounds(service: &Arc<QueueService>, link: &QueueLink, opened: &Notify) {
+    let new_session = || QueueSessionId {
+        replica: service.broker.replica(),
+        start: service.broker.settings().identity.start_counter,
+        serial: service.queue_logs.sessions.fetch_add(1, Ordering::Relaxed) + 1,
+    };
+    let mut answers = FuturesUnordered::new();
+    let mut pause = RetryPause::default();
+    loop {
+        let mut answered = answers.next().now_or_never().flatten();
+        if answered.is_none() {
+            if let Some(mut attempt) = link.update(|ledger| ledger.next_attempt(new_session)) {
+                skip_deleted(service, &mut attempt.action);
+                let (tag, request) = (attempt.tag, LeaderRequest::Command(attempt.action));
+                let answer = send(service, &link.log, request, attempt.batch).await;
+                answers.push(answer.map(move |answer| (tag, answer)));
+                continue;
+            }
+            tokio::select! {
+                biased;
+                Some(answer) = answers.next() => answered = Some(answer),
+                () = link.news.notified() => {}
+            }
+        }
+        let Some((tag, answer)) = answered else {
+            continue;
+        };
+        let answer = match answer.map(|answer| answer.reply) {
+            Ok(LeaderReply::Outcome(outcome)) => Ok(outcome),
+            Ok(_) => Err(LeaderFault::malformed()),
+            Err(LeaderFault::TopicDeleted) => return,
+            Err(fault) => Err(fault),
+        };
+        let is_applied = matches!(answer, Ok(queues::ActionOutcome::Applied));
+        if link.update(|ledger| ledger.answered(tag, answer)) {
+            pause.wait().await;
+        } else if is_applied {
+            pause = RetryPause::default();
+            opened.notify_waiters();
+        }
+    }
+}
+
+/// Reads the session's outbox from whichever broker leads. Returns if the topic is deleted.
+async fn poll_events(service: &Arc<QueueService>, link: &QueueLink, opened: &Notify) {
+    let mut pause = RetryPause::default();
+    let mut wait = POLL_WAIT;
+    loop {
+        let Some((session, after)) = link.update(|ledger| ledger.poll_position()) else {
+            // The sender runs in the same task, so it cannot notify in between.
+            opened.notified().await;
+            continue;
+        };
+        let request = LeaderRequest::Poll {
+            session,
+            after,
+            applied: link.update(|ledger| ledger.last_applied()),
+            wait,
+        };
+        let sent = Instant::now();
+        let answer = send(service, &link.log, request, None).await.await;
+        // After a failure the next leader answers at once, so that the link keeps its session.
+        wait = answer.as_ref().map_or(Duration::ZERO, |_| POLL_WAIT);
+        match answer.map(|answer| answer.reply) {
+            Ok(LeaderReply::Events(events)) => {
+                pause = RetryPause::default();
+                let undecided = link.update(|ledger| {
+                    ledger.heard(session, sent);
+                    ledger.receive((session, after), events);
+                    std::mem::take(&mut ledger.missed)
+                });
+                if !undecided.is_empty() {
+                    spawn(missed::decide(service.clone(), undecided));
+                }
+            }
+            // An event that cannot be transferred would block the session for ever.
+            Ok(LeaderReply::SessionEnded) | Err(LeaderFault::TooLarge { .. }) => {
+                log_loss(link);
+                link.update(|ledger| ledger.lose_session(session));
+            }
+            Err(LeaderFault::TopicDeleted) => return,
+            Ok(_) | Err(_) => pause.wait().await,
+        }
+    }
+}
+
+fn log_loss(link: &QueueLink) {
+    tracing::warn!(topic = %link.log.topic, partition = %link.log.partition, "queue session lost, cancelling its consumers");
+}
+
+/// Returns the session to end. The check and the reset share one lock, so no operation is left without a driver.
+async fn tick_until_idle(link: &QueueLink) -> Option<QueueSessionId> {
+    loop {
+        sleep(TICK_INTERVAL).await;
+        if link.update(|ledger| ledger.fence(Instant::now())) {
+            log_loss(link);
+        }
+        let stopped = link.update(|ledger| {
+            ledger.tick(Instant::now()).then(|| {
+                ledger.is_running = false;
+                ledger.reset(&shutting_down())
+            })
+        });
+        if let Some(session) = stopped {
+            return session;
+        }
+    }
+}
+
+/// Asks the leader in which queues nothing is held any more. Until then the session must stay open. Never returns.
+async fn forget_settled_queues(service: &Arc<QueueService>, link: &QueueLink) {
+    loop {
+        let quiet_since = Instant::now();
+        sleep(IDLE_MAX / 2).await;
+        let quiet: Vec<_> = link.update(|ledger| {
+            let quiet = ledger.holding.iter().filter(|(_, at)| **at < quiet_since);
+            quiet.map(|(queue, _)| *queue).collect()
+        });
+        let Ok(counts) = service.counts_in(&link.log, &quiet).await else {
+            continue;
+        };
+        link.update(|ledger| {
+            for (queue, counts) in quiet.iter().zip(counts) {
+                let is_quiet = (ledger.holding.get(queue)).is_some_and(|at| *at < quiet_since);
+                if is_quiet && counts.is_none_or(|counts| counts.held == 0) {
+                    ledger.holding.remove(queue);
+                }
+            }
+        });
+    }
+}

@@ -1,0 +1,296 @@
+//! A log that this broker leads: its lease, its clock, and the liveness of its sessions.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::batch::Batch;
+use model::{Offset, Term, Timestamp};
+use parking_lot::Mutex;
+use queues::{ActionOutcome, QueueAction, QueueCommand, QueueEngine, QueueNumber, QueueSessionId};
+use replication::GroupEnds;
+use replication::process::spawn_on;
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout};
+
+use super::protocol::LeaderFault;
+use super::{QueueLogId, maintain};
+use crate::QueueService;
+use crate::machine::QueueMachine;
+use broker::LocalPartition;
+use broker::{Explain, PartitionError};
+
+/// How long to wait for a quorum. After that another broker may be the leader.
+const QUORUM_WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// A session that sends nothing for this long is ended.
+pub(super) const SILENCE_MAX: Duration = Duration::from_secs(10);
+
+/// A longer gap between two checks of the sessions means that this process was paused.
+const CHECK_GAP_MAX: Duration = Duration::from_secs(3);
+
+/// A partition that was led here when it was looked up.
+#[derive(Clone)]
+pub(super) struct ServedLog {
+    pub(super) service: Arc<QueueService>,
+    pub(super) id: QueueLogId,
+    pub(super) partition: Arc<LocalPartition>,
+}
+
+/// The state of one term as the leader of a log with queues. Its maintenance task removes it.
+pub(super) struct LedLog {
+    pub(super) served: ServedLog,
+    term: Term,
+    pub(super) clock: LeaderClock,
+    pub(super) sessions: Mutex<SessionLiveness>,
+    /// The offset and time of each window's oldest record, as last read from the disk.
+    pub(super) window_times: Mutex<BTreeMap<QueueNumber, (Offset, Timestamp)>>,
+    /// Each request that waits for messages holds a clone.
+    pub(super) waiters: Arc<()>,
+    /// Notified when a later term has replaced it.
+    pub(super) replaced: Notify,
+}
+
+impl ServedLog {
+    pub(super) fn find(service: &Arc<QueueService>, id: &QueueLogId) -> Result<Self, LeaderFault> {
+        let find = || {
+            if service.broker.is_stopping() {
+                return Err(PartitionError::ShuttingDown);
+            }
+            service.broker.joined()?;
+            let found = service.broker.find_partition(&id.topic, id.partition)?;
+            found.check_id(Some(id.id))?;
+            found.partition.check_serves()?;
+            Ok(found.partition)
+        };
+        Ok(Self {
+            partition: find().map_err(|error| unavailable(id, &error))?,
+            service: service.clone(),
+            id: id.clone(),
+        })
+    }
+
+    /// Succeeds if a quorum has confirmed this leader recently, or does so now.
+    pub(super) async fn check_lease(&self) -> Result<(), LeaderFault> {
+        let group = &self.partition.group;
+        match group.serves() && group.is_confirmed() {
+            true => Ok(()),
+            false => self.confirm().await,
+        }
+    }
+
+    /// Asks a quorum. Required before reporting that something does not exist: a replaced leader may just lack it.
+    pub(super) async fn confirm(&self) -> Result<(), LeaderFault> {
+        let group = &self.partition.group;
+        let error = match timeout(QUORUM_WAIT_MAX, group.latest()).await {
+            Ok(Ok(_)) => return Ok(()),
+            // A sole voter that has stopped knows all that was committed.
+            Ok(Err(_)) if group.serves() && group.stopped().is_some() => return Ok(()),
+            Ok(Err(error)) => self.partition.unconfirmed(error),
+            Err(_) => PartitionError::NoQuorum,
+        };
+        Err(unavailable(&self.id, &error))
+    }
+
+    /// Reads the engine; `None` before the log's first command. Applying waits meanwhile.
+    pub(super) fn engine<R>(&self, look: impl FnOnce(&QueueEngine) -> R) -> Option<R> {
+        (self.partition.group).read_attached(|machine: &QueueMachine| look(&machine.0))
+    }
+
+    pub(super) fn ends(&self) -> GroupEnds {
+        *self.partition.group.watch().borrow()
+    }
+
+    /// The state of the current term. The first call of a term starts the maintenance.
+    pub(super) fn lead(&self) -> Arc<LedLog> {
+        let group = &self.partition.group;
+        let mut all = self.service.queue_logs.led.lock();
+        let term = group.leader().1;
+        if let Some(led) = all.get(&self.id.key())
+            && led.term == term
+            && Arc::ptr_eq(&led.served.partition, &self.partition)
+        {
+            return led.clone();
+        }
+        let now = Instant::now();
+        let engine_time = self.engine(QueueEngine::now);
+        let led = Arc::new(LedLog {
+            served: self.clone(),
+            term,
+            clock: LeaderClock::new(engine_time, self.service.broker.clock().now(), now),
+            sessions: Mutex::new(SessionLiveness::new(now)),
+            window_times: Mutex::default(),
+            waiters: Arc::default(),
+            replaced: Notify::new(),
+        });
+        if let Some(earlier) = all.insert(self.id.key(), led.clone()) {
+            earlier.replaced.notify_one();
+        }
+        drop(all);
+        spawn_on(
+            group.runtime(),
+            maintain::run(maintain::TermGuard(led.clone())),
+        );
+        led
+    }
+}
+
+impl LedLog {
+    pub(super) fn now(&self) -> Timestamp {
+        self.clock.time_at(Instant::now())
+    }
+
+    pub(super) fn heard(&self, session: QueueSessionId) {
+        self.sessions.lock().heard(session, Instant::now());
+    }
+
+    /// Proposes an action after all earlier calls that have returned. The result resolves once it is applied.
+    pub(super) async fn propose(
+        &self,
+        batch: Option<Batch>,
+        action: QueueAction,
+    ) -> Result<impl Future<Output = Result<ActionOutcome, LeaderFault>> + Send + use<>, LeaderFault>
+    {
+        let command = QueueCommand {
+            now: self.now(),
+            log_start: self.served.ends().log_start,
+            action,
+        };
+        let group = &self.served.partition.group;
+        let pending = group.propose_command(batch, command.encode()).await?;
+        Ok(async move { ActionOutcome::decode(&pending.await?).ok_or_else(LeaderFault::malformed) })
+    }
+
+    /// Proposes an action and waits until it is applied.
+    pub(super) async fn apply(
+        &self,
+        batch: Option<Batch>,
+        action: QueueAction,
+    ) -> Result<ActionOutcome, LeaderFault> {
+        self.propose(batch, action).await?.await
+    }
+}
+
+/// Starts the maintenance of every log with an engine that is led here.
+pub(super) fn take_over_all(service: &Arc<QueueService>) {
+    let mut logs = Vec::new();
+    for found in service.broker.open_partitions() {
+        let partition = &found.partition;
+        if partition.group.has_attached() && partition.group.serves() {
+            logs.push(QueueLogId {
+                topic: partition.topic.clone(),
+                id: found.topic_id(),
+                partition: partition.partition,
+            });
+        }
+    }
+    logs.sort_unstable();
+    for log in logs {
+        if let Ok(served) = ServedLog::find(service, &log) {
+            served.lead();
+        }
+    }
+}
+
+pub(super) fn unavailable(log: &QueueLogId, error: &impl Explain) -> LeaderFault {
+    LeaderFault::Unavailable(error.explain(&log.topic, log.partition))
+}
+
+/// The time in a leader's commands. After the takeover only the monotonic clock advances it, so a wall clock that
+/// jumps does not touch leases.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LeaderClock {
+    start: Timestamp,
+    started: Instant,
+}
+
+impl LeaderClock {
+    fn new(engine: Option<Timestamp>, wall: Timestamp, started: Instant) -> Self {
+        let start = engine.map_or(wall, |engine| engine.max(wall));
+        Self { start, started }
+    }
+
+    fn time_at(self, now: Instant) -> Timestamp {
+        self.start.plus(now.saturating_duration_since(self.started))
+    }
+}
+
+/// The time from `earlier` to `later`; zero if that is negative.
+pub(super) fn time_between(earlier: Timestamp, later: Timestamp) -> Duration {
+    let millis = later.as_millis().saturating_sub(earlier.as_millis());
+    Duration::from_millis(u64::try_from(millis).unwrap_or(0))
+}
+
+/// When each session was last heard of.
+#[derive(Debug)]
+pub(super) struct SessionLiveness {
+    heard: BTreeMap<QueueSessionId, Instant>,
+    checked: Instant,
+}
+
+impl SessionLiveness {
+    fn new(checked: Instant) -> Self {
+        let heard = BTreeMap::new();
+        Self { heard, checked }
+    }
+
+    fn heard(&mut self, session: QueueSessionId, now: Instant) {
+        self.heard.insert(session, now);
+    }
+
+    /// The sessions to end. Silence counts only while this leader runs and has a quorum.
+    pub(super) fn silent(
+        &mut self,
+        open: &[QueueSessionId],
+        has_quorum: bool,
+        now: Instant,
+    ) -> Vec<QueueSessionId> {
+        if !has_quorum || now > self.checked + CHECK_GAP_MAX {
+            self.heard.clear();
+        }
+        self.checked = now;
+        self.heard.retain(|session, _| open.contains(session));
+        let is_silent = |session: &QueueSessionId| {
+            now >= *self.heard.entry(*session).or_insert(now) + SILENCE_MAX
+        };
+        open.iter().copied().filter(is_silent).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::ReplicaId;
+
+    use super::*;
+
+    #[test]
+    fn the_clock_starts_at_the_later_of_engine_and_wall_time_and_then_runs_alone() {
+        let (start, at) = (Instant::now(), Timestamp::from_millis);
+        let later = start + Duration::from_millis(7);
+        for (engine, expected) in [(None, 107), (Some(at(50)), 107), (Some(at(900)), 907)] {
+            let clock = LeaderClock::new(engine, at(100), start);
+            assert_eq!(clock.time_at(later), at(expected));
+        }
+    }
+
+    #[test]
+    fn only_silence_that_the_leader_has_witnessed_ends_a_session() {
+        let open = [1, 2].map(|replica| QueueSessionId {
+            replica: ReplicaId::new(replica),
+            start: 1,
+            serial: 1,
+        });
+        let start = Instant::now();
+        let mut liveness = SessionLiveness::new(start);
+        let mut check = |second, has_quorum| {
+            let now = start + Duration::from_secs(second);
+            liveness.heard(open[0], now);
+            liveness.silent(&open, has_quorum, now)
+        };
+        // No quorum at 8 s, and a pause from 15 s to 40 s.
+        for second in (0..=15).chain(40..50) {
+            assert_eq!(check(second, second != 8), [], "after {second} s");
+        }
+        assert_eq!(check(50, true), [open[1]]);
+    }
+}

@@ -1,0 +1,427 @@
+//! All that a link knows: unsent rounds, the session and its consumers. No I/O; the driver sends and polls.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::PartitionIndex;
+use queues::{
+    ActionOutcome, ConsumerNumber, HandedRun, LeaseClaim, LeaseRun, LeaseTerm, MessageTaker,
+    OperationRefusal, OperationReply, QueueNumber, QueueOperation, QueueSessionId, SessionEvent,
+    Settlement,
+};
+use tokio::time::Instant;
+use topology::QueueDefinition;
+
+use super::ANSWER_WAIT_MAX;
+use super::consumer::ConsumerInbox;
+use super::leader::SILENCE_MAX;
+use super::missed::MissedRecords;
+use super::protocol::LeaderFault;
+use super::records::check_size;
+use super::round::{LinkRound, operation_bytes};
+use super::session::{AttemptTag, LinkSession, RoundAttempt};
+use super::ticket::{RoundTicket, TicketOutcome, TicketPosition};
+use crate::QueueError;
+
+/// How long a link stays open without a consumer, an operation or a held message.
+pub(super) const IDLE_MAX: Duration = Duration::from_secs(30);
+
+/// How long a session with consumers or leases may go unanswered. The margin covers a tick, and notifying the clients.
+pub(super) const UNHEARD_MAX: Duration = SILENCE_MAX.saturating_sub(Duration::from_secs(2));
+
+/// A longer `Settle` is split.
+const SETTLE_RUNS_MAX: usize = 1 << 17;
+
+/// Beyond this many bytes of unsent operations the link gives up its session.
+const BACKLOG_BYTES_MAX: usize = 64 << 20;
+
+const ENDED: &str = "this broker's session with the queue's log has ended; try again";
+
+#[derive(Debug)]
+pub(super) struct LinkLedger {
+    partition: PartitionIndex,
+    /// Whether a driver runs.
+    pub(super) is_running: bool,
+    /// Whether the driver may have something new to send.
+    pub(super) has_news: bool,
+    /// Whether a session that may have held messages was lost, and the clients are not notified yet.
+    pub(super) has_lost_leases: bool,
+    waiting: VecDeque<LinkRound>,
+    session: Option<LinkSession>,
+    pub(super) consumers: BTreeMap<ConsumerNumber, ConsumerInbox>,
+    pub(super) last_consumer: u64,
+    /// The queues in which the session may hold messages, and when it last received one.
+    pub(super) holding: BTreeMap<QueueNumber, Instant>,
+    /// The driver takes these to have them decided.
+    pub(super) missed: Vec<MissedRecords>,
+    /// How many sessions have ended.
+    pub(super) ended_sessions: u64,
+    used: Instant,
+    /// Why the last attempt failed.
+    problem: Option<String>,
+}
+
+impl LinkLedger {
+    pub(super) fn new(partition: PartitionIndex) -> Self {
+        Self {
+            partition,
+            is_running: false,
+            has_news: false,
+            has_lost_leases: false,
+            waiting: VecDeque::new(),
+            session: None,
+            consumers: BTreeMap::new(),
+            last_consumer: 0,
+            holding: BTreeMap::new(),
+            missed: Vec::new(),
+            ended_sessions: 0,
+            used: Instant::now(),
+            problem: None,
+        }
+    }
+
+    /// The last unsent round, if `bytes` more fit it and the memory that it holds.
+    pub(super) fn round_with_memory(&mut self, bytes: usize) -> Option<&mut LinkRound> {
+        let last = self.waiting.back_mut();
+        last.filter(|round| round.accepts(bytes) && round.records.covers(bytes))
+    }
+
+    /// The round for `bytes` of records and operations.
+    pub(super) fn round_for(&mut self, bytes: usize) -> &mut LinkRound {
+        if !(self.waiting.back()).is_some_and(|round| round.accepts(bytes)) {
+            self.waiting.push_back(LinkRound::new(Instant::now()));
+            self.has_news = true;
+        }
+        let last = self.waiting.len() - 1;
+        &mut self.waiting[last]
+    }
+
+    /// Adds an operation. Of a `Settle` that is split, the ticket reports the faults of the last part.
+    pub(super) fn submit(
+        &mut self,
+        queue: (QueueNumber, Option<&Arc<QueueDefinition>>),
+        mut operation: QueueOperation,
+    ) -> RoundTicket {
+        while let QueueOperation::Settle(runs, how) = &mut operation
+            && runs.len() > SETTLE_RUNS_MAX
+        {
+            let part = runs.drain(..SETTLE_RUNS_MAX).collect();
+            self.submit(queue, QueueOperation::Settle(part, *how));
+        }
+        let bytes = operation_bytes(&operation);
+        match check_size(bytes) {
+            Ok(()) => self.round_for(bytes).push(queue, operation, false),
+            Err(error) => RoundTicket::finished(Err(error)),
+        }
+    }
+
+    /// Returns messages that no client has seen.
+    pub(super) fn give_back(&mut self, queue: QueueNumber, runs: &[HandedRun]) {
+        if !runs.is_empty() {
+            let runs = runs.iter().map(lease_of).collect();
+            let operation = QueueOperation::Settle(runs, Settlement::Unsent);
+            self.submit((queue, None), operation);
+        }
+    }
+
+    /// Returns what a `Take` has got or will get.
+    pub(super) fn abandon(&mut self, queue: QueueNumber, ticket: &RoundTicket) {
+        if let Ok(OperationReply::Taken { runs, .. }) = ticket.reply() {
+            return self.give_back(queue, &runs);
+        }
+        let is_own = |round: &&mut LinkRound| Arc::ptr_eq(&round.outcome, &ticket.outcome);
+        if let TicketPosition::Operation { index, .. } = ticket.position
+            && let Some(round) = self.rounds().find(is_own)
+        {
+            round.operations[index].is_abandoned = true;
+        }
+    }
+
+    /// Removes a consumer and returns its unread messages. `None` if it has ended already.
+    pub(super) fn detach(&mut self, consumer: ConsumerNumber) -> Option<RoundTicket> {
+        let inbox = self.consumers.get_mut(&consumer)?;
+        if inbox.end.is_some() {
+            self.consumers.remove(&consumer);
+            return None;
+        }
+        inbox.is_leaving = true;
+        let (queue, unread) = (inbox.queue.number, std::mem::take(&mut inbox.handed));
+        // In this order, so that the messages go to another consumer.
+        let ticket = self.submit((queue, None), QueueOperation::Detach(consumer));
+        self.give_back(queue, &unread);
+        Some(ticket)
+    }
+
+    /// The outcomes that operations are waiting for.
+    pub(super) fn pending(&mut self) -> Vec<Arc<TicketOutcome>> {
+        let rounds = self.rounds().filter(|round| !round.operations.is_empty());
+        rounds.map(|round| round.outcome.clone()).collect()
+    }
+
+    fn rounds(&mut self) -> impl Iterator<Item = &mut LinkRound> {
+        let sent = self.session.iter_mut().flat_map(|it| &mut it.rounds);
+        sent.map(|sent| &mut sent.round).chain(&mut self.waiting)
+    }
+
+    /// What to send next. Begins a session if operations need one.
+    pub(super) fn next_attempt(
+        &mut self,
+        new_session: impl FnOnce() -> QueueSessionId,
+    ) -> Option<RoundAttempt> {
+        if self.session.is_none() && !self.waiting.is_empty() {
+            self.session = Some(LinkSession::new(new_session()));
+        }
+        let session = self.session.as_mut()?;
+        if session.takes_round() {
+            if let Some(round) = self.waiting.pop_front() {
+                for one in &round.operations {
+                    if let QueueOperation::Attach(consumer, _) = &one.operation
+                        && let Some(inbox) = self.consumers.get_mut(consumer)
+                    {
+                        inbox.session = Some(session.id);
+                    }
+                }
+                self.used = Instant::now();
+                session.add(round, self.partition);
+            } else if session.owes_acknowledgement() {
+                session.add(LinkRound::new(Instant::now()), self.partition);
+            }
+        }
+        session.next_attempt()
+    }
+
+    /// Notes the leader's answer to an attempt. Returns whether to pause before the next one.
+    pub(super) fn answered(
+        &mut self,
+        tag: AttemptTag,
+        answer: Result<ActionOutcome, LeaderFault>,
+    ) -> bool {
+        let Some(session) = self.session.as_mut().filter(|it| it.id == tag.session) else {
+            return false;
+        };
+        if matches!(answer, Ok(ActionOutcome::Applied)) {
+            session.applied(tag);
+            self.problem = None;
+            return false;
+        }
+        let restarts = session.failed(tag, &answer);
+        match answer {
+            Ok(ActionOutcome::SessionEnded) => self.lose_session(tag.session),
+            Ok(_) => {}
+            // Not even a command fits, so waiting for the deadline would only hide the cause.
+            Err(LeaderFault::NoSpace(reason)) if !tag.has_batch => {
+                let error = QueueError::NoSpace { reason };
+                self.fail_rounds(|_, may_have_applied| (!may_have_applied).then(|| error.clone()));
+            }
+            Err(fault) => self.problem = Some(fault.to_string()),
+        }
+        restarts
+    }
+
+    /// The open session and its last event.
+    pub(super) fn poll_position(&self) -> Option<(QueueSessionId, u64)> {
+        let session = self.session.as_ref().filter(|it| it.is_open())?;
+        Some((session.id, session.events_seen))
+    }
+
+    /// The session's last round that is known to be applied.
+    pub(super) fn last_applied(&self) -> u64 {
+        self.session.as_ref().map_or(0, |it| it.last_applied)
+    }
+
+    /// Handles the events that follow a poll position.
+    pub(super) fn receive(&mut self, polled: (QueueSessionId, u64), events: Vec<SessionEvent>) {
+        if self.poll_position() != Some(polled) || events.is_empty() {
+            return;
+        }
+        self.has_news = true;
+        let now = Instant::now();
+        for event in events {
+            self.session.iter_mut().for_each(|it| it.saw(&event));
+            match event {
+                SessionEvent::Replies { sequence, replies } => self.replied(sequence, replies, now),
+                SessionEvent::Handed(consumer, runs) => self.handed(consumer, runs, now),
+                SessionEvent::Freed(consumer, count) => {
+                    if let Some(inbox) = self.consumers.get_mut(&consumer) {
+                        inbox.free(count);
+                    }
+                }
+                SessionEvent::Cancelled(consumer) => {
+                    if let Some(inbox) = self.consumers.get_mut(&consumer) {
+                        inbox.finish(inbox.deleted());
+                    }
+                }
+            }
+        }
+    }
+
+    fn handed(&mut self, consumer: ConsumerNumber, runs: Vec<HandedRun>, now: Instant) {
+        let Some(inbox) = self.consumers.get_mut(&consumer) else {
+            return;
+        };
+        let queue = inbox.queue.number;
+        self.holding.insert(queue, now);
+        match inbox.is_leaving {
+            true => self.give_back(queue, &runs),
+            false => inbox.hand(runs),
+        }
+    }
+
+    fn replied(&mut self, sequence: u64, mut replies: Vec<OperationReply>, now: Instant) {
+        let session = self.session.as_mut();
+        let Some(round) = session.and_then(|it| it.replied(sequence, &mut replies)) else {
+            return;
+        };
+        for (one, reply) in round.operations.iter().zip(&replies) {
+            match (&one.operation, reply) {
+                (QueueOperation::Detach(consumer), _) => drop(self.consumers.remove(consumer)),
+                (QueueOperation::Take { taker, .. }, OperationReply::Taken { runs, .. }) => {
+                    if one.is_abandoned || round.outcome.is_done() {
+                        self.give_back(one.queue, runs);
+                    } else if !matches!(taker, MessageTaker::Request(LeaseTerm::Timed(_), _)) {
+                        self.holding.insert(one.queue, now);
+                    }
+                }
+                (QueueOperation::Delete { .. }, _)
+                | (_, OperationReply::Refused(OperationRefusal::UnknownQueue)) => {
+                    if let Some(session) = &mut self.session {
+                        session.configured.remove(&one.queue);
+                    }
+                }
+                _ => {}
+            }
+        }
+        self.missed.extend(round.complete(replies));
+    }
+
+    /// Ends the session's consumers and fails its rounds. Unsent operations go to the next session.
+    pub(super) fn lose_session(&mut self, id: QueueSessionId) {
+        let Some(session) = self.session.take_if(|session| session.id == id) else {
+            return;
+        };
+        for mut sent in session.rounds {
+            let reason = ENDED.into();
+            sent.round.fail(failure(reason, sent.may_have_applied()));
+            for one in &sent.round.operations {
+                if let QueueOperation::Detach(consumer) = &one.operation {
+                    self.consumers.remove(consumer);
+                }
+            }
+        }
+        self.ended_sessions += 1;
+        self.fail_rounds(|round, _| round.is_pinned.then(|| failure(ENDED.into(), false)));
+        // A consumer whose `Attach` is unsent attaches in the next session.
+        self.consumers.retain(|_, inbox| {
+            if inbox.session.is_some() {
+                inbox.finish(QueueError::SessionLost);
+            }
+            !(inbox.is_leaving && inbox.session.is_some())
+        });
+        self.has_lost_leases |= !self.holding.is_empty();
+        self.holding.clear();
+        self.has_news = true;
+    }
+
+    /// Notes that a leader has answered a poll that was sent at `sent`.
+    pub(super) fn heard(&mut self, id: QueueSessionId, sent: Instant) {
+        if let Some(session) = self.session.as_mut().filter(|it| it.id == id) {
+            session.heard = session.heard.max(sent);
+        }
+    }
+
+    /// Gives up a session with consumers or leases before its leader can end it and pass them on. Returns whether it did.
+    pub(super) fn fence(&mut self, now: Instant) -> bool {
+        let is_unheard = |it: &&LinkSession| now >= it.heard + UNHEARD_MAX;
+        let Some(id) = self.session.as_ref().filter(is_unheard).map(|it| it.id) else {
+            return false;
+        };
+        let is_attached = |inbox: &ConsumerInbox| inbox.session == Some(id) && inbox.end.is_none();
+        let is_needed = !self.holding.is_empty() || self.consumers.values().any(is_attached);
+        if is_needed {
+            self.lose_session(id);
+        }
+        is_needed
+    }
+
+    /// Fails what has waited too long. Called every second; returns whether the link is idle.
+    pub(super) fn tick(&mut self, now: Instant) -> bool {
+        let problem = self.problem.clone();
+        self.fail_rounds(|round, may_have_applied| {
+            (now >= round.created + ANSWER_WAIT_MAX).then(|| {
+                let problem = problem.as_deref().unwrap_or("it is overloaded");
+                let seconds = ANSWER_WAIT_MAX.as_secs();
+                let reason = format!("the queue's log has not answered in {seconds} s: {problem}");
+                failure(reason, may_have_applied)
+            })
+        });
+        // Later operations get their own deadline.
+        (self.waiting.iter_mut()).for_each(|round| round.is_open = false);
+        if let Some(session) = &mut self.session {
+            // Bounds the map, and creates a queue again whose deletion never reached the topology.
+            session.configured.clear();
+        }
+        let backlog = self.waiting.iter().map(LinkRound::operation_bytes);
+        if backlog.sum::<usize>() > BACKLOG_BYTES_MAX {
+            let reason = "too many operations wait for the queue's log; try again".to_owned();
+            self.reset(&QueueError::Unavailable { reason });
+        }
+        self.rounds().next().is_none()
+            && self.consumers.values().all(|inbox| inbox.is_leaving)
+            && self.holding.is_empty()
+            && now >= self.used + IDLE_MAX
+    }
+
+    fn fail_rounds(&mut self, error_of: impl Fn(&LinkRound, bool) -> Option<QueueError>) {
+        let sent = self.session.iter_mut().flat_map(|it| &mut it.rounds);
+        let sent = sent.map(|sent| (sent.may_have_applied(), &mut sent.round));
+        let unsent = self.waiting.iter_mut().map(|round| (false, round));
+        for (may_have_applied, round) in sent.chain(unsent) {
+            if !round.outcome.is_done()
+                && let Some(error) = error_of(round, may_have_applied)
+            {
+                round.fail(error);
+            }
+        }
+        self.waiting.retain(LinkRound::is_wanted);
+    }
+
+    /// Answers everything as if its queue had been deleted.
+    pub(super) fn topic_deleted(&mut self) {
+        let sent = self.session.take().into_iter().flat_map(|it| it.rounds);
+        for round in sent.map(|sent| sent.round).chain(self.waiting.drain(..)) {
+            let refused = OperationReply::Refused(OperationRefusal::UnknownQueue);
+            let replies = vec![refused; round.operations.len()];
+            round.complete(replies);
+        }
+        (self.consumers.values_mut()).for_each(|inbox| inbox.finish(inbox.deleted()));
+    }
+
+    /// Fails all operations and consumers. Returns the session that the leader may still have.
+    pub(super) fn reset(&mut self, error: &QueueError) -> Option<QueueSessionId> {
+        let session = self.session.as_ref().map(|session| session.id);
+        session.into_iter().for_each(|id| self.lose_session(id));
+        (self.waiting.drain(..)).for_each(|mut round| round.fail(error.clone()));
+        self.consumers.retain(|_, inbox| {
+            inbox.finish(QueueError::SessionLost);
+            !inbox.is_leaving
+        });
+        self.holding.clear();
+        self.has_news = false;
+        session
+    }
+}
+
+pub(super) fn lease_of(run: &HandedRun) -> LeaseRun {
+    LeaseRun {
+        messages: run.messages,
+        claim: LeaseClaim::Serial(run.serial),
+    }
+}
+
+fn failure(reason: String, may_have_applied: bool) -> QueueError {
+    match may_have_applied {
+        true => QueueError::OutcomeUnknown { reason },
+        false => QueueError::Unavailable { reason },
+    }
+}

@@ -1,0 +1,216 @@
+//! The leader's duties in a log with queues. Each waits for a change or a deadline, and proposes only if there is work,
+//! so an idle log can hibernate.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use queues::{QueueAction, QueueEngine, QueueNumber, QueueOperation};
+use tokio::time::{Instant, sleep};
+
+use super::leader::{LedLog, time_between};
+use super::round::configure;
+use super::{changed, forward, mover};
+
+/// The pause after a failure.
+pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// The least time between two ticks, and between two looks for unused queues or dead letters.
+pub(super) const STEP_INTERVAL: Duration = Duration::from_millis(10);
+
+/// A distant timer is looked at again after this long.
+const TIMER_WAIT_MAX: Duration = Duration::from_secs(3600);
+
+const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The pause between two comparisons with the topology, and what each queue adds to it.
+const COMPARE_PAUSE: Duration = Duration::from_millis(50);
+const COMPARE_PAUSE_PER_QUEUE: Duration = Duration::from_micros(50);
+
+/// A log that changes is compared this often, in case a stale broker has configured a deleted queue again.
+const RECOMPARE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How many queues are looked up under one lock of the topology.
+const QUEUES_AT_ONCE: usize = 512;
+
+/// Removes a term's state when its task ends or is dropped. That state refers to the broker.
+pub(super) struct TermGuard(pub(super) Arc<LedLog>);
+
+impl Drop for TermGuard {
+    fn drop(&mut self) {
+        let served = &self.0.served;
+        let (mut all, key) = (served.service.queue_logs.led.lock(), served.id.key());
+        if (all.get(&key)).is_some_and(|known| Arc::ptr_eq(known, &self.0)) {
+            all.remove(&key);
+        }
+    }
+}
+
+/// Runs until the term as leader ends.
+pub(super) async fn run(term: TermGuard) {
+    let led = &*term.0;
+    tokio::select! {
+        biased;
+        () = term_ends(led) => {}
+        () = tick(led) => {}
+        () = end_silent_sessions(led) => {}
+        () = follow_topology(led) => {}
+        () = delete_unused(led) => {}
+        () = forward::run(led) => {}
+        () = mover::run(led) => {}
+    }
+}
+
+async fn term_ends(led: &LedLog) {
+    let (service, id) = (&led.served.service, &led.served.id);
+    let removed = async {
+        let mut tables = service.broker.watch_partitions();
+        while (service.broker.find_partition(&id.topic, id.partition))
+            .is_ok_and(|found| Arc::ptr_eq(&found.partition, &led.served.partition))
+        {
+            changed(&mut tables).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = led.served.partition.group.stops_serving() => {}
+        () = led.replaced.notified() => {}
+        () = removed => {}
+        () = service.broker.wait_for_shutdown() => {}
+    }
+}
+
+/// Advances the engine's time when a lease, a delay or a time to live ends.
+async fn tick(led: &LedLog) {
+    let mut changes = led.served.partition.group.attached_changes();
+    loop {
+        let due = led.served.engine(QueueEngine::next_timer).flatten();
+        let left = due.map_or(TIMER_WAIT_MAX, |due| time_between(led.now(), due));
+        if !left.is_zero() {
+            tokio::select! {
+                biased;
+                () = changed(&mut changes) => sleep(left.min(STEP_INTERVAL)).await,
+                () = sleep(left.min(TIMER_WAIT_MAX)) => {}
+            }
+            continue;
+        }
+        let ticked = led.apply(None, QueueAction::Tick).await;
+        sleep(ticked.map_or(RETRY_PAUSE, |_| STEP_INTERVAL)).await;
+    }
+}
+
+async fn end_silent_sessions(led: &LedLog) {
+    let (service, log) = (&led.served.service, &led.served.id);
+    let group = &led.served.partition.group;
+    let mut changes = group.attached_changes();
+    loop {
+        let open = led.served.engine(QueueEngine::sessions).unwrap_or_default();
+        let has_quorum = group.is_confirmed();
+        let mut ended = (led.sessions.lock()).silent(&open, has_quorum, Instant::now());
+        // This broker's earlier start cannot return.
+        ended.extend(open.iter().filter(|session| {
+            session.replica == service.broker.replica()
+                && session.start < service.broker.settings().identity.start_counter
+        }));
+        for session in ended {
+            if led.apply(None, QueueAction::End(session)).await.is_ok() {
+                tracing::info!(topic = %log.topic, partition = %log.partition, replica = %session.replica, "ended a silent queue session, redelivering its messages");
+            }
+        }
+        if open.is_empty() {
+            changed(&mut changes).await;
+        }
+        sleep(SESSION_CHECK_INTERVAL).await;
+    }
+}
+
+/// Deletes the queues that the topology has deleted, and updates outdated settings.
+async fn follow_topology(led: &LedLog) {
+    let (service, log) = (&led.served.service, &led.served.id);
+    let mut topology_changes = service.topology_opened().await.applied();
+    let mut changes = led.served.partition.group.attached_changes();
+    loop {
+        let queues: Option<Vec<_>> = led.served.engine(|engine| engine.queues().collect());
+        let queues = queues.unwrap_or_default();
+        // An unused queue refuses new settings.
+        let mut unused = led.served.engine(QueueEngine::unused).unwrap_or_default();
+        unused.sort_unstable();
+        let mut operations = Vec::new();
+        for queues in queues.chunks(QUEUES_AT_ONCE) {
+            service.topology(|topology| {
+                operations.extend(queues.iter().filter_map(|&(number, revision)| {
+                    let operation = match topology.queue_by_number(number) {
+                        Some(_) if unused.binary_search(&number).is_ok() => return None,
+                        Some(queue) if queue.revision > revision => {
+                            configure(queue, log.partition)?
+                        }
+                        None if topology.was_deleted(number) => QueueOperation::Delete {
+                            if_unused: false,
+                            if_empty: false,
+                        },
+                        _ => return None,
+                    };
+                    Some((number, operation))
+                }));
+            });
+        }
+        let had_work = !operations.is_empty();
+        if had_work {
+            let link = service.queue_link(log);
+            for (queue, operation) in operations {
+                link.submit_as_is(queue, operation);
+            }
+            link.flushed().await;
+        }
+        let count = u32::try_from(queues.len()).unwrap_or(u32::MAX);
+        drop(queues);
+        sleep(COMPARE_PAUSE + COMPARE_PAUSE_PER_QUEUE * count).await;
+        let again = async {
+            if had_work {
+                return sleep(RETRY_PAUSE).await;
+            }
+            changed(&mut changes).await;
+            sleep(RECOMPARE_INTERVAL).await;
+        };
+        tokio::select! {
+            biased;
+            () = changed(&mut topology_changes) => {}
+            () = again => {}
+        }
+    }
+}
+
+/// Deletes auto-delete and expired queues from the topology; `follow_topology` then removes them here.
+async fn delete_unused(led: &LedLog) {
+    let service = &led.served.service;
+    let mut topology_changes = service.topology_opened().await.applied();
+    let mut changes = led.served.partition.group.attached_changes();
+    let has_target = |number: &QueueNumber| {
+        let queue = service.topology(|topology| topology.queue_by_number(*number).cloned());
+        queue.is_some_and(|queue| forward::has_target(&queue))
+    };
+    loop {
+        let found = (led.served).engine(|engine| (engine.unused(), engine.to_forward()));
+        let (mut unused, mut forwarding) = found.unwrap_or_default();
+        unused.retain(|queue| !service.topology(|topology| topology.was_deleted(*queue)));
+        forwarding.retain(|queue| unused.contains(queue));
+        // Dead letters are forwarded first, unless their target was removed: an unused queue takes no new settings.
+        if !forwarding.iter().all(has_target) {
+            if service.confirm_topology().await.is_err() {
+                continue;
+            }
+            forwarding.retain(has_target);
+        }
+        unused.retain(|queue| !forwarding.contains(queue));
+        if unused.is_empty() {
+            tokio::select! {
+                biased;
+                () = changed(&mut changes) => {}
+                () = changed(&mut topology_changes), if !forwarding.is_empty() => {}
+            }
+        } else if let Err(error) = service.delete_unused_queues(unused).await {
+            tracing::debug!(%error, "unused queues are not deleted, retrying");
+            sleep(RETRY_PAUSE).await;
+        }
+        sleep(STEP_INTERVAL).await;
+    }
+}

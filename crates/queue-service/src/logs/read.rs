@@ -1,0 +1,354 @@
+//! The leader's answers to requests that change nothing.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::Offset;
+use model::batch::Record;
+use queues::{
+    ConsumerNumber, LeaseRun, LocatedRun, MessageId, MessageRun, QueueNumber, QueueSessionId,
+};
+use tokio::time::{Instant, sleep};
+
+use super::leader::{ServedLog, time_between};
+use super::protocol::{LeaderAnswer, LeaderFault, LeaderReply, LeaderResult};
+use super::reader::READ_RECORDS_MAX;
+use super::round::push_run;
+use super::session::event_weight;
+use super::{LogPoint, changed};
+use broker::{OffsetAt, OffsetQuery};
+
+/// The limits of one poll's events, in number and in weight. The first event is sent whatever it weighs.
+const EVENTS_MAX: usize = 1024;
+const EVENTS_WEIGHT_MAX: usize = 1 << 16;
+
+/// How often a waiting request checks the leader's lease.
+const LEASE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// What each request that waits for messages adds to the pause of all those of its log, and the bounds of that pause.
+const PAUSE_PER_WAITER: Duration = Duration::from_micros(50);
+const WAITER_PAUSE_MIN: Duration = Duration::from_millis(1);
+const WAITER_PAUSE_MAX: Duration = Duration::from_millis(250);
+
+/// How often a read looks again for records that the mover or the log start has moved.
+const RELOCATIONS_MAX: usize = 4;
+
+impl ServedLog {
+    pub(super) async fn poll(
+        self,
+        session: QueueSessionId,
+        after: u64,
+        applied: u64,
+        wait: Duration,
+    ) -> LeaderResult {
+        self.lead().heard(session);
+        if self.has_lost(session, applied, after).await? {
+            return Ok(LeaderReply::SessionEnded.into());
+        }
+        let look = || (self.engine(|engine| engine.events(session, after, EVENTS_MAX))).flatten();
+        let is_ready = |events: &Option<Vec<_>>| events.as_ref().is_none_or(|it| !it.is_empty());
+        let mut events = self.wait_until(wait, None, look, is_ready).await?;
+        if events.is_none() {
+            self.confirm().await?;
+            events = look();
+        }
+        let Some(mut events) = events else {
+            return Ok(LeaderReply::SessionEnded.into());
+        };
+        let mut weight = 0;
+        let fitting = events.iter().take_while(|event| {
+            weight += event_weight(event);
+            weight <= EVENTS_WEIGHT_MAX
+        });
+        let count = fitting.count().max(1);
+        events.truncate(count);
+        Ok(LeaderReply::Events(events).into())
+    }
+
+    /// Whether the session has ended, or the log has lost a round or an event that its link knows of, as a power cut can
+    /// cause without syncs. The link cannot continue that session.
+    pub(super) async fn has_lost(
+        &self,
+        session: QueueSessionId,
+        round: u64,
+        event: u64,
+    ) -> Result<bool, LeaderFault> {
+        let lacks =
+            || self.engine(|engine| engine.has_reached(session, round, event)) != Some(true);
+        if !lacks() {
+            return Ok(false);
+        }
+        self.confirm().await?;
+        Ok(lacks())
+    }
+
+    pub(super) async fn takeable(
+        self,
+        queue: QueueNumber,
+        by: Option<(QueueSessionId, ConsumerNumber)>,
+        wait: Duration,
+    ) -> LeaderResult {
+        let look = || self.engine(|engine| engine.takeable(queue, by)).flatten();
+        let is_ready = |count: &Option<u64>| *count != Some(0);
+        let mut count = look();
+        if !is_ready(&count) && !wait.is_zero() {
+            let waiters = self.lead().waiters.clone();
+            count = self.wait_until(wait, Some(waiters), look, is_ready).await?;
+        }
+        Ok(LeaderReply::Takeable(count.unwrap_or(1)).into())
+    }
+
+    /// Looks after every change of the log until the result is ready or `wait` has passed. Fails without a lease.
+    /// One of many `waiters` pauses after a change that brought it nothing.
+    async fn wait_until<T>(
+        &self,
+        wait: Duration,
+        waiters: Option<Arc<()>>,
+        look: impl Fn() -> T,
+        is_ready: impl Fn(&T) -> bool,
+    ) -> Result<T, LeaderFault> {
+        let began = Instant::now();
+        let group = &self.partition.group;
+        let (mut commands, mut ends) = (group.attached_changes(), group.watch());
+        let mut has_changed = false;
+        loop {
+            let left = wait.saturating_sub(began.elapsed());
+            let found = look();
+            if is_ready(&found) || left.is_zero() || self.service.broker.is_stopping() {
+                return Ok(found);
+            }
+            let count = waiters.as_ref().map_or(0, Arc::strong_count);
+            if let Some(pause) = waiter_pause(count).filter(|_| has_changed) {
+                sleep(pause.min(left)).await;
+            }
+            let left = wait.saturating_sub(began.elapsed());
+            has_changed = tokio::select! {
+                biased;
+                () = changed(&mut commands) => true,
+                () = changed(&mut ends) => true,
+                () = sleep(left.min(LEASE_CHECK_INTERVAL)) => false,
+            };
+            self.check_lease().await?;
+        }
+    }
+
+    pub(super) async fn read_leased(
+        self,
+        queue: QueueNumber,
+        mut runs: Vec<LeaseRun>,
+        bytes_max: usize,
+    ) -> LeaderResult {
+        let mut left = READ_RECORDS_MAX;
+        runs.retain_mut(|run| {
+            run.messages.count = run.messages.count.min(left);
+            left -= run.messages.count;
+            run.messages.count > 0
+        });
+        let wanted = READ_RECORDS_MAX - left;
+        let locate = || {
+            let located = self.engine(|engine| {
+                let located = runs.iter().map(|run| engine.locate(queue, run));
+                located.collect::<Vec<_>>()
+            });
+            located.unwrap_or_default()
+        };
+        for _ in 0..RELOCATIONS_MAX {
+            let mut located = locate();
+            let held = located.iter().flatten().map(|run| run.messages.count);
+            if held.sum::<u32>() < wanted {
+                // Otherwise the consumer could skip a message that it does hold.
+                self.confirm().await?;
+                located = locate();
+            }
+            let offsets = located.iter().flatten().map(offsets_of).collect();
+            if let Some(records) = self.read_records(offsets, bytes_max).await? {
+                let lease_left = self.lease_left(queue, &located, records.len());
+                return Ok(leased(&runs, &located, records, lease_left));
+            }
+        }
+        Err(keeps_moving())
+    }
+
+    /// What remains of the shortest timed lease among the first `count` messages.
+    fn lease_left(
+        &self,
+        queue: QueueNumber,
+        located: &[Vec<LocatedRun>],
+        mut count: usize,
+    ) -> Option<Duration> {
+        let read = located.iter().flatten().take_while(|run| {
+            let is_read = count > 0;
+            count = count.saturating_sub(run.messages.count as usize);
+            is_read
+        });
+        let end = self.engine(|engine| {
+            let ends = read.filter_map(|run| engine.lease_end(queue, run.messages.first));
+            ends.min()
+        })??;
+        Some(time_between(self.lead().now(), end))
+    }
+
+    pub(super) async fn dead(
+        self,
+        queue: QueueNumber,
+        from: MessageId,
+        count: u32,
+        bytes_max: usize,
+    ) -> LeaderResult {
+        for _ in 0..RELOCATIONS_MAX {
+            let dead = self.engine(|engine| engine.dead(queue, from, count.min(READ_RECORDS_MAX)));
+            let dead = dead.unwrap_or_default();
+            let offsets = dead.iter().map(|run| offsets_of(&run.located)).collect();
+            let Some(read) = self.read_records(offsets, bytes_max).await? else {
+                continue;
+            };
+            let messages = dead.iter().flat_map(|run| {
+                (0..u64::from(run.located.messages.count)).map(move |index| (run, index))
+            });
+            let (mut deaths, mut records) = (Vec::new(), Vec::new());
+            for ((run, index), record) in messages.zip(read) {
+                let id = MessageId(run.located.messages.first.0 + index);
+                deaths.push((id, run.reason, run.failures, run.died_at));
+                records.push(record.unwrap_or(Record {
+                    offset: run.located.offset.plus(index),
+                    timestamp: run.died_at,
+                    key: None,
+                    value: None,
+                    headers: Vec::new(),
+                }));
+            }
+            let reply = LeaderReply::Dead(deaths);
+            return Ok(LeaderAnswer { reply, records });
+        }
+        Err(keeps_moving())
+    }
+
+    pub(super) async fn fetch(
+        self,
+        from: Offset,
+        bytes_max: usize,
+        wait: Duration,
+    ) -> LeaderResult {
+        let look = || {
+            let ends = self.ends();
+            let from = from.max(ends.log_start);
+            (from, ends.high_watermark.since(from))
+        };
+        let is_ready = |found: &(Offset, u64)| found.1 > 0;
+        let (from, count) = self.wait_until(wait, None, look, is_ready).await?;
+        let count = u32::try_from(count).unwrap_or(u32::MAX);
+        let read = self.read_records(vec![(from, count)], bytes_max).await?;
+        let read = read.ok_or_else(keeps_moving)?;
+        Ok(LeaderAnswer {
+            reply: LeaderReply::Offset(from.plus(read.len() as u64)),
+            records: read.into_iter().flatten().collect(),
+        })
+    }
+
+    pub(super) async fn offset(self, at: LogPoint) -> LeaderResult {
+        self.confirm().await?;
+        let ends = self.ends();
+        let found = match at {
+            LogPoint::Start => Some(ends.log_start),
+            LogPoint::End => None,
+            LogPoint::LastBatch => match ends.high_watermark.previous() {
+                Some(last) => {
+                    let header = self.read_header(last).await;
+                    header.map(|header| header.base_offset().max(ends.log_start))
+                }
+                None => None,
+            },
+            LogPoint::Time(time) => {
+                let query = OffsetQuery {
+                    topic: self.id.topic.clone(),
+                    partition: self.id.partition,
+                    at: OffsetAt::Timestamp(time),
+                };
+                let found = self.service.broker.list_offsets(vec![query]).await.pop();
+                let found = found.transpose();
+                let found = found.map_err(|error| LeaderFault::Unavailable(error.to_string()))?;
+                found.flatten().map(|found| found.offset)
+            }
+        };
+        Ok(LeaderReply::Offset(found.unwrap_or(ends.high_watermark)).into())
+    }
+}
+
+/// Every commit of a shared log wakes all its waiters. This pause bounds their looks per second, and spares a few
+/// waiters any delay.
+fn waiter_pause(waiters: usize) -> Option<Duration> {
+    let pause = PAUSE_PER_WAITER.saturating_mul(u32::try_from(waiters).unwrap_or(u32::MAX));
+    (pause >= WAITER_PAUSE_MIN).then_some(pause.min(WAITER_PAUSE_MAX))
+}
+
+/// Matches the records that were read with the held messages of each run.
+fn leased(
+    runs: &[LeaseRun],
+    located: &[Vec<LocatedRun>],
+    read: Vec<Option<Record>>,
+    lease_left: Option<Duration>,
+) -> LeaderAnswer {
+    let (mut ids, mut records) = (
+        Vec::with_capacity(read.len()),
+        Vec::with_capacity(read.len()),
+    );
+    let mut unreadable = Vec::new();
+    let mut read = read.into_iter();
+    let mut covered = 0;
+    'runs: for (run, located) in runs.iter().zip(located) {
+        let held = located.iter().flat_map(|held| {
+            let first = held.messages.first.0;
+            (first..first + u64::from(held.messages.count)).map(MessageId)
+        });
+        for id in held {
+            match read.next() {
+                Some(Some(record)) => {
+                    ids.push(id);
+                    records.push(record);
+                }
+                Some(None) => {
+                    let messages = MessageRun {
+                        first: id,
+                        count: 1,
+                    };
+                    push_run(&mut unreadable, LeaseRun { messages, ..*run });
+                }
+                None => {
+                    covered += (id.0 - run.messages.first.0) as u32;
+                    break 'runs;
+                }
+            }
+        }
+        covered += run.messages.count;
+    }
+    let reply = LeaderReply::Leased {
+        covered,
+        ids,
+        unreadable,
+        lease_left,
+    };
+    LeaderAnswer { reply, records }
+}
+
+fn offsets_of(run: &LocatedRun) -> (Offset, u32) {
+    (run.offset, run.messages.count)
+}
+
+fn keeps_moving() -> LeaderFault {
+    LeaderFault::Unavailable("the log start has passed the records; try again".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_few_waiters_never_pause_and_many_look_20_000_times_a_second() {
+        assert_eq!(waiter_pause(19), None);
+        for waiters in [20, 1000, 5000] {
+            let pause = waiter_pause(waiters).unwrap();
+            assert_eq!(waiters as u128 * 1_000_000 / pause.as_micros(), 20_000);
+        }
+        assert_eq!(waiter_pause(usize::MAX), Some(WAITER_PAUSE_MAX));
+    }
+}

@@ -1,0 +1,259 @@
+//! Reads records by offset at the leader. Reading the disk and decompressing happen on a blocking thread.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use model::Offset;
+use model::batch::{Batch, BatchHeader, Codec, Record};
+use replication::ReadFromError;
+use replication::process::{blocking, spawn};
+
+use super::cache::{MARK_DISTANCE, MarkedBatch, MarkedCursor};
+use super::leader::{ServedLog, unavailable};
+use super::protocol::LeaderFault;
+use super::records::{TRANSFER_BYTES_MAX, overhead_bytes, payload_bytes};
+use broker::PartitionError;
+
+/// The limits of one read. Its first record may be larger.
+pub(super) const READ_RECORDS_MAX: u32 = 1 << 15;
+const READ_BYTES_MAX: usize = 4 << 20;
+
+/// A read opens no further batch once those that it has opened have this size.
+const OPENED_BYTES_MAX: usize = 16 << 20;
+
+/// The first log read returns one batch. Each further one reads four times as far ahead, within these bounds.
+const AHEAD_BYTES_MIN: usize = 8 << 10;
+const AHEAD_BYTES_MAX: usize = 1 << 20;
+
+/// What the current thread may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum ReadEffort {
+    Memory,
+    Disk,
+    Decompress,
+}
+
+enum ReadHalt {
+    Needs(ReadEffort),
+    Log(ReadFromError),
+}
+
+impl ServedLog {
+    /// Reads the leading offsets of these runs: at least one, and about `bytes_max` of keys, values and headers. A record
+    /// that cannot be decoded or transferred is `None`. So is the whole result if the first is below the log start.
+    pub(super) async fn read_records(
+        &self,
+        runs: Vec<(Offset, u32)>,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<Option<Record>>>, LeaderFault> {
+        let mut read = OffsetReader::new(self, ReadEffort::Memory).read(&runs, bytes_max);
+        loop {
+            let effort = match read {
+                Ok(records) => return Ok(Some(records)),
+                Err(ReadHalt::Needs(effort)) => effort,
+                Err(ReadHalt::Log(ReadFromError::BelowLogStart { .. })) => return Ok(None),
+                Err(ReadHalt::Log(error)) => {
+                    let (topic, partition) = (&self.id.topic, self.id.partition);
+                    let error = (self.service).broker.failed_read(topic, partition, error);
+                    return Err(unavailable(&self.id, &error));
+                }
+            };
+            let (served, runs) = (self.clone(), runs.clone());
+            // In a task, because a consumer at its limit stops polling, and would keep a turn that producers need.
+            let reading = spawn(async move {
+                let turn = match effort {
+                    ReadEffort::Decompress => served
+                        .service
+                        .broker
+                        .decompression_permits()
+                        .clone()
+                        .acquire_owned()
+                        .await
+                        .ok(),
+                    _ => None,
+                };
+                blocking(move || {
+                    let _turn = turn;
+                    OffsetReader::new(&served, effort).read(&runs, bytes_max)
+                })
+                .await
+            });
+            let stopped = |_| unavailable(&self.id, &PartitionError::ShuttingDown);
+            read = reading.await.and_then(|read| read).map_err(stopped)?;
+        }
+    }
+
+    /// The header of the batch that holds an offset, if it can be read.
+    pub(super) async fn read_header(&self, offset: Offset) -> Option<BatchHeader> {
+        if self.partition.group.is_hot(offset) {
+            return self.read_header_now(offset);
+        }
+        let served = self.clone();
+        let header = blocking(move || served.read_header_now(offset)).await;
+        header.ok().flatten()
+    }
+
+    /// Blocks unless the offset is hot.
+    pub(super) fn read_header_now(&self, offset: Offset) -> Option<BatchHeader> {
+        let read = self.partition.group.read(offset, 1).ok()?;
+        BatchHeader::parse(read.batches.first()?).ok()
+    }
+}
+
+struct OffsetReader<'a> {
+    served: &'a ServedLog,
+    effort: ReadEffort,
+    cursor: Option<MarkedCursor>,
+    /// What the last log read returned beyond the cursor's batch.
+    ahead: VecDeque<Batch>,
+    ahead_bytes: usize,
+    opened_bytes: usize,
+}
+
+impl<'a> OffsetReader<'a> {
+    fn new(served: &'a ServedLog, effort: ReadEffort) -> Self {
+        Self {
+            served,
+            effort,
+            cursor: None,
+            ahead: VecDeque::new(),
+            ahead_bytes: 1,
+            opened_bytes: 0,
+        }
+    }
+
+    fn read(
+        mut self,
+        runs: &[(Offset, u32)],
+        bytes_max: usize,
+    ) -> Result<Vec<Option<Record>>, ReadHalt> {
+        let offsets = runs
+            .iter()
+            .flat_map(|&(first, count)| (0..count).map(move |index| first.plus(index.into())));
+        let mut records = Vec::new();
+        let (mut payload, mut total) = (0, 0);
+        for offset in offsets.take(READ_RECORDS_MAX as usize) {
+            if !(self.cursor.as_ref()).is_some_and(|cursor| cursor.holds(offset)) {
+                if self.opened_bytes >= OPENED_BYTES_MAX || (payload > 0 && payload >= bytes_max) {
+                    break;
+                }
+                match self.open(offset) {
+                    Ok(cursor) => self.cursor = cursor,
+                    Err(halt) if records.is_empty() => return Err(halt),
+                    // The next read deals with it.
+                    Err(_) => break,
+                }
+            }
+            let record = (self.cursor.as_mut()).and_then(|cursor| cursor.record(offset));
+            let sized = record.map(|record| {
+                let bytes = payload_bytes(&record.key, &record.value, &record.headers);
+                (bytes, bytes + overhead_bytes(&record.headers), record)
+            });
+            let Some((bytes, stored, record)) = sized.filter(|it| it.1 <= TRANSFER_BYTES_MAX)
+            else {
+                if records.iter().all(Option::is_some) {
+                    let log = &self.served.id;
+                    tracing::warn!(topic = %log.topic, partition = %log.partition, %offset, "a record is malformed or too large for a queue, skipping it");
+                }
+                records.push(None);
+                continue;
+            };
+            if !records.is_empty()
+                && (payload + bytes > bytes_max || total + stored > READ_BYTES_MAX)
+            {
+                break;
+            }
+            (payload, total) = (payload + bytes, total + stored);
+            records.push(Some(record));
+        }
+        // Slices would keep whole batches alive, or fault their pages in on a core.
+        if self.effort > ReadEffort::Memory || total < self.opened_bytes / 2 {
+            copy_out(&mut records, payload);
+        }
+        Ok(records)
+    }
+
+    /// A cursor for the batch that holds an offset; `None` if the log has no such record.
+    fn open(&mut self, offset: Offset) -> Result<Option<MarkedCursor>, ReadHalt> {
+        let (cache, log) = (
+            &self.served.service.queue_logs.batches,
+            self.served.id.key(),
+        );
+        let marked = match cache.find(log, offset) {
+            Some(marked) => marked,
+            None => {
+                let Some(mut batch) = self.batch_at(offset)? else {
+                    return Ok(None);
+                };
+                let header = batch.header();
+                let is_compressed = header.codec() != Ok(Codec::None);
+                if is_compressed && self.effort < ReadEffort::Decompress {
+                    return Err(ReadHalt::Needs(ReadEffort::Decompress));
+                }
+                let is_long = header.end_offset().since(header.base_offset()) > MARK_DISTANCE;
+                if is_long && !is_compressed && self.effort > ReadEffort::Memory {
+                    // A core reads cached batches, so they must be in memory.
+                    batch = Batch::parse(batch.to_bytes()).unwrap_or(batch);
+                }
+                let marked = Arc::new(MarkedBatch::new(&batch));
+                if is_long || is_compressed {
+                    cache.insert(log, marked.clone());
+                }
+                marked
+            }
+        };
+        self.opened_bytes += marked.bytes;
+        Ok(Some(MarkedCursor::new(marked)))
+    }
+
+    fn batch_at(&mut self, offset: Offset) -> Result<Option<Batch>, ReadHalt> {
+        if let Some(batch) = self.take_ahead(offset) {
+            return Ok(Some(batch));
+        }
+        let group = &self.served.partition.group;
+        if self.effort == ReadEffort::Memory && !group.is_hot(offset) {
+            return Err(ReadHalt::Needs(ReadEffort::Disk));
+        }
+        let read = group.read(offset, self.ahead_bytes);
+        let read = read.map_err(ReadHalt::Log)?;
+        if read.bytes == 0 {
+            // Not readable yet, or no longer after a failed sync. That must not count as a malformed record.
+            let (wanted, end) = (offset, read.next_offset);
+            return Err(ReadHalt::Log(ReadFromError::AboveEnd { wanted, end }));
+        }
+        self.ahead_bytes = (self.ahead_bytes * 4).clamp(AHEAD_BYTES_MIN, AHEAD_BYTES_MAX);
+        self.ahead.clear();
+        for mut run in read.batches {
+            (self.ahead).extend(std::iter::from_fn(|| Batch::split_off(&mut run).ok()));
+        }
+        Ok(self.take_ahead(offset))
+    }
+
+    fn take_ahead(&mut self, offset: Offset) -> Option<Batch> {
+        let is_passed = |batch: &mut Batch| batch.header().end_offset() <= offset;
+        while self.ahead.pop_front_if(is_passed).is_some() {}
+        let found = (self.ahead).pop_front_if(|batch| batch.header().base_offset() <= offset);
+        if found.is_none() && !self.ahead.is_empty() {
+            self.ahead_bytes = 1;
+        }
+        found
+    }
+}
+
+/// Moves the records' bytes into one buffer of their own.
+fn copy_out(records: &mut [Option<Record>], payload: usize) {
+    let mut buffer = BytesMut::with_capacity(payload);
+    let mut copy = |bytes: &mut Bytes| {
+        buffer.extend_from_slice(bytes);
+        *bytes = buffer.split().freeze();
+    };
+    for record in records.iter_mut().flatten() {
+        record.key.iter_mut().for_each(&mut copy);
+        record.value.iter_mut().for_each(&mut copy);
+        for header in &mut record.headers {
+            copy(&mut header.key);
+            header.value.iter_mut().for_each(&mut copy);
+        }
+    }
+}

@@ -1,0 +1,368 @@
+//! One round of a link: its operations and records, what is sent of them, and what their tickets are told. No I/O.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use model::batch::Batch;
+use model::{Offset, PartitionIndex, Timestamp};
+use queues::{
+    EnqueueRun, LeaseRun, MessageSource, OperationRefusal, OperationReply, QueueNumber,
+    QueueOperation,
+};
+use tokio::time::Instant;
+use topology::{Publication, QueueDefinition, QueueStorage};
+
+use super::missed::MissedRecords;
+use super::records::{BATCH_BYTES_MAX, RecordDraft};
+use super::ticket::{RoundReplies, RoundTicket, TicketOutcome, TicketPosition};
+use crate::QueueError;
+
+/// About what an operation takes in a command, with the `Configure` that may precede it.
+pub(super) const OPERATION_BYTES: usize = 96;
+
+/// The most that a run of messages takes in a command.
+const RUN_BYTES: usize = 28;
+
+/// A round whose operations take this much accepts no more.
+const OPERATIONS_BYTES_MAX: usize = 512 << 10;
+
+#[derive(Debug)]
+pub(super) struct LinkRound {
+    pub(super) outcome: Arc<TicketOutcome>,
+    pub(super) created: Instant,
+    /// Whether operations may still be added.
+    pub(super) is_open: bool,
+    /// Whether it has a transaction that must not pass to the next session.
+    pub(super) is_pinned: bool,
+    pub(super) operations: Vec<RoundOperation>,
+    pub(super) records: RecordDraft,
+    /// The records, once the round is sealed.
+    pub(super) batch: Option<Batch>,
+    queues: BTreeMap<QueueNumber, QueueUse>,
+    operation_bytes: usize,
+    /// Why the batch was dropped, if a full disk refused it.
+    no_space: Option<String>,
+}
+
+#[derive(Debug)]
+pub(super) struct RoundOperation {
+    pub(super) queue: QueueNumber,
+    pub(super) operation: QueueOperation,
+    /// Whether it must not apply without the batch.
+    needs_batch: bool,
+    /// Whether the caller of a `Take` has stopped waiting.
+    pub(super) is_abandoned: bool,
+}
+
+#[derive(Debug, Default)]
+struct QueueUse {
+    /// The newest one that a caller has passed.
+    definition: Option<Arc<QueueDefinition>>,
+    /// The index of the queue's last operation.
+    last: Option<usize>,
+    /// The end of that operation's message ids, if it is a `Settle`.
+    settled_end: u64,
+}
+
+impl LinkRound {
+    pub(super) fn new(created: Instant) -> Self {
+        Self {
+            outcome: Arc::default(),
+            created,
+            is_open: true,
+            is_pinned: false,
+            operations: Vec::new(),
+            records: RecordDraft::default(),
+            batch: None,
+            queues: BTreeMap::new(),
+            operation_bytes: 0,
+            no_space: None,
+        }
+    }
+
+    /// Whether records and operations of this size may join the round.
+    pub(super) fn accepts(&self, bytes: usize) -> bool {
+        self.is_open
+            && self.records.bytes() + bytes <= BATCH_BYTES_MAX
+            && self.operation_bytes < OPERATIONS_BYTES_MAX
+    }
+
+    pub(super) fn operation_bytes(&self) -> usize {
+        self.operation_bytes
+    }
+
+    /// Adds one record for all these queues.
+    pub(super) fn enqueue(
+        &mut self,
+        queues: &[Arc<QueueDefinition>],
+        publication: &Publication,
+        now: Timestamp,
+    ) -> RoundTicket {
+        let run = EnqueueRun {
+            first: self.records.push(publication, now),
+            count: 1,
+            bytes: (publication.value.as_ref()).map_or(0, |body| body.len() as u64),
+            priority: publication.priority,
+            delay: publication.delay,
+            ttl: publication.ttl,
+        };
+        for queue in queues {
+            let used = self.queues.entry(queue.number).or_default();
+            used.define(queue);
+            let last = used.last.and_then(|last| self.operations.get_mut(last));
+            if let Some(QueueOperation::Enqueue(last)) = last.map(|last| &mut last.operation)
+                && continues(last, &run, queue.settings.bytes_max.is_some())
+            {
+                last.count += 1;
+                last.bytes += run.bytes;
+                continue;
+            }
+            used.last = Some(self.operations.len());
+            self.operation_bytes += OPERATION_BYTES;
+            let operation = QueueOperation::Enqueue(run);
+            (self.operations).push(RoundOperation::new(queue.number, operation, true));
+        }
+        self.ticket(TicketPosition::Record(run.first))
+    }
+
+    /// Adds an operation. With a definition, the queue is configured first if need be.
+    pub(super) fn push(
+        &mut self,
+        (queue, definition): (QueueNumber, Option<&Arc<QueueDefinition>>),
+        operation: QueueOperation,
+        needs_batch: bool,
+    ) -> RoundTicket {
+        let used = self.queues.entry(queue).or_default();
+        if let Some(definition) = definition {
+            used.define(definition);
+        }
+        let ids = match &operation {
+            QueueOperation::Settle(runs, _) => ids_of(runs),
+            _ => 0..0,
+        };
+        let added = RoundOperation::new(queue, operation, needs_batch);
+        let is_lasting = added.is_lasting();
+        // Only ascending ids merge, so that a fault belongs to exactly one caller.
+        let last = used.last.filter(|_| ids.start >= used.settled_end);
+        let merged = last.and_then(|last| Some((last, self.operations[last].merge(&added)?)));
+        let (index, bytes) = merged.unwrap_or_else(|| {
+            let bytes = operation_bytes(&added.operation);
+            self.operations.push(added);
+            (self.operations.len() - 1, bytes)
+        });
+        let earlier_end = merged.map_or(0, |_| used.settled_end);
+        (used.last, used.settled_end) = (Some(index), ids.end.max(earlier_end));
+        self.operation_bytes += bytes;
+        self.ticket(TicketPosition::Operation {
+            index,
+            is_lasting,
+            ids,
+        })
+    }
+
+    fn ticket(&self, position: TicketPosition) -> RoundTicket {
+        let outcome = self.outcome.clone();
+        RoundTicket { outcome, position }
+    }
+
+    /// The queues that must be configured before the operations apply.
+    pub(super) fn definitions(&self) -> impl Iterator<Item = &Arc<QueueDefinition>> {
+        (self.queues.values()).filter_map(|used| used.definition.as_ref())
+    }
+
+    pub(super) fn seal(&mut self) {
+        self.is_open = false;
+        self.batch = self.records.build();
+    }
+
+    /// The operations as they are sent now. Every version of a round has the same number of them.
+    pub(super) fn to_send(&self) -> impl Iterator<Item = (QueueNumber, QueueOperation)> {
+        let has_failed = self.outcome.is_done();
+        self.operations.iter().map(move |one| {
+            let is_dropped = one.needs_batch && self.batch.is_none();
+            match is_dropped || (has_failed && !one.is_lasting()) {
+                true => (one.queue, QueueOperation::Skip),
+                false => (one.queue, one.operation.clone()),
+            }
+        })
+    }
+
+    /// Continues without the batch, which a full disk has refused.
+    pub(super) fn drop_batch(&mut self, reason: String) {
+        (self.batch, self.records) = (None, RecordDraft::default());
+        self.no_space = Some(reason);
+    }
+
+    /// Fails the tickets. From now on only the lasting operations are sent.
+    pub(super) fn fail(&mut self, error: QueueError) {
+        (self.batch, self.records) = (None, RecordDraft::default());
+        self.is_open = false;
+        self.outcome.finish(Err(error));
+    }
+
+    /// Whether an unsent round is still worth sending.
+    pub(super) fn is_wanted(&self) -> bool {
+        !self.outcome.is_done() || self.operations.iter().any(RoundOperation::is_lasting)
+    }
+
+    /// Gives the tickets their replies, one per operation. Returns the records that still need a verdict.
+    pub(super) fn complete(self, replies: Vec<OperationReply>) -> Vec<MissedRecords> {
+        let mut outcome = RoundReplies::default();
+        let mut missed = Vec::new();
+        for (one, reply) in self.operations.iter().zip(replies) {
+            let reply = match (reply, &self.no_space) {
+                (OperationReply::Skipped, Some(reason)) if one.needs_batch => {
+                    let reason = reason.clone();
+                    Err(QueueError::NoSpace { reason })
+                }
+                (reply, _) => Ok(reply),
+            };
+            if let QueueOperation::Enqueue(run) = &one.operation
+                && let Some((accepted, error)) = self.refusal(one.queue, run, &reply)
+            {
+                let (first, end) = (run.first as usize, (run.first + run.count) as usize);
+                outcome.refused.resize(outcome.refused.len().max(end), None);
+                outcome.refused[first + accepted..end].fill(Some(Arc::new(error)));
+            }
+            if let QueueOperation::Enqueue(run) = &one.operation
+                && let Ok(OperationReply::Refused(OperationRefusal::UnknownQueue)) = &reply
+                && let Some(used) = self.queues.get(&one.queue)
+                && let Some(queue) = used.definition.clone()
+            {
+                let verdict = Arc::new(TicketOutcome::default());
+                let records = run.first..run.first + run.count;
+                outcome.missed.push((records, verdict.clone()));
+                missed.push(MissedRecords { queue, verdict });
+            }
+            outcome.replies.push(reply);
+        }
+        self.outcome.finish(Ok(outcome));
+        missed
+    }
+
+    /// How many leading records of a run were stored, and why the others were not.
+    fn refusal(
+        &self,
+        queue: QueueNumber,
+        run: &EnqueueRun,
+        reply: &Result<OperationReply, QueueError>,
+    ) -> Option<(usize, QueueError)> {
+        let path = || Some(self.queues.get(&queue)?.definition.as_ref()?.path().clone());
+        match reply {
+            Ok(OperationReply::Count(count)) if *count >= u64::from(run.count) => None,
+            Ok(OperationReply::Refused(OperationRefusal::UnknownQueue)) => None,
+            Ok(OperationReply::Count(count)) => {
+                Some((*count as usize, QueueError::QueueFull { queue: path()? }))
+            }
+            Ok(reply) => {
+                let reason = format!("the log of {} replied {reply:?}", path()?);
+                Some((0, QueueError::Refused { reason }))
+            }
+            Err(error) => Some((0, error.clone())),
+        }
+    }
+}
+
+impl RoundOperation {
+    fn new(queue: QueueNumber, operation: QueueOperation, needs_batch: bool) -> Self {
+        Self {
+            queue,
+            operation,
+            needs_batch,
+            is_abandoned: false,
+        }
+    }
+
+    /// Whether it must apply however late: otherwise a consumer or its leases would outlive their client.
+    fn is_lasting(&self) -> bool {
+        use QueueOperation::{Detach, ReleaseOwner, SetLimit, Settle};
+        let operation = &self.operation;
+        !self.needs_batch
+            && matches!(
+                operation,
+                Detach(_) | SetLimit(..) | Settle(..) | ReleaseOwner(_)
+            )
+    }
+
+    /// Adds the runs of a `Settle` of the same kind, and returns the bytes that this adds.
+    fn merge(&mut self, next: &Self) -> Option<usize> {
+        let (QueueOperation::Settle(runs, how), QueueOperation::Settle(more, next_how)) =
+            (&mut self.operation, &next.operation)
+        else {
+            return None;
+        };
+        if how != next_how || self.needs_batch != next.needs_batch {
+            return None;
+        }
+        let before = runs.len();
+        more.iter().for_each(|run| push_run(runs, *run));
+        Some((runs.len() - before) * RUN_BYTES)
+    }
+}
+
+impl QueueUse {
+    fn define(&mut self, queue: &Arc<QueueDefinition>) {
+        if (self.definition.as_ref()).is_none_or(|known| known.revision < queue.revision) {
+            self.definition = Some(queue.clone());
+        }
+    }
+}
+
+/// Whether one more record belongs to a run. A byte limit needs runs of equal sizes.
+fn continues(run: &EnqueueRun, next: &EnqueueRun, counts_bytes: bool) -> bool {
+    run.first + run.count == next.first
+        && (run.priority, run.delay, run.ttl) == (next.priority, next.delay, next.ttl)
+        && (!counts_bytes || run.bytes == next.bytes * u64::from(run.count))
+}
+
+fn ids_of(runs: &[LeaseRun]) -> Range<u64> {
+    let first = runs.iter().map(|run| run.messages.first.0).min();
+    first.unwrap_or(0)..runs.iter().map(end_of).max().unwrap_or(0)
+}
+
+fn end_of(run: &LeaseRun) -> u64 {
+    (run.messages.first.0).saturating_add(run.messages.count.into())
+}
+
+/// Appends a run, or extends the last one.
+pub(super) fn push_run(runs: &mut Vec<LeaseRun>, run: LeaseRun) {
+    if let Some(last) = runs.last_mut()
+        && (last.claim, end_of(last)) == (run.claim, run.messages.first.0)
+        && let Some(count) = last.messages.count.checked_add(run.messages.count)
+    {
+        last.messages.count = count;
+    } else {
+        runs.push(run);
+    }
+}
+
+/// About what an operation takes in a command.
+pub(super) fn operation_bytes(operation: &QueueOperation) -> usize {
+    let runs = match operation {
+        QueueOperation::Settle(runs, _) => runs.len(),
+        QueueOperation::RemoveDead(Some(runs)) | QueueOperation::Redrive(Some(runs)) => runs.len(),
+        _ => 0,
+    };
+    OPERATION_BYTES + runs * RUN_BYTES
+}
+
+/// The operation that creates or updates a queue in one of its logs. A stream has no state there.
+pub(super) fn configure(
+    queue: &QueueDefinition,
+    partition: PartitionIndex,
+) -> Option<QueueOperation> {
+    let source = match &queue.storage {
+        QueueStorage::List { .. } => MessageSource::List,
+        QueueStorage::Window { starts, .. } => {
+            let start = starts.get(partition.get() as usize).copied();
+            MessageSource::Window(Some(start.unwrap_or(Offset::ZERO)))
+        }
+        QueueStorage::Stream { .. } => return None,
+    };
+    Some(QueueOperation::Configure {
+        revision: queue.revision,
+        source,
+        settings: Box::new(queue.settings.clone()),
+    })
+}

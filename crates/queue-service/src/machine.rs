@@ -1,0 +1,58 @@
+//! The queue engine and the topology as Raft groups replicate them.
+
+use bytes::Bytes;
+use model::Offset;
+use model::batch::BatchHeader;
+use queues::{QueueCommand, QueueEngine};
+use replication::{AttachedMachine, StateMachine};
+use topology::{Topology, TopologyChange, encode_topology_answer};
+
+/// The engine of one partition. A command's result is an encoded `ActionOutcome`.
+#[derive(Debug, Default)]
+pub(crate) struct QueueMachine(pub(crate) QueueEngine);
+
+impl AttachedMachine for QueueMachine {
+    fn batch(&mut self, header: &BatchHeader) {
+        let offsets = header.base_offset()..header.end_offset();
+        self.0.batch(header.crc(), offsets);
+    }
+
+    fn command(&mut self, command: &[u8], high_watermark: Offset) -> Result<Bytes, String> {
+        let command = QueueCommand::decode(command).map_err(|error| error.to_string())?;
+        Ok(self.0.apply(&command, high_watermark).encode())
+    }
+
+    fn log_start(&mut self, wanted: Offset) -> Offset {
+        self.0.advance_log_start(wanted)
+    }
+
+    fn freeze(&self) -> Box<dyn FnOnce() -> Bytes + Send> {
+        let engine = self.0.clone();
+        Box::new(move || engine.encode())
+    }
+
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), String> {
+        self.0 = QueueEngine::decode(bytes).map_err(|error| error.to_string())?;
+        Ok(())
+    }
+}
+
+/// The state of the topology group. A command's result is an encoded `TopologyAnswer`.
+#[derive(Default)]
+pub(crate) struct TopologyMachine(pub(crate) Topology);
+
+impl StateMachine for TopologyMachine {
+    fn apply(&mut self, command: &[u8]) -> Result<Bytes, String> {
+        let change = TopologyChange::decode(command)?;
+        Ok(encode_topology_answer(&self.0.apply(&change)))
+    }
+
+    fn snapshot(&self) -> Bytes {
+        self.0.encode()
+    }
+
+    fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
+        self.0 = Topology::decode(snapshot)?;
+        Ok(())
+    }
+}

@@ -1,0 +1,107 @@
+//! Deletes queues that have lost their connection or their topic.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::ReplicaId;
+use queues::QueueNumber;
+use tokio::time::{Instant, timeout};
+use topology::ConnectionOwner;
+
+use crate::QueueService;
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long exclusive queues outlive the contact with their connection's broker.
+const UNREACHABLE_MAX: Duration = Duration::from_secs(10);
+
+/// Queues per change of the topology.
+const DELETIONS_MAX: usize = 1_000;
+
+/// Sweeps until shutdown. Each broker looks after its own connections; the topology's leader after the rest.
+pub(crate) async fn run_topology(service: Arc<QueueService>) {
+    tokio::select! {
+        biased;
+        () = service.broker.wait_for_shutdown() => {}
+        () = service.watch_topology_leader() => {}
+        () = sweep(&service) => {}
+    }
+}
+
+async fn sweep(service: &Arc<QueueService>) {
+    let group = service.topology_opened().await;
+    while service.refresh_topology().await.is_err() {}
+    let mut unreachable = BTreeMap::new();
+    loop {
+        let owners: Vec<_> = service.topology(|known| known.owners().collect());
+        let leads = group.serves();
+        note_unreachable(service, &owners, leads, &mut unreachable);
+        let mut orphans = Vec::new();
+        for owner in owners {
+            let is_lost = |since: &Instant| since.elapsed() >= UNREACHABLE_MAX;
+            let has_ended = match service.owns(owner) {
+                true => !service.queue_clients.connections.is_open(owner.connection),
+                false => {
+                    has_restarted(service, owner)
+                        || unreachable.get(&owner.replica).is_some_and(is_lost)
+                }
+            };
+            if has_ended {
+                orphans.extend(service.topology(|known| known.owned_by(owner)));
+            }
+        }
+        if leads {
+            orphans.extend(without_topic(service));
+        }
+        for some in orphans.chunks(DELETIONS_MAX) {
+            if let Err(error) = service.delete_unused_queues(some.to_vec()).await {
+                tracing::debug!(%error, "orphaned queues not deleted, retrying");
+                break;
+            }
+        }
+        let orphaned = service.queue_clients.connections.orphaned.notified();
+        let _ = timeout(SWEEP_INTERVAL, orphaned).await;
+    }
+}
+
+/// Keeps since when each owner's broker has been out of the leader's reach, or out of the cluster.
+fn note_unreachable(
+    service: &QueueService,
+    owners: &[ConnectionOwner],
+    leads: bool,
+    since: &mut BTreeMap<ReplicaId, Instant>,
+) {
+    let before = std::mem::take(since);
+    for owner in owners.iter().filter(|_| leads) {
+        let home = service.broker.broker_of(owner.replica);
+        if !home.is_some_and(|home| service.broker.is_reachable(home)) {
+            let first = before.get(&owner.replica).copied();
+            since.insert(owner.replica, first.unwrap_or_else(Instant::now));
+        }
+    }
+}
+
+/// Whether the owner's broker has registered a later start. Only the topology's leader and that broker act on it.
+fn has_restarted(service: &QueueService, owner: ConnectionOwner) -> bool {
+    let leads = service.topology_group().is_some_and(|group| group.serves());
+    (leads || owner.replica == service.broker.replica())
+        && service.broker.state(|state| {
+            let home = state.broker_of_replica(owner.replica);
+            home.is_some_and(|home| home.start_counter > owner.start)
+        })
+}
+
+/// Windows and streams whose topic is deleted. Local metadata that lags has not seen the deletion either.
+fn without_topic(service: &QueueService) -> Vec<QueueNumber> {
+    let on_topics: Vec<_> = service.topology(|known| {
+        let queues = known.topic_queues();
+        queues
+            .filter_map(|queue| Some((queue.number, queue.topic()?.1)))
+            .collect()
+    });
+    service.broker.state(|state| {
+        let orphans = on_topics.iter().filter(|(_, id)| state.was_deleted(*id));
+        orphans.map(|(number, _)| *number).collect()
+    })
+}

@@ -1,0 +1,228 @@
+//! Routes messages and writes them to their queues: once per queue log, and once per topic.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU32;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use model::PartitionIndex;
+use model::partitioner::partition_for_key;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use topology::{AmqpMessage, Publication, QueueDefinition, QueueStorage};
+
+use crate::logs::{QueueLogId, RoundTicket};
+use crate::operate::metadata_lags;
+use crate::{QueueError, QueueService};
+
+/// The largest body.
+pub const MESSAGE_BYTES_MAX: u64 = 16 << 20;
+
+/// A key and headers may add this much to the largest body.
+const ENVELOPE_BYTES_MAX: u64 = 512 << 10;
+
+/// Publishers are asked to pause below this much free disk space.
+const FREE_BYTES_MIN: u64 = 8 << 20;
+
+const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+pub(crate) type Queues = Vec<Arc<QueueDefinition>>;
+
+/// The writes of one message. Dropping it does not cancel them.
+#[derive(Default)]
+pub struct PublishTicket {
+    /// Most messages go to one log, which needs no allocation.
+    first: Option<RoundTicket>,
+    others: Vec<RoundTicket>,
+    refusal: Option<Box<QueueError>>,
+}
+
+impl PublishTicket {
+    /// `Ok` once the message is committed in every log; `None` while a write is pending.
+    pub fn outcome(&self) -> Option<Result<(), QueueError>> {
+        let is_done = self.writes().all(RoundTicket::is_done);
+        is_done.then(|| self.result())
+    }
+
+    /// Waits for the outcome. Cancel-safe.
+    pub async fn wait(&self) -> Result<(), QueueError> {
+        for write in self.first.iter().chain(&self.others) {
+            write.wait().await;
+        }
+        self.result()
+    }
+
+    /// Any other error outweighs a full queue, which is the queue's own policy.
+    fn result(&self) -> Result<(), QueueError> {
+        let refusal = self.refusal.as_deref().cloned();
+        let failed = self.writes().filter_map(|write| write.stored().err());
+        let is_full = |error: &QueueError| matches!(error, QueueError::QueueFull { .. });
+        let worst = refusal.into_iter().chain(failed).min_by_key(is_full);
+        worst.map_or(Ok(()), Err)
+    }
+
+    fn writes(&self) -> impl Iterator<Item = &RoundTicket> {
+        self.first.iter().chain(&self.others)
+    }
+
+    pub(crate) fn push(&mut self, write: RoundTicket) {
+        match self.first {
+            None => self.first = Some(write),
+            Some(_) => self.others.push(write),
+        }
+    }
+}
+
+/// The last look at the free disk space.
+#[derive(Default)]
+pub(crate) struct DiskAlarm(Mutex<Option<(Instant, Option<u64>)>>);
+
+impl QueueService {
+    /// Where a message goes. It is declared unroutable only by a current topology, and is not routed by one that has
+    /// lost its leader.
+    pub async fn route(
+        self: &Arc<Self>,
+        vhost: &str,
+        message: &AmqpMessage,
+    ) -> Result<Vec<Publication>, QueueError> {
+        if let Some(group) = self.following_topology()
+            && let Ok(found) = group.read(|machine| machine.0.route(vhost, message))
+            && !found.is_empty()
+        {
+            return Ok(found);
+        }
+        Box::pin(self.confirm_topology_to_route()).await?;
+        Ok(self.topology(|known| known.route(vhost, message))?)
+    }
+
+    /// Queues a message for writing, after those of earlier calls. Waits only for memory.
+    pub async fn publish(self: &Arc<Self>, publications: &[Publication]) -> PublishTicket {
+        let mut ticket = PublishTicket::default();
+        for publication in publications {
+            if let Err(error) = self.write(publication, &mut ticket).await {
+                ticket.refusal = Some(Box::new(error));
+            }
+        }
+        ticket
+    }
+
+    async fn write(
+        self: &Arc<Self>,
+        publication: &Publication,
+        ticket: &mut PublishTicket,
+    ) -> Result<(), QueueError> {
+        check(publication)?;
+        if let [queue] = &publication.queues[..]
+            && let QueueStorage::List { log } = queue.storage
+        {
+            let link = self.queue_link(&self.log_of(queue, log)?);
+            ticket.push(link.enqueue(&publication.queues, publication).await);
+            return Ok(());
+        }
+        for (log, queues) in self.lists_by_log(publication)? {
+            ticket.push(self.queue_link(&log).enqueue(&queues, publication).await);
+        }
+        self.write_to_topics(publication, ticket).await;
+        Ok(())
+    }
+
+    pub(crate) fn lists_by_log(
+        &self,
+        publication: &Publication,
+    ) -> Result<BTreeMap<QueueLogId, Queues>, QueueError> {
+        let mut lists = BTreeMap::<_, Queues>::new();
+        for queue in &publication.queues {
+            if let QueueStorage::List { log } = queue.storage {
+                let log = self.log_of(queue, log)?;
+                lists.entry(log).or_default().push(queue.clone());
+            }
+        }
+        Ok(lists)
+    }
+
+    pub(crate) async fn write_to_topics(
+        self: &Arc<Self>,
+        publication: &Publication,
+        ticket: &mut PublishTicket,
+    ) {
+        let mut written = BTreeSet::new();
+        for queue in &publication.queues {
+            if queue.topic().is_some_and(|(_, id)| written.insert(id)) {
+                let mut log = self.partition_for(queue, publication);
+                if log.is_err() {
+                    Box::pin(self.broker.refresh_metadata()).await;
+                    log = self.partition_for(queue, publication);
+                }
+                match log {
+                    Ok(log) => ticket.push(self.append_to(&log, publication).await),
+                    Err(error) => ticket.refusal = Some(Box::new(error)),
+                }
+            }
+        }
+    }
+
+    fn partition_for(
+        &self,
+        queue: &QueueDefinition,
+        publication: &Publication,
+    ) -> Result<QueueLogId, QueueError> {
+        let count = |(_, id)| {
+            self.broker
+                .state(|state| Some(state.topic(id)?.partition_count()))
+        };
+        let count = queue.topic().and_then(count).and_then(NonZeroU32::new);
+        let Some(count) = count else {
+            return match self.logs_of(queue) {
+                // The appender decides whether a record for a deleted topic counts as stored.
+                Err(QueueError::Deleted { .. }) => self.log_of(queue, PartitionIndex::new(0)),
+                _ => Err(metadata_lags(queue)),
+            };
+        };
+        let key = publication.partition_key.as_ref();
+        let partition = match key.or(publication.key.as_ref()) {
+            Some(key) => partition_for_key(key, count),
+            None => {
+                let turn = self.queue_clients.turn.fetch_add(1, Ordering::Relaxed);
+                PartitionIndex::new(turn % count)
+            }
+        };
+        self.log_of(queue, partition)
+    }
+
+    /// Why publishers should pause, if this broker's disk is nearly full.
+    pub fn queues_blocked(&self) -> Option<String> {
+        let now = Instant::now();
+        let mut last = self.queue_clients.disk.0.lock();
+        last.take_if(|(at, _)| now.duration_since(*at) >= DISK_CHECK_INTERVAL);
+        let (_, free) = last.get_or_insert_with(|| (now, self.broker.replication().free_bytes()));
+        let free = free.filter(|free| *free < FREE_BYTES_MIN)?;
+        Some(format!("low on disk: {free} bytes are free"))
+    }
+}
+
+pub(crate) fn check(publication: &Publication) -> Result<(), QueueError> {
+    let length =
+        |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, |bytes| bytes.len() as u64);
+    let body = length(&publication.value);
+    let headers = publication.headers.iter();
+    let headers: u64 = headers
+        .map(|one| one.key.len() as u64 + length(&one.value))
+        .sum();
+    let whole = body + length(&publication.key) + headers;
+    if body > MESSAGE_BYTES_MAX || whole > MESSAGE_BYTES_MAX + ENVELOPE_BYTES_MAX {
+        return Err(QueueError::TooLarge {
+            bytes: whole,
+            limit: MESSAGE_BYTES_MAX,
+        });
+    }
+    if !publication.delay.is_zero()
+        && let Some(queue) = publication.queues.iter().find(|one| one.topic().is_some())
+    {
+        return Err(QueueError::Unsupported {
+            queue: queue.path().clone(),
+            what: "delays, because its messages are the records of a topic",
+        });
+    }
+    Ok(())
+}

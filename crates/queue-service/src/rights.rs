@@ -1,0 +1,179 @@
+//! Rights on queues and exchanges. Rules name them as topics, under names that no topic can have.
+
+use model::access::{Operation, Resource};
+use topology::{
+    ExchangePath, FieldValue, QueueDeclaration, QueueDefinition, QueuePath, WantedStorage,
+};
+
+use crate::{QueueError, QueueService};
+use broker::{AccessDenied, Caller};
+
+const DEAD_LETTER_EXCHANGE: &str = "x-dead-letter-exchange";
+const DEAD_LETTER_KEY: &str = "x-dead-letter-routing-key";
+
+/// An argument that only the broker sets, such as `User:app from 10.0.0.7`.
+const DECLARER: &str = "x-strandline-declarer";
+const BEFORE_HOST: &str = " from ";
+
+/// A [`Caller`]'s rights on queues and exchanges.
+pub trait QueueRights {
+    /// Checks a right on a queue.
+    fn check_queue(&self, operation: Operation, queue: &QueuePath) -> Result<(), AccessDenied>;
+
+    /// The verdict of [`Self::check_queue`] without audit or report.
+    fn may_queue(&self, operation: Operation, queue: &QueuePath) -> bool;
+
+    /// Checks a right on an exchange.
+    fn check_exchange(
+        &self,
+        operation: Operation,
+        exchange: &ExchangePath,
+    ) -> Result<(), AccessDenied>;
+
+    /// The verdict of [`Self::check_exchange`] without audit or report.
+    fn may_exchange(&self, operation: Operation, exchange: &ExchangePath) -> bool;
+
+    /// Checks Read or Write on the topic behind a queue, if any. Reading a share group's queue needs Read on the group.
+    fn check_queue_topic(
+        &self,
+        operation: Operation,
+        queue: &QueueDefinition,
+    ) -> Result<(), AccessDenied>;
+
+    /// Checks for Delete on what ends with a queue: its own topic, or its share group's progress.
+    fn check_deleted_with(&self, queue: &QueueDefinition) -> Result<(), AccessDenied>;
+
+    /// Checks for Create on the queue, and for the rights that its arguments use.
+    ///
+    /// The default exchange reaches queues and topics that are unknown yet. So a declaration that dead-letters through it
+    /// gets an argument that names the caller, whose rights then apply to each dead letter.
+    fn check_declare(&self, declaration: &mut QueueDeclaration) -> Result<(), AccessDenied>;
+}
+
+impl QueueRights for Caller {
+    fn check_queue(&self, operation: Operation, queue: &QueuePath) -> Result<(), AccessDenied> {
+        self.check(operation, Resource::topic(&queue.resource_name()))
+    }
+
+    fn may_queue(&self, operation: Operation, queue: &QueuePath) -> bool {
+        self.may(operation, Resource::topic(&queue.resource_name()))
+    }
+
+    fn check_exchange(
+        &self,
+        operation: Operation,
+        exchange: &ExchangePath,
+    ) -> Result<(), AccessDenied> {
+        self.check(operation, Resource::topic(&exchange.resource_name()))
+    }
+
+    fn may_exchange(&self, operation: Operation, exchange: &ExchangePath) -> bool {
+        self.may(operation, Resource::topic(&exchange.resource_name()))
+    }
+
+    fn check_queue_topic(
+        &self,
+        operation: Operation,
+        queue: &QueueDefinition,
+    ) -> Result<(), AccessDenied> {
+        if let (Some(group), Operation::Read) = (&queue.declared.share_group, operation) {
+            self.check(operation, Resource::group(group))?;
+        }
+        match queue.topic() {
+            Some((topic, _)) => self.check(operation, Resource::topic(topic.as_str())),
+            None => Ok(()),
+        }
+    }
+
+    fn check_deleted_with(&self, queue: &QueueDefinition) -> Result<(), AccessDenied> {
+        if let Some(group) = &queue.declared.share_group {
+            self.check(Operation::Delete, Resource::group(group))?;
+        }
+        match queue.own_topic() {
+            Some(topic) => self.check(Operation::Delete, Resource::topic(topic.as_str())),
+            None => Ok(()),
+        }
+    }
+
+    fn check_declare(&self, declaration: &mut QueueDeclaration) -> Result<(), AccessDenied> {
+        check_arguments(self, declaration)?;
+        let arguments = declaration.arguments.without(DECLARER);
+        let exchange = arguments.get(DEAD_LETTER_EXCHANGE);
+        // A caller with Alter on the cluster could set a policy instead. In an open cluster every caller has it.
+        let is_limited = exchange.as_ref().and_then(FieldValue::as_str) == Some("")
+            && !self.may(Operation::Alter, Resource::CLUSTER);
+        declaration.arguments = if is_limited {
+            let host = self.host().map(|host| host.to_string()).unwrap_or_default();
+            let declarer = format!("{}{BEFORE_HOST}{host}", self.principal());
+            arguments.with(DECLARER, declarer.as_str().into())
+        } else {
+            arguments
+        };
+        Ok(())
+    }
+}
+
+fn check_arguments(caller: &Caller, declaration: &QueueDeclaration) -> Result<(), AccessDenied> {
+    let path = &declaration.path;
+    caller.check_queue(Operation::Create, path)?;
+    let argument = |name| declaration.arguments.get(name);
+    let exchange = argument(DEAD_LETTER_EXCHANGE);
+    if let Some(exchange) = exchange.as_ref().and_then(FieldValue::as_str) {
+        caller.check_queue(Operation::Read, path)?;
+        let key = argument(DEAD_LETTER_KEY);
+        match key.as_ref().and_then(FieldValue::as_str) {
+            Some(target) if exchange.is_empty() => {
+                caller.check_queue(Operation::Write, &QueuePath::new(&*path.vhost, target))?;
+            }
+            None if exchange.is_empty() => {}
+            _ => {
+                let exchange = ExchangePath::new(&*path.vhost, exchange);
+                caller.check_exchange(Operation::Write, &exchange)?;
+            }
+        }
+    }
+    match declaration.wanted_storage() {
+        Ok(WantedStorage::Stream {
+            topic,
+            is_own: true,
+            ..
+        }) => caller.check_create_topic(topic.as_str()),
+        Ok(WantedStorage::Stream { topic, .. } | WantedStorage::Window { topic, .. }) => {
+            caller.check(Operation::Read, Resource::topic(topic.as_str()))
+        }
+        // The declaration itself reports invalid arguments.
+        Ok(WantedStorage::List) | Err(_) => Ok(()),
+    }
+}
+
+impl QueueService {
+    /// Checks the rights of `queue`'s declarer to the `target` of a dead letter, as far as the declaration could not.
+    pub(crate) fn check_dead_letter(
+        &self,
+        queue: &QueueDefinition,
+        target: &QueueDefinition,
+    ) -> Result<(), QueueError> {
+        let arguments = &queue.declared.arguments;
+        let declarer = arguments.get(DECLARER).and_then(|value| {
+            let (principal, host) = value.as_str()?.rsplit_once(BEFORE_HOST)?;
+            Some(
+                self.broker
+                    .stored_caller(principal.parse().ok()?, host.parse().ok()),
+            )
+        });
+        let Some(declarer) = declarer else {
+            return Ok(());
+        };
+        let refused = |denied: AccessDenied| QueueError::Refused {
+            reason: denied.to_string(),
+        };
+        if arguments.get(DEAD_LETTER_KEY).is_none() {
+            declarer
+                .check_queue(Operation::Write, target.path())
+                .map_err(refused)?;
+        }
+        declarer
+            .check_queue_topic(Operation::Write, target)
+            .map_err(refused)
+    }
+}

@@ -1,0 +1,87 @@
+//! The service's state, and its registration with a broker.
+
+use std::fmt;
+use std::sync::atomic::AtomicU32;
+use std::sync::{Arc, Weak};
+
+use broker::{Broker, StartingBroker};
+use tokio::runtime::Handle;
+use tokio::time::{Instant, timeout_at};
+
+use crate::connections::ConnectionRegistry;
+use crate::enable::TopologyGroup;
+use crate::freshness::TopologyFreshness;
+use crate::logs::{QueueLogs, QueuePeerService, run_logs};
+use crate::machine::QueueMachine;
+use crate::orphans::run_topology;
+use crate::publish::DiskAlarm;
+use crate::stream::ReadAheadBudget;
+
+/// The queues, exchanges and share groups as one broker serves them.
+pub struct QueueService {
+    pub(crate) broker: Arc<Broker>,
+    /// Runs the tasks of logs that have no replica here.
+    pub(crate) runtime: Handle,
+    pub(crate) topology: TopologyGroup,
+    pub(crate) queue_logs: QueueLogs,
+    pub(crate) queue_clients: QueueClients,
+}
+
+/// What a broker keeps for its own clients of queues.
+#[derive(Default)]
+pub(crate) struct QueueClients {
+    pub(crate) connections: ConnectionRegistry,
+    pub(crate) freshness: TopologyFreshness,
+    /// Spreads keyless messages and takes over a topic's partitions.
+    pub(crate) turn: AtomicU32,
+    pub(crate) disk: DiskAlarm,
+    pub(crate) read_ahead: ReadAheadBudget,
+}
+
+impl QueueService {
+    /// Adds the queues to a broker. Call it on the runtime that starts the broker.
+    pub fn register(starting: &mut StartingBroker) -> Arc<Self> {
+        let service = Arc::new(Self {
+            broker: starting.broker().clone(),
+            runtime: Handle::current(),
+            topology: TopologyGroup::default(),
+            queue_logs: QueueLogs::default(),
+            queue_clients: QueueClients::default(),
+        });
+        let weak = Arc::downgrade(&service);
+        starting.attach_to_logs::<QueueMachine>();
+        starting.add_state_group(
+            &service.topology.slot,
+            Box::pin(service.clone().open_topology()),
+        );
+        starting.add_task(Box::pin(run_logs(service.clone())));
+        starting.add_task(Box::pin(run_topology(service.clone())));
+        starting.add_peer_calls(0..=15, Arc::new(QueuePeerService(weak.clone())));
+        starting.add_leave_hook(Box::new(move |deadline| {
+            Box::pin(leave(weak.clone(), deadline))
+        }));
+        service
+    }
+
+    /// The broker that it runs beside.
+    pub fn broker(&self) -> &Arc<Broker> {
+        &self.broker
+    }
+}
+
+impl fmt::Debug for QueueService {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("QueueService").finish_non_exhaustive()
+    }
+}
+
+/// Ends the sessions while the logs still have their leaders, so that held messages return at once.
+async fn leave(service: Weak<QueueService>, deadline: Instant) {
+    if let Some(service) = service.upgrade()
+        && timeout_at(deadline, service.end_queue_sessions())
+            .await
+            .is_err()
+    {
+        tracing::warn!("queue sessions not ended in time, they will expire");
+    }
+}

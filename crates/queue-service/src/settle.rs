@@ -1,0 +1,215 @@
+//! Ends and extends leases, from any broker.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use model::{Offset, PartitionIndex};
+use queues::{
+    LeaseClaim, LeaseFault, LeaseRun, MessageId, MessageRun, OperationReply, OwnerTag,
+    QueueOperation, Settlement,
+};
+use topology::{QueueDefinition, QueueStorage};
+
+use crate::freshness::REFRESH_WAIT_MAX;
+use crate::logs::RoundTicket;
+use crate::operate::{metadata_lags, refused};
+use crate::{QueueError, QueueService};
+
+/// A lease on one message of a queue.
+#[allow(missing_docs)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct MessageLease {
+    pub partition: PartitionIndex,
+    pub message: MessageId,
+    pub claim: LeaseClaim,
+}
+
+type DeferredOperations = Vec<(PartitionIndex, QueueOperation)>;
+
+/// A settlement that is on its way. Dropping it does not cancel it.
+pub struct SettleTicket {
+    queue: Arc<QueueDefinition>,
+    pending: Vec<(PartitionIndex, RoundTicket)>,
+    /// Operations in partitions that the local metadata lacks. Only `wait` sends them.
+    deferred: Option<(Arc<QueueService>, DeferredOperations)>,
+    faults: Vec<(PartitionIndex, MessageRun, LeaseFault)>,
+    error: Option<QueueError>,
+}
+
+impl SettleTicket {
+    /// Waits until it is committed, and returns the leases that were not held.
+    pub async fn wait(
+        mut self,
+    ) -> Result<Vec<(PartitionIndex, MessageRun, LeaseFault)>, QueueError> {
+        if let Some((service, deferred)) = self.deferred.take() {
+            let is_current = Box::pin(service.broker.catch_up_metadata(REFRESH_WAIT_MAX)).await;
+            for (partition, what) in deferred {
+                if service.has_partition(&self.queue, partition) {
+                    self.submit(&service, partition, what);
+                } else if is_current {
+                    self.note_absent(partition, what);
+                } else {
+                    self.error = Some(metadata_lags(&self.queue));
+                }
+            }
+        }
+        for (partition, ticket) in self.pending {
+            ticket.wait().await;
+            match ticket.reply()? {
+                OperationReply::Settled(faults) => {
+                    let faults = faults.into_iter();
+                    (self.faults).extend(faults.map(|(run, fault)| (partition, run, fault)));
+                }
+                OperationReply::Refused(refusal) => return Err(refused(&self.queue, refusal)),
+                _ => {}
+            }
+        }
+        self.error.map_or(Ok(self.faults), Err)
+    }
+
+    fn new(queue: &Arc<QueueDefinition>) -> Self {
+        Self {
+            queue: queue.clone(),
+            pending: Vec::new(),
+            deferred: None,
+            faults: Vec::new(),
+            error: None,
+        }
+    }
+
+    fn submit(
+        &mut self,
+        service: &Arc<QueueService>,
+        partition: PartitionIndex,
+        what: QueueOperation,
+    ) {
+        if !service.has_partition(&self.queue, partition) {
+            let may_be_new = |id| !service.broker.state(|state| state.was_deleted(id));
+            if matches!(self.queue.storage, QueueStorage::Window { id, .. } if may_be_new(id)) {
+                let new = || (service.clone(), Vec::new());
+                let (_, deferred) = self.deferred.get_or_insert_with(new);
+                deferred.push((partition, what));
+            } else {
+                self.note_absent(partition, what);
+            }
+            return;
+        }
+        match service.log_of(&self.queue, partition) {
+            Ok(log) => {
+                let ticket = service.queue_link(&log).submit(&self.queue, what);
+                self.pending.push((partition, ticket));
+            }
+            Err(error) => self.error = Some(error),
+        }
+    }
+
+    /// Reports the leases of a partition that the queue does not have.
+    fn note_absent(&mut self, partition: PartitionIndex, what: QueueOperation) {
+        if let QueueOperation::Settle(runs, _) = what {
+            let unknown = |run: LeaseRun| (partition, run.messages, LeaseFault::Unknown);
+            self.faults.extend(runs.into_iter().map(unknown));
+        }
+    }
+}
+
+impl QueueService {
+    /// Settles leases, after this broker's earlier operations on the queue.
+    pub fn settle(
+        self: &Arc<Self>,
+        queue: &Arc<QueueDefinition>,
+        leases: &[MessageLease],
+        how: Settlement,
+    ) -> SettleTicket {
+        let mut ticket = SettleTicket::new(queue);
+        for (partition, runs) in runs_by_partition(leases) {
+            ticket.submit(self, partition, QueueOperation::Settle(runs, how));
+        }
+        ticket
+    }
+
+    /// Like [`QueueService::settle`], for runs in one partition.
+    pub fn settle_runs(
+        self: &Arc<Self>,
+        queue: &Arc<QueueDefinition>,
+        partition: PartitionIndex,
+        runs: Vec<LeaseRun>,
+        how: Settlement,
+    ) -> SettleTicket {
+        let mut ticket = SettleTicket::new(queue);
+        ticket.submit(self, partition, QueueOperation::Settle(runs, how));
+        ticket
+    }
+
+    /// Returns all messages that an owner holds in one partition.
+    pub fn release_owner(
+        self: &Arc<Self>,
+        queue: &Arc<QueueDefinition>,
+        partition: PartitionIndex,
+        owner: OwnerTag,
+    ) -> SettleTicket {
+        let mut ticket = SettleTicket::new(queue);
+        ticket.submit(self, partition, QueueOperation::ReleaseOwner(owner));
+        ticket
+    }
+
+    /// Restarts one partition of a window at an offset, and ends its leases.
+    pub async fn reset_window(
+        self: &Arc<Self>,
+        queue: &Arc<QueueDefinition>,
+        partition: PartitionIndex,
+        to: Offset,
+    ) -> Result<(), QueueError> {
+        let mut ticket = SettleTicket::new(queue);
+        ticket.submit(self, partition, QueueOperation::ResetWindow(Some(to)));
+        ticket.wait().await.map(drop)
+    }
+}
+
+/// Joins consecutive leases with the same claim.
+pub(crate) fn runs_by_partition(
+    leases: &[MessageLease],
+) -> BTreeMap<PartitionIndex, Vec<LeaseRun>> {
+    let mut partitions = BTreeMap::<_, Vec<LeaseRun>>::new();
+    for lease in leases {
+        let runs = partitions.entry(lease.partition).or_default();
+        let continues = |run: &&mut LeaseRun| {
+            let end = run.messages.first.0.checked_add(run.messages.count.into());
+            run.claim == lease.claim && end == Some(lease.message.0)
+        };
+        match runs.last_mut().filter(continues) {
+            Some(run) => run.messages.count += 1,
+            None => runs.push(LeaseRun {
+                messages: MessageRun {
+                    first: lease.message,
+                    count: 1,
+                },
+                claim: lease.claim,
+            }),
+        }
+    }
+    partitions
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn leases_join_only_within_a_partition_and_a_serial() {
+        let leases = [(0, 5, 1), (1, 6, 1), (0, 6, 1), (0, 7, 2), (0, 9, 2)];
+        let leases = leases.map(|(partition, message, serial)| MessageLease {
+            partition: PartitionIndex::new(partition),
+            message: MessageId(message),
+            claim: LeaseClaim::Serial(serial),
+        });
+        let shape = |runs: Vec<LeaseRun>| -> Vec<_> {
+            let runs = runs.iter().map(|run| run.messages);
+            runs.map(|run| (run.first.0, run.count)).collect()
+        };
+        let found: Vec<_> = runs_by_partition(&leases)
+            .into_values()
+            .map(shape)
+            .collect();
+        assert_eq!(found, [vec![(5, 2), (7, 1), (9, 1)], vec![(6, 1)]]);
+    }
+}

@@ -1,0 +1,276 @@
+//! Leases records of partitions led here to a share group's member, and reads the batches that hold them.
+
+use std::mem;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::{join_all, select_all};
+use model::{Offset, PartitionIndex};
+use queues::{HandedRun, LeaseClaim, LeaseRun, MessageId, MessageRun, OwnerTag, Settlement};
+use tokio::time::{Instant, sleep_until, timeout};
+use topology::QueueDefinition;
+
+use crate::{QueueError, QueueService};
+use broker::LocalPartition;
+use broker::{FetchError, FetchPermit, PartitionError};
+
+/// How long a partition may take to count or lease its records. After that another broker may be the leader.
+const QUORUM_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// One partition of a share group's queue.
+#[allow(missing_docs)]
+#[derive(Clone, Debug)]
+pub struct SharePartition {
+    pub queue: Arc<QueueDefinition>,
+    pub partition: PartitionIndex,
+}
+
+/// What to acquire, and how long to wait.
+#[derive(Clone, Debug)]
+pub struct AcquireParams {
+    /// The member.
+    pub owner: OwnerTag,
+    /// Served in this order until a limit is reached.
+    pub partitions: Vec<SharePartition>,
+    /// The most records of all partitions.
+    pub records_max: u32,
+    /// The most bytes of all partitions; cut to the broker's own limit. The first batch comes whole, however large.
+    pub bytes_max: u64,
+    /// How long to wait for the first record; cut to the broker's own limit.
+    pub wait_max: Duration,
+}
+
+/// The result of [`QueueService::acquire_records`].
+#[derive(Debug, Default)]
+pub struct AcquireOutput {
+    /// One for each partition asked for, in the same order; `None` if it gave no records.
+    pub partitions: Vec<Result<Option<AcquiredBatches>, AcquireError>>,
+    /// Keep it until the bytes are sent.
+    pub permit: FetchPermit,
+}
+
+/// Why a partition gave no records.
+#[derive(Clone, Debug)]
+pub enum AcquireError {
+    /// The partition does not serve, or its bytes cannot be read.
+    Read(FetchError),
+    /// Its queue refused.
+    Queue(QueueError),
+}
+
+impl From<PartitionError> for AcquireError {
+    fn from(error: PartitionError) -> Self {
+        Self::Read(error.into())
+    }
+}
+
+/// Leased records and their batches. Dropping it returns the records without counting a delivery.
+#[derive(Debug)]
+pub struct AcquiredBatches {
+    service: Arc<QueueService>,
+    from: SharePartition,
+    local: Arc<LocalPartition>,
+    /// By offset.
+    runs: Vec<HandedRun>,
+    batches: Vec<Bytes>,
+}
+
+impl AcquiredBatches {
+    /// Leaves the records with the member. Returns them by offset, and whole batches that may hold others too.
+    pub fn deliver(mut self) -> (Vec<HandedRun>, Vec<Bytes>) {
+        (mem::take(&mut self.runs), mem::take(&mut self.batches))
+    }
+
+    /// Reads the batches, returns the records that do not fit, and gives the bytes read.
+    async fn read(&mut self, bytes_max: u64, is_first: bool) -> Result<u64, FetchError> {
+        let ranges: Vec<_> = self.runs.iter().map(offsets).collect();
+        let reading =
+            (self.service)
+                .broker
+                .read_covering(&self.local, &ranges, bytes_max, is_first);
+        let read = reading.await?;
+        self.batches = read.batches;
+        self.return_from(read.end_offset);
+        Ok(read.bytes)
+    }
+
+    fn return_from(&mut self, offset: Offset) {
+        let mut unsent = Vec::new();
+        self.runs.retain_mut(|run| {
+            let MessageRun { first, count } = run.messages;
+            let before = offset.get().saturating_sub(first.0);
+            let kept = u32::try_from(before).map_or(count, |before| before.min(count));
+            if kept < count {
+                unsent.push(LeaseRun {
+                    messages: MessageRun {
+                        first: MessageId(first.0 + u64::from(kept)),
+                        count: count - kept,
+                    },
+                    claim: LeaseClaim::Serial(run.serial),
+                });
+            }
+            run.messages.count = kept;
+            kept > 0
+        });
+        if !unsent.is_empty() {
+            let SharePartition { queue, partition } = &self.from;
+            drop((self.service).settle_runs(queue, *partition, unsent, Settlement::Unsent));
+        }
+    }
+}
+
+impl Drop for AcquiredBatches {
+    fn drop(&mut self) {
+        self.return_from(Offset::ZERO);
+    }
+}
+
+fn offsets(run: &HandedRun) -> Range<Offset> {
+    let first = Offset::new(run.messages.first.0);
+    first..first.plus(run.messages.count.into())
+}
+
+impl QueueService {
+    /// Leases records to a member, waiting up to `wait_max` for the first. An error of any partition ends the wait.
+    /// Cancel-safe.
+    pub async fn acquire_records(self: &Arc<Self>, request: &AcquireParams) -> AcquireOutput {
+        let deadline = Instant::now() + request.wait_max.min(self.broker.settings().fetch_wait_max);
+        loop {
+            let output = self.acquire_once(request).await;
+            let has_news = (output.partitions.iter()).any(|one| !matches!(one, Ok(None)));
+            let wait = deadline.saturating_duration_since(Instant::now());
+            if has_news || wait.is_zero() || request.partitions.is_empty() {
+                return output;
+            }
+            let mut waits = Vec::new();
+            for SharePartition { queue, partition } in &request.partitions {
+                waits.push(Box::pin(self.wait_takeable_in(queue, *partition, wait)));
+            }
+            tokio::select! {
+                biased;
+                () = self.broker.wait_for_shutdown() => return output,
+                () = sleep_until(deadline) => return output,
+                // The next pass reports an error.
+                _ = select_all(waits) => {}
+            }
+        }
+    }
+
+    /// Ends a member's leases in those of these partitions that are led here, each as a failed delivery. The member may
+    /// still be reading the others at their new leaders.
+    pub async fn release_records(self: &Arc<Self>, owner: OwnerTag, from: &[SharePartition]) {
+        let mut releases = Vec::new();
+        for one in from {
+            if self.led_partition(one).await.is_ok() {
+                releases.push(self.release_owner(&one.queue, one.partition, owner).wait());
+            }
+        }
+        // A lease that is not released ends by its time.
+        let _ = timeout(QUORUM_WAIT_MAX, join_all(releases)).await;
+    }
+
+    async fn acquire_once(self: &Arc<Self>, request: &AcquireParams) -> AcquireOutput {
+        let counted = join_all(request.partitions.iter().map(|one| self.count_ready(one))).await;
+        let ready = counted
+            .iter()
+            .map(|one| one.as_ref().map_or(0, |one| one.1));
+        let counts = plan_takes(ready, request.records_max);
+        let mut takes = Vec::new();
+        for ((from, counted), count) in request.partitions.iter().zip(counted).zip(counts) {
+            let local = counted.map(|(local, _)| local);
+            takes.push(self.lease_records(from, local, count, request.owner));
+        }
+        let mut partitions = join_all(takes).await;
+        let (bytes_max, mut bytes) = (
+            request
+                .bytes_max
+                .min(self.broker.settings().fetch_bytes_max),
+            0,
+        );
+        for outcome in &mut partitions {
+            let Ok(Some(acquired)) = outcome else {
+                continue;
+            };
+            let read = acquired.read(bytes_max.saturating_sub(bytes), bytes == 0);
+            match read.await {
+                // Retention overtook the lease. The next take starts at the log start.
+                Ok(0) | Err(FetchError::BelowLogStart { .. }) => *outcome = Ok(None),
+                Ok(more) => bytes += more,
+                Err(error) => *outcome = Err(AcquireError::Read(error)),
+            }
+        }
+        AcquireOutput {
+            permit: self.broker.reserve_fetched(bytes).await,
+            partitions,
+        }
+    }
+
+    async fn led_partition(
+        &self,
+        of: &SharePartition,
+    ) -> Result<Arc<LocalPartition>, PartitionError> {
+        let (topic, id) = of.queue.topic().ok_or(PartitionError::UnknownTopic)?;
+        let located = self.broker.locate(topic, of.partition).await?;
+        located.check_id(Some(id))?;
+        located.partition.check_serves()?;
+        Ok(located.partition)
+    }
+
+    /// Counts before taking, because a take is a log entry even if it gets nothing.
+    async fn count_ready(
+        self: &Arc<Self>,
+        of: &SharePartition,
+    ) -> Result<(Arc<LocalPartition>, u64), AcquireError> {
+        let local = self.led_partition(of).await?;
+        let counting = self.wait_takeable_in(&of.queue, of.partition, Duration::ZERO);
+        Ok((local, with_quorum(counting).await?))
+    }
+
+    async fn lease_records(
+        self: &Arc<Self>,
+        from: &SharePartition,
+        local: Result<Arc<LocalPartition>, AcquireError>,
+        count: u32,
+        owner: OwnerTag,
+    ) -> Result<Option<AcquiredBatches>, AcquireError> {
+        let local = local?;
+        if count == 0 {
+            return Ok(None);
+        }
+        let mut runs = with_quorum(self.take_in(&from.queue, from.partition, count, owner)).await?;
+        runs.sort_by_key(|run| run.messages.first);
+        Ok(Some(AcquiredBatches {
+            service: self.clone(),
+            from: from.clone(),
+            local,
+            runs,
+            batches: Vec::new(),
+        }))
+    }
+}
+
+/// How many records to take from each partition. The first with records also gets what is left over, because more may
+/// be ready by the time of the take.
+fn plan_takes(ready: impl Iterator<Item = u64>, mut left: u32) -> Vec<u32> {
+    let mut counts = Vec::new();
+    for ready in ready {
+        let count = u32::try_from(ready).map_or(left, |ready| ready.min(left));
+        left -= count;
+        counts.push(count);
+    }
+    if let Some(first) = counts.iter_mut().find(|count| **count > 0) {
+        *first += left;
+    }
+    counts
+}
+
+async fn with_quorum<T>(
+    asking: impl Future<Output = Result<T, QueueError>>,
+) -> Result<T, AcquireError> {
+    match timeout(QUORUM_WAIT_MAX, asking).await {
+        Ok(answer) => answer.map_err(AcquireError::Queue),
+        Err(_) => Err(PartitionError::NoQuorum.into()),
+    }
+}

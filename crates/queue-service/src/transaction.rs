@@ -1,0 +1,122 @@
+//! Commits messages and settlements together. A failure may repeat work, but never loses it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use queues::{QueueOperation, QueueOverflow, Settlement};
+use topology::{Publication, QueueDefinition};
+
+use crate::logs::QueueLogId;
+use crate::publish::{Queues, check};
+use crate::settle::runs_by_partition;
+use crate::{MessageLease, PublishTicket};
+use crate::{QueueError, QueueService};
+
+type TransactionSettles = Vec<(Arc<QueueDefinition>, Vec<MessageLease>, Settlement)>;
+
+type TransactionOperations = Vec<(Arc<QueueDefinition>, QueueOperation)>;
+
+impl QueueService {
+    /// Writes messages and settlements: atomically within one queue log; otherwise the messages first.
+    ///
+    /// # Errors
+    /// If a lease has ended before the call, nothing is stored.
+    pub async fn commit_queue_transaction(
+        self: &Arc<Self>,
+        publications: &[Publication],
+        settles: TransactionSettles,
+    ) -> Result<(), QueueError> {
+        let mut enqueues = BTreeMap::<QueueLogId, Vec<(Queues, &Publication)>>::new();
+        for publication in publications {
+            check(publication)?;
+            for (log, queues) in self.lists_by_log(publication)? {
+                enqueues.entry(log).or_default().push((queues, publication));
+            }
+        }
+        let mut settling = Vec::new();
+        let by_log = self.settles_by_log(&settles)?;
+        let is_single_log = by_log.len() == 1;
+        for (log, operations) in by_log {
+            // Only the last round may carry both, and only if no queue can refuse a message of it.
+            let joins = is_single_log
+                && enqueues
+                    .get(&log)
+                    .is_some_and(|own| !may_be_full(own) && !self.has_deleted_target(own));
+            let own = if joins { enqueues.remove(&log) } else { None };
+            let link = self.queue_link(&log);
+            // Read before the leases are checked, so that the end of their session cannot pass unnoticed.
+            let ended_sessions = link.ended_sessions();
+            settling.push((link, own.unwrap_or_default(), operations, ended_sessions));
+        }
+        if !publications.is_empty() {
+            self.check_held(&settles).await?;
+        }
+        let mut published = PublishTicket::default();
+        for publication in publications {
+            self.write_to_topics(publication, &mut published).await;
+        }
+        for (log, own) in enqueues {
+            let link = self.queue_link(&log);
+            for write in link.transact(&own, Vec::new(), None).await? {
+                published.push(write);
+            }
+        }
+        published.wait().await?;
+        let mut settled = PublishTicket::default();
+        for (link, own, operations, ended_sessions) in settling {
+            let writes = link.transact(&own, operations, Some(ended_sessions));
+            for write in writes.await? {
+                settled.push(write);
+            }
+        }
+        settled.wait().await
+    }
+
+    fn has_deleted_target(&self, enqueues: &[(Queues, &Publication)]) -> bool {
+        let mut targets = enqueues.iter().flat_map(|(queues, _)| queues);
+        self.topology(|known| targets.any(|queue| known.was_deleted(queue.number)))
+    }
+
+    fn settles_by_log(
+        &self,
+        settles: &TransactionSettles,
+    ) -> Result<BTreeMap<QueueLogId, TransactionOperations>, QueueError> {
+        let mut logs = BTreeMap::<_, TransactionOperations>::new();
+        for (queue, leases, how) in settles {
+            for (partition, runs) in runs_by_partition(leases) {
+                let operations = logs.entry(self.log_of(queue, partition)?).or_default();
+                operations.push((queue.clone(), QueueOperation::Settle(runs, *how)));
+            }
+        }
+        Ok(logs)
+    }
+
+    /// Fails if a lease has ended, except with its queue. Extending a session's lease changes nothing.
+    async fn check_held(self: &Arc<Self>, settles: &TransactionSettles) -> Result<(), QueueError> {
+        let mut tickets = Vec::new();
+        for (queue, leases, _) in settles {
+            tickets.push(self.settle(queue, leases, Settlement::Extend(queue.lease)));
+        }
+        for ticket in tickets {
+            match ticket.wait().await {
+                Ok(faults) if !faults.is_empty() => return Err(leases_ended()),
+                Ok(_) | Err(QueueError::Deleted { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+}
+
+fn may_be_full(enqueues: &[(Queues, &Publication)]) -> bool {
+    let mut queues = enqueues.iter().flat_map(|(queues, _)| queues);
+    queues.any(|queue| queue.settings.overflow != QueueOverflow::DropHead)
+}
+
+pub(crate) fn leases_ended() -> QueueError {
+    let reason =
+        "the transaction settles a message whose lease has ended; another consumer may have it";
+    QueueError::Refused {
+        reason: reason.to_owned(),
+    }
+}

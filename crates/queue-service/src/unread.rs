@@ -1,0 +1,173 @@
+//! Messages that are held for a client, but whose records are not read yet.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use model::batch::Record;
+use queues::{HandedRun, LeaseClaim, LeaseRun, MessageId, Settlement};
+use topology::QueueDefinition;
+
+use crate::MessageLease;
+use crate::logs::{LeasedRecords, QueueLogId};
+use crate::{QueueError, QueueService};
+
+/// A message under a lease. Its receiver settles it.
+#[derive(Clone, Debug)]
+pub struct QueueDelivery {
+    /// The lease.
+    pub lease: MessageLease,
+    /// What remained of a timed lease when the record was read.
+    pub lease_left: Option<Duration>,
+    /// Earlier deliveries that count towards the delivery limit.
+    pub failures: u32,
+    /// Whether a client may have seen it before.
+    pub is_redelivered: bool,
+    /// The message.
+    pub record: Record,
+}
+
+/// Held messages of one log, in delivery order. Dropping it returns them to the queue.
+pub(crate) struct UnreadRuns {
+    service: Arc<QueueService>,
+    queue: Arc<QueueDefinition>,
+    log: QueueLogId,
+    runs: VecDeque<HandedRun>,
+    /// Outlives a cancelled [`UnreadRuns::read`], which would otherwise start again and again.
+    reading: Option<BoxFuture<'static, Result<LeasedRecords, QueueError>>>,
+}
+
+impl UnreadRuns {
+    pub(crate) fn new(
+        service: &Arc<QueueService>,
+        queue: &Arc<QueueDefinition>,
+        log: &QueueLogId,
+        runs: Vec<HandedRun>,
+    ) -> Self {
+        Self {
+            service: service.clone(),
+            queue: queue.clone(),
+            log: log.clone(),
+            runs: runs.into(),
+            reading: None,
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.runs.is_empty()
+    }
+
+    /// The number of messages.
+    pub(crate) fn len(&self) -> u64 {
+        let counts = self.runs.iter().map(|run| u64::from(run.messages.count));
+        counts.sum()
+    }
+
+    pub(crate) fn extend(&mut self, runs: Vec<HandedRun>) {
+        self.runs.extend(runs);
+    }
+
+    /// Reads the first messages, and leaves out those whose leases have ended. Cancel-safe.
+    pub(crate) async fn read(
+        &mut self,
+        count: u32,
+        bytes_max: usize,
+    ) -> Result<Vec<QueueDelivery>, QueueError> {
+        let reading = self.reading.get_or_insert_with(|| {
+            let (service, log, queue) = (self.service.clone(), self.log.clone(), self.queue.number);
+            let runs = first_messages(&self.runs, count.max(1));
+            async move { service.read_leased(&log, queue, &runs, bytes_max).await }.boxed()
+        });
+        let read = reading.await;
+        self.reading = None;
+        Ok(self.deliver(read?))
+    }
+
+    fn deliver(&mut self, read: LeasedRecords) -> Vec<QueueDelivery> {
+        let mut deliveries = Vec::with_capacity(read.records.len());
+        let mut records = read.records.into_iter().peekable();
+        let mut covered = read.covered;
+        while let Some(run) = self.runs.front_mut().filter(|_| covered > 0) {
+            let count = covered.min(run.messages.count);
+            let ids = run.messages.first.0..run.messages.first.0 + u64::from(count);
+            while let Some((message, record)) = records.next_if(|(id, _)| ids.contains(&id.0)) {
+                deliveries.push(QueueDelivery {
+                    lease: MessageLease {
+                        partition: self.log.partition,
+                        message,
+                        claim: LeaseClaim::Serial(run.serial),
+                    },
+                    lease_left: read.lease_left,
+                    failures: run.failures,
+                    is_redelivered: run.is_redelivered,
+                    record,
+                });
+            }
+            covered -= count;
+            run.messages.first = MessageId(ids.end);
+            run.messages.count -= count;
+            if run.messages.count == 0 {
+                self.runs.pop_front();
+            }
+        }
+        deliveries
+    }
+}
+
+impl Drop for UnreadRuns {
+    fn drop(&mut self) {
+        if !self.runs.is_empty() {
+            let lease = |run: &HandedRun| LeaseRun {
+                messages: run.messages,
+                claim: LeaseClaim::Serial(run.serial),
+            };
+            let (runs, partition) = (self.runs.iter().map(lease).collect(), self.log.partition);
+            (self.service).settle_runs(&self.queue, partition, runs, Settlement::Unsent);
+        }
+    }
+}
+
+/// The runs of the first `count` messages. They end before a message that was handed out again after its lease ended,
+/// since a record is matched with its run by id.
+fn first_messages(runs: &VecDeque<HandedRun>, mut count: u32) -> Vec<HandedRun> {
+    let mut first: Vec<HandedRun> = Vec::new();
+    for mut run in runs.iter().copied() {
+        let end = |run: &HandedRun| run.messages.first.0 + u64::from(run.messages.count);
+        let overlaps = |earlier: &HandedRun| {
+            earlier.messages.first.0 < end(&run) && run.messages.first.0 < end(earlier)
+        };
+        if count == 0 || (run.serial > 1 && first.iter().any(overlaps)) {
+            break;
+        }
+        run.messages.count = run.messages.count.min(count);
+        count -= run.messages.count;
+        first.push(run);
+    }
+    first
+}
+
+#[cfg(test)]
+mod tests {
+    use queues::MessageRun;
+
+    use super::*;
+
+    fn run(first: u64, count: u32, serial: u32) -> HandedRun {
+        let first = MessageId(first);
+        HandedRun {
+            messages: MessageRun { first, count },
+            serial,
+            failures: serial - 1,
+            is_redelivered: serial > 1,
+        }
+    }
+
+    #[test]
+    fn a_read_takes_the_first_messages_and_no_message_twice() {
+        let runs = VecDeque::from([run(4, 3, 1), run(0, 2, 2), run(5, 1, 2)]);
+        assert_eq!(first_messages(&runs, 4), [run(4, 3, 1), run(0, 1, 2)]);
+        assert_eq!(first_messages(&runs, 9), [run(4, 3, 1), run(0, 2, 2)]);
+    }
+}

@@ -1,0 +1,5 @@
+//! Queues on several brokers in one process.
+
+mod queues;
+mod stale_topology;
+mod topology_group;

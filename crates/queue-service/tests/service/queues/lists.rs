@@ -1,0 +1,145 @@
+//! Publishing, consuming, timers and dead letters.
+
+use queue_service::{LeaseTerm, QueueError, Settlement};
+use segment_log::disk::SimulatedDisk;
+
+use super::{SHORT_LEASE, TestQueue, bodies, number, receive};
+use broker_fixture::{eventually, numbered, settings, start, start_with};
+
+#[tokio::test]
+async fn messages_arrive_once_and_in_order_also_when_read_one_by_one() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queue = TestQueue::declare(&node.queues, "q", &[]).await;
+    let sent = numbered("m", 20_000);
+    queue.publish(&sent).await;
+    let mut received = Vec::new();
+    for _ in 0..20 {
+        received.extend(queue.consume(1).await);
+    }
+    received.extend(queue.consume(sent.len() - 20).await);
+    assert!(received == sent);
+    queue.reaches((0, 0, 0)).await;
+    let figures = node.queues.queue_figures();
+    assert_eq!(figures[0].counts.accepted_total, 20_000);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_restart_keeps_confirmed_messages_and_returns_held_ones() {
+    for is_power_cut in [false, true] {
+        let disk = SimulatedDisk::new(1);
+        let node = start(disk.mount()).await;
+        let queue = TestQueue::declare(&node.queues, "q", &[]).await;
+        let sent = numbered("m", 10);
+        queue.publish(&sent).await;
+        assert_eq!(queue.consume(2).await, sent[..2]);
+        assert_eq!(bodies(&queue.take(3, LeaseTerm::Session).await), sent[2..5]);
+        if is_power_cut {
+            disk.crash();
+        }
+        node.stop().await;
+
+        let mut again = settings();
+        again.identity.start_counter = 2;
+        let node = start_with(disk.mount(), again).await.unwrap();
+        let queue = queue.at(&node.queues).await;
+        queue.reaches((8, 0, 0)).await;
+        let deliveries = queue.take(8, LeaseTerm::Session).await;
+        assert_eq!(bodies(&deliveries), sent[2..]);
+        assert!(deliveries[..3].iter().all(|it| it.is_redelivered));
+        node.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_timed_lease_ends_by_itself_but_not_because_the_wall_clock_jumps() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queue = TestQueue::declare(&node.queues, "q", &[]).await;
+    queue.publish(&numbered("m", 2)).await;
+    let hour = std::time::Duration::from_secs(3600);
+    let kept = queue.take(1, LeaseTerm::Timed(hour)).await;
+    assert!(kept[0].lease_left.is_some_and(|left| left > hour / 2));
+    node.clock.advance(hour * 2);
+    let expiring = queue.take(1, SHORT_LEASE).await;
+    let again = queue.take(2, LeaseTerm::Session).await;
+    assert_eq!((bodies(&again), again[0].failures), (bodies(&expiring), 1));
+    queue.settle(&kept, Settlement::Accept).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn expired_messages_are_forwarded_in_order_and_wait_for_a_full_target() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let limited = [
+        ("x-max-length", number(3)),
+        ("x-overflow", "reject-publish".into()),
+    ];
+    let target = TestQueue::declare(&node.queues, "target", &limited).await;
+    let free = TestQueue::declare(&node.queues, "free", &[]).await;
+    let expiring = |target: &str| {
+        [
+            ("x-message-ttl", number(20)),
+            ("x-dead-letter-exchange", "".into()),
+            ("x-dead-letter-routing-key", target.into()),
+        ]
+    };
+    let stuck = TestQueue::declare(&node.queues, "stuck", &expiring("target")).await;
+    let sent = numbered("m", 5);
+    stuck.publish(&sent).await;
+    stuck.reaches((0, 0, 2)).await;
+    // Some of these share a log with the stuck queue.
+    for name in numbered("other", 4) {
+        let other = TestQueue::declare(&node.queues, &name, &expiring("free")).await;
+        other.publish(&sent).await;
+        assert_eq!(free.consume(5).await, sent);
+    }
+    assert_eq!(target.consume(5).await, sent);
+    stuck.reaches((0, 0, 0)).await;
+    target.reaches((0, 0, 0)).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_dropped_subscription_returns_what_it_has_not_read() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queue = TestQueue::declare(&node.queues, "q", &[]).await;
+    queue.publish(&numbered("m", 10)).await;
+    let mut subscription = queue.subscribe(10).await;
+    let read = receive(&mut subscription, 1).await;
+    drop(subscription);
+    queue.reaches((9, 1, 0)).await;
+    let rest = queue.take(10, LeaseTerm::Session).await;
+    assert!(rest.iter().all(|it| !it.is_redelivered));
+    queue.settle(&read, Settlement::Accept).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_deleted_queue_cancels_its_consumer_and_a_stale_publish_does_not_revive_it() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queues = &node.queues;
+    let queue = TestQueue::declare(queues, "q", &[]).await;
+    let mut subscription = queue.subscribe(1).await;
+    let deleted = queues.delete_queue(&queue.queue, false, false).await;
+    assert_eq!(deleted.unwrap(), 0);
+    let ended = subscription.next(1, 1).await;
+    assert!(matches!(ended, Err(QueueError::Deleted { .. })));
+    let stale = queue_service::Publication {
+        queues: vec![queue.queue.clone()],
+        ..Default::default()
+    };
+    queues.publish(&[stale]).await.wait().await.unwrap();
+    assert_eq!(queue.counts().await.ready, 0);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn an_unused_queue_expires() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    TestQueue::declare(&node.queues, "q", &[("x-expires", number(300))]).await;
+    eventually("the queue is deleted", async || {
+        node.queues.topology(|known| known.queue("/", "q").is_err())
+    })
+    .await;
+    node.stop().await;
+}

@@ -1,0 +1,97 @@
+//! What the deletion of a queue must not take with it, and what must not keep it from happening.
+
+use queue_service::{
+    FieldTable, FieldValue, Publication, QueueDeclaration, QueueError, QueuePath, QueueStorage,
+    Settlement, TopologyChange, TopologyErrorKind, TopologyPolicy,
+};
+use segment_log::disk::SimulatedDisk;
+
+use super::{TestQueue, number, receive};
+use broker_fixture::{eventually, numbered, start};
+
+#[tokio::test]
+async fn a_publish_to_a_deleted_queue_is_confirmed_only_until_its_name_has_a_new_queue() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queues = &node.queues;
+    for kind in ["classic", "stream"] {
+        let old = TestQueue::declare(queues, kind, &[("x-queue-type", kind.into())]).await;
+        queues.delete_queue(&old.queue, false, false).await.unwrap();
+        let stale = [Publication {
+            queues: vec![old.queue.clone()],
+            ..Publication::default()
+        }];
+        queues.publish(&stale).await.wait().await.unwrap();
+        TestQueue::declare(queues, kind, &[]).await;
+        let refused = queues.publish(&stale).await.wait().await;
+        assert!(matches!(refused, Err(QueueError::Deleted { .. })), "{kind}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_stream_adopts_only_a_topic_that_a_stream_has_created() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queues = &node.queues;
+    let kind = [("x-queue-type", "stream".into())];
+    let first = TestQueue::declare(queues, "s", &kind).await.queue;
+    // Leaves the topic behind, like an interrupted declaration.
+    let forget = TopologyChange::DeleteQueues(vec![first.number]);
+    queues.change_topology(forget).await.unwrap();
+    let second = TestQueue::declare(queues, "s", &kind).await.queue;
+    assert_eq!(second.storage, first.storage);
+
+    node.create("t", 1, &[]).await;
+    let over_topic = QueueDeclaration {
+        path: QueuePath::new("/", "t"),
+        ..first.declared.clone()
+    };
+    let Err(QueueError::Topology(refusal)) = queues.declare_queue(over_topic).await else {
+        panic!("the topic is adopted");
+    };
+    assert_eq!(refusal.kind, TopologyErrorKind::OtherKind);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn an_unused_queue_with_dead_letters_is_deleted_once_their_target_is_removed() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queues = &node.queues;
+    let limited = [
+        ("x-max-length", number(1)),
+        ("x-overflow", "reject-publish".into()),
+    ];
+    let full = TestQueue::declare(queues, "full", &limited).await;
+    full.publish(&numbered("filler", 1)).await;
+    let policy = TopologyChange::SetPolicy(TopologyPolicy {
+        vhost: "/".into(),
+        name: "p".into(),
+        pattern: "^q$".into(),
+        apply_to: "queues".into(),
+        priority: 0,
+        definition: FieldTable::default()
+            .with("dead-letter-exchange", FieldValue::from(""))
+            .with("dead-letter-routing-key", FieldValue::from("full")),
+    });
+    queues.change_topology(policy).await.unwrap();
+    let queue = TestQueue::declare(queues, "q", &[("x-expires", number(1000))]).await;
+    let mut subscription = queue.subscribe(1).await;
+    queue.publish(&numbered("m", 1)).await;
+    let held = receive(&mut subscription, 1).await;
+    queue.settle(&held, Settlement::Reject).await;
+    subscription.cancel().await.unwrap();
+    let QueueStorage::List { log } = queue.queue.storage else {
+        panic!("not a list");
+    };
+    eventually("the queue has expired", async || {
+        let probe = queues.settle_runs(&queue.queue, log, Vec::new(), Settlement::Accept);
+        matches!(probe.wait().await, Err(QueueError::Deleted { .. }))
+    })
+    .await;
+    let is_listed = || queues.topology(|known| known.queue("/", "q").is_ok());
+    assert!(is_listed());
+    let (vhost, name) = ("/".into(), "p".into());
+    let remove = TopologyChange::DeletePolicy { vhost, name };
+    queues.change_topology(remove).await.unwrap();
+    eventually("the queue is deleted", async || !is_listed()).await;
+    node.stop().await;
+}

@@ -1,0 +1,123 @@
+//! Windows and streams: queues over a topic's records.
+
+use model::batch::{Batch, BatchBuilder, Codec};
+use queue_service::{DeathReason, QueueError, StreamStart};
+use segment_log::disk::SimulatedDisk;
+use tokio::time::timeout;
+
+use super::{TestQueue, text};
+use broker_fixture::{PATIENCE, START, batch, name, numbered, start};
+
+fn compressed(values: &[String]) -> Batch {
+    let mut builder = BatchBuilder::new(Codec::Zstd);
+    for value in values {
+        builder.push(START, None, Some(value.as_bytes()), &[]);
+    }
+    builder.build().unwrap()
+}
+
+#[tokio::test]
+async fn a_window_delivers_produced_and_published_records_and_leaves_them_in_the_topic() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 1, &[("max.message.bytes", "10000")]).await;
+    let sent = numbered("m", 3000);
+    node.produce("t", compressed(&sent[..1000])).await.unwrap();
+    let over = [("x-strandline-topic", "t".into())];
+    let queue = TestQueue::declare(&node.queues, "q", &over).await;
+    queue.publish(&sent[1000..]).await;
+    let refused = queue.send(&"x".repeat(10_000)).await.wait().await;
+    assert!(matches!(refused, Err(QueueError::TooLarge { .. })));
+    queue.publish(&numbered("after", 1)).await;
+    assert!(queue.consume(3000).await == sent);
+    assert_eq!(queue.consume(1).await, ["after0"]);
+    assert!(node.values("t").await[..3000] == sent);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_malformed_record_becomes_a_dead_letter_and_blocks_nothing() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 1, &[]).await;
+    let sound = batch(&["lost"]);
+    let noise = vec![0xff; sound.records().len()];
+    let mut malformed = Batch::join(sound.header().as_bytes(), noise.into()).unwrap();
+    // Recomputes the CRC.
+    malformed.set_max_timestamp(START);
+    for batch in [malformed, batch(&["next"])] {
+        node.produce("t", batch).await.unwrap();
+    }
+    let arguments = [
+        ("x-strandline-topic", "t".into()),
+        ("x-strandline-dead-letters", "keep".into()),
+    ];
+    let queue = TestQueue::declare(&node.queues, "q", &arguments).await;
+    assert_eq!(queue.consume(1).await, ["next"]);
+    let dead = node.queues.dead_letters(&queue.queue, None, 10, 1 << 20);
+    let dead = dead.await.unwrap();
+    assert_eq!((dead.len(), dead[0].reason), (1, DeathReason::Rejected));
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_deleted_topic_ends_the_consumers_of_its_window() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 2, &[]).await;
+    let over = [("x-strandline-topic", "t".into())];
+    let queue = TestQueue::declare(&node.queues, "q", &over).await;
+    let mut subscription = queue.subscribe(1).await;
+    node.broker.delete_topic(&name("t")).await.unwrap();
+    let ended = timeout(PATIENCE, subscription.next(1, 1)).await.unwrap();
+    assert!(matches!(ended, Err(QueueError::Deleted { .. })));
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_stream_is_read_from_any_offset() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let kind = [("x-queue-type", "stream".into())];
+    let stream = TestQueue::declare(&node.queues, "s", &kind).await;
+    let sent = numbered("m", 100);
+    stream.publish(&sent[..99]).await;
+    stream.publish(&sent[99..]).await;
+    let starts = [
+        StreamStart::First,
+        StreamStart::Offset(40),
+        StreamStart::Last,
+    ];
+    for (start, first) in starts.into_iter().zip([0, 40, 99]) {
+        let mut cursor = node.queues.read_stream(&stream.queue, start).await.unwrap();
+        let mut read = Vec::new();
+        while first + read.len() < 100 {
+            let records = timeout(PATIENCE, cursor.next(30, 1 << 20)).await.unwrap();
+            read.extend(records.unwrap().iter().map(|(_, record)| text(record)));
+        }
+        assert_eq!(read, sent[first..]);
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn idle_cursors_keep_a_bounded_read_ahead_and_stop_no_other() {
+    const RECORD_BYTES: usize = 10_000;
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let kind = [("x-queue-type", "stream".into())];
+    let stream = TestQueue::declare(&node.queues, "s", &kind).await;
+    let sent = numbered(&"x".repeat(RECORD_BYTES), 100);
+    stream.publish(&sent).await;
+    let (mut cursors, mut buffered) = (Vec::new(), 0);
+    for _ in 0..300 {
+        let cursor = node.queues.read_stream(&stream.queue, StreamStart::First);
+        let mut cursor = cursor.await.unwrap();
+        cursor.next(1, 1 << 20).await.unwrap();
+        buffered += cursor.buffered() * RECORD_BYTES;
+        cursors.push(cursor);
+    }
+    assert!((1..=64 << 20).contains(&buffered), "{buffered}");
+    let last = cursors.last_mut().unwrap();
+    for expected in &sent[1..] {
+        let read = timeout(PATIENCE, last.next(1, 1 << 20)).await.unwrap();
+        assert!(text(&read.unwrap()[0].1) == *expected);
+    }
+    drop(cursors);
+    node.stop().await;
+}

@@ -1,0 +1,98 @@
+//! Transactions that fail.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use queue_service::{
+    LeaseTerm, MessageLease, Publication, QueueDefinition, QueueError, Settlement,
+};
+use segment_log::disk::SimulatedDisk;
+
+use super::{TestQueue, number};
+use broker_fixture::{numbered, start};
+
+type Acceptance = (Arc<QueueDefinition>, Vec<MessageLease>, Settlement);
+
+/// Publishes and takes one message.
+async fn hold_one(queue: &TestQueue) -> Acceptance {
+    queue.publish(&numbered("m", 1)).await;
+    let lease = queue.take(1, LeaseTerm::Session).await[0].lease;
+    (queue.queue.clone(), vec![lease], Settlement::Accept)
+}
+
+fn result_for(queue: &TestQueue, bytes: usize) -> Publication {
+    Publication {
+        queues: vec![queue.queue.clone()],
+        value: Some(Bytes::from(vec![b'x'; bytes])),
+        ..Publication::default()
+    }
+}
+
+#[tokio::test]
+async fn no_log_accepts_a_message_before_all_results_are_stored() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let first = TestQueue::declare(&node.queues, "first", &[]).await;
+    let second = TestQueue::declare(&node.queues, "second", &[]).await;
+    let settles = vec![hold_one(&first).await, hold_one(&second).await];
+    let results = vec![result_for(&second, 10 << 20); 4];
+    let committed = node.queues.commit_queue_transaction(&results, settles);
+    assert!(matches!(committed.await, Err(QueueError::TooLarge { .. })));
+    assert_eq!(first.counts().await.held, 1);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_full_queue_keeps_a_transaction_from_accepting() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let arguments = [
+        ("x-max-length", number(1)),
+        ("x-overflow", "reject-publish".into()),
+    ];
+    let queue = TestQueue::declare(&node.queues, "q", &arguments).await;
+    let settles = vec![hold_one(&queue).await];
+    queue.publish(&numbered("filler", 1)).await;
+    let results = [result_for(&queue, 1)];
+    let committed = node.queues.commit_queue_transaction(&results, settles);
+    assert!(matches!(committed.await, Err(QueueError::QueueFull { .. })));
+    assert_eq!(queue.counts().await.held, 1);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_transaction_with_an_ended_lease_fails_and_stores_nothing() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queues = &node.queues;
+    let queue = TestQueue::declare(queues, "q", &[]).await;
+    let ended = hold_one(&queue).await;
+    let returned = queues.settle(&queue.queue, &ended.1, Settlement::Requeue);
+    returned.wait().await.unwrap();
+    for results in [vec![result_for(&queue, 1)], Vec::new()] {
+        let committed = queues.commit_queue_transaction(&results, vec![ended.clone()]);
+        assert!(matches!(committed.await, Err(QueueError::Refused { .. })));
+        assert_eq!(queue.counts().await.ready, 1);
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_target_that_was_declared_again_keeps_a_transaction_from_accepting() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queues = &node.queues;
+    let input = TestQueue::declare(queues, "in", &[]).await;
+    let output = loop {
+        let output = TestQueue::declare(queues, "out", &[]).await;
+        let deleted = queues.delete_queue(&output.queue, false, false);
+        deleted.await.unwrap();
+        // Only within one log do the message and the acknowledgement share a round.
+        if output.queue.storage == input.queue.storage {
+            break output;
+        }
+    };
+    TestQueue::declare(queues, "out", &[]).await;
+    let settles = vec![hold_one(&input).await];
+    let results = [result_for(&output, 1)];
+    let committed = queues.commit_queue_transaction(&results, settles);
+    assert!(matches!(committed.await, Err(QueueError::Deleted { .. })));
+    assert_eq!(input.counts().await.held, 1);
+    node.stop().await;
+}
