@@ -53,6 +53,18 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "grpc-admin",
+        &[
+            "grpc-api",
+            "broker",
+            "queue-service",
+            "rpc",
+            "tls",
+            "amqp-wire",
+            "readable",
+        ],
+    ),
+    (
         "amqp-listener",
         &["broker", "queue-service", "amqp-wire", "tls"],
     ),
@@ -74,6 +86,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "replication",
             "broker",
             "queue-service",
+            "grpc-admin",
             "grpc-api",
             "kafka-listener",
             "amqp-listener",

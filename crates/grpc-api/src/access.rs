@@ -29,12 +29,12 @@ use tower::Service;
 use crate::bulk::ResponseFuture;
 use crate::deadline::Deadline;
 use crate::stop::StopSignal;
-pub(crate) use caller::GrpcCaller;
+pub use caller::GrpcCaller;
 pub use login::GrpcOrigin;
 use rules::{GrpcMethodRule, GrpcRight};
 
 /// The caller of a request that passed the layer.
-pub(crate) fn caller<T>(request: &tonic::Request<T>) -> Result<Caller, Status> {
+pub fn caller<T>(request: &tonic::Request<T>) -> Result<Caller, Status> {
     GrpcCaller::of(request).map(|caller| caller.identity)
 }
 

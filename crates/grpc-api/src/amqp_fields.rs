@@ -21,7 +21,7 @@ pub(crate) const DECODED_GROWTH: usize = 64;
 pub(crate) type WireTable = HashMap<String, v1::AmqpValue>;
 
 /// Text of at most 255 bytes.
-pub(crate) fn short_text<'a>(field: &str, text: &'a str) -> Result<&'a str, InvalidField> {
+pub fn short_text<'a>(field: &str, text: &'a str) -> Result<&'a str, InvalidField> {
     match text.len() {
         ..=SHORT_STRING_BYTES_MAX => Ok(text),
         bytes => {
@@ -36,7 +36,7 @@ pub(crate) fn short_text<'a>(field: &str, text: &'a str) -> Result<&'a str, Inva
 }
 
 /// A name of 1 to 255 bytes.
-pub(crate) fn name<'a>(field: &str, name: &'a str) -> Result<&'a str, InvalidField> {
+pub fn name<'a>(field: &str, name: &'a str) -> Result<&'a str, InvalidField> {
     match name {
         "" => Err(InvalidField::missing(field, "a name")),
         name => short_text(field, name),
@@ -44,7 +44,7 @@ pub(crate) fn name<'a>(field: &str, name: &'a str) -> Result<&'a str, InvalidFie
 }
 
 /// A name for something new. AMQP's methods drop line breaks from names, so no AMQP client could use one that has them.
-pub(crate) fn check_new_name(field: &str, name: &str) -> Result<(), InvalidField> {
+pub fn check_new_name(field: &str, name: &str) -> Result<(), InvalidField> {
     match name.contains(['\r', '\n']) {
         true => Err(InvalidField::new(
             field,
@@ -55,7 +55,8 @@ pub(crate) fn check_new_name(field: &str, name: &str) -> Result<(), InvalidField
     }
 }
 
-pub(crate) fn vhost(vhost: &str) -> Result<Arc<str>, InvalidField> {
+/// Checks the field `vhost`; empty means the default.
+pub fn vhost(vhost: &str) -> Result<Arc<str>, InvalidField> {
     match vhost {
         "" => Ok(DEFAULT_VHOST.into()),
         vhost => short_text("vhost", vhost).map(Arc::from),
@@ -70,7 +71,8 @@ pub(crate) fn queue_path(in_vhost: &str, queue: &str) -> Result<QueuePath, Inval
     Ok(QueuePath::new(vhost(in_vhost)?, queue))
 }
 
-pub(crate) fn exchange_path(in_vhost: &str, exchange: &str) -> Result<ExchangePath, InvalidField> {
+/// Checks the names of a vhost and an exchange.
+pub fn exchange_path(in_vhost: &str, exchange: &str) -> Result<ExchangePath, InvalidField> {
     Ok(ExchangePath {
         vhost: vhost(in_vhost)?,
         name: short_text("exchange", exchange)?.into(),
@@ -82,7 +84,7 @@ pub(crate) fn octet(field: &str, number: i32) -> Result<u8, InvalidField> {
 }
 
 /// Sorts the keys, so that equal requests give equal tables.
-pub(crate) fn read_table(field: &str, entries: WireTable) -> Result<FieldTable, InvalidField> {
+pub fn read_table(field: &str, entries: WireTable) -> Result<FieldTable, InvalidField> {
     let table = table_within(field, entries, TABLE_DEPTH_MAX - 1)?;
     check_size(field, table.as_bytes())?;
     Ok(table)
@@ -147,7 +149,7 @@ fn check_size(field: &str, encoded: &[u8]) -> Result<(), InvalidField> {
 }
 
 /// Of repeated keys the first counts, as in [`FieldTable::get`].
-pub(crate) fn show_table(table: &FieldTable) -> WireTable {
+pub fn show_table(table: &FieldTable) -> WireTable {
     let mut entries = WireTable::new();
     for (key, value) in table.iter() {
         entries
@@ -179,7 +181,7 @@ fn show_value(value: FieldValue) -> v1::AmqpValue {
 }
 
 /// The flags and the property list of a header frame.
-pub(crate) fn read_properties(given: v1::AmqpProperties) -> Result<Bytes, InvalidField> {
+pub fn read_properties(given: v1::AmqpProperties) -> Result<Bytes, InvalidField> {
     let text = |field: &str, text: Option<String>| {
         short_text(field, text.as_deref().unwrap_or_default())?;
         Ok::<_, InvalidField>(text.map(Bytes::from))

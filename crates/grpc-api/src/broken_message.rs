@@ -17,8 +17,9 @@ use tower::Service;
 
 use crate::permit_body::hold;
 
+/// A service whose refusals of oversized messages carry a reason.
 #[derive(Clone, Debug)]
-pub(crate) struct ExplainBrokenMessages<S>(pub(crate) S);
+pub struct ExplainBrokenMessages<S>(pub S);
 
 impl<S: NamedService> NamedService for ExplainBrokenMessages<S> {
     const NAME: &'static str = S::NAME;

@@ -9,12 +9,13 @@ use tonic::metadata::MetadataMap;
 /// Maximum time reserved for delivering the response.
 const MARGIN_MAX: Duration = Duration::from_millis(100);
 
+/// When a call must be answered, if it has a timeout.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Deadline(Option<Instant>);
+pub struct Deadline(Option<Instant>);
 
 impl Deadline {
     /// The deadline of a call received just now.
-    pub(crate) fn of(metadata: &MetadataMap) -> Self {
+    pub fn of(metadata: &MetadataMap) -> Self {
         let header = metadata.get("grpc-timeout");
         let timeout = header.and_then(|value| parse(value.as_bytes()));
         Self(timeout.and_then(|timeout| {
@@ -23,12 +24,13 @@ impl Deadline {
         }))
     }
 
-    pub(crate) fn within(time: Duration) -> Self {
+    /// A deadline this long from now.
+    pub fn within(time: Duration) -> Self {
         Self(Instant::now().checked_add(time))
     }
 
     /// Runs `work`. Drops it and returns `None` at the deadline.
-    pub(crate) async fn bound<T>(self, work: impl Future<Output = T>) -> Option<T> {
+    pub async fn bound<T>(self, work: impl Future<Output = T>) -> Option<T> {
         match self.0 {
             None => Some(work.await),
             Some(at) => tokio::time::timeout_at(at, work).await.ok(),
@@ -36,7 +38,7 @@ impl Deadline {
     }
 
     /// Like [`Deadline::bound`], but fails with `DEADLINE_EXCEEDED`.
-    pub(crate) async fn or_fail<T>(
+    pub async fn or_fail<T>(
         self,
         work: impl Future<Output = Result<T, v1::Error>>,
     ) -> Result<T, v1::Error> {
@@ -48,7 +50,7 @@ impl Deadline {
     }
 
     /// The remaining time; `None` without a deadline.
-    pub(crate) fn left(self) -> Option<Duration> {
+    pub fn left(self) -> Option<Duration> {
         self.0
             .map(|at| at.saturating_duration_since(Instant::now()))
     }
@@ -63,7 +65,7 @@ impl Deadline {
     }
 
     /// Caps `wanted` at the remaining time.
-    pub(crate) fn cap(self, wanted: Duration) -> Duration {
+    pub fn cap(self, wanted: Duration) -> Duration {
         self.0.map_or(wanted, |at| {
             wanted.min(at.saturating_duration_since(Instant::now()))
         })

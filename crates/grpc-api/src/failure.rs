@@ -15,10 +15,11 @@ use model::{BrokerId, GroupName, PartitionIndex, TopicName};
 use rpc::{Reason, v1};
 
 use crate::forward::ForwardTarget;
-pub(crate) use metadata_refusal::access;
-pub(crate) use queue::{queue, topology};
+pub use metadata_refusal::access;
+pub use queue::{queue, topology};
 
-pub(crate) fn partition(failed: &At<PartitionError>) -> v1::Error {
+/// Maps an error of one partition.
+pub fn partition(failed: &At<PartitionError>) -> v1::Error {
     not_serving(failed, &failed.error)
 }
 
@@ -140,7 +141,8 @@ pub(crate) fn list_offsets(failed: &At<ListOffsetsError>) -> v1::Error {
     }
 }
 
-pub(crate) fn delete_records(failed: &At<DeleteRecordsError>) -> v1::Error {
+/// Maps an error of deleting records.
+pub fn delete_records(failed: &At<DeleteRecordsError>) -> v1::Error {
     let said = |reason| located(reason, failed);
     match &failed.error {
         DeleteRecordsError::Partition(error) => not_serving(failed, error),
@@ -244,7 +246,7 @@ pub(crate) fn commit(error: &CommitError) -> v1::Error {
 }
 
 /// The error for groups that currently have no coordinator.
-pub(crate) fn no_coordinator() -> v1::Error {
+pub fn no_coordinator() -> v1::Error {
     let message = "some groups have no coordinator now, and are not listed; try again";
     v1::Error::new(Reason::NotCoordinator, message)
 }
@@ -258,7 +260,7 @@ pub(crate) fn coordinator_unreachable(target: &ForwardTarget, cause: &str) -> v1
 }
 
 /// Maps a failed change of the cluster metadata.
-pub(crate) fn change(error: &ChangeError) -> v1::Error {
+pub fn change(error: &ChangeError) -> v1::Error {
     let said = |reason| v1::Error::new(reason, error.to_string());
     match error {
         ChangeError::Refused(refusal) => metadata_refusal::of(refusal),
@@ -289,7 +291,8 @@ pub(crate) fn change(error: &ChangeError) -> v1::Error {
     }
 }
 
-pub(crate) fn transfer(failed: &At<TransferLeadershipError>) -> v1::Error {
+/// Maps an error of a leadership transfer.
+pub fn transfer(failed: &At<TransferLeadershipError>) -> v1::Error {
     let said = |reason| located(reason, failed);
     match &failed.error {
         TransferLeadershipError::Partition(error) => not_serving(failed, error),

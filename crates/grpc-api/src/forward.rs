@@ -27,9 +27,9 @@ use tonic::transport::Channel;
 
 use crate::access::{GrpcCaller, ends_call};
 use crate::failure;
+use crate::numbers::broker_id;
 use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
-use crate::topic::describe::broker_id;
-pub(crate) use by_target::{TargetParts, groups};
+pub use by_target::{TargetParts, groups};
 use channels::Channels;
 use headers::{FOR_HEADER, FORWARDED_HEADER};
 pub(crate) use leader_stream::LeaderStream;
@@ -39,13 +39,14 @@ const ROUND_TRIP_MARGIN: Duration = Duration::from_secs(10);
 
 /// A broker to forward to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ForwardTarget {
+pub struct ForwardTarget {
     pub(crate) broker: BrokerId,
     pub(crate) address: String,
 }
 
 impl ForwardTarget {
-    pub(crate) fn to_leader(&self) -> Option<v1::Leader> {
+    /// The target as a response names a leader.
+    pub fn to_leader(&self) -> Option<v1::Leader> {
         Some(v1::Leader {
             broker: broker_id(self.broker),
             grpc_address: self.address.clone(),
@@ -64,7 +65,7 @@ impl ForwardTarget {
     }
 
     /// The results of a forwarded request in order, followed by endless errors for the partitions that got none.
-    pub(crate) fn results<R>(
+    pub fn results<R>(
         &self,
         answered: Result<Vec<R>, v1::Error>,
     ) -> impl Iterator<Item = Result<R, v1::Error>> {
@@ -82,7 +83,7 @@ impl ForwardTarget {
     }
 
     /// Maps the status of a failed call. Only for requests that are safe to repeat.
-    pub(crate) fn failure(&self, status: &Status) -> v1::Error {
+    pub fn failure(&self, status: &Status) -> v1::Error {
         let error = v1::Error::from_status(status);
         if error.reason.is_empty() {
             self.unreachable(status.message())
@@ -103,7 +104,7 @@ impl ForwardTarget {
 
 /// Forwards requests. Clones share the connections.
 #[derive(Clone)]
-pub(crate) struct Forwarder {
+pub struct Forwarder {
     broker: Arc<Broker>,
     channels: Arc<Channels>,
     /// Separate connections for batches: backpressure from a full partition fills the whole connection and must not
@@ -115,7 +116,8 @@ pub(crate) struct Forwarder {
 }
 
 impl Forwarder {
-    pub(crate) fn new(broker: Arc<Broker>, settings: &GrpcApiSettings) -> Self {
+    /// A forwarder with new connections and the rights of this broker.
+    pub fn new(broker: Arc<Broker>, settings: &GrpcApiSettings) -> Self {
         Self {
             broker,
             channels: Arc::new(Channels::new(settings.tls.clone())),
@@ -126,12 +128,12 @@ impl Forwarder {
     }
 
     /// A forwarder that acts for the request's caller. `None` if the request was already forwarded.
-    pub(crate) fn permitted<T>(&self, request: &Request<T>) -> Option<Self> {
+    pub fn permitted<T>(&self, request: &Request<T>) -> Option<Self> {
         self.for_caller(request.extensions().get::<GrpcCaller>()?)
     }
 
     /// Like [`Forwarder::permitted`].
-    pub(crate) fn for_caller(&self, caller: &GrpcCaller) -> Option<Self> {
+    pub fn for_caller(&self, caller: &GrpcCaller) -> Option<Self> {
         (!caller.was_forwarded()).then(|| {
             let mut forward = self.clone();
             forward.client = Some(caller.identity.clone());
@@ -140,7 +142,7 @@ impl Forwarder {
     }
 
     /// A forwarder with the broker's own rights, for the steps of a call that is authorised already.
-    pub(crate) fn for_broker(&self) -> Self {
+    pub fn for_broker(&self) -> Self {
         Self {
             client: None,
             ..self.clone()
@@ -148,7 +150,7 @@ impl Forwarder {
     }
 
     /// The partition's leader, if it is known and remote.
-    pub(crate) fn remote_leader(
+    pub fn remote_leader(
         &self,
         topic: &TopicName,
         partition: PartitionIndex,
@@ -158,7 +160,7 @@ impl Forwarder {
     }
 
     /// `None` for the local broker or an unknown address.
-    pub(crate) fn broker(&self, broker: BrokerId) -> Option<ForwardTarget> {
+    pub fn broker(&self, broker: BrokerId) -> Option<ForwardTarget> {
         if broker == self.broker.settings().identity.broker {
             return None;
         }
@@ -167,7 +169,7 @@ impl Forwarder {
     }
 
     /// Builds a request that is marked as forwarded.
-    pub(crate) fn request<T>(&self, message: T, timeout: Option<Duration>) -> Request<T> {
+    pub fn request<T>(&self, message: T, timeout: Option<Duration>) -> Request<T> {
         let mut request = Request::new(message);
         let here = self.broker.settings().identity.broker;
         let client = match &self.client {
@@ -199,7 +201,8 @@ impl Forwarder {
         Ok(client.max_decoding_message_size(self.response_bytes_max()))
     }
 
-    pub(crate) fn topic(&self, to: &ForwardTarget) -> Result<TopicClient<Channel>, v1::Error> {
+    /// A client of the target's `Topic` service.
+    pub fn topic(&self, to: &ForwardTarget) -> Result<TopicClient<Channel>, v1::Error> {
         Ok(TopicClient::new(self.channels.to(to)?))
     }
 
@@ -208,20 +211,20 @@ impl Forwarder {
         Ok(client.max_decoding_message_size(self.response_bytes_max()))
     }
 
-    pub(crate) fn cluster(&self, to: &ForwardTarget) -> Result<ClusterClient<Channel>, v1::Error> {
+    /// A client of the target's `Cluster` service.
+    pub fn cluster(&self, to: &ForwardTarget) -> Result<ClusterClient<Channel>, v1::Error> {
         let client = ClusterClient::new(self.channels.to(to)?);
         Ok(client.max_decoding_message_size(self.response_bytes_max()))
     }
 
-    pub(crate) fn monitor(&self, to: &ForwardTarget) -> Result<MonitorClient<Channel>, v1::Error> {
+    /// A client of the target's `Monitor` service.
+    pub fn monitor(&self, to: &ForwardTarget) -> Result<MonitorClient<Channel>, v1::Error> {
         let client = MonitorClient::new(self.channels.to(to)?);
         Ok(client.max_decoding_message_size(self.response_bytes_max()))
     }
 
-    pub(crate) fn security(
-        &self,
-        to: &ForwardTarget,
-    ) -> Result<SecurityClient<Channel>, v1::Error> {
+    /// A client of the target's `Security` service.
+    pub fn security(&self, to: &ForwardTarget) -> Result<SecurityClient<Channel>, v1::Error> {
         let client = SecurityClient::new(self.channels.to(to)?);
         Ok(client.max_decoding_message_size(self.response_bytes_max()))
     }
@@ -233,16 +236,17 @@ impl Forwarder {
 
 /// Adds leader hints to errors.
 #[derive(Clone)]
-pub(crate) struct LeaderHints(Arc<Broker>);
+pub struct LeaderHints(Arc<Broker>);
 
 impl LeaderHints {
-    pub(crate) fn new(broker: Arc<Broker>) -> Self {
+    /// Hints from what this broker knows of leaders.
+    pub fn new(broker: Arc<Broker>) -> Self {
         Self(broker)
     }
 
     /// Adds `leader` and `leader_address` to a `NOT_LEADER` error if they are known. Never names the local broker,
     /// which just refused.
-    pub(crate) fn complete(&self, error: v1::Error) -> v1::Error {
+    pub fn complete(&self, error: v1::Error) -> v1::Error {
         let error = self.unless_others_serve(error);
         if error.known_reason() != Some(Reason::NotLeader)
             || error.metadata.contains_key("leader_address")

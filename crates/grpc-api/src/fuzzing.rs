@@ -5,7 +5,7 @@ use rpc::codec::BoundedDecoder;
 use rpc::v1;
 
 use crate::consumer::request;
-use crate::topic::{page, requests};
+use crate::page;
 
 /// Decodes the bytes as each request type and validates them. Returns how many types decoded.
 ///
@@ -61,16 +61,11 @@ pub fn every_request(bytes: &[u8], message_bytes_max: usize) -> usize {
         };
         assert!(page::read(&again).is_ok_and(|again| again.after == wanted.after));
     }
-    if let Some(wanted) = read::<v1::CreateTopicRequest>(bytes) {
-        let _ = requests::create(wanted);
-    }
-    if let Some(wanted) = read::<v1::DeleteRecordsRequest>(bytes) {
-        let _ = requests::delete_records(&wanted);
-    }
     found
 }
 
-fn read<T: Message + Name + Default + PartialEq>(bytes: &[u8]) -> Option<T> {
+/// Decodes a request, and checks that it survives a round trip.
+pub fn read<T: Message + Name + Default + PartialEq>(bytes: &[u8]) -> Option<T> {
     let decoder = BoundedDecoder::<T>::default();
     let request = decoder.read(bytes).ok()?;
     let again = decoder.read(&request.encode_to_vec()[..]);

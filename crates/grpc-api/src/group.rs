@@ -18,16 +18,19 @@ use rpc::v1;
 use rpc::v1::group_server::Group;
 use tonic::{Request, Response, Status};
 
+use crate::codec_jobs::CodecJobs;
 use crate::consumer::ConsumerService;
 use crate::forward::Forwarder;
 use crate::meters::Meter;
+use crate::{GrpcApiSettings, StreamStopper};
 use routing::GroupRpcCall;
 
-pub(crate) use lag::{LagAmount, UnreadRecord, query as offset_query};
-pub(crate) use responses::listing as group_info;
-pub(crate) use routing::coordinator_failure;
+pub use lag::{LagAmount, UnreadRecord, query as offset_query};
+pub use responses::listing as group_info;
+pub use routing::coordinator_failure;
 
-pub(crate) struct GroupService {
+/// The `Group` service.
+pub struct GroupService {
     broker: Arc<Broker>,
     queues: Arc<QueueService>,
     clock: Arc<dyn Clock>,
@@ -50,6 +53,22 @@ struct GroupRpcMeters {
 }
 
 impl GroupService {
+    /// An instance that serves no client, with codec jobs of its own: for looking up the lag of groups.
+    pub fn standalone(
+        queues: &Arc<QueueService>,
+        clock: Arc<dyn Clock>,
+        forward: Forwarder,
+        stop: &StreamStopper,
+        settings: &GrpcApiSettings,
+    ) -> Self {
+        let (broker, jobs) = (
+            Arc::clone(queues.broker()),
+            CodecJobs::new(settings.codec_jobs_max),
+        );
+        let consumer = ConsumerService::new(broker, jobs, forward.clone(), stop.signal(), settings);
+        Self::new(Arc::clone(queues), clock, Arc::new(consumer), forward)
+    }
+
     pub(crate) fn new(
         queues: Arc<QueueService>,
         clock: Arc<dyn Clock>,

@@ -9,15 +9,16 @@ use rpc::v1;
 
 use crate::failure;
 
+/// The latency and the failures of one RPC.
 #[derive(Clone)]
-pub(crate) struct Meter {
+pub struct Meter {
     seconds: Histogram,
     failures: Counter,
 }
 
 impl Meter {
     /// Registers the metrics with the current recorder.
-    pub(crate) fn of(rpc: &'static str) -> Self {
+    pub fn of(rpc: &'static str) -> Self {
         Self {
             seconds: histogram!("strandline_grpc_request_seconds", "rpc" => rpc),
             failures: counter!("strandline_grpc_failures_total", "rpc" => rpc),
@@ -25,7 +26,7 @@ impl Meter {
     }
 
     /// Like [`Meter::call`], but fails with `NOT_READY` unless this broker has joined the cluster.
-    pub(crate) async fn call_joined<T>(
+    pub async fn call_joined<T>(
         &self,
         broker: &Broker,
         work: impl Future<Output = Result<T, v1::Error>>,
@@ -39,7 +40,7 @@ impl Meter {
     }
 
     /// Like [`Meter::call_joined`], but first waits for metadata changes that other brokers acknowledged.
-    pub(crate) async fn call_refreshed<T>(
+    pub async fn call_refreshed<T>(
         &self,
         broker: &Broker,
         work: impl Future<Output = Result<T, v1::Error>>,

@@ -4,9 +4,9 @@ mod arguments;
 mod dead_letters;
 mod definitions;
 mod deliver;
-pub(crate) mod describe;
-pub(crate) mod fields;
-pub(crate) mod listing;
+pub mod describe;
+pub mod fields;
+pub mod listing;
 mod receive;
 mod send;
 mod settle;
@@ -29,7 +29,7 @@ use crate::access::GrpcCaller;
 use crate::deadline::Deadline;
 use crate::meters::Meter;
 use crate::permit_body::ResponsePermit;
-use crate::served::served;
+use crate::served;
 use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
 use crate::stop::StopSignal;
 use crate::{amqp_fields, failure};
@@ -81,7 +81,8 @@ impl QueueRpcService {
     }
 }
 
-pub(crate) fn check_not_exclusive(queue: &QueueDefinition) -> Result<(), v1::Error> {
+/// Refuses a queue that belongs to an AMQP connection.
+pub fn check_not_exclusive(queue: &QueueDefinition) -> Result<(), v1::Error> {
     if queue.declared.owner.is_none() {
         return Ok(());
     }

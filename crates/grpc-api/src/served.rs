@@ -1,6 +1,7 @@
-//! The part that the unary calls of `Queue` and `Exchange` share.
+//! The part that the unary calls of most services share.
 
 /// Implements each RPC by the method named after the arrow, within the call's deadline. The service has a field `broker`.
+#[macro_export]
 macro_rules! served {
     (
         impl $Api:ident for $Service:ident { $($others:tt)* }
@@ -22,5 +23,3 @@ macro_rules! served {
         }
     };
 }
-
-pub(crate) use served;

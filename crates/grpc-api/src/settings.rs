@@ -7,7 +7,7 @@ use model::limits::GRPC_MESSAGE_BYTES_DEFAULT;
 use tls::BrokerTls;
 
 /// Response bytes allowed above the message limit, so that a maximum-size batch fits with its partition's offsets.
-pub(crate) const RESPONSE_EXTRA_BYTES: usize = 64 << 10;
+pub const RESPONSE_EXTRA_BYTES: usize = 64 << 10;
 
 /// Settings of the gRPC API.
 #[derive(Clone, Debug)]

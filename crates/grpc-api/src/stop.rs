@@ -13,7 +13,8 @@ pub(crate) const DISCONNECT_GRACE: Duration = Duration::from_secs(5);
 pub struct StreamStopper(watch::Sender<bool>);
 
 impl StreamStopper {
-    pub(crate) fn new() -> Self {
+    /// A stopper that has not stopped anything yet.
+    pub fn new() -> Self {
         Self(watch::Sender::new(false))
     }
 

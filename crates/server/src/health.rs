@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use broker::Broker;
-use grpc_api::{GroupLag, GrpcMonitor};
+use grpc_admin::{GroupLag, GrpcMonitor};
 use parking_lot::Mutex;
 use peers::PeerNetwork;
 use queue_service::QueueService;
@@ -162,7 +162,7 @@ impl Health {
             let report = self.report();
             let took = asked.elapsed();
             if published != Some(report.ready) {
-                grpc_api::set_serving(&reporter, report.ready).await;
+                grpc_admin::set_serving(&reporter, report.ready).await;
                 if published.is_some() {
                     log_change(&report);
                 }

@@ -14,7 +14,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use ::peers::PeerStats;
-use grpc_api::GroupLag;
+use grpc_admin::GroupLag;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use queue_service::QueueService;
 

@@ -5,5 +5,5 @@ const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
 /// One input.
 pub fn run(data: &[u8]) {
-    grpc_api::fuzzing::every_request(data, MESSAGE_BYTES_MAX);
+    grpc_admin::fuzzing::every_request(data, MESSAGE_BYTES_MAX);
 }

@@ -7,7 +7,7 @@ use super::caller::{CallRoute, GrpcCaller};
 
 /// A change under way. Dropping it unfinished audits it with an unknown outcome.
 #[must_use]
-pub(crate) struct PendingChange<'a> {
+pub struct PendingChange<'a> {
     caller: &'a GrpcCaller,
     /// `None` if there is nothing to record.
     description: Option<String>,
@@ -16,7 +16,7 @@ pub(crate) struct PendingChange<'a> {
 
 impl GrpcCaller {
     /// Call it just before the change. `description` is in the past tense and holds no unescaped client text.
-    pub(crate) fn begin_change(&self, description: String) -> PendingChange<'_> {
+    pub fn begin_change(&self, description: String) -> PendingChange<'_> {
         PendingChange {
             caller: self,
             description: Some(description),
@@ -41,7 +41,7 @@ impl GrpcCaller {
 
 impl PendingChange<'_> {
     /// A dry run is not audited.
-    pub(crate) fn unless(mut self, is_dry_run: bool) -> Self {
+    pub fn unless(mut self, is_dry_run: bool) -> Self {
         if is_dry_run {
             self.description = None;
         }
@@ -49,7 +49,7 @@ impl PendingChange<'_> {
     }
 
     /// Audits the change, unless the error says that it had no effect.
-    pub(crate) fn finish(mut self, error: Option<&v1::Error>) {
+    pub fn finish(mut self, error: Option<&v1::Error>) {
         match error.map(v1::Error::retry) {
             None => self.has_succeeded = true,
             Some(Retry::OnlyIfIdempotent) => {}
@@ -58,13 +58,13 @@ impl PendingChange<'_> {
     }
 
     /// Like [`PendingChange::finish`], and passes the result on.
-    pub(crate) fn finish_with<T>(self, result: Result<T, v1::Error>) -> Result<T, v1::Error> {
+    pub fn finish_with<T>(self, result: Result<T, v1::Error>) -> Result<T, v1::Error> {
         self.finish(result.as_ref().err());
         result
     }
 
     /// Finishes a change of several partitions by the best of their outcomes.
-    pub(crate) fn finish_each<'e>(self, errors: impl Iterator<Item = Option<&'e v1::Error>>) {
+    pub fn finish_each<'e>(self, errors: impl Iterator<Item = Option<&'e v1::Error>>) {
         let rank = |error: &Option<&v1::Error>| {
             error.map(|error| error.retry() != Retry::OnlyIfIdempotent)
         };

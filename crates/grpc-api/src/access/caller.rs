@@ -26,9 +26,11 @@ pub(super) enum CallRoute {
     MarkedForwarded,
 }
 
+/// The client of one call, as the access layer admitted it.
 #[derive(Clone)]
-pub(crate) struct GrpcCaller {
-    pub(crate) identity: Caller,
+pub struct GrpcCaller {
+    /// Its login, with the cached verdicts.
+    pub identity: Caller,
     pub(super) route: CallRoute,
     pub(super) client_id: Option<Arc<str>>,
     /// The memory of a stream's last message.
@@ -39,7 +41,8 @@ pub(crate) struct GrpcCaller {
 }
 
 impl GrpcCaller {
-    pub(crate) fn of<T>(request: &Request<T>) -> Result<Self, Status> {
+    /// The caller of a request that passed the access layer.
+    pub fn of<T>(request: &Request<T>) -> Result<Self, Status> {
         Self::in_extensions(request.extensions())
     }
 
@@ -86,13 +89,13 @@ impl GrpcCaller {
     }
 
     /// The check of a list, which then leaves out what the caller may not see.
-    pub(crate) fn check_admitted(&self) -> Result<(), v1::Error> {
+    pub fn check_admitted(&self) -> Result<(), v1::Error> {
         let checked = self.identity.check_admitted();
         checked.map_err(|refusal| denied(&refusal))
     }
 
     /// Call it after leaving things out of a response: if the session has ended meanwhile, too much is left out.
-    pub(crate) fn check_still_admitted(&self) -> Result<(), v1::Error> {
+    pub fn check_still_admitted(&self) -> Result<(), v1::Error> {
         match self.identity.is_admitted() {
             true => Ok(()),
             false if self.route == CallRoute::FromUnverifiedBroker => Err(unverified_broker()),
@@ -102,7 +105,7 @@ impl GrpcCaller {
 
     /// Checks a right. The broker that forwarded the call has allowed it and may know newer rules, so this one catches
     /// up before it refuses.
-    pub(crate) async fn check(
+    pub async fn check(
         &self,
         operation: Operation,
         resource: Resource<'_>,
@@ -114,11 +117,7 @@ impl GrpcCaller {
     }
 
     /// Checks a right against the rules that are applied here.
-    pub(crate) fn check_now(
-        &self,
-        operation: Operation,
-        resource: Resource<'_>,
-    ) -> Result<(), v1::Error> {
+    pub fn check_now(&self, operation: Operation, resource: Resource<'_>) -> Result<(), v1::Error> {
         let uncounted = AtomicU32::new(0);
         let refusals = self.refusals.as_deref().unwrap_or(&uncounted);
         self.check_counted(operation, resource, refusals)
@@ -157,13 +156,13 @@ impl GrpcCaller {
     }
 
     /// Whether a response may name this topic.
-    pub(crate) fn may_describe(&self, topic: &str) -> bool {
+    pub fn may_describe(&self, topic: &str) -> bool {
         let topic = Resource::topic(topic);
         self.identity.may(Operation::Describe, topic)
     }
 
     /// Runs one of [`Caller`]'s checks and converts its refusal.
-    pub(crate) fn require(
+    pub fn require(
         &self,
         check: impl FnOnce(&Caller) -> Result<(), AccessDenied>,
     ) -> Result<(), v1::Error> {
@@ -171,7 +170,7 @@ impl GrpcCaller {
     }
 
     /// The error for a failed check. The cluster may have closed since the call was admitted.
-    pub(crate) fn refusal(&self, refusal: &AccessDenied) -> v1::Error {
+    pub fn refusal(&self, refusal: &AccessDenied) -> v1::Error {
         if self.route == CallRoute::FromUnverifiedBroker {
             return unverified_broker();
         }
@@ -181,21 +180,21 @@ impl GrpcCaller {
 
     /// How many partitions a topic has. A missing one is created first, if the broker's settings and the caller's
     /// rights and quota allow that. The caller must have passed a check on the topic: the error says it is missing.
-    pub(crate) async fn partitions_or_create(&self, topic: &TopicName) -> Result<u32, v1::Error> {
+    pub async fn partitions_or_create(&self, topic: &TopicName) -> Result<u32, v1::Error> {
         let broker = &self.access.broker;
         let found = broker.partitions_for_producer(topic, &self.identity, self.client_id());
         found.await.map_err(|error| failure::missing_topic(&error))
     }
 
     /// Records usage. `amount` runs only if there are quotas.
-    pub(crate) fn charge(&self, key: QuotaKey, amount: impl FnOnce() -> usize) {
+    pub fn charge(&self, key: QuotaKey, amount: impl FnOnce() -> usize) {
         if self.identity.has_quotas() {
             self.identity.charge(self.client_id(), key, amount() as u64);
         }
     }
 
     /// Charges created or deleted partitions. Call it before the change, so that concurrent calls see the debt.
-    pub(crate) fn charge_topic_change(&self, partitions: u32) -> Result<(), v1::Error> {
+    pub fn charge_topic_change(&self, partitions: u32) -> Result<(), v1::Error> {
         self.check_debt(QuotaKey::TopicChanges)?;
         self.charge(QuotaKey::TopicChanges, || partitions as usize);
         Ok(())
@@ -228,7 +227,7 @@ impl GrpcCaller {
 
     /// Calls that passed the layer together are charged only later. This refuses those beyond the largest debt, which
     /// would otherwise be free; waiting here would hold their memory.
-    pub(crate) fn check_debt(&self, quota: QuotaKey) -> Result<(), v1::Error> {
+    pub fn check_debt(&self, quota: QuotaKey) -> Result<(), v1::Error> {
         const DEBT_MAX: Duration = Caller::THROTTLE_MAX;
         if self.debt(Some(quota)) < DEBT_MAX {
             return Ok(());
@@ -241,7 +240,7 @@ impl GrpcCaller {
     }
 
     /// Waits until the caller has no debt; its other calls may add to it meanwhile. Fails at shutdown.
-    pub(crate) async fn throttle(&self, quota: Option<QuotaKey>) -> Result<(), v1::Error> {
+    pub async fn throttle(&self, quota: Option<QuotaKey>) -> Result<(), v1::Error> {
         /// A raised or removed quota takes effect within this time.
         const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
         loop {

@@ -18,7 +18,7 @@ const REFUSALS_MAX: usize = 10_000;
 const REPEATED_ERRORS_MAX: usize = 100;
 
 /// The refused parts of a request, each with its index in the request.
-pub(crate) struct RefusedParts<T> {
+pub struct RefusedParts<T> {
     parts: Vec<(usize, T, v1::Error)>,
     is_everything: bool,
 }
@@ -26,7 +26,7 @@ pub(crate) struct RefusedParts<T> {
 impl GrpcCaller {
     /// Removes the parts on whose topic the caller lacks `operation`. Fails if the caller may do nothing any more, a
     /// name is too long for a topic, or too many parts are refused.
-    pub(crate) async fn take_refused<T: Send>(
+    pub async fn take_refused<T: Send>(
         &self,
         operation: Operation,
         parts: &mut Vec<T>,
@@ -98,12 +98,12 @@ impl<T> RefusedParts<T> {
     }
 
     /// Whether the request had parts and none is left to serve.
-    pub(crate) fn is_everything(&self) -> bool {
+    pub fn is_everything(&self) -> bool {
         self.is_everything
     }
 
     /// The results of the whole request in its order, given those of the parts that were left.
-    pub(crate) fn merge<R>(self, served: Vec<R>, failed: impl Fn(T, v1::Error) -> R) -> Vec<R> {
+    pub fn merge<R>(self, served: Vec<R>, failed: impl Fn(T, v1::Error) -> R) -> Vec<R> {
         if self.is_empty() {
             return served;
         }

@@ -88,7 +88,7 @@ pub(super) fn of(refusal: &MetadataRefusal) -> v1::Error {
 }
 
 /// Maps a refused change of users, tokens, rules or quotas.
-pub(crate) fn access(refusal: &AccessRefusal) -> v1::Error {
+pub fn access(refusal: &AccessRefusal) -> v1::Error {
     let said = |reason| v1::Error::new(reason, refusal.to_string());
     match refusal {
         AccessRefusal::UnknownUser(user) => said(Reason::UnknownUser).with("user", user),

@@ -5,7 +5,8 @@ use rpc::{Reason, v1};
 
 use super::{change, reworded};
 
-pub(crate) fn queue(error: QueueError) -> v1::Error {
+/// Maps an error of the queue service.
+pub fn queue(error: QueueError) -> v1::Error {
     let said = |reason| v1::Error::new(reason, error.to_string());
     let of = |reason, queue: &QueuePath| {
         let said = said(reason).with("vhost", &queue.vhost);
@@ -28,7 +29,8 @@ pub(crate) fn queue(error: QueueError) -> v1::Error {
     }
 }
 
-pub(crate) fn topology(error: TopologyError) -> v1::Error {
+/// Maps a refusal by the topology.
+pub fn topology(error: TopologyError) -> v1::Error {
     let reason = match error.kind {
         TopologyErrorKind::UnknownVhost => Reason::UnknownVhost,
         TopologyErrorKind::UnknownQueue => Reason::UnknownQueue,

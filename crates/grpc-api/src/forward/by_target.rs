@@ -2,16 +2,17 @@
 
 use super::ForwardTarget;
 
+/// The parts of a request that go to one broker.
 #[derive(Debug)]
-pub(crate) struct TargetParts<T> {
+pub struct TargetParts<T> {
     /// `None` for the local broker.
-    pub(crate) target: Option<ForwardTarget>,
+    pub target: Option<ForwardTarget>,
     /// The parts, each with its index in the request.
-    pub(crate) parts: Vec<(usize, T)>,
+    pub parts: Vec<(usize, T)>,
 }
 
 /// Groups the parts of a request; their order within a group stays.
-pub(crate) fn groups<T>(
+pub fn groups<T>(
     parts: Vec<T>,
     target: impl Fn(&T) -> Option<ForwardTarget>,
 ) -> Vec<TargetParts<T>> {

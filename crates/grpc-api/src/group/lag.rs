@@ -14,14 +14,16 @@ use crate::deadline::Deadline;
 
 /// The first record at or after a committed offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct UnreadRecord {
-    pub(crate) offset: i64,
-    pub(crate) timestamp_ms: Option<i64>,
+pub struct UnreadRecord {
+    /// Its offset.
+    pub offset: i64,
+    /// Its timestamp, if that was found.
+    pub timestamp_ms: Option<i64>,
 }
 
 impl UnreadRecord {
     /// The result of a `RecordFrom` query; `None` if there is no such record.
-    pub(crate) fn of(found: &v1::OffsetResult) -> Option<Self> {
+    pub fn of(found: &v1::OffsetResult) -> Option<Self> {
         Some(Self {
             offset: found.offset?,
             // Kafka marks a record without a timestamp with -1.
@@ -32,14 +34,16 @@ impl UnreadRecord {
 
 /// The number of unread records, and the age of the first.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct LagAmount {
-    pub(crate) records: i64,
-    pub(crate) seconds: f64,
+pub struct LagAmount {
+    /// The records not read yet.
+    pub records: i64,
+    /// The age of the first of them.
+    pub seconds: f64,
 }
 
 impl LagAmount {
     /// The lag in a partition that ends at `end`. Without an unread record there is none.
-    pub(crate) fn of(first: Option<UnreadRecord>, end: i64, now_ms: i64) -> Self {
+    pub fn of(first: Option<UnreadRecord>, end: i64, now_ms: i64) -> Self {
         first.map_or_else(Self::default, |first| {
             let since = first.timestamp_ms.unwrap_or(now_ms);
             Self {
@@ -97,7 +101,7 @@ impl GroupService {
     }
 
     /// Queries the partition leaders with this broker's own rights. Returns one result per query, in order.
-    pub(crate) async fn find(
+    pub async fn find(
         &self,
         queries: Vec<v1::OffsetQuery>,
         deadline: Deadline,
@@ -121,7 +125,8 @@ impl GroupService {
     }
 }
 
-pub(crate) fn query((topic, partition): &NamedPartition, position: Position) -> v1::OffsetQuery {
+/// The query for a position in a partition.
+pub fn query((topic, partition): &NamedPartition, position: Position) -> v1::OffsetQuery {
     v1::OffsetQuery {
         topic: topic.to_string(),
         partition: wire_partition(*partition),

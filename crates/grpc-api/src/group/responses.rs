@@ -66,7 +66,8 @@ pub(super) fn offsets(found: Vec<CommittedOffset>) -> v1::FetchOffsetsResponse {
     }
 }
 
-pub(crate) fn listing(group: &GroupOverview) -> v1::GroupInfo {
+/// A group as lists show it.
+pub fn listing(group: &GroupOverview) -> v1::GroupInfo {
     v1::GroupInfo {
         group: group.group.to_string(),
         state: group.state.as_str().to_owned(),

@@ -100,7 +100,8 @@ impl GroupService {
         answer.map_err(|status| coordinator_failure(&target, &status))
     }
 
-    pub(crate) fn failure(&self, error: &GroupError) -> v1::Error {
+    /// Maps an error, and names the group's coordinator if that is another broker.
+    pub fn failure(&self, error: &GroupError) -> v1::Error {
         let said = failure::group(error);
         match error {
             GroupError::NotCoordinator {
@@ -191,7 +192,7 @@ impl GroupService {
 }
 
 /// Maps a failed call to the coordinator. The request may have been applied.
-pub(crate) fn coordinator_failure(target: &ForwardTarget, status: &Status) -> v1::Error {
+pub fn coordinator_failure(target: &ForwardTarget, status: &Status) -> v1::Error {
     let error = v1::Error::from_status(status);
     if error.reason.is_empty() {
         failure::coordinator_unreachable(target, status.message())

@@ -11,9 +11,9 @@ use super::deliver::{READ_BYTES, read_bytes};
 use super::{QueueRpcService, fields};
 use crate::access::GrpcCaller;
 use crate::failure;
+use crate::numbers::count;
+use crate::page;
 use crate::permit_body::ResponsePermit;
-use crate::topic::describe::count;
-use crate::topic::page;
 
 impl QueueRpcService {
     pub(super) async fn dead_page(

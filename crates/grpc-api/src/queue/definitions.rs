@@ -11,8 +11,8 @@ use super::arguments::RequestedArguments;
 use super::listing::{SCAN_STEP, first_page, refresh_vhost, scan};
 use super::{QueueRpcService, describe};
 use crate::access::GrpcCaller;
-use crate::topic::describe::count;
-use crate::topic::page;
+use crate::numbers::count;
+use crate::page;
 use crate::{amqp_fields, failure};
 
 impl QueueRpcService {

@@ -8,7 +8,7 @@ use queue_service::{
 use rpc::v1;
 
 use crate::amqp_fields::show_table;
-use crate::topic::describe::count;
+use crate::numbers::count;
 
 pub(super) fn info(queue: &QueueDefinition, found: Option<&QueueCounts>) -> v1::QueueInfo {
     let declared = &queue.declared;
@@ -91,6 +91,7 @@ pub(super) fn counts(found: &QueueCounts) -> v1::MessageCounts {
     }
 }
 
-pub(crate) fn millis(duration: Duration) -> i64 {
+/// Whole milliseconds, saturating at `i64::MAX`.
+pub fn millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }

@@ -20,7 +20,8 @@ const LEASE_MS_MAX: u64 = 12 * 3_600_000;
 /// Ten years.
 const DURATION_MS_MAX: u64 = 3_650 * 86_400_000;
 
-pub(crate) fn check_entries<T>(field: &str, entries: &[T]) -> Result<(), InvalidField> {
+/// Checks the length of a repeated field.
+pub fn check_entries<T>(field: &str, entries: &[T]) -> Result<(), InvalidField> {
     match entries.len() {
         1..=ENTRIES_MAX => Ok(()),
         found => {

@@ -11,13 +11,13 @@ use rpc::{Reason, v1};
 use crate::failure;
 
 /// The entries copied under one lock.
-pub(crate) const SCAN_STEP: usize = 1_024;
+pub const SCAN_STEP: usize = 1_024;
 
 /// A page ends early once its tables have this many encoded bytes.
 const PAGE_TABLE_BYTES: usize = 128 << 10;
 
 /// Catches up with the topology, and checks that the vhost exists.
-pub(crate) async fn refresh_vhost(queues: &QueueService, vhost: &str) -> Result<(), v1::Error> {
+pub async fn refresh_vhost(queues: &QueueService, vhost: &str) -> Result<(), v1::Error> {
     queues.refresh_topology().await.map_err(failure::queue)?;
     match queues.topology(|known| known.has_vhost(vhost)) {
         true => Ok(()),
@@ -25,12 +25,13 @@ pub(crate) async fn refresh_vhost(queues: &QueueService, vhost: &str) -> Result<
     }
 }
 
-pub(crate) fn unknown_vhost(vhost: &str) -> v1::Error {
+/// The error for a vhost that does not exist.
+pub fn unknown_vhost(vhost: &str) -> v1::Error {
     v1::Error::new(Reason::UnknownVhost, format!("no vhost '{vhost}'")).with("vhost", vhost)
 }
 
 /// All entries whose names follow `after`. `step` returns the next [`SCAN_STEP`] after a name.
-pub(crate) fn scan<T>(
+pub fn scan<T>(
     queues: &QueueService,
     mut after: Option<Arc<str>>,
     step: impl Fn(&Topology, Option<&str>) -> Vec<T>,
@@ -45,7 +46,7 @@ pub(crate) fn scan<T>(
 }
 
 /// The first `size` entries, or fewer if their tables are large, and whether more follow.
-pub(crate) fn first_page<T>(
+pub fn first_page<T>(
     entries: impl Iterator<Item = T>,
     size: usize,
     table: fn(&T) -> &FieldTable,

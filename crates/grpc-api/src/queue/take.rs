@@ -11,9 +11,9 @@ use super::{QueueRpcService, fields};
 use crate::access::GrpcCaller;
 use crate::deadline::Deadline;
 use crate::failure;
+use crate::numbers::count;
 use crate::permit_body::ResponsePermit;
 use crate::stop::shutting_down;
-use crate::topic::describe::count;
 
 const WAIT_MAX: Duration = Duration::from_secs(60);
 

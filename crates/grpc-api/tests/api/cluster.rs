@@ -52,7 +52,7 @@ async fn the_cluster_of_one_describes_itself() {
 #[tokio::test]
 async fn every_service_tells_its_health() {
     let stage = Stage::open().await;
-    for service in grpc_api::SERVICES {
+    for service in grpc_admin::SERVICES {
         let request = HealthCheckRequest {
             service: service.to_owned(),
         };
@@ -90,7 +90,7 @@ async fn reflection_lists_every_service() {
         .into_iter()
         .map(|service| service.name)
         .collect();
-    for service in grpc_api::SERVICES
+    for service in grpc_admin::SERVICES
         .into_iter()
         .filter(|name| !name.is_empty())
     {

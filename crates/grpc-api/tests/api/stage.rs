@@ -51,10 +51,10 @@ impl Stage {
         let (broker, queues) = (started.broker.clone(), started.queues.clone());
         let mut settings = GrpcApiSettings::new("0.0.0-test");
         set_api(&mut settings);
-        let api = grpc_api::routes(queues.clone(), Arc::new(SystemClock), settings)
+        let api = grpc_admin::routes(queues.clone(), Arc::new(SystemClock), settings)
             .await
             .unwrap();
-        grpc_api::set_serving(&api.health, true).await;
+        grpc_admin::set_serving(&api.health, true).await;
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let server = grpc_api::tuned(Server::builder(), 100).add_routes(api.routes.clone());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use grpc_api::GroupLag;
+use grpc_admin::GroupLag;
 
 use super::text::{MetricWriter, label};
 

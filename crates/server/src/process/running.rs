@@ -60,11 +60,11 @@ impl Running {
         let mut background = follow_security(process, &broker);
         health.started(queues.clone());
         let clock = process.clock.clone();
-        let api = grpc_api::routes(queues.clone(), clock, api_settings(settings, tls));
+        let api = grpc_admin::routes(queues.clone(), clock, api_settings(settings, tls));
         let api = api.await.map_err(RunError::Descriptors)?;
         // Recovery is complete here; readiness also waits for replicas to catch up.
         health.set_group_lags(api.monitor.clone());
-        grpc_api::set_started(&api.health).await;
+        grpc_admin::set_started(&api.health).await;
         let cores = storage.cores();
         let listened_at = (listeners.grpc.address, listeners.kafka.address);
         let port = listeners.grpc.listener;
@@ -161,7 +161,7 @@ impl Running {
             console.stop();
         }
         self.sampling.abort();
-        grpc_api::set_serving(&self.reporter, false).await;
+        grpc_admin::set_serving(&self.reporter, false).await;
         // AMQP connections end first: they need the queues to store their publishes and return their deliveries.
         self.amqp.iter().for_each(ClientPortServer::stop);
         let amqp_closed = OptionFuture::from(self.amqp.as_mut().map(ClientPortServer::closed));
@@ -172,7 +172,7 @@ impl Running {
         self.grpc.stop();
         self.kafka.stop();
         self.streams.stop();
-        for service in grpc_api::SERVICES {
+        for service in grpc_admin::SERVICES {
             // Watchers have been notified; this ends their streams.
             self.reporter.clear_service_status(service).await;
         }
@@ -284,7 +284,7 @@ async fn record_registration(broker: Arc<Broker>, stored: Arc<StoredIdentity>) {
 async fn wait_until_ready(health: &Health, reporter: &HealthReporter) {
     let report = health.wait_until_ready(READY_WAIT_MAX).await;
     // Before the ready line, so that a health check that follows it agrees with it.
-    grpc_api::set_serving(reporter, report.ready).await;
+    grpc_admin::set_serving(reporter, report.ready).await;
     for missing in &report.not_ready {
         tracing::error!(
             topic = missing.topic,

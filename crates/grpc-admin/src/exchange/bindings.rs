@@ -1,0 +1,205 @@
+//! Adds, removes and lists bindings.
+
+use std::iter;
+use std::sync::Arc;
+
+use model::access::Operation;
+use queue_service::QueueRights;
+use queue_service::{BindingTarget, ExchangeBinding, ExchangePath, QueuePath, TopologyChange};
+use rpc::{InvalidField, v1};
+
+use super::ExchangeService;
+use super::definitions::audited;
+use grpc_api::access::GrpcCaller;
+use grpc_api::page;
+use grpc_api::queue::check_not_exclusive;
+use grpc_api::queue::listing::{first_page, refresh_vhost};
+use grpc_api::{amqp_fields, failure};
+
+impl ExchangeService {
+    pub(super) async fn add_binding(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::BindRequest,
+    ) -> Result<v1::BindResponse, v1::Error> {
+        let binding = allowed_binding(caller, &request.vhost, request.binding)?;
+        if let BindingTarget::Queue(name) = &binding.target {
+            let path = queue_in(&binding.source.vhost, name);
+            let queue = self.queues.find_queue(&path).await;
+            let queue = queue.map_err(failure::queue)?;
+            caller.require(|who| who.check_queue_topic(Operation::Write, &queue))?;
+            check_not_exclusive(&queue)?;
+        }
+        let description = format!("bound {}", described(&binding));
+        let change = TopologyChange::Bind(binding);
+        let created = self.change(caller, description, change).await?;
+        Ok(v1::BindResponse { created })
+    }
+
+    pub(super) async fn remove_binding(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::UnbindRequest,
+    ) -> Result<v1::UnbindResponse, v1::Error> {
+        let binding = allowed_binding(caller, &request.vhost, request.binding)?;
+        if let BindingTarget::Queue(name) = &binding.target {
+            let path = queue_in(&binding.source.vhost, name);
+            // A missing queue has no binding, which is no error.
+            if let Ok(queue) = self.queues.find_queue(&path).await {
+                check_not_exclusive(&queue)?;
+            }
+        }
+        let description = format!("unbound {}", described(&binding));
+        let change = TopologyChange::Unbind(binding);
+        let removed = self.change(caller, description, change).await?;
+        Ok(v1::UnbindResponse { removed })
+    }
+
+    /// A page's token holds its last source, and how many bindings from that source have been listed.
+    pub(super) async fn binding_page(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::ListBindingsRequest,
+    ) -> Result<v1::ListBindingsResponse, v1::Error> {
+        caller.check_admitted()?;
+        let vhost = amqp_fields::vhost(&request.vhost)?;
+        let size = page::size(request.page_size)?;
+        let target = request.destination.map(read_target).transpose()?;
+        let position = page::position(&request.page_token, |position| {
+            let (listed, source) = position.split_once(':')?;
+            Some((Arc::<str>::from(source), listed.parse::<usize>().ok()?))
+        })?;
+        let (first, listed) = position.unwrap_or_default();
+        refresh_vhost(&self.queues, &vhost).await?;
+        let source = request.source.as_deref();
+        let visible = self.bindings_by_source(caller, &vhost, source, target.as_ref(), &first);
+        let unlisted = visible
+            .enumerate()
+            .skip_while(|(at, one)| *at < listed && one.source.name == first);
+        let (bindings, has_more) =
+            first_page(unlisted.map(|(_, one)| one), size, |one| &one.arguments);
+        caller.check_still_admitted()?;
+        let token = bindings.last().filter(|_| has_more).map(|last| {
+            let last = &last.source.name;
+            let here = bindings.iter().filter(|one| one.source.name == *last);
+            let before = if *last == first { listed } else { 0 };
+            page::token(&format!("{}:{last}", before.saturating_add(here.count())))
+        });
+        Ok(v1::ListBindingsResponse {
+            bindings: bindings.iter().map(info).collect(),
+            next_page_token: token.unwrap_or_default(),
+        })
+    }
+
+    /// The matching bindings that the caller may see, from the source `first` on.
+    fn bindings_by_source<'a>(
+        &'a self,
+        caller: &'a GrpcCaller,
+        vhost: &'a Arc<str>,
+        source: Option<&'a str>,
+        target: Option<&BindingTarget>,
+        first: &'a Arc<str>,
+    ) -> impl Iterator<Item = ExchangeBinding> + use<'a> {
+        let from = move |name: Arc<str>| {
+            let path = exchange_in(vhost, &name);
+            self.queues.topology(|known| known.bindings_from(&path))
+        };
+        let found: Box<dyn Iterator<Item = ExchangeBinding> + 'a> = match (source, target) {
+            (_, Some(target)) => {
+                let mut found = self
+                    .queues
+                    .topology(|known| known.bindings_to(vhost, target));
+                found.sort_by(|one, other| one.source.name.cmp(&other.source.name));
+                Box::new(found.into_iter())
+            }
+            (Some(source), None) => Box::new(from(source.into()).into_iter()),
+            (None, None) => {
+                let later = self.visible_exchanges(caller, vhost, Some(Arc::clone(first)));
+                let sources = iter::once(Arc::clone(first)).chain(later.map(|one| one.path.name));
+                Box::new(sources.flat_map(from))
+            }
+        };
+        found.filter(move |one| {
+            one.source.name >= *first
+                && source.is_none_or(|source| *one.source.name == *source)
+                && may_see(caller, &one.source, &one.target)
+        })
+    }
+}
+
+/// Whether a response may show that an exchange routes to this target.
+pub(super) fn may_see(caller: &GrpcCaller, source: &ExchangePath, target: &BindingTarget) -> bool {
+    let (who, vhost, describe) = (&caller.identity, &source.vhost, Operation::Describe);
+    who.may_exchange(describe, source)
+        && match target {
+            BindingTarget::Queue(name) => who.may_queue(describe, &queue_in(vhost, name)),
+            BindingTarget::Exchange(name) => who.may_exchange(describe, &exchange_in(vhost, name)),
+        }
+}
+
+/// Reads a binding, and checks for Write on its destination and Read on its source.
+fn allowed_binding(
+    caller: &GrpcCaller,
+    vhost: &str,
+    given: Option<v1::BindingInfo>,
+) -> Result<ExchangeBinding, v1::Error> {
+    let given = given.ok_or_else(|| InvalidField::missing("binding", "a binding"))?;
+    let binding = ExchangeBinding {
+        source: amqp_fields::exchange_path(vhost, &given.source)?,
+        target: read_target(given.destination.unwrap_or_default())?,
+        key: amqp_fields::short_text("binding.key", &given.key)?.into(),
+        arguments: amqp_fields::read_table("binding.arguments", given.arguments)?,
+    };
+    let (vhost, write) = (&binding.source.vhost, Operation::Write);
+    caller.require(|who| match &binding.target {
+        BindingTarget::Queue(name) => who.check_queue(write, &queue_in(vhost, name)),
+        BindingTarget::Exchange(name) => who.check_exchange(write, &exchange_in(vhost, name)),
+    })?;
+    caller.require(|who| who.check_exchange(Operation::Read, &binding.source))?;
+    Ok(binding)
+}
+
+pub(super) fn queue_in(vhost: &Arc<str>, name: &Arc<str>) -> QueuePath {
+    let (vhost, name) = (Arc::clone(vhost), Arc::clone(name));
+    QueuePath { vhost, name }
+}
+
+pub(super) fn exchange_in(vhost: &Arc<str>, name: &Arc<str>) -> ExchangePath {
+    let (vhost, name) = (Arc::clone(vhost), Arc::clone(name));
+    ExchangePath { vhost, name }
+}
+
+fn read_target(destination: v1::Destination) -> Result<BindingTarget, InvalidField> {
+    let name = amqp_fields::name("destination.name", &destination.name)?.into();
+    Ok(match destination.is_exchange {
+        true => BindingTarget::Exchange(name),
+        false => BindingTarget::Queue(name),
+    })
+}
+
+pub(super) fn show_target(target: &BindingTarget) -> v1::Destination {
+    let (BindingTarget::Queue(name) | BindingTarget::Exchange(name)) = target;
+    v1::Destination {
+        name: name.to_string(),
+        is_exchange: matches!(target, BindingTarget::Exchange(_)),
+    }
+}
+
+fn info(binding: &ExchangeBinding) -> v1::BindingInfo {
+    v1::BindingInfo {
+        source: binding.source.name.to_string(),
+        destination: Some(show_target(&binding.target)),
+        key: binding.key.to_string(),
+        arguments: amqp_fields::show_table(&binding.arguments),
+    }
+}
+
+/// A binding in the audit log.
+fn described(binding: &ExchangeBinding) -> String {
+    let (kind, name) = match &binding.target {
+        BindingTarget::Queue(name) => ("queue", name),
+        BindingTarget::Exchange(name) => ("exchange", name),
+    };
+    let (key, source) = (&binding.key, audited(&binding.source));
+    format!("{kind} {name:?} with key {key:?} at {source}")
+}

@@ -1,0 +1,167 @@
+//! Vhosts, policies and AMQP connections. The table in `access` has checked the caller's right on the cluster.
+
+use std::sync::Arc;
+
+use queue_service::{QueueConnectionDetails, TopologyChange, TopologyPolicy};
+use rpc::{Reason, v1};
+
+use super::ExchangeService;
+use grpc_api::access::GrpcCaller;
+use grpc_api::numbers::count;
+use grpc_api::page;
+use grpc_api::queue::listing::{first_page, refresh_vhost, unknown_vhost};
+use grpc_api::{amqp_fields, failure};
+
+impl ExchangeService {
+    pub(super) async fn add_vhost(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::CreateVhostRequest,
+    ) -> Result<v1::CreateVhostResponse, v1::Error> {
+        let name = amqp_fields::name("name", &request.name)?;
+        let description = format!("created vhost {name:?}");
+        let change = TopologyChange::CreateVhost(name.into());
+        let created = self.change(caller, description, change).await?;
+        Ok(v1::CreateVhostResponse { created })
+    }
+
+    pub(super) async fn remove_vhost(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::DeleteVhostRequest,
+    ) -> Result<v1::DeleteVhostResponse, v1::Error> {
+        let name = amqp_fields::name("name", &request.name)?;
+        let description = format!("deleted vhost {name:?}");
+        let change = TopologyChange::DeleteVhost(name.into());
+        match self.change(caller, description, change).await? {
+            true => Ok(v1::DeleteVhostResponse {}),
+            false => Err(unknown_vhost(name)),
+        }
+    }
+
+    pub(super) async fn vhosts(
+        &self,
+        _: &GrpcCaller,
+        _: v1::ListVhostsRequest,
+    ) -> Result<v1::ListVhostsResponse, v1::Error> {
+        let refreshed = self.queues.refresh_topology().await;
+        refreshed.map_err(failure::queue)?;
+        let vhosts = self
+            .queues
+            .topology(|known| known.vhosts().map(ToString::to_string).collect());
+        Ok(v1::ListVhostsResponse { vhosts })
+    }
+
+    pub(super) async fn put_policy(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::SetPolicyRequest,
+    ) -> Result<v1::SetPolicyResponse, v1::Error> {
+        let given = request.policy.unwrap_or_default();
+        let apply_to = match amqp_fields::short_text("policy.apply_to", &given.apply_to)? {
+            "" => "all",
+            apply_to => apply_to,
+        };
+        let policy = TopologyPolicy {
+            vhost: amqp_fields::vhost(&request.vhost)?,
+            name: amqp_fields::name("policy.name", &given.name)?.into(),
+            pattern: given.pattern,
+            apply_to: apply_to.to_owned(),
+            priority: given.priority,
+            definition: amqp_fields::read_table("policy.definition", given.definition)?,
+        };
+        let description = format!("set policy {:?} in vhost {:?}", policy.name, policy.vhost);
+        let change = TopologyChange::SetPolicy(policy);
+        self.change(caller, description, change).await?;
+        Ok(v1::SetPolicyResponse {})
+    }
+
+    pub(super) async fn remove_policy(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::DeletePolicyRequest,
+    ) -> Result<v1::DeletePolicyResponse, v1::Error> {
+        let vhost = amqp_fields::vhost(&request.vhost)?;
+        let name: Arc<str> = amqp_fields::name("name", &request.name)?.into();
+        let description = format!("deleted policy {name:?} in vhost {vhost:?}");
+        let unknown = format!("no policy '{name}' in vhost '{vhost}'");
+        let change = TopologyChange::DeletePolicy { vhost, name };
+        match self.change(caller, description, change).await? {
+            true => Ok(v1::DeletePolicyResponse {}),
+            false => Err(v1::Error::new(Reason::UnknownPolicy, unknown)),
+        }
+    }
+
+    pub(super) async fn policies(
+        &self,
+        _: &GrpcCaller,
+        request: v1::ListPoliciesRequest,
+    ) -> Result<v1::ListPoliciesResponse, v1::Error> {
+        let vhost = amqp_fields::vhost(&request.vhost)?;
+        refresh_vhost(&self.queues, &vhost).await?;
+        let info = |policy: TopologyPolicy| v1::PolicyInfo {
+            name: policy.name.to_string(),
+            pattern: policy.pattern,
+            apply_to: policy.apply_to,
+            priority: policy.priority,
+            definition: amqp_fields::show_table(&policy.definition),
+        };
+        let policies = self.queues.topology(|known| known.policies(&vhost));
+        let policies = policies.into_iter().map(info).collect();
+        Ok(v1::ListPoliciesResponse { policies })
+    }
+
+    pub(super) async fn connection_page(
+        &self,
+        _: &GrpcCaller,
+        request: v1::ListConnectionsRequest,
+    ) -> Result<v1::ListConnectionsResponse, v1::Error> {
+        let size = page::size(request.page_size)?;
+        let after = page::position(&request.page_token, |id| id.parse::<u64>().ok())?;
+        let vhost = request
+            .vhost
+            .as_deref()
+            .map(amqp_fields::vhost)
+            .transpose()?;
+        let open = self.queues.queue_connections().into_iter();
+        let wanted = open.filter(|(id, details)| {
+            Some(*id) > after && vhost.as_deref().is_none_or(|vhost| details.vhost == vhost)
+        });
+        let (found, has_more) = first_page(wanted, size, |(_, one)| &one.client_properties);
+        let last = found.last().filter(|_| has_more);
+        let next_page_token = last.map(|(id, _)| page::token(id)).unwrap_or_default();
+        let info = |(id, details): (u64, QueueConnectionDetails)| v1::ConnectionInfo {
+            id: count(id),
+            name: details.name,
+            user: details.user,
+            vhost: details.vhost,
+            peer_address: details.peer_address,
+            client_properties: amqp_fields::show_table(&details.client_properties),
+        };
+        Ok(v1::ListConnectionsResponse {
+            connections: found.into_iter().map(info).collect(),
+            next_page_token,
+        })
+    }
+
+    pub(super) async fn disconnect(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::CloseConnectionRequest,
+    ) -> Result<v1::CloseConnectionResponse, v1::Error> {
+        let (id, reason) = match amqp_fields::short_text("reason", &request.reason)? {
+            "" => (request.id, "closed by an operator"),
+            reason => (request.id, reason),
+        };
+        let change = caller.begin_change(format!("closed AMQP connection {id}"));
+        let close = |id| self.queues.close_queue_connection(id, reason);
+        change.finish_with(match u64::try_from(id).is_ok_and(close) {
+            true => Ok(v1::CloseConnectionResponse {}),
+            false => {
+                let message =
+                    format!("this broker has no AMQP connection {id}; ids count per broker");
+                Err(v1::Error::new(Reason::UnknownConnection, message))
+            }
+        })
+    }
+}

@@ -1,0 +1,199 @@
+//! The `Monitor` service: every broker samples what it holds, and the responding broker merges the samples.
+//!
+//! ```text
+//! brokers ── disks and partitions ──▶ cluster, topics ─┐
+//! groups ─── the lag of consumer groups ───────────────┴─▶ findings
+//! previews ── what a drain or a decommission would do
+//! series: history in memory     cache: when to sample again     listing: search, order and pages
+//! ```
+
+mod brokers;
+mod cache;
+mod cluster;
+mod findings;
+mod groups;
+mod listing;
+mod previews;
+mod series;
+mod topics;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use broker::Broker;
+use futures_util::future::{BoxFuture, join_all};
+use model::Clock;
+use queue_service::QueueService;
+use rpc::v1::monitor_client::MonitorClient;
+use rpc::v1::monitor_server::Monitor;
+use tokio::runtime::Handle;
+use tokio::task::{JoinError, JoinHandle};
+use tonic::Status;
+use tonic::transport::Channel;
+
+use grpc_api::GrpcApiSettings;
+use grpc_api::StreamStopper;
+use grpc_api::forward::Forwarder;
+use grpc_api::group::GroupService;
+use grpc_api::numbers::broker_id;
+use grpc_api::served;
+use series::SAMPLE_INTERVAL_MS;
+
+pub use groups::GroupLag;
+
+/// How long another broker may take to return its sample.
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Takes the samples that the `Monitor` service reports.
+#[derive(Clone)]
+pub struct GrpcMonitor(pub(crate) Arc<MonitorService>);
+
+impl GrpcMonitor {
+    /// Samples every 10 s, on multiples of 10 s of the wall clock, so that the brokers' histories line up. Never
+    /// returns. Without it the service reports current sizes, but no rates and no history.
+    pub async fn run(self) {
+        let service = &self.0;
+        service.background.get_or_init(Handle::current);
+        loop {
+            if service.broker.joined().is_ok() {
+                service.sample_broker().await;
+                service.sample_groups().await;
+                service.observe_health().await;
+            }
+            // Timer and wall clock drift apart. The extra milliseconds keep a round from starting before its time.
+            let left = SAMPLE_INTERVAL_MS - service.now_ms().rem_euclid(SAMPLE_INTERVAL_MS) + 20;
+            tokio::time::sleep(Duration::from_millis(left.unsigned_abs())).await;
+        }
+    }
+}
+
+pub(crate) struct MonitorService {
+    this: Weak<Self>,
+    /// The runtime of [`GrpcMonitor::run`].
+    background: OnceLock<Handle>,
+    broker: Arc<Broker>,
+    clock: Arc<dyn Clock>,
+    /// Has this broker's own rights, and shares no connection with clients' forwarded calls.
+    forward: Forwarder,
+    brokers: brokers::BrokerSamples,
+    groups: groups::GroupSamples,
+    findings: findings::ObservedHealth,
+}
+
+impl MonitorService {
+    pub(crate) fn new(
+        queues: &Arc<QueueService>,
+        clock: Arc<dyn Clock>,
+        stop: &StreamStopper,
+        settings: &GrpcApiSettings,
+    ) -> Arc<Self> {
+        let broker = Arc::clone(queues.broker());
+        let forward = Forwarder::new(Arc::clone(&broker), settings);
+        let groups =
+            GroupService::standalone(queues, Arc::clone(&clock), forward.clone(), stop, settings);
+        Arc::new_cyclic(|this| Self {
+            this: this.clone(),
+            background: OnceLock::new(),
+            broker,
+            clock,
+            forward,
+            brokers: brokers::BrokerSamples::new(settings),
+            groups: groups::GroupSamples::new(Arc::new(groups)),
+            findings: findings::ObservedHealth::default(),
+        })
+    }
+
+    /// An owned handle, for work that outlives its call.
+    fn shared(&self) -> Arc<Self> {
+        let Some(this) = self.this.upgrade() else {
+            unreachable!("the service exists only in the `Arc` that `new` returns");
+        };
+        this
+    }
+
+    fn now_ms(&self) -> i64 {
+        self.clock.now().as_millis()
+    }
+
+    /// Runs work that visits every partition, or may block, where it holds up no client.
+    async fn off_thread<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> T {
+        let this = self.shared();
+        output_of(tokio::task::spawn_blocking(move || work(&this))).await
+    }
+
+    /// Runs work that visits every group beside the regular samples, where it holds up no client.
+    async fn in_background<T: Send + 'static>(self: Arc<Self>, work: BoxFuture<'static, T>) -> T {
+        match self.background.get() {
+            Some(runtime) => output_of(runtime.spawn(work)).await,
+            None => work.await,
+        }
+    }
+
+    /// Calls the other reachable brokers concurrently. Returns their responses by id, and the sorted ids of those that
+    /// are unreachable, failed or took too long.
+    async fn ask_peers<T, F>(
+        &self,
+        ask: impl Fn(MonitorClient<Channel>) -> F,
+    ) -> (BTreeMap<i32, T>, Vec<i32>)
+    where
+        F: Future<Output = Result<T, Status>>,
+    {
+        let (mut asked, mut calls, mut missing) = (Vec::new(), Vec::new(), Vec::new());
+        let here = self.broker.settings().identity.broker;
+        let mut others = self.broker.cluster_members();
+        others.retain(|member| member.id != here);
+        for member in others {
+            let peer = member.id;
+            let target = self.forward.broker(peer).filter(|_| member.is_reachable);
+            match target.and_then(|target| self.forward.monitor(&target).ok()) {
+                Some(client) => {
+                    asked.push(broker_id(peer));
+                    calls.push(tokio::time::timeout(PEER_TIMEOUT, ask(client)));
+                }
+                None => missing.push(broker_id(peer)),
+            }
+        }
+        let results = join_all(calls).await;
+        let mut responses = BTreeMap::new();
+        for (peer, result) in asked.into_iter().zip(results) {
+            match result.unwrap_or_else(|_| Err(Status::deadline_exceeded("no response"))) {
+                Ok(response) => {
+                    responses.insert(peer, response);
+                }
+                Err(status) => {
+                    tracing::debug!(broker = peer, %status, "sample not received, leaving it out");
+                    missing.push(peer);
+                }
+            }
+        }
+        missing.sort_unstable();
+        (responses, missing)
+    }
+}
+
+async fn output_of<T>(task: JoinHandle<T>) -> T {
+    match task.await.map_err(JoinError::try_into_panic) {
+        Ok(output) => output,
+        Err(Ok(panic)) => std::panic::resume_unwind(panic),
+        // The process is shutting down, and drops this task too.
+        Err(Err(_)) => std::future::pending().await,
+    }
+}
+
+served! {
+    impl Monitor for MonitorService {}
+    "ListFindings" list_findings(ListFindingsRequest) -> ListFindingsResponse => findings;
+    "GetClusterSummary" get_cluster_summary(GetClusterSummaryRequest) -> GetClusterSummaryResponse => cluster_summary;
+    "ListTopicSummaries" list_topic_summaries(ListTopicSummariesRequest) -> ListTopicSummariesResponse => topic_summaries;
+    "GetTopicSummary" get_topic_summary(GetTopicSummaryRequest) -> GetTopicSummaryResponse => topic_summary;
+    "ListGroupSummaries" list_group_summaries(ListGroupSummariesRequest) -> ListGroupSummariesResponse => group_summaries;
+    "GetGroupHistory" get_group_history(GetGroupHistoryRequest) -> GetGroupHistoryResponse => group_history;
+    "PreviewDrain" preview_drain(PreviewDrainRequest) -> PreviewDrainResponse => drain_preview;
+    "PreviewDecommission" preview_decommission(PreviewDecommissionRequest) -> PreviewDecommissionResponse => decommission_preview;
+    "GetBrokerSample" get_broker_sample(GetBrokerSampleRequest) -> GetBrokerSampleResponse => broker_sample;
+    "GetGroupSample" get_group_sample(GetGroupSampleRequest) -> GetGroupSampleResponse => group_sample;
+}

@@ -1,0 +1,204 @@
+//! ListFindings: turns what a broker observes into sentences for an operator.
+//!
+//! This file gathers the evidence. All below it is pure.
+
+mod affected;
+mod brokers;
+mod groups;
+mod observed;
+mod partitions;
+mod starts;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use futures_util::future::{join_all, join3};
+use model::BrokerId;
+use model::access::{Operation, Resource};
+use parking_lot::Mutex;
+use rpc::{v1, wire_partition};
+
+use super::cache::SampleCache;
+use super::cluster::joint_coverage;
+use super::groups::{may_describe_group, name_of};
+use super::{MonitorService, PEER_TIMEOUT};
+use grpc_api::access::GrpcCaller;
+use observed::{HealthCondition, HealthEvidence, HealthObservation};
+use starts::ConditionStarts;
+
+/// The most findings of one kind in a response.
+const OF_ONE_KIND_MAX: usize = 10;
+
+/// The last observation, and since when its conditions have held.
+#[derive(Default)]
+pub(super) struct ObservedHealth {
+    starts: Mutex<ConditionStarts<HealthCondition>>,
+    last: SampleCache<(HealthObservation, ConditionStarts<HealthCondition>)>,
+}
+
+impl MonitorService {
+    /// Notes the conditions that have begun or ended.
+    pub(super) async fn observe_health(&self) {
+        self.findings.last.fill(self.shared().observation()).await;
+    }
+
+    pub(super) async fn findings(
+        &self,
+        caller: &GrpcCaller,
+        _request: v1::ListFindingsRequest,
+    ) -> Result<v1::ListFindingsResponse, v1::Error> {
+        caller.check_admitted()?;
+        let observation = self.findings.last.get(self.shared().observation());
+        let (brokers, groups, observation) =
+            join3(self.all_brokers(), self.all_groups(), observation).await;
+        let (observed, starts) = Arc::unwrap_or_clone(observation);
+        let mut coverage = joint_coverage(&brokers.coverage, &groups.coverage);
+        coverage.as_of_ms = coverage.as_of_ms.min(observed.now_ms);
+        let mut evidence = HealthEvidence {
+            here: self.broker.settings().identity.broker,
+            observed,
+            starts,
+            stopped: Vec::new(),
+            disks: Vec::new(),
+            groups: groups
+                .groups
+                .iter()
+                .filter(|one| is_troubled(one))
+                .cloned()
+                .collect(),
+            sees_cluster: caller.identity.may(Operation::Describe, Resource::CLUSTER),
+        };
+        for (&broker, sample) in brokers.samples.iter() {
+            evidence
+                .stopped
+                .extend(sample.stopped.iter().map(|replica| (broker, replica)));
+            evidence
+                .disks
+                .extend(sample.disk.as_ref().map(|disk| (broker, disk)));
+        }
+        evidence.hide(
+            |topic| caller.may_describe(topic),
+            |group| may_describe_group(caller, group),
+        );
+        let (findings, omitted) = assess(&evidence);
+        // By rights alone: whether something hidden is in trouble must not show.
+        let sees_every_name = || {
+            (self.broker.all_topic_names().iter()).all(|one| caller.may_describe(one.as_str()))
+                && (groups.groups.iter()).all(|one| may_describe_group(caller, name_of(one)))
+        };
+        let is_whole_cluster =
+            evidence.sees_cluster && (!self.broker.is_closed() || sees_every_name());
+        caller.check_still_admitted()?;
+        Ok(v1::ListFindingsResponse {
+            findings,
+            omitted,
+            coverage: Some(coverage),
+            is_whole_cluster,
+        })
+    }
+
+    /// Observes the cluster, and returns that with the updated starts.
+    async fn observation(self: Arc<Self>) -> (HealthObservation, ConditionStarts<HealthCondition>) {
+        let blocked_moves = self.blocked_moves().await;
+        let observing = self.off_thread(move |this| {
+            // Locked first, so that observations reach the starts in order.
+            let mut starts = this.findings.starts.lock();
+            let observed = HealthObservation {
+                now_ms: this.now_ms(),
+                partitions: this.broker.faulty_partitions(),
+                unreachable: this.broker.brokers_out_of_contact(),
+                blocked_moves,
+            };
+            observed.note_in(&mut starts);
+            (observed, starts.clone())
+        });
+        observing.await
+    }
+
+    /// The moves that have a problem. Only a partition's leader knows most problems.
+    async fn blocked_moves(&self) -> Vec<v1::Move> {
+        let (mut blocked, mut by_leader) = (Vec::new(), BTreeMap::<BrokerId, Vec<_>>::new());
+        let moves = self.off_thread(|this| this.broker.moves(None)).await;
+        for one in moves {
+            let place = (one.topic.to_string(), wire_partition(one.partition));
+            if let Some(problem) = one.problem {
+                blocked.push(v1::Move {
+                    topic: place.0,
+                    partition: place.1,
+                    problem,
+                    ..v1::Move::default()
+                });
+            } else if let Some(leader) = self.broker.leader_of(&one.topic, one.partition) {
+                by_leader.entry(leader).or_default().push(place);
+            }
+        }
+        let unreachable = self.broker.brokers_out_of_contact();
+        let mut calls = Vec::new();
+        for (leader, places) in by_leader {
+            if !unreachable.contains(&leader) {
+                calls.push(self.blocked_moves_at(leader, places));
+            }
+        }
+        for more in join_all(calls).await {
+            blocked.extend(more.unwrap_or_default());
+        }
+        blocked
+    }
+
+    /// Those of the sorted `places`; `None` if the leader is this broker or does not respond.
+    async fn blocked_moves_at(
+        &self,
+        leader: BrokerId,
+        places: Vec<(String, i32)>,
+    ) -> Option<Vec<v1::Move>> {
+        let mut api = self.forward.cluster(&self.forward.broker(leader)?).ok()?;
+        let request = self.forward.request(v1::ListMovesRequest::default(), None);
+        let answer = tokio::time::timeout(PEER_TIMEOUT, api.list_moves(request).boxed()).await;
+        let mut moves = answer.ok()?.ok()?.into_inner().moves;
+        moves.retain(|one| {
+            !one.problem.is_empty()
+                && places
+                    .binary_search(&(one.topic.clone(), one.partition))
+                    .is_ok()
+        });
+        Some(moves)
+    }
+}
+
+/// The findings, worst first, and the number of those left out.
+fn assess(evidence: &HealthEvidence<'_>) -> (Vec<v1::HealthFinding>, i64) {
+    let of_cluster = |found: Vec<v1::HealthFinding>| match evidence.sees_cluster {
+        true => found,
+        false => Vec::new(),
+    };
+    let by_kind = [
+        partitions::leaderless(evidence),
+        partitions::stopped(evidence),
+        partitions::in_doubt(evidence),
+        of_cluster(brokers::unreachable(evidence)),
+        groups::stuck(evidence),
+        groups::falling_back(evidence),
+        of_cluster(brokers::filling_disks(evidence)),
+        partitions::out_of_sync(evidence),
+        of_cluster(partitions::blocked_moves(evidence)),
+    ];
+    let (mut findings, mut omitted) = (Vec::new(), 0);
+    for mut found in by_kind {
+        found.sort_by_key(|finding| !finding.is_urgent);
+        omitted += found.len().saturating_sub(OF_ONE_KIND_MAX) as i64;
+        findings.extend(found.into_iter().take(OF_ONE_KIND_MAX));
+    }
+    findings.sort_by_key(|finding| !finding.is_urgent);
+    (findings, omitted)
+}
+
+fn is_troubled(group: &v1::GroupSummary) -> bool {
+    matches!(
+        group.progress(),
+        v1::GroupProgress::Stuck | v1::GroupProgress::FallingBack
+    )
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,229 @@
+//! Asks the partition leaders for all that the lag of many groups needs, each thing once.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
+
+use broker::{Broker, CommitPosition, GroupPositions, NamedPartition};
+use futures_util::future::join_all;
+use model::{BrokerId, PartitionIndex, TopicId};
+use rpc::v1::offset_query::Position;
+use rpc::{v1, wire_offset};
+use tokio::task::yield_now;
+
+use grpc_api::deadline::Deadline;
+use grpc_api::group::{GroupService, LagAmount, UnreadRecord, offset_query};
+
+/// The queries in one request for log ends, and for records. The latter may each read from the disk.
+const ENDS_AT_ONCE: usize = 256;
+const RECORDS_AT_ONCE: usize = 32;
+
+/// A leader that takes longer for one request is not asked further in this step.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Ends a lookup before the next sample is due.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// A partition by topic id, so that nothing is remembered for a recreated topic.
+pub(super) type PartitionOfId = (TopicId, PartitionIndex);
+
+/// What the leaders reported. A missing entry is unknown.
+#[derive(Debug, Default)]
+pub(super) struct LeaderOffsets {
+    pub(super) ends: HashMap<PartitionOfId, i64>,
+    /// The first record from each committed offset that is below its end; `None` if they are all deleted.
+    pub(super) firsts: HashMap<(PartitionOfId, i64), Option<UnreadRecord>>,
+}
+
+/// A partition and the offsets that groups read next in it.
+struct WantedPartition {
+    id: PartitionOfId,
+    name: NamedPartition,
+    offsets: BTreeSet<i64>,
+}
+
+impl LeaderOffsets {
+    /// Looks up the partitions of `groups`, at all leaders concurrently. Reuses the records that `previous` knows.
+    pub(super) async fn look_up(
+        service: &GroupService,
+        broker: &Broker,
+        groups: &[&GroupPositions],
+        previous: &Self,
+    ) -> Self {
+        let deadline = Deadline::within(LOOKUP_TIMEOUT);
+        let mut lookups = Vec::new();
+        for wanted in by_leader(broker, groups).into_values() {
+            lookups.push(Self::at_leader(service, wanted, previous, deadline));
+        }
+        let mut all = Self::default();
+        for found in join_all(lookups).await {
+            all.ends.extend(found.ends);
+            all.firsts.extend(found.firsts);
+        }
+        all
+    }
+
+    /// Takes over the first unread records of groups that were not looked up, so that they need not be read again.
+    pub(super) fn keep_records(&mut self, previous: &Self, skipped: &[&GroupPositions]) {
+        for position in skipped
+            .iter()
+            .flat_map(|one| one.partitions.iter().flatten())
+        {
+            let key = next_read(position);
+            if let Some(&Some(first)) = previous.firsts.get(&key) {
+                self.firsts.entry(key).or_insert(Some(first));
+            }
+        }
+    }
+
+    /// The lag at a position, with its first unread record; `None` if it is unknown.
+    pub(super) fn lag_at(
+        &self,
+        position: &CommitPosition,
+        now_ms: i64,
+    ) -> Option<(LagAmount, Option<UnreadRecord>)> {
+        let (id, next) = next_read(position);
+        let end = *self.ends.get(&id)?;
+        let first = match next < end {
+            true => *self.firsts.get(&(id, next))?,
+            false => None,
+        };
+        Some((LagAmount::of(first, end, now_ms), first))
+    }
+
+    async fn at_leader(
+        service: &GroupService,
+        wanted: Vec<WantedPartition>,
+        previous: &Self,
+        deadline: Deadline,
+    ) -> Self {
+        let mut bounds = Vec::new();
+        for one in &wanted {
+            bounds.push((&one.name, Position::Latest(v1::Latest {})));
+            if previous.remembers(one) {
+                bounds.push((&one.name, Position::Earliest(v1::Earliest {})));
+            }
+        }
+        let mut bounds = ask(service, bounds, ENDS_AT_ONCE, deadline)
+            .await
+            .into_iter();
+        let (mut found, mut keys, mut records) = (Self::default(), Vec::new(), Vec::new());
+        for one in &wanted {
+            let end = next_offset(&mut bounds);
+            let log_start = match previous.remembers(one) {
+                true => next_offset(&mut bounds),
+                false => None,
+            };
+            let Some(end) = end else { continue };
+            found.ends.insert(one.id, end);
+            for &offset in one.offsets.range(..end) {
+                if let Some(first) = previous.still_first(one.id, offset, log_start, end) {
+                    found.firsts.insert((one.id, offset), first);
+                } else {
+                    keys.push((one.id, offset));
+                    records.push((&one.name, Position::RecordFrom(offset)));
+                }
+            }
+        }
+        let records = ask(service, records, RECORDS_AT_ONCE, deadline).await;
+        for (key, record) in keys.into_iter().zip(records) {
+            if let Ok(first) = record {
+                found.firsts.insert(key, first);
+            }
+        }
+        found
+    }
+
+    fn remembers(&self, wanted: &WantedPartition) -> bool {
+        let mut offsets = wanted.offsets.iter();
+        offsets.any(|offset| self.firsts.contains_key(&(wanted.id, *offset)))
+    }
+
+    /// The remembered first record from `offset`, unless it was deleted since, or records followed where none was.
+    fn still_first(
+        &self,
+        id: PartitionOfId,
+        offset: i64,
+        log_start: Option<i64>,
+        end: i64,
+    ) -> Option<Option<UnreadRecord>> {
+        let first = *self.firsts.get(&(id, offset))?;
+        let is_current = match first {
+            Some(first) => (log_start?..end).contains(&first.offset),
+            None => self.ends.get(&id) == Some(&end),
+        };
+        is_current.then_some(first)
+    }
+}
+
+/// The partition, and the offset that is read next in it: without a commit, the first.
+pub(super) fn next_read(position: &CommitPosition) -> (PartitionOfId, i64) {
+    let id = (position.topic_id, position.partition);
+    (id, position.committed.map_or(0, wire_offset))
+}
+
+/// The distinct partitions by their leaders. Those whose leader is unreachable are left out.
+fn by_leader(
+    broker: &Broker,
+    groups: &[&GroupPositions],
+) -> BTreeMap<Option<BrokerId>, Vec<WantedPartition>> {
+    let mut wanted = BTreeMap::new();
+    for position in groups
+        .iter()
+        .flat_map(|one| one.partitions.iter().flatten())
+    {
+        let (id, offset) = next_read(position);
+        let one = wanted.entry(id).or_insert_with(|| WantedPartition {
+            id,
+            name: (position.topic.clone(), position.partition),
+            offsets: BTreeSet::new(),
+        });
+        one.offsets.insert(offset);
+    }
+    let unreachable = broker.brokers_out_of_contact();
+    let mut by_leader: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for one in wanted.into_values() {
+        let leader = broker.leader_of(&one.name.0, one.name.1);
+        if leader.is_none_or(|leader| !unreachable.contains(&leader)) {
+            by_leader.entry(leader).or_default().push(one);
+        }
+    }
+    by_leader
+}
+
+/// The offset that a query found, if any. `Err`: the query failed.
+type OffsetAnswer = Result<Option<UnreadRecord>, ()>;
+
+/// The answers in order, up to the first request that times out.
+async fn ask(
+    service: &GroupService,
+    queries: Vec<(&NamedPartition, Position)>,
+    at_once: usize,
+    deadline: Deadline,
+) -> Vec<OffsetAnswer> {
+    let mut answers = Vec::new();
+    for chunk in queries.chunks(at_once) {
+        let timeout = deadline.cap(REQUEST_TIMEOUT);
+        if timeout.is_zero() {
+            break;
+        }
+        let mut request = Vec::new();
+        for (name, position) in chunk {
+            request.push(offset_query(name, *position));
+        }
+        let deadline = Deadline::within(timeout);
+        let Some(results) = deadline.bound(service.find(request, deadline)).await else {
+            break;
+        };
+        answers.extend(results.iter().map(|found| match found.error {
+            Some(_) => Err(()),
+            None => Ok(UnreadRecord::of(found)),
+        }));
+        // A local leader answers without yielding.
+        yield_now().await;
+    }
+    answers
+}
+
+fn next_offset(answers: &mut impl Iterator<Item = OffsetAnswer>) -> Option<i64> {
+    Some(answers.next()?.ok()??.offset)
+}

@@ -1,0 +1,66 @@
+//! What a drain or a decommission would do. The access layer has checked the right on the cluster.
+
+use rpc::v1;
+
+use super::MonitorService;
+use crate::cluster::movements::{self, leader_move, wire_move};
+use grpc_api::access::GrpcCaller;
+use grpc_api::failure;
+use grpc_api::numbers::count;
+
+const MOVES_SHOWN_MAX: usize = 1_000;
+const NEEDED_SHOWN_MAX: usize = 100;
+
+impl MonitorService {
+    pub(super) async fn drain_preview(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::PreviewDrainRequest,
+    ) -> Result<v1::PreviewDrainResponse, v1::Error> {
+        let id = movements::broker("broker", request.broker)?;
+        self.broker.refresh_metadata().await;
+        let preview = self
+            .off_thread(move |this| this.broker.preview_drain(id))
+            .await;
+        let mut preview = preview.map_err(|error| failure::change(&error))?;
+        let needed_by_total = count(preview.needed_by.len() as u64);
+        (preview.moving).retain(|one| caller.may_describe(one.topic.as_str()));
+        for partitions in [&mut preview.staying, &mut preview.needed_by] {
+            partitions.retain(|(topic, _)| caller.may_describe(topic.as_str()));
+        }
+        caller.check_still_admitted()?;
+        let needed = preview.needed_by.iter().take(NEEDED_SHOWN_MAX);
+        let needed_by = rpc::by_topic(needed.map(|(topic, partition)| (topic, *partition)));
+        let moving = count(preview.moving.len() as u64);
+        let shown = preview.moving.into_iter().take(MOVES_SHOWN_MAX);
+        Ok(v1::PreviewDrainResponse {
+            leader_moves: shown.map(leader_move).collect(),
+            moving,
+            staying: count(preview.staying.len() as u64),
+            needed_by,
+            needed_by_total,
+            is_needed_by_metadata: preview.is_needed_by_metadata,
+        })
+    }
+
+    pub(super) async fn decommission_preview(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::PreviewDecommissionRequest,
+    ) -> Result<v1::PreviewDecommissionResponse, v1::Error> {
+        let id = movements::broker("broker", request.broker)?;
+        self.broker.refresh_metadata().await;
+        let moves = self
+            .off_thread(move |this| this.broker.preview_decommission(id))
+            .await;
+        let mut moves = moves.map_err(|error| failure::change(&error))?;
+        moves.retain(|one| caller.may_describe(one.topic.as_str()));
+        caller.check_still_admitted()?;
+        let total = count(moves.len() as u64);
+        let shown = moves.into_iter().take(MOVES_SHOWN_MAX);
+        Ok(v1::PreviewDecommissionResponse {
+            moves: shown.map(wire_move).collect(),
+            total,
+        })
+    }
+}

@@ -1,0 +1,73 @@
+//! Rules, and which of them decides a request.
+
+use broker::{AccessChange, Caller};
+use model::access::{Permission, Principal, RuleFilter};
+use rpc::{InvalidField, access, v1};
+
+use super::{SecurityService, each};
+use grpc_api::numbers::count;
+
+const PAGE_SIZE: usize = 10_000;
+
+impl SecurityService {
+    pub(super) async fn change_rules(
+        &self,
+        caller: &Caller,
+        request: v1::UpdateRulesRequest,
+    ) -> Result<v1::UpdateRulesResponse, v1::Error> {
+        let change = AccessChange::UpdateRules {
+            add: each("add", &request.add, v1::Rule::to_model)?,
+            remove: each("remove", &request.remove, v1::Rule::to_model)?,
+        };
+        let changed = self.change(caller, change).await?;
+        Ok(v1::UpdateRulesResponse {
+            added: count(changed.added),
+            removed: count(changed.removed),
+        })
+    }
+
+    pub(super) async fn rules(
+        &self,
+        _: &Caller,
+        request: v1::ListRulesRequest,
+    ) -> Result<v1::ListRulesResponse, v1::Error> {
+        let grantee = Some(request.principal.as_str()).filter(|text| !text.is_empty());
+        let filter = RuleFilter {
+            grantee: grantee.map(access::principal).transpose()?,
+            ..RuleFilter::default()
+        };
+        let after = request.after.as_ref().map(v1::Rule::to_model).transpose();
+        let after = after.map_err(|error| error.within("after"))?;
+        let rules = self.broker.rules(&filter, after.as_ref(), PAGE_SIZE + 1);
+        Ok(v1::ListRulesResponse {
+            more: rules.len() > PAGE_SIZE,
+            rules: rules.iter().take(PAGE_SIZE).map(v1::Rule::from).collect(),
+        })
+    }
+
+    pub(super) async fn decide(
+        &self,
+        _: &Caller,
+        request: v1::CheckAccessRequest,
+    ) -> Result<v1::CheckAccessResponse, v1::Error> {
+        let user = match access::principal(&request.principal)? {
+            Principal::User(user) => Some(user),
+            Principal::Anonymous => None,
+            other => {
+                let expected = "User:NAME or User:ANONYMOUS; no rule restricts the others";
+                return Err(InvalidField::new("principal", other, expected).into());
+            }
+        };
+        let rule = self.broker.deciding_rule(
+            user.as_ref(),
+            access::host(&request.host)?,
+            access::operation(request.operation)?,
+            access::resource(request.resource_type, &request.name)?,
+        );
+        Ok(v1::CheckAccessResponse {
+            allowed: (rule.as_ref()).is_some_and(|rule| rule.permission == Permission::Allow),
+            rule: rule.as_ref().map(v1::Rule::from),
+            closed: self.broker.is_closed(),
+        })
+    }
+}

@@ -1,0 +1,335 @@
+//! The `Topic` service.
+
+pub(crate) mod describe;
+mod forwarded;
+pub(crate) mod requests;
+
+use std::sync::Arc;
+
+use broker::{Broker, TopicDetails};
+use model::access::{Operation, Resource};
+use rpc::v1;
+use rpc::v1::topic_server::Topic;
+use tonic::{Request, Response, Status};
+
+use grpc_api::access::GrpcCaller;
+use grpc_api::deadline::Deadline;
+use grpc_api::failure;
+use grpc_api::forward::{Forwarder, LeaderHints};
+use grpc_api::meters::Meter;
+use grpc_api::page;
+
+/// Topics read at once while a list skips those that the caller may not see.
+const SCAN_TOPICS: usize = 1_000;
+
+/// Limit on the configs in an audit line, in characters.
+const AUDITED_CONFIGS_MAX: usize = 500;
+
+pub(crate) struct TopicService {
+    broker: Arc<Broker>,
+    forward: Forwarder,
+    hints: LeaderHints,
+    meters: TopicRpcMeters,
+}
+
+struct TopicRpcMeters {
+    create: Meter,
+    get: Meter,
+    list: Meter,
+    update: Meter,
+    delete: Meter,
+    create_partitions: Meter,
+    delete_records: Meter,
+    apply_retention: Meter,
+    accept_loss: Meter,
+}
+
+impl TopicService {
+    pub(crate) fn new(broker: Arc<Broker>, forward: Forwarder) -> Self {
+        Self {
+            hints: LeaderHints::new(Arc::clone(&broker)),
+            broker,
+            forward,
+            meters: TopicRpcMeters {
+                create: Meter::of("CreateTopic"),
+                get: Meter::of("GetTopic"),
+                list: Meter::of("ListTopics"),
+                update: Meter::of("UpdateTopic"),
+                delete: Meter::of("DeleteTopic"),
+                create_partitions: Meter::of("CreatePartitions"),
+                delete_records: Meter::of("DeleteRecords"),
+                apply_retention: Meter::of("ApplyRetention"),
+                accept_loss: Meter::of("AcceptLoss"),
+            },
+        }
+    }
+
+    async fn create(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::CreateTopicRequest,
+    ) -> Result<v1::CreateTopicResponse, v1::Error> {
+        let wanted = requests::create(request)?;
+        let allowed = caller.identity.check_create_topic(wanted.name.as_str());
+        allowed.map_err(|refusal| caller.refusal(&refusal).with("topic", &wanted.name))?;
+        let partitions = wanted
+            .partitions
+            .unwrap_or(self.broker.settings().default_partitions);
+        // Applications often create their topics at every start.
+        if !wanted.validate_only && self.broker.partition_count(&wanted.name).is_none() {
+            caller.charge_topic_change(partitions)?;
+        }
+        let change = caller.begin_change(format!("created topic `{}`", wanted.name));
+        let change = change.unless(wanted.validate_only);
+        let created = self.broker.create_topic(wanted).await;
+        let created = change.finish_with(created.map_err(|error| failure::change(&error)))?;
+        Ok(v1::CreateTopicResponse {
+            topic: Some(visible(caller, created.topic)),
+            warning: created
+                .warning
+                .map(|warning| warning.to_string())
+                .unwrap_or_default(),
+        })
+    }
+
+    async fn get(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::GetTopicRequest,
+    ) -> Result<v1::GetTopicResponse, v1::Error> {
+        let name = requests::allowed_name(caller, Operation::Describe, &request.name).await?;
+        let topic = self
+            .broker
+            .topic(&name)
+            .map_err(|error| failure::change(&error))?;
+        let topic = Some(visible(caller, topic));
+        caller.check_still_admitted()?;
+        Ok(v1::GetTopicResponse { topic })
+    }
+
+    async fn list(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::ListTopicsRequest,
+    ) -> Result<v1::ListTopicsResponse, v1::Error> {
+        caller.check_admitted()?;
+        let page::Page { mut after, size } = page::read(&request)?;
+        // A token holds a name, so it may be given only after a visible topic, and only if another one follows.
+        let (mut topics, mut limit) = (Vec::new(), size + 1);
+        loop {
+            let found = self.broker.topics(after.as_ref(), &request.prefix, limit);
+            let shown = found.topics.into_iter();
+            topics.extend(shown.filter(|topic| caller.may_describe(topic.name.as_str())));
+            if topics.len() > size || found.next_after.is_none() {
+                break;
+            }
+            (after, limit) = (found.next_after, SCAN_TOPICS);
+            tokio::task::yield_now().await;
+        }
+        caller.check_still_admitted()?;
+        let has_more = topics.len() > size;
+        topics.truncate(size);
+        let last = topics.last().filter(|_| has_more);
+        Ok(v1::ListTopicsResponse {
+            next_page_token: last.map(|last| page::token(&last.name)).unwrap_or_default(),
+            topics: topics.into_iter().map(describe::topic).collect(),
+        })
+    }
+
+    async fn update(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::UpdateTopicRequest,
+    ) -> Result<v1::UpdateTopicResponse, v1::Error> {
+        let name = requests::allowed_name(caller, Operation::AlterConfigs, &request.name).await?;
+        let configs = format!("set {:?}, removed {:?}", request.set, request.remove);
+        let change =
+            format!("changed the configs of topic `{name}`: {configs:.AUDITED_CONFIGS_MAX$}");
+        let change = caller.begin_change(change).unless(request.validate_only);
+        let set = request.set.into_iter().collect();
+        let remove = request.remove.into_iter().collect();
+        let updated = self
+            .broker
+            .update_topic(&name, set, remove, request.validate_only)
+            .await;
+        let updated = updated.map_err(|error| failure::change(&error).in_topic(name.as_str()));
+        let mut topic = visible(caller, change.finish_with(updated)?);
+        // AlterConfigs does not imply Describe.
+        if !caller.may_describe(name.as_str()) {
+            topic.partitions.clear();
+        }
+        Ok(v1::UpdateTopicResponse { topic: Some(topic) })
+    }
+
+    async fn delete(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::DeleteTopicRequest,
+    ) -> Result<v1::DeleteTopicResponse, v1::Error> {
+        let name = requests::allowed_name(caller, Operation::Delete, &request.name).await?;
+        caller.charge_topic_change(self.broker.partition_count(&name).unwrap_or(0))?;
+        let change = caller.begin_change(format!("deleted topic `{name}`"));
+        let deleted = self.broker.delete_topic(&name).await;
+        let deleted = deleted.map_err(|error| failure::change(&error).in_topic(name.as_str()));
+        let id = change.finish_with(deleted)?;
+        Ok(v1::DeleteTopicResponse { id: id.to_string() })
+    }
+
+    async fn grow(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::CreatePartitionsRequest,
+    ) -> Result<v1::CreatePartitionsResponse, v1::Error> {
+        let name = requests::allowed_name(caller, Operation::Alter, &request.name).await?;
+        let total = requests::count("total", request.total)?;
+        let before = self.broker.partition_count(&name).unwrap_or(total);
+        caller.charge_topic_change(total.saturating_sub(before))?;
+        let change = caller.begin_change(format!("grew topic `{name}` to {total} partitions"));
+        let grown = self.broker.create_partitions(&name, total, None).await;
+        let grown = grown.map_err(|error| failure::change(&error).in_topic(name.as_str()));
+        Ok(v1::CreatePartitionsResponse {
+            topic: Some(visible(caller, change.finish_with(grown)?)),
+        })
+    }
+
+    /// The access layer has checked the right.
+    async fn accept(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::AcceptLossRequest,
+    ) -> Result<v1::AcceptLossResponse, v1::Error> {
+        let name = requests::name(&request.name)?;
+        let partition = request.partition;
+        let partition = partition.map(|number| rpc::partition("partition", number));
+        let partition = partition.transpose()?;
+        let which = partition.map(|partition| format!(", partition {partition}"));
+        let change = format!(
+            "accepted the loss of records in topic `{name}`{}",
+            which.unwrap_or_default()
+        );
+        let change = caller.begin_change(change).unless(request.validate_only);
+        let accepted = self
+            .broker
+            .accept_loss(&name, partition, request.validate_only)
+            .await;
+        let accepted = accepted.map_err(|error| failure::change(&error).in_topic(name.as_str()));
+        let accepted = change.finish_with(accepted)?;
+        Ok(v1::AcceptLossResponse {
+            accepted: accepted.into_iter().map(describe::accepted_loss).collect(),
+        })
+    }
+}
+
+/// A topic, with its configs only if the caller may read them.
+fn visible(caller: &GrpcCaller, mut topic: TopicDetails) -> v1::TopicInfo {
+    let resource = Resource::topic(topic.name.as_str());
+    if !caller.identity.may(Operation::DescribeConfigs, resource) {
+        topic.configs.clear();
+    }
+    describe::topic(topic)
+}
+
+#[boxed::boxed]
+impl Topic for TopicService {
+    async fn create_topic(
+        &self,
+        request: Request<v1::CreateTopicRequest>,
+    ) -> Result<Response<v1::CreateTopicResponse>, Status> {
+        let deadline = Deadline::of(request.metadata());
+        let caller = GrpcCaller::of(&request)?;
+        let work = deadline.or_fail(self.create(&caller, request.into_inner()));
+        self.meters.create.call_refreshed(&self.broker, work).await
+    }
+
+    async fn get_topic(
+        &self,
+        request: Request<v1::GetTopicRequest>,
+    ) -> Result<Response<v1::GetTopicResponse>, Status> {
+        let deadline = Deadline::of(request.metadata());
+        let caller = GrpcCaller::of(&request)?;
+        let work = deadline.or_fail(self.get(&caller, request.into_inner()));
+        self.meters.get.call_refreshed(&self.broker, work).await
+    }
+
+    async fn list_topics(
+        &self,
+        request: Request<v1::ListTopicsRequest>,
+    ) -> Result<Response<v1::ListTopicsResponse>, Status> {
+        let deadline = Deadline::of(request.metadata());
+        let caller = GrpcCaller::of(&request)?;
+        let work = deadline.or_fail(self.list(&caller, request.into_inner()));
+        self.meters.list.call_refreshed(&self.broker, work).await
+    }
+
+    async fn update_topic(
+        &self,
+        request: Request<v1::UpdateTopicRequest>,
+    ) -> Result<Response<v1::UpdateTopicResponse>, Status> {
+        let deadline = Deadline::of(request.metadata());
+        let caller = GrpcCaller::of(&request)?;
+        let work = deadline.or_fail(self.update(&caller, request.into_inner()));
+        self.meters.update.call_refreshed(&self.broker, work).await
+    }
+
+    async fn delete_topic(
+        &self,
+        request: Request<v1::DeleteTopicRequest>,
+    ) -> Result<Response<v1::DeleteTopicResponse>, Status> {
+        let deadline = Deadline::of(request.metadata());
+        let caller = GrpcCaller::of(&request)?;
+        let work = deadline.or_fail(self.delete(&caller, request.into_inner()));
+        self.meters.delete.call_refreshed(&self.broker, work).await
+    }
+
+    async fn create_partitions(
+        &self,
+        request: Request<v1::CreatePartitionsRequest>,
+    ) -> Result<Response<v1::CreatePartitionsResponse>, Status> {
+        let deadline = Deadline::of(request.metadata());
+        let caller = GrpcCaller::of(&request)?;
+        let work = deadline.or_fail(self.grow(&caller, request.into_inner()));
+        self.meters
+            .create_partitions
+            .call_refreshed(&self.broker, work)
+            .await
+    }
+
+    async fn delete_records(
+        &self,
+        request: Request<v1::DeleteRecordsRequest>,
+    ) -> Result<Response<v1::DeleteRecordsResponse>, Status> {
+        let deadline = Deadline::of(request.metadata());
+        let caller = GrpcCaller::of(&request)?;
+        let work = deadline.or_fail(self.delete_allowed(&caller, request.into_inner(), deadline));
+        self.meters
+            .delete_records
+            .call_refreshed(&self.broker, work)
+            .await
+    }
+
+    async fn accept_loss(
+        &self,
+        request: Request<v1::AcceptLossRequest>,
+    ) -> Result<Response<v1::AcceptLossResponse>, Status> {
+        let deadline = Deadline::of(request.metadata());
+        let caller = GrpcCaller::of(&request)?;
+        let work = deadline.or_fail(self.accept(&caller, request.into_inner()));
+        self.meters
+            .accept_loss
+            .call_refreshed(&self.broker, work)
+            .await
+    }
+
+    async fn apply_retention(
+        &self,
+        request: Request<v1::ApplyRetentionRequest>,
+    ) -> Result<Response<v1::ApplyRetentionResponse>, Status> {
+        let deadline = Deadline::of(request.metadata());
+        let caller = GrpcCaller::of(&request)?;
+        let work = deadline.or_fail(self.retain_allowed(&caller, request.into_inner(), deadline));
+        self.meters
+            .apply_retention
+            .call_refreshed(&self.broker, work)
+            .await
+    }
+}
