@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use boxed::boxed;
 use broker::Broker;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -47,10 +48,11 @@ impl AmqpProtocolListener {
     ///
     /// `on_activity` is called when the client has logged in, and for each later read. Dropping the future returns the
     /// unacknowledged deliveries to their queues.
+    #[boxed]
     pub async fn serve(
         self: Arc<Self>,
         socket: Socket,
-        on_activity: impl Fn() + Send + Sync + 'static,
+        on_activity: Box<dyn Fn() + Send + Sync>,
         stopped: watch::Receiver<bool>,
     ) {
         if !self.broker.is_registered() {

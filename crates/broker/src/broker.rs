@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
+use boxed::boxed;
 use model::{Clock, ReplicaId};
 use parking_lot::Mutex;
 use replication::{ByteBudget, Replication, StateGroup};
@@ -84,6 +85,7 @@ impl Broker {
     }
 
     /// Waits for the registration, without a timeout.
+    #[boxed]
     pub async fn registered(&self) {
         let mut registered = self.registered.subscribe();
         // Cannot fail: `self` owns the sender.
@@ -102,6 +104,7 @@ impl Broker {
     }
 
     /// Resolves only if the cluster rejects this broker permanently.
+    #[boxed]
     pub async fn wait_until_rejected(&self) -> Arc<StartError> {
         let mut refused = self.rejection.subscribe();
         let refused = refused.wait_for(Option::is_some).await;

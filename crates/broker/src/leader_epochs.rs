@@ -1,6 +1,7 @@
 //! Leader epochs and their end offsets, which consumers use to detect truncation after a leader change (KIP-320). A
 //! leader epoch is a Raft term.
 
+use boxed::boxed;
 use model::{BrokerId, GroupId, PartitionIndex, Term, TopicName};
 use replication::TermEnd;
 
@@ -73,6 +74,7 @@ impl Broker {
 
     /// The end offset of an epoch, or of the last earlier one with entries. `None` if the epoch is newer than the
     /// leader knows. A quorum confirms the leadership.
+    #[boxed]
     pub async fn epoch_end(
         &self,
         topic: &TopicName,

@@ -5,6 +5,7 @@ mod record_from;
 
 use std::sync::Arc;
 
+use boxed::boxed;
 use futures_util::future::join_all;
 use model::{Offset, PartitionIndex, Term, Timestamp, TopicName};
 use replication::ReadIndexError;
@@ -49,6 +50,7 @@ pub struct FoundOffset {
 
 impl Broker {
     /// Finds offsets: one answer for each query, in the same order. `Ok(None)` where no record is that late.
+    #[boxed]
     pub async fn list_offsets(
         &self,
         queries: Vec<OffsetQuery>,

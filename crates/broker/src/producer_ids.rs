@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use boxed::boxed;
 use metadata::command::AllocateProducerIds;
 use metadata::{Command, CommandReply};
 use model::ProducerId;
@@ -25,6 +26,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`InitProducerError`] if a new block could not be allocated.
+    #[boxed]
     pub async fn init_producer(&self) -> Result<ProducerId, InitProducerError> {
         let mut block = self.producer_ids.0.lock().await;
         if let Some(id) = block.next() {

@@ -5,6 +5,7 @@ mod rounds;
 
 use std::sync::Arc;
 
+use boxed::boxed;
 use model::{Offset, PartitionIndex, TopicId, TopicName};
 
 use crate::partitions::{LocalPartition, OpenTopic};
@@ -36,6 +37,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError::Refused`] where there is no such topic.
+    #[boxed]
     pub async fn apply_retention(
         &self,
         topic: &TopicName,

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use replication::process::blocking;
 
 use crate::Broker;
@@ -26,6 +27,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 impl Broker {
     /// Scrubs all partitions once, now, at the rate that is set.
+    #[boxed]
     pub async fn scrub_now(&self) {
         round(self).await;
     }

@@ -34,6 +34,7 @@ mod text;
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use credentials::JwtVerifier;
 use model::Clock;
 use parking_lot::RwLock;
@@ -114,6 +115,7 @@ impl Broker {
     }
 
     /// Waits until [`Broker::is_closed`] differs from `from`, and returns the new value. Cancel safe.
+    #[boxed]
     pub async fn closed_changed(&self, from: bool) -> bool {
         self.security.applied.wait_for_closed(!from).await;
         !from

@@ -4,6 +4,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use boxed::boxed;
 use tokio::time::{Instant, timeout_at};
 
 use crate::Broker;
@@ -14,6 +15,7 @@ const LEAVE_RETRY: Duration = Duration::from_millis(50);
 impl Broker {
     /// Transfers all the leaderships it can, in at most half the time until `deadline`, and accepts none back. Produce
     /// requests are still served. Call it before a shutdown; further calls do nothing.
+    #[boxed]
     pub async fn leave(&self, deadline: Instant) {
         if self.leaving.swap(true, Ordering::AcqRel) {
             return;
@@ -51,6 +53,7 @@ impl Broker {
 
     /// Leaves, refuses new work, waits until `deadline` at most for what is in flight and for the loops in the
     /// background, then stops the groups. Long polls answer at once.
+    #[boxed]
     pub async fn shutdown(&self, deadline: Instant) {
         self.leave(deadline).await;
         self.stop.send_replace(true);

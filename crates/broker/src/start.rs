@@ -15,6 +15,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use boxed::boxed;
 use model::Clock;
 use parking_lot::Mutex;
 use replication::process::spawn;
@@ -44,6 +45,7 @@ const SURVEYS_MAX: usize = 2;
 impl StartingBroker {
     /// Opens the metadata in a data directory, or forms a cluster where there is none. The broker reaches its peers
     /// through `replication` and hears of them from `gossip`; a standalone one takes [`NoGossip`](crate::NoGossip).
+    #[boxed]
     pub async fn open(
         replication: Arc<Replication>,
         gossip: Arc<dyn ClusterGossip>,
@@ -96,6 +98,7 @@ impl StartingBroker {
     ///
     /// # Errors
     /// [`StartError`]. A damaged partition does not prevent a start; its requests fail.
+    #[boxed]
     pub async fn start(self) -> Result<Arc<Broker>, StartError> {
         let broker = self.broker;
         broker.services.get_or_init(|| self.services);

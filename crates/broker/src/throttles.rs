@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use boxed::boxed;
 use metadata::command::UpdateBrokerConfigs;
 use metadata::{BrokerAdminState, ClusterState, Command};
 use model::BrokerId;
@@ -51,6 +52,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError`]. What changes nothing always succeeds, also beside brokers of the first release.
+    #[boxed]
     pub async fn set_throttles(
         &self,
         broker: Option<BrokerId>,

@@ -1,5 +1,6 @@
 //! `grpc.health.v1`: the whole server (the empty name) and each service.
 
+use boxed::boxed;
 use rpc::v1;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
@@ -25,6 +26,7 @@ pub const LIVENESS: &str = "liveness";
 pub const STARTUP: &str = "startup";
 
 /// Sets [`LIVENESS`] and [`STARTUP`] to SERVING.
+#[boxed]
 pub async fn set_started(reporter: &HealthReporter) {
     for name in [LIVENESS, STARTUP] {
         let status = ServingStatus::Serving;
@@ -33,6 +35,7 @@ pub async fn set_started(reporter: &HealthReporter) {
 }
 
 /// Sets the status of all [`SERVICES`].
+#[boxed]
 pub async fn set_serving(reporter: &HealthReporter, serving: bool) {
     let status = if serving {
         ServingStatus::Serving

@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use boxed::boxed;
 use broker::Broker;
 use futures_util::future::{BoxFuture, join_all};
 use model::Clock;
@@ -52,6 +53,7 @@ pub struct GrpcMonitor(pub(crate) Arc<MonitorService>);
 impl GrpcMonitor {
     /// Samples every 10 s, on multiples of 10 s of the wall clock, so that the brokers' histories line up. Never
     /// returns. Without it the service reports current sizes, but no rates and no history.
+    #[boxed]
     pub async fn run(self) {
         let service = &self.0;
         service.background.get_or_init(Handle::current);

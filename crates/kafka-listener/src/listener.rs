@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use boxed::boxed;
 use broker::{Broker, ClientOrigin};
 use queue_service::QueueService;
 use tls::Socket;
@@ -54,11 +55,12 @@ impl KafkaProtocolListener {
     ///
     /// `listener` names the accepting listener (`None` for the default) and selects the broker addresses in responses.
     /// `on_request` is called for the first complete request, and for each later one of a client that is admitted.
+    #[boxed]
     pub async fn serve(
         self: Arc<Self>,
         stream: Socket,
         listener: Option<Arc<str>>,
-        on_request: impl Fn() + Send + Sync + 'static,
+        on_request: Box<dyn Fn() + Send + Sync>,
         stopped: watch::Receiver<bool>,
     ) {
         if !self.broker.is_registered() {
@@ -71,7 +73,7 @@ impl KafkaProtocolListener {
         let client = KafkaClientInfo {
             host: peer.ip().to_string(),
             listener,
-            on_request: Box::new(on_request),
+            on_request,
         };
         let origin = ClientOrigin {
             listener: "kafka",

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use boxed::boxed;
 use kafka_wire::messages::api_versions::ApiVersionsRequest;
 use thiserror::Error;
 use tokio::sync::watch;
@@ -44,6 +45,7 @@ impl ProbeClientId {
 
 impl KafkaProtocolListener {
     /// Connects to `address` and checks that the request arrives at this listener. Run one probe at a time.
+    #[boxed]
     pub async fn probe_address(&self, address: &str) -> Result<(), AddressProbeError> {
         let name = format!("strandline-{}", uuid::Uuid::new_v4());
         self.own_call.0.send_replace(name.clone());

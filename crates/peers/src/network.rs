@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use boxed::boxed;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use model::{BrokerId, GroupId, ReplicaId};
@@ -211,6 +212,7 @@ impl PeerNetwork {
     }
 
     /// Closes every stream and the listener, and waits for them. Must not be called on one of the cores.
+    #[boxed]
     pub async fn shutdown(&self) {
         self.shared.stop.send_replace(true);
         let mut tasks = std::mem::take(&mut *self.shared.tasks.lock());

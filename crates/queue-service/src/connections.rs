@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use boxed::boxed;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
 use topology::{AmqpMessage, ConnectionOwner, FieldTable};
@@ -137,6 +138,7 @@ impl QueueService {
     }
 
     /// Sends a direct reply to a connection of any broker. Returns whether that connection has taken it.
+    #[boxed]
     pub async fn publish_reply(
         self: &Arc<Self>,
         to: ConnectionOwner,
@@ -199,6 +201,7 @@ impl QueueConnection {
     }
 
     /// Deletes its exclusive queues, or leaves that to the background if it fails.
+    #[boxed]
     pub async fn close(self) {
         let owned = self.service.topology(|known| known.owned_by(self.owner));
         if !owned.is_empty()

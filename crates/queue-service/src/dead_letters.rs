@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use boxed::boxed;
 use model::PartitionIndex;
 use queues::{MessageId, MessageRun, QueueOperation};
 use topology::QueueDefinition;
@@ -15,6 +16,7 @@ type Selection<'a> = Option<&'a [(PartitionIndex, MessageId)]>;
 
 impl QueueService {
     /// Dead letters by partition and id, from `from` (inclusive). Only an empty page means that there are no more.
+    #[boxed]
     pub async fn dead_letters(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
@@ -44,6 +46,7 @@ impl QueueService {
     }
 
     /// Makes dead letters ready again with all their attempts, and returns their number.
+    #[boxed]
     pub async fn redrive(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
@@ -53,6 +56,7 @@ impl QueueService {
     }
 
     /// Drops dead letters, and returns their number.
+    #[boxed]
     pub async fn remove_dead_letters(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use boxed::boxed;
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 use metadata::config::in_stored_form;
@@ -23,6 +24,7 @@ use broker::{BROKERS_WAIT_MAX, TopicPlanner};
 
 impl QueueService {
     /// Creates a queue, or checks that the existing one is equivalent. Also returns whether it is new.
+    #[boxed]
     pub async fn declare_queue(
         self: &Arc<Self>,
         declaration: QueueDeclaration,

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
+use boxed::boxed;
 use futures_util::FutureExt;
 use replication::ProposeError;
 use tokio::time::{Instant, sleep};
@@ -25,6 +26,7 @@ impl QueueService {
     }
 
     /// A queue by its name, also if it was just declared at another broker.
+    #[boxed]
     pub async fn find_queue(
         self: &Arc<Self>,
         path: &QueuePath,
@@ -40,6 +42,7 @@ impl QueueService {
     }
 
     /// Changes the topology, and waits until the reachable brokers have applied it. The first change enables queues.
+    #[boxed]
     pub async fn change_topology(
         self: &Arc<Self>,
         change: TopologyChange,

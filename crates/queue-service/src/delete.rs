@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use boxed::boxed;
 use metadata::Command;
 use queues::{OperationRefusal, QueueNumber, QueueOperation};
 use topology::{QueueDefinition, QueueStorage, TopologyChange};
@@ -18,6 +19,7 @@ const DELETE: QueueOperation = QueueOperation::Delete {
 
 impl QueueService {
     /// Deletes a queue, and the topic that a stream has created. Returns how many messages were waiting.
+    #[boxed]
     pub async fn delete_queue(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
@@ -83,6 +85,7 @@ impl QueueService {
     }
 
     /// Drops the messages that are not held, and returns their number. A window's records stay in their topic.
+    #[boxed]
     pub async fn purge_queue(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,

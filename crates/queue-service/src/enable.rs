@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use boxed::boxed;
 use model::name::QUEUE_LOGS_TOPIC;
 use model::{TopicId, TopicName};
 use replication::StateGroup;
@@ -73,6 +74,7 @@ impl QueueService {
     /// # Errors
     /// [`ChangeError::UpgradeFirst`] while a broker is older or down; [`ChangeError::Refused`] if a user's topic has
     /// the name of the queue logs. Safe to retry after any error.
+    #[boxed]
     pub async fn enable_queues(&self) -> Result<(), ChangeError> {
         if self.topology.was_usable.load(Ordering::Acquire) {
             return Ok(());

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use boxed::boxed;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use replication::StateGroup;
@@ -49,6 +50,7 @@ impl QueueService {
     ///
     /// # Errors
     /// The local copy dates from before this start, and no leader is in reach.
+    #[boxed]
     pub async fn refresh_topology(&self) -> Result<(), QueueError> {
         if let Some(group) = self.caught_up_topology() {
             group.catch_up(REFRESH_WAIT_MAX).await;
@@ -66,6 +68,7 @@ impl QueueService {
     }
 
     /// Waits until all acknowledged changes of the topology are applied here, or fails.
+    #[boxed]
     pub(crate) async fn confirm_topology(&self) -> Result<(), QueueError> {
         let attempts = Box::pin(async {
             self.broker.registered().await;
@@ -78,6 +81,7 @@ impl QueueService {
     }
 
     /// Like [`QueueService::confirm_topology`], but of a series of publishes only the first waits for a leader.
+    #[boxed]
     pub(crate) async fn confirm_topology_to_route(&self) -> Result<(), QueueError> {
         let failed_at = &self.queue_clients.freshness.failed_at;
         let last = *failed_at.lock();

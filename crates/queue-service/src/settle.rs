@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use boxed::boxed;
 use model::{Offset, PartitionIndex};
 use queues::{
     LeaseClaim, LeaseFault, LeaseRun, MessageId, MessageRun, OperationReply, OwnerTag,
@@ -153,6 +154,7 @@ impl QueueService {
     }
 
     /// Restarts one partition of a window at an offset, and ends its leases.
+    #[boxed]
     pub async fn reset_window(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,

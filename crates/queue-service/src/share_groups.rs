@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use futures_util::future::join_all;
 use model::{GroupName, MemberId, TopicId, TopicName};
 use queues::OwnerTag;
@@ -48,6 +49,7 @@ pub fn share_owner(member: &MemberId) -> OwnerTag {
 impl QueueService {
     /// Joins a share group or renews a member's session. A topic is assigned once its queue exists, so the group's
     /// start in it is fixed before the member fetches.
+    #[boxed]
     pub async fn heartbeat_share_group(
         self: &Arc<Self>,
         request: ShareHeartbeat,
@@ -69,6 +71,7 @@ impl QueueService {
     }
 
     /// Deletes a group that has no members, with all that it has committed, or a share group with its queues.
+    #[boxed]
     pub async fn delete_group(self: &Arc<Self>, group: GroupName) -> Result<(), GroupError> {
         let deleted = self.broker.delete_group_state(group.clone()).await;
         // A failed request may have deleted a share group and left its queues.
@@ -80,6 +83,7 @@ impl QueueService {
     }
 
     /// Checks that a share group has no members, before its progress is changed. `creates` creates a missing group.
+    #[boxed]
     pub async fn require_empty_share_group(
         self: &Arc<Self>,
         group: &GroupName,
@@ -107,6 +111,7 @@ impl QueueService {
     }
 
     /// Finds or declares the queue of a group for a topic, replacing that of an earlier topic of this name.
+    #[boxed]
     pub async fn declare_share_queue(
         self: &Arc<Self>,
         group: &GroupName,

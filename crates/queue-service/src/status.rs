@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use futures_util::future::{join_all, try_join_all};
 use model::PartitionIndex;
 use queues::{QueueCounts, QueueOperation};
@@ -27,6 +28,7 @@ pub struct QueueStatus {
 
 impl QueueService {
     /// A queue's counts, after this broker's earlier publishes and settlements.
+    #[boxed]
     pub async fn queue_status(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
@@ -65,6 +67,7 @@ impl QueueService {
     }
 
     /// The counts of many queues, with one request per queue log; `None` where a log does not answer.
+    #[boxed]
     pub async fn queue_totals(
         self: &Arc<Self>,
         queues: &[Arc<QueueDefinition>],

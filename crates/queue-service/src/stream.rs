@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -80,6 +81,7 @@ pub struct StreamCursor {
 
 impl QueueService {
     /// Starts to read a stream.
+    #[boxed]
     pub async fn read_stream(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
@@ -136,6 +138,7 @@ impl QueueService {
 impl StreamCursor {
     /// Waits for at least one record, and returns up to `count` of about `bytes_max`. Cancel-safe; an error ends the
     /// cursor.
+    #[boxed]
     pub async fn next(
         &mut self,
         count: u32,

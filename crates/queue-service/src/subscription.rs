@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use futures_util::FutureExt;
 use queues::ConsumerTerms;
 use tokio::time::sleep;
@@ -37,6 +38,7 @@ enum MessageFeed {
 
 impl QueueService {
     /// Attaches a consumer to a list or a window.
+    #[boxed]
     pub async fn subscribe_queue(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
@@ -118,6 +120,7 @@ impl QueueSubscription {
     }
 
     /// Detaches the consumer. If it was the last one of an auto-delete list, deletes that.
+    #[boxed]
     pub async fn cancel(self) -> Result<(), QueueError> {
         let (service, queue) = (self.service, self.queue);
         let is_unused = match self.source {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use boxed::boxed;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use model::PartitionIndex;
@@ -41,6 +42,7 @@ pub struct TakenMessages {
 
 impl QueueService {
     /// Takes messages. Cancel-safe. Asking an empty queue writes nothing.
+    #[boxed]
     pub async fn take_messages(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
@@ -94,6 +96,7 @@ impl QueueService {
     }
 
     /// Takes messages of one partition for an owner, under the queue's lease. The caller reads them. Cancel-safe.
+    #[boxed]
     pub async fn take_in(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
@@ -107,6 +110,7 @@ impl QueueService {
     }
 
     /// Waits until a partition has messages to take, and returns their number: 0 after `wait`.
+    #[boxed]
     pub async fn wait_takeable_in(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,

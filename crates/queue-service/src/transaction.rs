@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use boxed::boxed;
 use queues::{QueueOperation, QueueOverflow, Settlement};
 use topology::{Publication, QueueDefinition};
 
@@ -21,6 +22,7 @@ impl QueueService {
     ///
     /// # Errors
     /// If a lease has ended before the call, nothing is stored.
+    #[boxed]
     pub async fn commit_queue_transaction(
         self: &Arc<Self>,
         publications: &[Publication],

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use boxed::boxed;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Limits the number of bytes held at a time.
@@ -53,6 +54,7 @@ impl ByteBudget {
     }
 
     /// Waits until nothing is held.
+    #[boxed]
     pub async fn all_returned(&self) {
         let mut left = self.bytes_max.min(Semaphore::MAX_PERMITS as u64);
         let mut held = Vec::new();

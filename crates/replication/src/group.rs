@@ -19,6 +19,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use futures_util::future::BoxFuture;
 use model::{Clock, Durability, GroupId, ReplicaId, Term};
 use parking_lot::Mutex;
@@ -293,6 +294,7 @@ impl RaftGroup {
     }
 
     /// Waits until this replica does not serve, or the group has stopped.
+    #[boxed]
     pub(crate) async fn stops_serving(&self) {
         let mut leadership = self.leadership.clone();
         while self.serves() {

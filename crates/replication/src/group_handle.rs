@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use boxed::boxed;
 use model::ReplicaId;
 
 use crate::error::{ReconfigureError, TransferError};
@@ -28,6 +29,7 @@ impl GroupHandle {
     }
 
     /// Waits until this replica serves the group, or the group has stopped; returns the status then.
+    #[boxed]
     pub async fn serving(&self) -> GroupStatus {
         self.group.serving().await
     }
@@ -56,12 +58,14 @@ impl GroupHandle {
 
     /// Commits one step towards the wanted members; call again until it returns [`Reconfigured::Done`]. Steps run one
     /// at a time, and a new leader can resume after any of them.
+    #[boxed]
     pub async fn reconfigure(&self, wanted: &Members) -> Result<Reconfigured, ReconfigureError> {
         self.group.reconfigure(wanted).await
     }
 
     /// Transfers leadership to another voter; after `Ok` this replica no longer leads. Proposals are refused meanwhile.
     /// Gives up after an election timeout.
+    #[boxed]
     pub async fn transfer_leadership(&self, to: ReplicaId) -> Result<(), TransferError> {
         self.group.transfer_leadership(to).await
     }

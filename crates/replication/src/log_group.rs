@@ -5,6 +5,7 @@ mod commands;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use boxed::boxed;
 use model::batch::Batch;
 use model::{Offset, ReplicaId, Term, Timestamp};
 use segment_log::planted::{self, Bug};
@@ -112,6 +113,7 @@ impl LogGroup {
 
     /// Advances the log start to `to`, capped at the high watermark and by the attached machine, and expires producers
     /// idle since before `producers_idle_since`. Returns the resulting log start.
+    #[boxed]
     pub async fn set_log_start(
         &self,
         to: Offset,
@@ -184,6 +186,7 @@ impl LogGroup {
     }
 
     /// The high watermark, confirmed by a quorum, for ListOffsets(latest).
+    #[boxed]
     pub async fn latest(&self) -> Result<Offset, ReadIndexError> {
         // Planted bug: skips the confirmation.
         if !(planted::has(Bug::StaleLatest) && self.group.serves()) {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use boxed::boxed;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use model::{Clock, GroupId, PartitionIndex, TopicId};
@@ -135,6 +136,7 @@ impl Replication {
     ///
     /// Heartbeats and elections slow down with `neighbours`, the number of groups on the same brokers. All replicas
     /// must always get the same number: a voter with a shorter timeout could elect another leader during the lease.
+    #[boxed]
     pub async fn open_log_group(
         &self,
         topic: TopicId,
@@ -158,6 +160,7 @@ impl Replication {
     }
 
     /// Stops a group if it is open, and deletes its files and vote. Slices already returned stay valid. Retryable.
+    #[boxed]
     pub async fn remove_log_group(
         &self,
         topic: TopicId,
@@ -184,6 +187,7 @@ impl Replication {
     }
 
     /// Stops a group if it is open, and keeps its files.
+    #[boxed]
     pub async fn close_log_group(&self, topic: TopicId, partition: PartitionIndex) {
         self.close_group(&log_path(topic, partition)).await;
     }
@@ -218,6 +222,7 @@ impl Replication {
     /// Repairs a partition's damaged log from `others` in the background, stopping the group first. Until nothing is
     /// missing, opening it returns [`OpenGroupError::Repairing`] and other replicas can read only its intact parts.
     /// `suspects` are files known to be damaged.
+    #[boxed]
     pub async fn repair_log_group(
         &self,
         topic: TopicId,
@@ -239,6 +244,7 @@ impl Replication {
     }
 
     /// The same for the state group number `id` at `state/<name>`.
+    #[boxed]
     pub async fn repair_state_group(
         &self,
         id: u16,
@@ -383,6 +389,7 @@ impl Replication {
     }
 
     /// Stops every group. The caller then closes the log directory and the cores, in that order.
+    #[boxed]
     pub async fn shutdown(&self) {
         let open: Vec<_> = {
             let mut groups = self.groups.lock();

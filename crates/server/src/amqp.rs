@@ -33,7 +33,7 @@ impl PortProtocol for AmqpProtocolListener {
         on_activity: impl Fn() + Send + Sync + 'static,
         stopped: watch::Receiver<bool>,
     ) -> impl Future<Output = ()> + Send {
-        self.serve(socket, on_activity, stopped)
+        self.serve(socket, Box::new(on_activity), stopped)
     }
 
     fn log_plaintext_refusal(peer: SocketAddr) {

@@ -25,7 +25,7 @@ impl PortProtocol for KafkaProtocolListener {
         on_activity: impl Fn() + Send + Sync + 'static,
         stopped: watch::Receiver<bool>,
     ) -> impl Future<Output = ()> + Send {
-        self.serve(socket, port_name, on_activity, stopped)
+        self.serve(socket, port_name, Box::new(on_activity), stopped)
     }
 
     fn log_plaintext_refusal(peer: SocketAddr) {

@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use metrics::counter;
 use model::Timestamp;
 use model::access::{Secret, UserName};
@@ -147,16 +148,19 @@ impl BrokerTls {
 
     /// Accepts TLS or plaintext on a client port; a client certificate is optional, but must verify. Returns at once
     /// unless [`Self::is_enabled`]. The caller bounds the time.
+    #[boxed]
     pub async fn accept(&self, stream: TcpStream) -> io::Result<Socket> {
         self.accept_client(stream, &["h2", "http/1.1"]).await
     }
 
     /// Like [`Self::accept`], for a port that does not speak HTTP/2.
+    #[boxed]
     pub async fn accept_http(&self, stream: TcpStream) -> io::Result<Socket> {
         self.accept_client(stream, &["http/1.1"]).await
     }
 
     /// Accepts TLS with a broker's certificate, or plaintext while the cluster is open. The caller bounds the time.
+    #[boxed]
     pub async fn accept_peer(&self, stream: TcpStream) -> io::Result<Socket> {
         let from = stream.peer_addr()?.ip().to_canonical();
         if !begins_tls(&stream).await? {
@@ -182,6 +186,7 @@ impl BrokerTls {
     /// While the cluster is open, it connects again in plaintext if the other broker refuses the handshake or answers
     /// in another protocol, as one without a key does at once on every port. Silence is an error instead: a broker that
     /// is merely slow must not end up with a plain connection.
+    #[boxed]
     pub async fn dial_broker(&self, address: &str) -> io::Result<Socket> {
         if !self.has_cluster_key() {
             if self.0.plain.is_closed() {
@@ -205,6 +210,7 @@ impl BrokerTls {
     }
 
     /// Like [`Self::dial_broker`], but never in plaintext.
+    #[boxed]
     pub async fn dial_broker_encrypted(&self, address: &str) -> io::Result<Socket> {
         self.dial_tls(connect(address).await?, address).await
     }

@@ -13,6 +13,7 @@ use axum::http::header::{ACCEPT, ALLOW};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderValue, Method, Request, StatusCode};
 use axum::response::{IntoResponse, Response};
+use boxed::boxed;
 use futures_util::StreamExt;
 use maud::html;
 use model::Clock;
@@ -102,6 +103,7 @@ impl Console {
 
     /// Answers a request; `None` if a program asks for a path that is not the console's. Dropping the future cancels a
     /// GET, but not a POST that has begun.
+    #[boxed]
     pub async fn respond(
         &self,
         connection: ConsoleConnection,

@@ -251,7 +251,7 @@ async fn accept(
         stream.set_nodelay(true).unwrap();
         connections.spawn(async move {
             if let Ok(socket) = tls.accept(stream).await {
-                amqp.serve(socket, || {}, stopped).await;
+                amqp.serve(socket, Box::new(|| {}), stopped).await;
             }
         });
     }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use boxed::boxed;
 use metadata::command::{DrainBroker, PartitionReassignment, ReassignPartitions};
 use metadata::{ClusterState, Command, CommandReply, MetadataRefusal, ReplicaPlacement};
 use model::{BrokerId, PartitionIndex, TopicName};
@@ -33,6 +34,7 @@ pub struct RebalanceSummary {
 
 impl Broker {
     /// Reassigns partitions: one result each, in request order. Each topic is proposed separately.
+    #[boxed]
     pub async fn reassign(
         &self,
         wishes: Vec<ReassignmentRequest>,
@@ -96,6 +98,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError`]; some of the moves may be under way.
+    #[boxed]
     pub async fn rebalance(&self, dry_run: bool) -> Result<RebalanceSummary, ChangeError> {
         let avoid = self.unreachable();
         let plan = self.state(|state| state.plan_rebalance(&avoid))?;
@@ -127,6 +130,7 @@ impl Broker {
     }
 
     /// Drains a broker's leaderships until it restarts; returns how many it still has.
+    #[boxed]
     pub async fn drain(&self, broker: BrokerId) -> Result<u64, ChangeError> {
         let command = self.state(|state| drain_command(state, broker))?;
         self.change(command).await?;
@@ -136,6 +140,7 @@ impl Broker {
     }
 
     /// Ends a drain.
+    #[boxed]
     pub async fn undrain(&self, broker: BrokerId) -> Result<(), ChangeError> {
         self.change(Command::UndrainBroker(broker)).await?;
         Ok(())
@@ -145,6 +150,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError::Refused`] if too few brokers would remain.
+    #[boxed]
     pub async fn decommission(&self, broker: BrokerId) -> Result<Vec<ReplicaMove>, ChangeError> {
         self.change(Command::DecommissionBroker(broker)).await?;
         let mut after = self.state(Clone::clone);

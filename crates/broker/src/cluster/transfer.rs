@@ -1,5 +1,6 @@
 //! Transfers a partition's leadership on request.
 
+use boxed::boxed;
 use model::{BrokerId, PartitionIndex, ReplicaId, TopicName};
 use replication::TransferError;
 
@@ -9,6 +10,7 @@ use crate::{At, Broker, TransferLeadershipError};
 impl Broker {
     /// Transfers the leadership to `to`, or to the first eligible in-sync replica, then waits for the new leader and
     /// returns it. Call it on the leader: see [`Broker::leader_of`].
+    #[boxed]
     pub async fn transfer_leadership(
         &self,
         topic: &TopicName,

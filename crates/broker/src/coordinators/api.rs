@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use boxed::boxed;
 use bytes::Bytes;
 use groups::{
     ClassicHeartbeat, CommitOffsets, CommittedOffset, CoordinatorRequest, DeleteGroup,
@@ -58,6 +59,7 @@ impl Broker {
     }
 
     /// Joins a group or updates a member's subscription. A joining member holds no partitions.
+    #[boxed]
     pub async fn join_group(&self, request: JoinGroup) -> Result<MemberAssignment, GroupError> {
         check_session_timeout(request.settings.session_timeout_ms)?;
         request.settings.subscription.check()?;
@@ -68,6 +70,7 @@ impl Broker {
     ///
     /// # Errors
     /// After [`GroupError::UnknownMember`] the member must release all partitions and rejoin.
+    #[boxed]
     pub async fn heartbeat_group(
         &self,
         request: GroupHeartbeat,
@@ -76,6 +79,7 @@ impl Broker {
     }
 
     /// Leaves a group.
+    #[boxed]
     pub async fn leave_group(&self, request: LeaveGroup) -> Result<(), GroupError> {
         self.call_coordinator(request).await
     }
@@ -84,6 +88,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`GroupError`]: nothing was committed, or that is unknown.
+    #[boxed]
     pub async fn commit_offsets(
         &self,
         request: CommitOffsets,
@@ -92,6 +97,7 @@ impl Broker {
     }
 
     /// Fetches a group's committed offsets.
+    #[boxed]
     pub async fn committed_offsets(
         &self,
         request: FetchOffsets,
@@ -103,6 +109,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError`], where a quorum does not confirm that it does.
+    #[boxed]
     pub async fn list_groups(&self) -> Result<Vec<GroupOverview>, ChangeError> {
         let mut groups = Vec::new();
         for coordinator in self.coordinators.iter() {
@@ -120,6 +127,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`GroupError`]: nothing was deleted, or the outcome is unknown.
+    #[boxed]
     pub async fn delete_offsets(
         &self,
         request: DeleteOffsets,
@@ -128,17 +136,20 @@ impl Broker {
     }
 
     /// One group, with its members and offsets.
+    #[boxed]
     pub async fn describe_group(&self, group: GroupName) -> Result<GroupDetails, GroupError> {
         self.call_coordinator(DescribeGroup { group }).await
     }
 
     /// Deletes a group that has no members, with all that it has committed. A share group's queues stay: clients' requests
     /// go through the queue service's `delete_group`.
+    #[boxed]
     pub async fn delete_group_state(&self, group: GroupName) -> Result<(), GroupError> {
         self.call_coordinator(DeleteGroup { group }).await
     }
 
     /// Joins a share group or renews a member's session.
+    #[boxed]
     pub async fn heartbeat_share_member(
         &self,
         request: ShareHeartbeat,
@@ -147,11 +158,13 @@ impl Broker {
     }
 
     /// Leaves a share group. The member's leases end with its share sessions, or by their time.
+    #[boxed]
     pub async fn leave_share_group(&self, request: LeaveGroup) -> Result<(), GroupError> {
         self.call_coordinator(LeaveShareGroup(request)).await
     }
 
     /// Checks that a share group has no members. `creates` creates a missing group.
+    #[boxed]
     pub async fn check_share_group_is_empty(
         &self,
         group: GroupName,
@@ -162,6 +175,7 @@ impl Broker {
     }
 
     /// Joins a classic group; returns once the join phase completes.
+    #[boxed]
     pub async fn join_classic_group(
         &self,
         request: JoinClassicGroup,
@@ -171,11 +185,13 @@ impl Broker {
     }
 
     /// Returns a classic member's assignment. The leader's request supplies all assignments.
+    #[boxed]
     pub async fn sync_classic_group(&self, request: SyncClassicGroup) -> Result<Bytes, GroupError> {
         self.call_coordinator(request).await
     }
 
     /// Renews a classic member's session.
+    #[boxed]
     pub async fn heartbeat_classic_group(
         &self,
         request: ClassicHeartbeat,

@@ -2,6 +2,7 @@
 
 use std::ops::Bound;
 
+use boxed::boxed;
 use groups::GroupPositions;
 use model::GroupName;
 use tokio::task::yield_now;
@@ -21,6 +22,7 @@ pub struct CoordinatedGroups {
 impl Broker {
     /// The positions of the groups that this broker coordinates. Each group is consistent in itself, but they are read
     /// at slightly different times.
+    #[boxed]
     pub async fn group_positions(&self) -> CoordinatedGroups {
         let here = Some(self.settings.identity.broker);
         let (mut groups, mut is_complete) = (Vec::<GroupPositions>::new(), true);

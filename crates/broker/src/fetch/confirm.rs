@@ -10,6 +10,7 @@
 
 use std::time::Duration;
 
+use boxed::boxed;
 use futures_util::future::join_all;
 use tokio::time::timeout;
 
@@ -58,6 +59,7 @@ fn is_confirmed(
     is_fit || group.stopped().is_some()
 }
 
+#[boxed]
 async fn confirm_one(
     partition: &LocalPartition,
     wanted: &PartitionFetch,

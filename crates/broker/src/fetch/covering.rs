@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use boxed::boxed;
 use bytes::Bytes;
 use model::Offset;
 use model::batch::BatchHeader;
@@ -27,6 +28,7 @@ pub struct CoveringBatches {
 impl Broker {
     /// Reads the batches that overlap ascending, disjoint `ranges`, up to `bytes_max`. With `is_first` the first batch
     /// may exceed that. Reserve the bytes with [`Broker::reserve_fetched`].
+    #[boxed]
     pub async fn read_covering(
         &self,
         partition: &Arc<LocalPartition>,

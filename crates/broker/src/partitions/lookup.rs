@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use model::{PartitionIndex, TopicId, TopicName};
 use tokio::time::timeout;
 
@@ -121,6 +122,7 @@ impl Broker {
     }
 
     /// Waits (bounded) until everything applied by now shows in the table.
+    #[boxed]
     pub(crate) async fn caught_up(&self) {
         let applied = *self.metadata.applied().borrow();
         let mut reconciled = self.partitions.reconciled.subscribe();

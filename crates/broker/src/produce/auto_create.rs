@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use boxed::boxed;
 use metadata::{MetadataRefusal, TopicSpec};
 use model::access::QuotaKey;
 use model::name::QUEUE_LOGS_TOPIC;
@@ -25,6 +26,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`MissingTopicError`]: there is none, and none was created.
+    #[boxed]
     pub async fn partitions_for_producer(
         &self,
         topic: &TopicName,
@@ -72,6 +74,7 @@ impl Broker {
     }
 
     /// Proposes the topic once, however many producers ask for it at the same time.
+    #[boxed]
     async fn auto_create(
         &self,
         name: &TopicName,

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
+use boxed::boxed;
 use credentials::{scram, token};
 use metadata::{
     AccessChange, AccessRefusal, ClusterState, Command, CommandReply, MetadataRefusal, TokenRecord,
@@ -55,6 +56,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`AccessChangeError`].
+    #[boxed]
     pub async fn change_access(
         &self,
         caller: &Caller,
@@ -114,6 +116,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`AccessChangeError`].
+    #[boxed]
     pub async fn create_token(
         &self,
         caller: &Caller,
@@ -151,6 +154,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`AccessChangeError::Refused`] unless the password has 1 to 1,024 bytes.
+    #[boxed]
     pub async fn password_credentials(
         &self,
         password: Secret,

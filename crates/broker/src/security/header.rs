@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use credentials::{AuthorizationHeader, token};
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -62,6 +63,7 @@ impl HeaderLogins {
     ///
     /// # Errors
     /// [`LoginError`], after 100 ms if the credentials are at fault.
+    #[boxed]
     pub async fn caller(
         &self,
         broker: &Arc<Broker>,

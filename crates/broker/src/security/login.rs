@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use boxed::boxed;
 use credentials::{scram, token};
 use metadata::{AccessState, UserRecord};
 use model::Timestamp;
@@ -160,6 +161,7 @@ impl Broker {
     }
 
     /// Like [`Broker::caller`], but catches up with the metadata leader first if the certificate's user is unknown.
+    #[boxed]
     pub async fn caller_after_refresh(self: &Arc<Self>, origin: &ClientOrigin) -> Caller {
         if origin.certified_user().is_some() && self.security.certificate_login(origin).is_none() {
             self.refresh_for_login().await;

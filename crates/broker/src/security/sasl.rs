@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use boxed::boxed;
 use credentials::sasl::{self, SaslMechanism};
 use credentials::scram::{ClientFirst, ScramChallenge};
 use model::access::ScramMechanism;
@@ -73,6 +74,7 @@ impl SaslExchange {
     ///
     /// # Errors
     /// [`LoginError`], after 100 ms if the credentials are at fault. The exchange is over then.
+    #[boxed]
     pub async fn step(&mut self, message: &[u8]) -> Result<SaslStep, LoginError> {
         let failure = match self.advance(message).await {
             Ok(step) => return Ok(step),

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use boxed::boxed;
 use credentials::token;
 use metadata::{AccessChange, AccessRefusal, TokenRecord};
 use model::access::{Principal, Secret, TokenId, UserName};
@@ -24,6 +25,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`AccessChangeError`]; `Refused` if the password or the user has changed since the login.
+    #[boxed]
     pub async fn create_session(
         &self,
         caller: &Caller,
@@ -42,6 +44,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`AccessChangeError`].
+    #[boxed]
     pub async fn delete_session(
         &self,
         caller: &Caller,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use model::{BrokerId, Clock, PartitionIndex, TopicName};
 use replication::{ByteBudget, ReadFromError, Replication};
 use tokio::sync::{Semaphore, watch};
@@ -42,6 +43,7 @@ impl Broker {
     }
 
     /// Waits until all acknowledged metadata changes are applied here. Returns false if that is not certain in time.
+    #[boxed]
     pub async fn catch_up_metadata(&self, within: Duration) -> bool {
         self.metadata.catch_up(within).await
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use boxed::boxed;
 use bytes::Bytes;
 use metadata::format::decode_answer;
 use metadata::{BrokerAdminState, ClusterState, Command, CommandReply};
@@ -25,6 +26,7 @@ const REFRESH_WAIT_MAX: Duration = Duration::from_millis(500);
 
 impl Broker {
     /// Proposes a command, wherever the metadata is led, and waits until it is applied here.
+    #[boxed]
     pub async fn change(&self, command: Command) -> Result<CommandReply, ChangeError> {
         let deadline = Instant::now() + LEADER_WAIT_MAX;
         let answer = loop {
@@ -47,6 +49,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError`], where there is no answer.
+    #[boxed]
     pub async fn propose_for_another(&self, command: Bytes) -> Result<Bytes, ChangeError> {
         if self.is_stopping() {
             return Err(ChangeError::ShuttingDown);
@@ -120,6 +123,7 @@ impl Broker {
 
     /// Waits briefly until all acknowledged changes are applied here. Call it before describing the cluster or planning
     /// a change.
+    #[boxed]
     pub async fn refresh_metadata(&self) {
         self.metadata.catch_up(REFRESH_WAIT_MAX).await;
     }

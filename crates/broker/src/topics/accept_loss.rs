@@ -1,5 +1,6 @@
 //! Accepts the loss of records that replicas in doubt may lack, when too few intact replicas remain to elect a leader.
 
+use boxed::boxed;
 use metadata::Command;
 use model::{BrokerId, PartitionIndex, TopicName};
 
@@ -23,6 +24,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError::Refused`] if no replica is in doubt.
+    #[boxed]
     pub async fn accept_loss(
         &self,
         name: &TopicName,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use boxed::boxed;
 use metadata::command::CreateTopicCommand as CreateCommand;
 use metadata::config::in_stored_form;
 use metadata::placement::PlacementHints;
@@ -32,6 +33,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError::Refused`] where it breaks a rule.
+    #[boxed]
     pub async fn create_topic(&self, wanted: CreateTopic) -> Result<TopicCreation, ChangeError> {
         let new = TopicSpec {
             name: wanted.name,
@@ -55,6 +57,7 @@ impl Broker {
 
     /// Places the topic, proposes it, and waits until it shows in the table. Until the deadline it waits for the
     /// cluster's first brokers to register, where they are needed.
+    #[boxed]
     pub(crate) async fn propose_topic(
         &self,
         new: &TopicSpec,
@@ -69,6 +72,7 @@ impl Broker {
 
     /// Proposes the command that `plan` makes of the metadata and a new topic id, and waits until it is applied here.
     /// Until the deadline it waits for the cluster's first brokers; [`BROKERS_WAIT_MAX`] is usual.
+    #[boxed]
     pub async fn propose_planned(
         &self,
         deadline: Instant,
@@ -80,6 +84,7 @@ impl Broker {
     }
 
     /// Waits, for a bounded time, until a new topic's partitions are open here and have known leaders.
+    #[boxed]
     pub async fn wait_until_led(&self, topic: &TopicName) {
         self.caught_up().await;
         self.wait_for_leaders(topic).await;

@@ -1,5 +1,6 @@
 //! Adds partitions to a topic.
 
+use boxed::boxed;
 use metadata::TopicPlan;
 use model::{BrokerId, TopicName};
 
@@ -13,6 +14,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError::Refused`] where there are that many, or too many.
+    #[boxed]
     pub async fn create_partitions(
         &self,
         name: &TopicName,

@@ -1,5 +1,6 @@
 //! Deletes a topic.
 
+use boxed::boxed;
 use metadata::{Command, CommandReply};
 use model::{TopicId, TopicName};
 
@@ -11,6 +12,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError::Refused`] where there is no such topic.
+    #[boxed]
     pub async fn delete_topic(&self, name: &TopicName) -> Result<TopicId, ChangeError> {
         let command: Command = self.state(|state| state.plan_deletion(name))?;
         match self.change(command).await? {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use boxed::boxed;
 use model::{Offset, PartitionIndex, TopicName};
 use replication::ProposeError;
 use replication::process::blocking;
@@ -12,6 +13,7 @@ use crate::{At, Broker, DeleteRecordsError, PartitionError};
 impl Broker {
     /// Deletes the records below `before`, or all committed ones; returns the log start in force then. Segments
     /// that hold none but deleted records give their space back.
+    #[boxed]
     pub async fn delete_records(
         &self,
         topic: &TopicName,
@@ -55,6 +57,7 @@ impl Broker {
     }
 
     /// Seals the active segment. A failure stops the log, which its group reports.
+    #[boxed]
     pub async fn roll(&self, partition: &Arc<LocalPartition>) {
         let log = partition.group.log().clone();
         match blocking(move || log.roll()).await {
@@ -68,6 +71,7 @@ impl Broker {
     }
 
     /// Proposes a new log start, with the cutoff for silent producers.
+    #[boxed]
     pub async fn move_log_start(
         &self,
         partition: &LocalPartition,

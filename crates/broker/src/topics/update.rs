@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use boxed::boxed;
 use metadata::command::UpdateTopicConfigs;
 use metadata::config::{ConfigError, in_stored_form};
 use metadata::{ClusterState, Command, MetadataRefusal};
@@ -15,6 +16,7 @@ impl Broker {
     ///
     /// # Errors
     /// [`ChangeError::Refused`] where there is no such topic, or a config breaks a rule.
+    #[boxed]
     pub async fn update_topic(
         &self,
         name: &TopicName,

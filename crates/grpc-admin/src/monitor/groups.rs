@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use boxed::boxed;
 use broker::GroupPositions;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join};
@@ -105,6 +106,7 @@ pub(super) struct MergedGroups {
 impl GrpcMonitor {
     /// Returns the lag in every partition with a committed offset, of the groups that this broker coordinates. Omits
     /// partitions whose leader does not respond. Without a new sample within `timeout`, uses a recent one, if any.
+    #[boxed]
     pub async fn group_lags(&self, timeout: Duration) -> Vec<GroupLag> {
         let own = &self.0.groups.own;
         let sampling = own.get_fresh(self.0.requested_sample());

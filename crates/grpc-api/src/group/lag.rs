@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use boxed::boxed;
 use broker::{GroupDetails, NamedPartition};
 use futures_util::FutureExt;
 use model::Offset;
@@ -101,6 +102,7 @@ impl GroupService {
     }
 
     /// Queries the partition leaders with this broker's own rights. Returns one result per query, in order.
+    #[boxed]
     pub async fn find(
         &self,
         queries: Vec<v1::OffsetQuery>,

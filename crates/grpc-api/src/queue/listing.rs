@@ -4,6 +4,7 @@ use std::iter;
 use std::sync::Arc;
 
 use amqp_wire::FieldTable;
+use boxed::boxed;
 use queue_service::QueueService;
 use queue_service::Topology;
 use rpc::{Reason, v1};
@@ -17,6 +18,7 @@ pub const SCAN_STEP: usize = 1_024;
 const PAGE_TABLE_BYTES: usize = 128 << 10;
 
 /// Catches up with the topology, and checks that the vhost exists.
+#[boxed]
 pub async fn refresh_vhost(queues: &QueueService, vhost: &str) -> Result<(), v1::Error> {
     queues.refresh_topology().await.map_err(failure::queue)?;
     match queues.topology(|known| known.has_vhost(vhost)) {

@@ -4,7 +4,8 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use grpc_api::{GrpcApi, GrpcApiSettings};
+use grpc_admin::GrpcApi;
+use grpc_api::GrpcApiSettings;
 use model::clock::SimulatedClock;
 use model::{Clock, SystemClock};
 use rpc::v1;

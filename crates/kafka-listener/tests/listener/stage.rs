@@ -161,7 +161,9 @@ async fn accept(
         };
         tokio::spawn(async move {
             if let Ok(socket) = tls.accept(stream).await {
-                kafka.serve(socket, None, on_request, stopped).await;
+                kafka
+                    .serve(socket, None, Box::new(on_request), stopped)
+                    .await;
             }
         });
     }

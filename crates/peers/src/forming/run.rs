@@ -3,6 +3,7 @@
 use std::io;
 use std::time::Duration;
 
+use boxed::boxed;
 use bytes::Bytes;
 use model::{BrokerId, ClusterId, GroupId, ReplicaId};
 use thiserror::Error;
@@ -139,6 +140,7 @@ async fn answer<F: Future + Unpin>(asking: &mut Option<F>) -> F::Output {
 
 /// Registers this broker through a connected member. For a broker that is already a member, but that the metadata
 /// leader may have lost track of. An error is a sentence for the operator.
+#[boxed]
 pub async fn announce(network: &PeerNetwork, joining: &dyn JoinCodec) -> Result<(), String> {
     let peers = network.peers().into_iter();
     let members = peers.filter(|peer| peer.connected && peer.hello.standing.member().is_some());

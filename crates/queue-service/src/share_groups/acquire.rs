@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use bytes::Bytes;
 use futures_util::future::{join_all, select_all};
 use model::{Offset, PartitionIndex};
@@ -135,6 +136,7 @@ fn offsets(run: &HandedRun) -> Range<Offset> {
 impl QueueService {
     /// Leases records to a member, waiting up to `wait_max` for the first. An error of any partition ends the wait.
     /// Cancel-safe.
+    #[boxed]
     pub async fn acquire_records(self: &Arc<Self>, request: &AcquireParams) -> AcquireOutput {
         let deadline = Instant::now() + request.wait_max.min(self.broker.settings().fetch_wait_max);
         loop {
@@ -160,6 +162,7 @@ impl QueueService {
 
     /// Ends a member's leases in those of these partitions that are led here, each as a failed delivery. The member may
     /// still be reading the others at their new leaders.
+    #[boxed]
     pub async fn release_records(self: &Arc<Self>, owner: OwnerTag, from: &[SharePartition]) {
         let mut releases = Vec::new();
         for one in from {

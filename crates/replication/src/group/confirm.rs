@@ -1,5 +1,6 @@
 //! Confirms leadership with a quorum: a partitioned or paused leader may not know that it was replaced.
 
+use boxed::boxed;
 use openraft::ReadPolicy;
 use openraft::errors::{LinearizableReadError, RaftError};
 
@@ -13,6 +14,7 @@ use crate::raft::types::Types;
 impl RaftGroup {
     /// Has a quorum confirm that this replica leads, so its applied state is at least as new as anything a leader has
     /// served before. Does not use the lease, which a restarted voter has forgotten.
+    #[boxed]
     pub(crate) async fn confirm(&self) -> Result<(), ReadIndexError> {
         match self.serving_term() {
             Err(ProposeError::NotLeader { leader }) => {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use boxed::boxed;
 use model::{GroupId, ReplicaId};
 use openraft::raft::Raft;
 use parking_lot::{Mutex, RwLock};
@@ -185,6 +186,7 @@ impl Instances {
 
     /// Restarts the instance on the same log. Pending proposals complete with an unknown outcome. An error means that
     /// the group has stopped.
+    #[boxed]
     pub(crate) async fn replace(self: &Arc<Self>) -> Result<(), OpenGroupError> {
         let this = self.clone();
         let replaced = self.change(async move {

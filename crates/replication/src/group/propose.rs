@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use boxed::boxed;
 use bytes::Bytes;
 use model::ReplicaId;
 use peers::{PeerCallError, PeerRequest, RequestKind};
@@ -20,6 +21,7 @@ const FORWARD_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl RaftGroup {
     /// Proposes a command here, or sends it to the leader, once.
+    #[boxed]
     pub(crate) async fn propose_anywhere(&self, command: Bytes) -> Result<Bytes, ProposeError> {
         match self.propose_command(command.clone()).await {
             Err(ProposeError::NotLeader {
@@ -53,6 +55,7 @@ impl RaftGroup {
     }
 
     /// Proposes a command, if this replica leads, and waits for its answer.
+    #[boxed]
     pub(crate) async fn propose_command(&self, command: Bytes) -> Result<Bytes, ProposeError> {
         let bytes = command.len() as u64 + COMMAND_ENTRY_BYTES;
         let (term, uncommitted) = self.admit_now(bytes)?;

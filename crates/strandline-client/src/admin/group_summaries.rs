@@ -1,5 +1,6 @@
 //! Searches and sorts consumer groups by their lag, and returns its history.
 
+use boxed::boxed;
 use model::{Offset, Timestamp};
 use rpc::v1;
 
@@ -132,6 +133,7 @@ pub struct GroupLagPoint {
 
 impl Admin {
     /// Searches and sorts consumer groups, with their lag.
+    #[boxed]
     pub async fn search_groups(
         &self,
         search: &GroupSearch,
@@ -172,6 +174,7 @@ impl Admin {
     }
 
     /// Returns a group's lag over time.
+    #[boxed]
     pub async fn group_history(
         &self,
         group: &str,

@@ -1,5 +1,6 @@
 //! Moves leaderships and replicas between brokers.
 
+use boxed::boxed;
 use model::{BrokerId, PartitionIndex};
 use rpc::v1;
 
@@ -125,6 +126,7 @@ pub struct PlannedDecommission {
 impl Admin {
     /// Transfers a partition's leadership to another replica (`None`: the most preferred eligible one), waits until
     /// that replica leads, and returns the new leader.
+    #[boxed]
     pub async fn transfer_leadership(
         &self,
         topic: &str,
@@ -148,6 +150,7 @@ impl Admin {
     /// Reassigns the replicas of partitions. The moves continue in the background; see [`Admin::list_moves`].
     ///
     /// Results, including per-partition errors, are in request order.
+    #[boxed]
     pub async fn reassign_partitions(
         &self,
         reassignments: Vec<Reassignment>,
@@ -179,6 +182,7 @@ impl Admin {
     }
 
     /// Spreads replicas and leaderships evenly. `dry_run` only returns the plan.
+    #[boxed]
     pub async fn rebalance(&self, dry_run: bool) -> Result<Rebalance, CallError> {
         let request = v1::RebalanceRequest { dry_run };
         let answer = self
@@ -193,6 +197,7 @@ impl Admin {
     }
 
     /// Transfers all leaderships off a broker until it restarts. Returns how many partitions it still leads.
+    #[boxed]
     pub async fn drain(&self, broker: i32) -> Result<u64, CallError> {
         let request = v1::DrainRequest { broker };
         let answer = self
@@ -203,6 +208,7 @@ impl Admin {
     }
 
     /// Returns what [`Admin::drain`] would do, and changes nothing.
+    #[boxed]
     pub async fn preview_drain(&self, broker: i32) -> Result<PlannedDrain, CallError> {
         let request = v1::PreviewDrainRequest { broker };
         let answer = self
@@ -222,6 +228,7 @@ impl Admin {
     }
 
     /// Ends a drain.
+    #[boxed]
     pub async fn undrain(&self, broker: i32) -> Result<(), CallError> {
         let request = v1::UndrainRequest { broker };
         self.client
@@ -231,6 +238,7 @@ impl Admin {
     }
 
     /// Permanently moves all replicas off a broker. Returns the moves.
+    #[boxed]
     pub async fn decommission(&self, broker: i32) -> Result<Vec<Move>, CallError> {
         let request = v1::DecommissionRequest { broker };
         let answer = self
@@ -241,6 +249,7 @@ impl Admin {
     }
 
     /// Returns what [`Admin::decommission`] would do, or fails as it would, and changes nothing.
+    #[boxed]
     pub async fn preview_decommission(
         &self,
         broker: i32,
@@ -261,6 +270,7 @@ impl Admin {
     }
 
     /// Lists the moves in progress, optionally only those from or to one broker.
+    #[boxed]
     pub async fn list_moves(&self, broker: Option<BrokerId>) -> Result<Vec<Move>, CallError> {
         let broker = broker.map(wire::broker_field);
         let request = v1::ListMovesRequest { broker };

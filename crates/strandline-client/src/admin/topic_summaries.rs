@@ -1,5 +1,6 @@
 //! Searches and sorts topics by their cluster-wide sizes and rates.
 
+use boxed::boxed;
 use model::Timestamp;
 use rpc::v1;
 
@@ -87,6 +88,7 @@ pub struct TopicUsage {
 
 impl Admin {
     /// Searches and sorts topics, with their sizes and rates.
+    #[boxed]
     pub async fn search_topics(
         &self,
         search: &TopicSearch,
@@ -131,6 +133,7 @@ impl Admin {
     }
 
     /// Returns a topic's size and rates over all brokers.
+    #[boxed]
     pub async fn topic_usage(&self, topic: &str) -> Result<TopicUsage, CallError> {
         let topic = topic.to_owned();
         let request = v1::GetTopicSummaryRequest { topic };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use boxed::boxed;
 use model::{BrokerId, Offset, PartitionIndex};
 use rpc::v1;
 
@@ -67,6 +68,7 @@ pub struct AcceptedLoss {
 
 impl Admin {
     /// Creates a topic.
+    #[boxed]
     pub async fn create_topic(&self, topic: NewTopic) -> Result<CreatedTopic, CallError> {
         let request = v1::CreateTopicRequest {
             name: topic.name,
@@ -86,6 +88,7 @@ impl Admin {
     }
 
     /// Returns a topic with its partitions and configs.
+    #[boxed]
     pub async fn get_topic(&self, name: &str) -> Result<TopicDescription, CallError> {
         let request = v1::GetTopicRequest {
             name: name.to_owned(),
@@ -98,6 +101,7 @@ impl Admin {
     }
 
     /// Lists the topics whose names start with `prefix`, sorted by name, without configs.
+    #[boxed]
     pub async fn list_topics(&self, prefix: &str) -> Result<Vec<TopicDescription>, CallError> {
         let page = |page_token| async move {
             let request = v1::ListTopicsRequest {
@@ -116,6 +120,7 @@ impl Admin {
     }
 
     /// Sets configs and resets others to their defaults.
+    #[boxed]
     pub async fn update_topic(
         &self,
         name: &str,
@@ -135,6 +140,7 @@ impl Admin {
     }
 
     /// Deletes a topic with all its records. Returns the deleted topic's id.
+    #[boxed]
     pub async fn delete_topic(&self, name: &str) -> Result<String, CallError> {
         let request = v1::DeleteTopicRequest {
             name: name.to_owned(),
@@ -147,6 +153,7 @@ impl Admin {
     }
 
     /// Adds partitions, up to `total`.
+    #[boxed]
     pub async fn create_partitions(
         &self,
         name: &str,
@@ -187,6 +194,7 @@ impl Admin {
     }
 
     /// Applies a topic's retention now. Per-partition errors are in the result.
+    #[boxed]
     pub async fn apply_retention(&self, name: &str) -> Result<Vec<LogStart>, CallError> {
         let request = v1::ApplyRetentionRequest {
             name: name.to_owned(),
@@ -203,6 +211,7 @@ impl Admin {
     ///
     /// # Errors
     /// The broker refuses the call if no replica is in doubt.
+    #[boxed]
     pub async fn accept_loss(
         &self,
         name: &str,
