@@ -6,19 +6,16 @@ mod versions;
 use std::sync::Arc;
 
 use broker::Broker;
+use grpc_api::access::GrpcCaller;
+use grpc_api::deadline::Deadline;
+use grpc_api::forward::Forwarder;
+use grpc_api::{GrpcApiSettings, numbers, served};
 use model::TopicName;
 use model::access::{Operation, QuotaKey, Resource};
 use rpc::v1;
 use rpc::v1::cluster_server::Cluster;
-use tonic::{Request, Response, Status};
 
 use crate::topic::describe;
-use grpc_api::GrpcApiSettings;
-use grpc_api::access::GrpcCaller;
-use grpc_api::deadline::Deadline;
-use grpc_api::forward::Forwarder;
-use grpc_api::meters::Meter;
-use grpc_api::numbers;
 use movements::Movements;
 
 pub(crate) struct ClusterService {
@@ -27,44 +24,17 @@ pub(crate) struct ClusterService {
     broker: Arc<Broker>,
     message_bytes_max: i64,
     version: String,
-    meters: ClusterRpcMeters,
-}
-
-struct ClusterRpcMeters {
-    describe: Meter,
-    versions: Meter,
-    brokers: Meter,
-    partitions: Meter,
-    transfer_leadership: Meter,
-    reassign: Meter,
-    rebalance: Meter,
-    drain: Meter,
-    undrain: Meter,
-    decommission: Meter,
-    list_moves: Meter,
 }
 
 impl ClusterService {
     pub(crate) fn new(broker: Arc<Broker>, forward: Forwarder, settings: &GrpcApiSettings) -> Self {
+        Self::register_meters();
         Self {
             movements: Movements::new(Arc::clone(&broker)),
             forward,
             broker,
             message_bytes_max: i64::try_from(settings.message_bytes_max).unwrap_or(i64::MAX),
             version: settings.version.clone(),
-            meters: ClusterRpcMeters {
-                describe: Meter::of("DescribeCluster"),
-                versions: Meter::of("DescribeVersions"),
-                brokers: Meter::of("ListBrokers"),
-                partitions: Meter::of("DescribePartitions"),
-                transfer_leadership: Meter::of("TransferLeadership"),
-                reassign: Meter::of("ReassignPartitions"),
-                rebalance: Meter::of("Rebalance"),
-                drain: Meter::of("Drain"),
-                undrain: Meter::of("Undrain"),
-                decommission: Meter::of("Decommission"),
-                list_moves: Meter::of("ListMoves"),
-            },
         }
     }
 
@@ -85,7 +55,7 @@ impl ClusterService {
         }
     }
 
-    async fn describe_partitions(
+    async fn partitions(
         &self,
         caller: &GrpcCaller,
         request: v1::DescribePartitionsRequest,
@@ -126,151 +96,58 @@ impl ClusterService {
             unknown: found.unknown.iter().map(ToString::to_string).collect(),
         })
     }
+
+    async fn overview(
+        &self,
+        _: &GrpcCaller,
+        _: v1::DescribeClusterRequest,
+    ) -> Result<v1::DescribeClusterResponse, v1::Error> {
+        Ok(self.describe())
+    }
+
+    async fn brokers(
+        &self,
+        _: &GrpcCaller,
+        _: v1::ListBrokersRequest,
+    ) -> Result<v1::ListBrokersResponse, v1::Error> {
+        let brokers = self.describe().brokers;
+        Ok(v1::ListBrokersResponse { brokers })
+    }
+
+    async fn transfer(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::TransferLeadershipRequest,
+        deadline: Deadline,
+    ) -> Result<v1::TransferLeadershipResponse, v1::Error> {
+        let forward = self.forward.for_caller(caller);
+        (self.movements)
+            .transfer(caller, request, forward, deadline)
+            .await
+    }
+
+    async fn moves(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::ListMovesRequest,
+        deadline: Deadline,
+    ) -> Result<v1::ListMovesResponse, v1::Error> {
+        let forward = self.forward.for_caller(caller);
+        self.movements.list(request, forward, deadline).await
+    }
 }
 
-#[boxed::boxed]
-impl Cluster for ClusterService {
-    async fn describe_cluster(
-        &self,
-        _request: Request<v1::DescribeClusterRequest>,
-    ) -> Result<Response<v1::DescribeClusterResponse>, Status> {
-        let answer = async { Ok(self.describe()) };
-        self.meters
-            .describe
-            .call_refreshed(&self.broker, answer)
-            .await
-    }
-
-    async fn describe_versions(
-        &self,
-        _request: Request<v1::DescribeVersionsRequest>,
-    ) -> Result<Response<v1::DescribeVersionsResponse>, Status> {
-        let answer = async { Ok(self.versions().await) };
-        self.meters
-            .versions
-            .call_refreshed(&self.broker, answer)
-            .await
-    }
-
-    async fn list_brokers(
-        &self,
-        _request: Request<v1::ListBrokersRequest>,
-    ) -> Result<Response<v1::ListBrokersResponse>, Status> {
-        let answer = async {
-            Ok(v1::ListBrokersResponse {
-                brokers: self.describe().brokers,
-            })
-        };
-        self.meters
-            .brokers
-            .call_refreshed(&self.broker, answer)
-            .await
-    }
-
-    async fn describe_partitions(
-        &self,
-        request: Request<v1::DescribePartitionsRequest>,
-    ) -> Result<Response<v1::DescribePartitionsResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let answer = self.describe_partitions(&caller, request.into_inner());
-        self.meters
-            .partitions
-            .call_refreshed(&self.broker, deadline.or_fail(answer))
-            .await
-    }
-
-    async fn transfer_leadership(
-        &self,
-        request: Request<v1::TransferLeadershipRequest>,
-    ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let forward = self.forward.for_caller(&caller);
-        let work = self
-            .movements
-            .transfer(&caller, request.into_inner(), forward, deadline);
-        let meter = &self.meters.transfer_leadership;
-        meter
-            .call_refreshed(&self.broker, deadline.or_fail(work))
-            .await
-    }
-
-    async fn reassign_partitions(
-        &self,
-        request: Request<v1::ReassignPartitionsRequest>,
-    ) -> Result<Response<v1::ReassignPartitionsResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = self.movements.reassign(&caller, request.into_inner());
-        let meter = &self.meters.reassign;
-        meter
-            .call_refreshed(&self.broker, deadline.or_fail(work))
-            .await
-    }
-
-    async fn rebalance(
-        &self,
-        request: Request<v1::RebalanceRequest>,
-    ) -> Result<Response<v1::RebalanceResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = self.movements.rebalance(&caller, request.into_inner());
-        let meter = &self.meters.rebalance;
-        meter
-            .call_refreshed(&self.broker, deadline.or_fail(work))
-            .await
-    }
-
-    async fn drain(
-        &self,
-        request: Request<v1::DrainRequest>,
-    ) -> Result<Response<v1::DrainResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = self.movements.drain(&caller, request.into_inner());
-        let meter = &self.meters.drain;
-        meter
-            .call_refreshed(&self.broker, deadline.or_fail(work))
-            .await
-    }
-
-    async fn undrain(
-        &self,
-        request: Request<v1::UndrainRequest>,
-    ) -> Result<Response<v1::UndrainResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = self.movements.undrain(&caller, request.into_inner());
-        let meter = &self.meters.undrain;
-        meter
-            .call_refreshed(&self.broker, deadline.or_fail(work))
-            .await
-    }
-
-    async fn decommission(
-        &self,
-        request: Request<v1::DecommissionRequest>,
-    ) -> Result<Response<v1::DecommissionResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = self.movements.decommission(&caller, request.into_inner());
-        let meter = &self.meters.decommission;
-        meter
-            .call_refreshed(&self.broker, deadline.or_fail(work))
-            .await
-    }
-
-    async fn list_moves(
-        &self,
-        request: Request<v1::ListMovesRequest>,
-    ) -> Result<Response<v1::ListMovesResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let forward = self.forward.permitted(&request);
-        let work = self.movements.list(request.into_inner(), forward, deadline);
-        self.meters
-            .list_moves
-            .call_refreshed(&self.broker, deadline.or_fail(work))
-            .await
-    }
+served! {
+    impl Cluster for ClusterService by call_refreshed {}
+    "DescribeCluster" describe_cluster(DescribeClusterRequest) -> DescribeClusterResponse => overview;
+    "DescribeVersions" describe_versions(DescribeVersionsRequest) -> DescribeVersionsResponse => versions;
+    "ListBrokers" list_brokers(ListBrokersRequest) -> ListBrokersResponse => brokers;
+    "DescribePartitions" describe_partitions(DescribePartitionsRequest) -> DescribePartitionsResponse => partitions;
+    "TransferLeadership" transfer_leadership(TransferLeadershipRequest) -> TransferLeadershipResponse => transfer(deadline);
+    "ReassignPartitions" reassign_partitions(ReassignPartitionsRequest) -> ReassignPartitionsResponse => movements.reassign;
+    "Rebalance" rebalance(RebalanceRequest) -> RebalanceResponse => movements.rebalance;
+    "Drain" drain(DrainRequest) -> DrainResponse => movements.drain;
+    "Undrain" undrain(UndrainRequest) -> UndrainResponse => movements.undrain;
+    "Decommission" decommission(DecommissionRequest) -> DecommissionResponse => movements.decommission;
+    "ListMoves" list_moves(ListMovesRequest) -> ListMovesResponse => moves(deadline);
 }

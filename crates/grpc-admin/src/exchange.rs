@@ -8,14 +8,11 @@ mod vhosts;
 use std::sync::Arc;
 
 use broker::Broker;
-use queue_service::QueueService;
-use queue_service::TopologyChange;
+use grpc_api::access::GrpcCaller;
+use grpc_api::{failure, served};
+use queue_service::{QueueService, TopologyChange};
 use rpc::v1;
 use rpc::v1::exchange_server::Exchange;
-
-use grpc_api::access::GrpcCaller;
-use grpc_api::failure;
-use grpc_api::served;
 
 pub(crate) struct ExchangeService {
     broker: Arc<Broker>,
@@ -46,7 +43,7 @@ impl ExchangeService {
 }
 
 served! {
-    impl Exchange for ExchangeService {}
+    impl Exchange for ExchangeService by call_joined {}
     "CreateExchange" create_exchange(CreateExchangeRequest) -> CreateExchangeResponse => declare;
     "DeleteExchange" delete_exchange(DeleteExchangeRequest) -> DeleteExchangeResponse => remove;
     "ListExchanges" list_exchanges(ListExchangesRequest) -> ListExchangesResponse => exchange_page;

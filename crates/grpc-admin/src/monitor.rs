@@ -24,6 +24,10 @@ use std::time::Duration;
 use boxed::boxed;
 use broker::Broker;
 use futures_util::future::{BoxFuture, join_all};
+use grpc_api::forward::Forwarder;
+use grpc_api::group::GroupService;
+use grpc_api::numbers::broker_id;
+use grpc_api::{GrpcApiSettings, StreamStopper, served};
 use model::Clock;
 use queue_service::QueueService;
 use rpc::v1::monitor_client::MonitorClient;
@@ -33,12 +37,6 @@ use tokio::task::{JoinError, JoinHandle};
 use tonic::Status;
 use tonic::transport::Channel;
 
-use grpc_api::GrpcApiSettings;
-use grpc_api::StreamStopper;
-use grpc_api::forward::Forwarder;
-use grpc_api::group::GroupService;
-use grpc_api::numbers::broker_id;
-use grpc_api::served;
 use series::SAMPLE_INTERVAL_MS;
 
 pub use groups::GroupLag;
@@ -187,7 +185,7 @@ async fn output_of<T>(task: JoinHandle<T>) -> T {
 }
 
 served! {
-    impl Monitor for MonitorService {}
+    impl Monitor for MonitorService by call_joined {}
     "ListFindings" list_findings(ListFindingsRequest) -> ListFindingsResponse => findings;
     "GetClusterSummary" get_cluster_summary(GetClusterSummaryRequest) -> GetClusterSummaryResponse => cluster_summary;
     "ListTopicSummaries" list_topic_summaries(ListTopicSummariesRequest) -> ListTopicSummariesResponse => topic_summaries;

@@ -12,16 +12,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{AccessChange, AccessChangeError, AccessChanged, Broker, Caller};
+use grpc_api::forward::Forwarder;
+use grpc_api::meters::Meter;
+use grpc_api::{access, failure};
 use model::Clock;
 use model::access::UserName;
 use rpc::v1::security_server::Security;
 use rpc::{InvalidField, Reason, v1};
 use tls::BrokerTls;
 use tonic::{Request, Response, Status};
-
-use grpc_api::forward::Forwarder;
-use grpc_api::meters::Meter;
-use grpc_api::{access, failure};
 
 pub(crate) struct SecurityService {
     broker: Arc<Broker>,

@@ -7,17 +7,12 @@ pub(crate) mod requests;
 use std::sync::Arc;
 
 use broker::{Broker, TopicDetails};
+use grpc_api::access::GrpcCaller;
+use grpc_api::forward::{Forwarder, LeaderHints};
+use grpc_api::{failure, page, served};
 use model::access::{Operation, Resource};
 use rpc::v1;
 use rpc::v1::topic_server::Topic;
-use tonic::{Request, Response, Status};
-
-use grpc_api::access::GrpcCaller;
-use grpc_api::deadline::Deadline;
-use grpc_api::failure;
-use grpc_api::forward::{Forwarder, LeaderHints};
-use grpc_api::meters::Meter;
-use grpc_api::page;
 
 /// Topics read at once while a list skips those that the caller may not see.
 const SCAN_TOPICS: usize = 1_000;
@@ -29,38 +24,15 @@ pub(crate) struct TopicService {
     broker: Arc<Broker>,
     forward: Forwarder,
     hints: LeaderHints,
-    meters: TopicRpcMeters,
-}
-
-struct TopicRpcMeters {
-    create: Meter,
-    get: Meter,
-    list: Meter,
-    update: Meter,
-    delete: Meter,
-    create_partitions: Meter,
-    delete_records: Meter,
-    apply_retention: Meter,
-    accept_loss: Meter,
 }
 
 impl TopicService {
     pub(crate) fn new(broker: Arc<Broker>, forward: Forwarder) -> Self {
+        Self::register_meters();
         Self {
             hints: LeaderHints::new(Arc::clone(&broker)),
             broker,
             forward,
-            meters: TopicRpcMeters {
-                create: Meter::of("CreateTopic"),
-                get: Meter::of("GetTopic"),
-                list: Meter::of("ListTopics"),
-                update: Meter::of("UpdateTopic"),
-                delete: Meter::of("DeleteTopic"),
-                create_partitions: Meter::of("CreatePartitions"),
-                delete_records: Meter::of("DeleteRecords"),
-                apply_retention: Meter::of("ApplyRetention"),
-                accept_loss: Meter::of("AcceptLoss"),
-            },
         }
     }
 
@@ -229,107 +201,15 @@ fn visible(caller: &GrpcCaller, mut topic: TopicDetails) -> v1::TopicInfo {
     describe::topic(topic)
 }
 
-#[boxed::boxed]
-impl Topic for TopicService {
-    async fn create_topic(
-        &self,
-        request: Request<v1::CreateTopicRequest>,
-    ) -> Result<Response<v1::CreateTopicResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = deadline.or_fail(self.create(&caller, request.into_inner()));
-        self.meters.create.call_refreshed(&self.broker, work).await
-    }
-
-    async fn get_topic(
-        &self,
-        request: Request<v1::GetTopicRequest>,
-    ) -> Result<Response<v1::GetTopicResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = deadline.or_fail(self.get(&caller, request.into_inner()));
-        self.meters.get.call_refreshed(&self.broker, work).await
-    }
-
-    async fn list_topics(
-        &self,
-        request: Request<v1::ListTopicsRequest>,
-    ) -> Result<Response<v1::ListTopicsResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = deadline.or_fail(self.list(&caller, request.into_inner()));
-        self.meters.list.call_refreshed(&self.broker, work).await
-    }
-
-    async fn update_topic(
-        &self,
-        request: Request<v1::UpdateTopicRequest>,
-    ) -> Result<Response<v1::UpdateTopicResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = deadline.or_fail(self.update(&caller, request.into_inner()));
-        self.meters.update.call_refreshed(&self.broker, work).await
-    }
-
-    async fn delete_topic(
-        &self,
-        request: Request<v1::DeleteTopicRequest>,
-    ) -> Result<Response<v1::DeleteTopicResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = deadline.or_fail(self.delete(&caller, request.into_inner()));
-        self.meters.delete.call_refreshed(&self.broker, work).await
-    }
-
-    async fn create_partitions(
-        &self,
-        request: Request<v1::CreatePartitionsRequest>,
-    ) -> Result<Response<v1::CreatePartitionsResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = deadline.or_fail(self.grow(&caller, request.into_inner()));
-        self.meters
-            .create_partitions
-            .call_refreshed(&self.broker, work)
-            .await
-    }
-
-    async fn delete_records(
-        &self,
-        request: Request<v1::DeleteRecordsRequest>,
-    ) -> Result<Response<v1::DeleteRecordsResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = deadline.or_fail(self.delete_allowed(&caller, request.into_inner(), deadline));
-        self.meters
-            .delete_records
-            .call_refreshed(&self.broker, work)
-            .await
-    }
-
-    async fn accept_loss(
-        &self,
-        request: Request<v1::AcceptLossRequest>,
-    ) -> Result<Response<v1::AcceptLossResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = deadline.or_fail(self.accept(&caller, request.into_inner()));
-        self.meters
-            .accept_loss
-            .call_refreshed(&self.broker, work)
-            .await
-    }
-
-    async fn apply_retention(
-        &self,
-        request: Request<v1::ApplyRetentionRequest>,
-    ) -> Result<Response<v1::ApplyRetentionResponse>, Status> {
-        let deadline = Deadline::of(request.metadata());
-        let caller = GrpcCaller::of(&request)?;
-        let work = deadline.or_fail(self.retain_allowed(&caller, request.into_inner(), deadline));
-        self.meters
-            .apply_retention
-            .call_refreshed(&self.broker, work)
-            .await
-    }
+served! {
+    impl Topic for TopicService by call_refreshed {}
+    "CreateTopic" create_topic(CreateTopicRequest) -> CreateTopicResponse => create;
+    "GetTopic" get_topic(GetTopicRequest) -> GetTopicResponse => get;
+    "ListTopics" list_topics(ListTopicsRequest) -> ListTopicsResponse => list;
+    "UpdateTopic" update_topic(UpdateTopicRequest) -> UpdateTopicResponse => update;
+    "DeleteTopic" delete_topic(DeleteTopicRequest) -> DeleteTopicResponse => delete;
+    "CreatePartitions" create_partitions(CreatePartitionsRequest) -> CreatePartitionsResponse => grow;
+    "DeleteRecords" delete_records(DeleteRecordsRequest) -> DeleteRecordsResponse => delete_allowed(deadline);
+    "AcceptLoss" accept_loss(AcceptLossRequest) -> AcceptLossResponse => accept;
+    "ApplyRetention" apply_retention(ApplyRetentionRequest) -> ApplyRetentionResponse => retain_allowed(deadline);
 }

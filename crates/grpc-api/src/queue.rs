@@ -105,7 +105,7 @@ fn with_permit<T>(answer: Response<(T, ResponsePermit)>) -> Response<T> {
 }
 
 served! {
-    impl Queue for QueueRpcService {
+    impl Queue for QueueRpcService by call_joined {
         async fn take(
             &self,
             request: Request<v1::TakeRequest>,

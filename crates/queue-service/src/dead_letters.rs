@@ -7,9 +7,8 @@ use model::PartitionIndex;
 use queues::{MessageId, MessageRun, QueueOperation};
 use topology::QueueDefinition;
 
-use crate::DeadLetter;
 use crate::operate::check_not_stream;
-use crate::{QueueError, QueueService};
+use crate::{DeadLetter, QueueError, QueueService};
 
 /// Dead letters by partition and id; `None` selects all.
 type Selection<'a> = Option<&'a [(PartitionIndex, MessageId)]>;

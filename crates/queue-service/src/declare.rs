@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use boxed::boxed;
+use broker::{BROKERS_WAIT_MAX, ChangeError, TopicPlanner};
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 use metadata::config::in_stored_form;
@@ -19,8 +20,6 @@ use topology::{
 use crate::logs::{LogPoint, QueueLogId};
 use crate::operate::{is_stream, not_enabled_here};
 use crate::{QueueError, QueueService};
-use broker::ChangeError;
-use broker::{BROKERS_WAIT_MAX, TopicPlanner};
 
 impl QueueService {
     /// Creates a queue, or checks that the existing one is equivalent. Also returns whether it is new.

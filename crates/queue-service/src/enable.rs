@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use boxed::boxed;
+use broker::{BROKERS_WAIT_MAX, ChangeError, StateGroupFounding, StateGroupId, StateGroupSlot};
 use model::name::QUEUE_LOGS_TOPIC;
 use model::{TopicId, TopicName};
 use replication::StateGroup;
@@ -13,9 +14,6 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::QueueService;
 use crate::machine::TopologyMachine;
-use broker::BROKERS_WAIT_MAX;
-use broker::ChangeError;
-use broker::{StateGroupFounding, StateGroupId, StateGroupSlot};
 
 /// How long enabling waits for this broker's registration, and for the topology's leader.
 const ENABLE_WAIT_MAX: Duration = Duration::from_secs(10);

@@ -1,9 +1,8 @@
 //! Errors of queues and of their topology.
 
+use broker::ChangeError;
 use thiserror::Error;
 use topology::{QueuePath, TopologyError, TopologyErrorKind};
-
-use broker::ChangeError;
 
 /// Why an operation on a queue, an exchange or a binding failed.
 #[allow(missing_docs)]

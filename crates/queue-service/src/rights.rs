@@ -1,12 +1,12 @@
 //! Rights on queues and exchanges. Rules name them as topics, under names that no topic can have.
 
+use broker::{AccessDenied, Caller};
 use model::access::{Operation, Resource};
 use topology::{
     ExchangePath, FieldValue, QueueDeclaration, QueueDefinition, QueuePath, WantedStorage,
 };
 
 use crate::{QueueError, QueueService};
-use broker::{AccessDenied, Caller};
 
 const DEAD_LETTER_EXCHANGE: &str = "x-dead-letter-exchange";
 const DEAD_LETTER_KEY: &str = "x-dead-letter-routing-key";

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use boxed::boxed;
+use broker::{GroupError, ShareHeartbeat};
 use futures_util::future::join_all;
 use model::{GroupName, MemberId, TopicId, TopicName};
 use queues::OwnerTag;
@@ -23,7 +24,6 @@ use topology::{
 };
 
 use crate::{QueueError, QueueService};
-use broker::{GroupError, ShareHeartbeat};
 
 pub use acquire::{AcquireError, AcquireOutput, AcquireParams, AcquiredBatches, SharePartition};
 

@@ -9,12 +9,11 @@ use queues::ConsumerTerms;
 use tokio::time::sleep;
 use topology::QueueDefinition;
 
-use crate::QueueDelivery;
 use crate::logs::{ConsumerEvent, LinkConsumer};
 use crate::operate::{check_not_stream, deleted};
 use crate::pull::WindowPuller;
 use crate::unread::UnreadRuns;
-use crate::{QueueError, QueueService};
+use crate::{QueueDelivery, QueueError, QueueService};
 
 /// A consumer outlasts a log without a leader, and asks it again this often.
 pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(200);

@@ -12,11 +12,10 @@ use queues::{HandedRun, LeaseTerm, MessageTaker, OwnerTag};
 use tokio::time::Instant;
 use topology::QueueDefinition;
 
-use crate::QueueDelivery;
 use crate::logs::QueueLogId;
 use crate::operate::check_not_stream;
 use crate::unread::UnreadRuns;
-use crate::{QueueError, QueueService};
+use crate::{QueueDelivery, QueueError, QueueService};
 
 /// A request for messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

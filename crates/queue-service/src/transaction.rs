@@ -10,8 +10,7 @@ use topology::{Publication, QueueDefinition};
 use crate::logs::QueueLogId;
 use crate::publish::{Queues, check};
 use crate::settle::runs_by_partition;
-use crate::{MessageLease, PublishTicket};
-use crate::{QueueError, QueueService};
+use crate::{MessageLease, PublishTicket, QueueError, QueueService};
 
 type TransactionSettles = Vec<(Arc<QueueDefinition>, Vec<MessageLease>, Settlement)>;
 

@@ -10,9 +10,8 @@ use model::batch::Record;
 use queues::{HandedRun, LeaseClaim, LeaseRun, MessageId, Settlement};
 use topology::QueueDefinition;
 
-use crate::MessageLease;
 use crate::logs::{LeasedRecords, QueueLogId};
-use crate::{QueueError, QueueService};
+use crate::{MessageLease, QueueError, QueueService};
 
 /// A message under a lease. Its receiver settles it.
 #[derive(Clone, Debug)]

@@ -2,10 +2,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use broker::{At, BrokerSettings, FetchError, NotReadyReason, PartitionError, ProduceBatchError};
+use broker_fixture::{batch, eventually, name, numbered, settings, start, start_with};
 use model::Offset;
 use segment_log::disk::SimulatedDisk;
-
-use broker_fixture::{batch, eventually, name, numbered, settings, start, start_with};
 
 #[tokio::test]
 async fn a_full_disk_refuses_batches_serves_reads_and_recovers_without_a_restart() {

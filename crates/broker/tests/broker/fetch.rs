@@ -1,12 +1,11 @@
 use std::time::{Duration, Instant};
 
 use broker::{At, BrokerSettings, FetchError, FetchParams, PartitionError, PartitionFetch};
-use model::{Offset, PartitionIndex};
-use segment_log::disk::SimulatedDisk;
-
 use broker_fixture::{
     Node, PATIENCE, batch, name, numbered, request, settings, start, start_with, values_in,
 };
+use model::{Offset, PartitionIndex};
+use segment_log::disk::SimulatedDisk;
 
 async fn node() -> Node {
     start(SimulatedDisk::new(1).mount()).await

@@ -3,13 +3,12 @@
 use std::path::Path;
 
 use broker::{CommitOffsets, FetchOffsets, NewOffset};
+use broker_fixture::{name, start};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use model::batch::Batch;
 use model::{GroupName, Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
-
-use broker_fixture::{name, start};
 
 const COMMITS: u32 = 200;
 

@@ -7,13 +7,12 @@ use broker::{
     BrokerAddress, BrokerLoad, ClusterGossip, GroupError, GroupProtocol, JoinClassicGroup,
     JoinGroup, JoinProtocol, LeaderView, MemberSettings, RequestProgress, TopicSubscription,
 };
+use broker_fixture::{Around, name, settings, start_among};
 use bytes::Bytes;
 use model::{BrokerId, GroupId, GroupName, MemberId, ReplicaId};
 use peers::NoPeers;
 use replication::ReplicationSettings;
 use segment_log::disk::SimulatedDisk;
-
-use broker_fixture::{Around, name, settings, start_among};
 
 /// No member expires during a test.
 const TIMEOUT_MS: u32 = 10 * 60 * 1000;

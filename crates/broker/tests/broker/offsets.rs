@@ -1,11 +1,10 @@
 use std::time::Duration;
 
 use broker::{At, FoundOffset, ListOffsetsError, OffsetAt, OffsetQuery, PartitionError};
+use broker_fixture::{Node, START, batch_at, name, start};
 use model::batch::{BatchBuilder, Codec};
 use model::{Offset, PartitionIndex, Term, Timestamp};
 use segment_log::disk::SimulatedDisk;
-
-use broker_fixture::{Node, START, batch_at, name, start};
 
 async fn at(
     node: &Node,

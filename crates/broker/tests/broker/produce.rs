@@ -2,11 +2,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{At, BrokerSettings, PartitionError, ProduceBatchError, ProduceRefusal};
+use broker_fixture::{Node, START, batch, batch_at, name, numbered, settings, start, start_with};
 use model::batch::{Batch, BatchBuilder, Codec, InvalidBatch, ProducerStamp};
 use model::{Acks, Durability, Offset, PartitionIndex, ProducerId, Timestamp, TimestampType};
 use segment_log::disk::SimulatedDisk;
-
-use broker_fixture::{Node, START, batch, batch_at, name, numbered, settings, start, start_with};
 
 async fn node() -> Node {
     start(SimulatedDisk::new(1).mount()).await

@@ -2,11 +2,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use broker::{BrokerSettings, FetchError, NotReadyReason, PartitionError, StartError};
+use broker_fixture::{Node, batch, name, numbered, settings, start, start_with};
 use model::PartitionIndex;
 use segment_log::KeyedJournal;
 use segment_log::disk::{Disk, RealDisk, SimulatedDisk};
-
-use broker_fixture::{Node, batch, name, numbered, settings, start, start_with};
 
 /// The same disk, started once more.
 fn again(counter: u64) -> BrokerSettings {

@@ -1,11 +1,10 @@
 use std::time::Duration;
 
 use broker::BrokerSettings;
+use broker_fixture::{Node, batch_at, eventually, name, settings, start, start_with};
 use model::batch::{BatchBuilder, Codec};
 use model::{Clock, Offset, Timestamp};
 use segment_log::disk::SimulatedDisk;
-
-use broker_fixture::{Node, batch_at, eventually, name, settings, start, start_with};
 
 async fn retain(node: &Node) -> Offset {
     let applied = node.broker.apply_retention(&name("t")).await.unwrap();

@@ -12,14 +12,13 @@ use broker::{
     AccessChange, AccessChanged, Broker, Caller, ClientOrigin, LoginError, SaslStep,
     SecuritySettings, UserChange, UserExpectation,
 };
+use broker_fixture::{Node, settings, start_with};
 use model::Timestamp;
 use model::access::{
     AccessRule, ClientCertificate, FindingKind, Operation, PatternType, Permission, ResourceType,
     Secret, UserName,
 };
 use segment_log::disk::SimulatedDisk;
-
-use broker_fixture::{Node, settings, start_with};
 
 pub(crate) fn with_key(assume_closed: bool) -> SecuritySettings {
     SecuritySettings {

@@ -1,11 +1,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::{At, ChangeError, CreateTopic, PartitionError};
+use broker_fixture::{Node, batch, eventually, name, numbered, start};
 use metadata::{ConfigError, ConfigSource, MetadataRefusal};
 use model::{BrokerId, Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
-
-use broker_fixture::{Node, batch, eventually, name, numbered, start};
 
 async fn node() -> Node {
     start(SimulatedDisk::new(1).mount()).await

@@ -4,15 +4,14 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use broker::{Broker, ReassignmentRequest, TopicWarning};
-use model::{BrokerId, TopicName};
-use rpc::{InvalidField, v1};
-use tonic::Response;
-
 use grpc_api::access::GrpcCaller;
 use grpc_api::deadline::Deadline;
 use grpc_api::failure;
 use grpc_api::forward::{ForwardTarget, Forwarder, LeaderHints, groups};
 use grpc_api::numbers::{broker_id, count};
+use model::{BrokerId, TopicName};
+use rpc::{InvalidField, v1};
+use tonic::Response;
 
 pub(super) struct Movements {
     broker: Arc<Broker>,

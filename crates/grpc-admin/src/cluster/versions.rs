@@ -5,26 +5,31 @@ use std::time::Duration;
 use broker::ClusterMember;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
+use grpc_api::access::GrpcCaller;
+use grpc_api::numbers::broker_id;
 use model::BrokerId;
 use rpc::v1;
 use tokio::time::timeout;
 
 use super::ClusterService;
-use grpc_api::numbers::broker_id;
 
 /// How long another broker may take to name its version.
 const VERSION_WAIT_MAX: Duration = Duration::from_secs(2);
 
 impl ClusterService {
-    pub(super) async fn versions(&self) -> v1::DescribeVersionsResponse {
+    pub(super) async fn versions(
+        &self,
+        _: &GrpcCaller,
+        _: v1::DescribeVersionsRequest,
+    ) -> Result<v1::DescribeVersionsResponse, v1::Error> {
         let members = self.broker.cluster_members().into_iter();
         let brokers = join_all(members.map(|member| self.version_info(member))).await;
-        v1::DescribeVersionsResponse {
+        Ok(v1::DescribeVersionsResponse {
             metadata_format: self.broker.metadata_version().into(),
             // `None` is the least, so one unknown format makes the result unknown.
             peer_format: brokers.iter().map(|one| one.peer_format).min().flatten(),
             brokers,
-        }
+        })
     }
 
     async fn version_info(&self, member: ClusterMember) -> v1::BrokerVersionInfo {

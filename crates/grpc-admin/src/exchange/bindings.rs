@@ -3,18 +3,18 @@
 use std::iter;
 use std::sync::Arc;
 
+use grpc_api::access::GrpcCaller;
+use grpc_api::queue::check_not_exclusive;
+use grpc_api::queue::listing::{first_page, refresh_vhost};
+use grpc_api::{amqp_fields, failure, page};
 use model::access::Operation;
-use queue_service::QueueRights;
-use queue_service::{BindingTarget, ExchangeBinding, ExchangePath, QueuePath, TopologyChange};
+use queue_service::{
+    BindingTarget, ExchangeBinding, ExchangePath, QueuePath, QueueRights, TopologyChange,
+};
 use rpc::{InvalidField, v1};
 
 use super::ExchangeService;
 use super::definitions::audited;
-use grpc_api::access::GrpcCaller;
-use grpc_api::page;
-use grpc_api::queue::check_not_exclusive;
-use grpc_api::queue::listing::{first_page, refresh_vhost};
-use grpc_api::{amqp_fields, failure};
 
 impl ExchangeService {
     pub(super) async fn add_binding(

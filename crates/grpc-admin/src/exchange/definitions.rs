@@ -3,16 +3,14 @@
 use std::sync::Arc;
 
 use amqp_wire::FieldValue;
+use grpc_api::access::GrpcCaller;
+use grpc_api::queue::listing::{SCAN_STEP, first_page, refresh_vhost, scan};
+use grpc_api::{amqp_fields, failure, page};
 use model::access::Operation;
-use queue_service::QueueRights;
-use queue_service::{ExchangeDefinition, ExchangeKind, ExchangePath, TopologyChange};
+use queue_service::{ExchangeDefinition, ExchangeKind, ExchangePath, QueueRights, TopologyChange};
 use rpc::{InvalidField, Reason, v1};
 
 use super::ExchangeService;
-use grpc_api::access::GrpcCaller;
-use grpc_api::page;
-use grpc_api::queue::listing::{SCAN_STEP, first_page, refresh_vhost, scan};
-use grpc_api::{amqp_fields, failure};
 
 impl ExchangeService {
     pub(super) async fn declare(

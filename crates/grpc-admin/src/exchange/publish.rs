@@ -1,19 +1,18 @@
 //! Publishes to an exchange, and explains where a message would go.
 
 use bytes::Bytes;
-use model::access::{Operation, Principal, QuotaKey, Resource};
-use prost::Message as _;
-use queue_service::QueueRights;
-use queue_service::{AmqpMessage, ExchangePath, Publication, PublishTicket};
-use rpc::{InvalidField, v1};
-
-use super::ExchangeService;
-use super::bindings::{exchange_in, may_see, queue_in, show_target};
 use grpc_api::access::GrpcCaller;
 use grpc_api::queue::describe::millis;
 use grpc_api::queue::fields::check_entries;
 use grpc_api::queue::listing::refresh_vhost;
 use grpc_api::{amqp_fields, failure};
+use model::access::{Operation, Principal, QuotaKey, Resource};
+use prost::Message as _;
+use queue_service::{AmqpMessage, ExchangePath, Publication, PublishTicket, QueueRights};
+use rpc::{InvalidField, v1};
+
+use super::ExchangeService;
+use super::bindings::{exchange_in, may_see, queue_in, show_target};
 
 /// The queue names of one response.
 const NAME_BYTES_MAX: usize = 1 << 20;

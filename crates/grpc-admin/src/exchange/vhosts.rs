@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
+use grpc_api::access::GrpcCaller;
+use grpc_api::numbers::count;
+use grpc_api::queue::listing::{first_page, refresh_vhost, unknown_vhost};
+use grpc_api::{amqp_fields, failure, page};
 use queue_service::{QueueConnectionDetails, TopologyChange, TopologyPolicy};
 use rpc::{Reason, v1};
 
 use super::ExchangeService;
-use grpc_api::access::GrpcCaller;
-use grpc_api::numbers::count;
-use grpc_api::page;
-use grpc_api::queue::listing::{first_page, refresh_vhost, unknown_vhost};
-use grpc_api::{amqp_fields, failure};
 
 impl ExchangeService {
     pub(super) async fn add_vhost(

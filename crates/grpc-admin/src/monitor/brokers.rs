@@ -8,6 +8,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use grpc_api::access::GrpcCaller;
+use grpc_api::numbers::broker_id;
+use grpc_api::{GrpcApiSettings, page};
 use model::{TopicId, TopicName};
 use parking_lot::Mutex;
 use prost::Message;
@@ -21,10 +24,6 @@ use super::cache::SampleCache;
 use super::cluster::{ClusterTraffic, CountedCluster};
 use super::series::history_span;
 use super::topics::sums::TopicSums;
-use grpc_api::GrpcApiSettings;
-use grpc_api::access::GrpcCaller;
-use grpc_api::numbers::broker_id;
-use grpc_api::page;
 
 /// The most bytes of topics and stopped replicas in one response, unless the message limit is lower.
 const PAGE_BYTES_MAX: usize = 1 << 20;

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker::{ClusterOverview, TopicOutline};
+use grpc_api::access::GrpcCaller;
+use grpc_api::numbers::count;
 use rpc::v1;
 
 use super::MonitorService;
@@ -11,8 +13,6 @@ use super::brokers::traffic::add_rates;
 use super::brokers::{NO_TOPIC, SamplesByBroker};
 use super::series::history_span;
 use crate::topic::describe;
-use grpc_api::access::GrpcCaller;
-use grpc_api::numbers::count;
 
 /// The sum of the brokers' traffic over one span.
 pub(super) struct ClusterTraffic {

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use futures_util::future::{join_all, join3};
+use grpc_api::access::GrpcCaller;
 use model::BrokerId;
 use model::access::{Operation, Resource};
 use parking_lot::Mutex;
@@ -23,7 +24,6 @@ use super::cache::SampleCache;
 use super::cluster::joint_coverage;
 use super::groups::{may_describe_group, name_of};
 use super::{MonitorService, PEER_TIMEOUT};
-use grpc_api::access::GrpcCaller;
 use observed::{HealthCondition, HealthEvidence, HealthObservation};
 use starts::ConditionStarts;
 

@@ -4,9 +4,8 @@
 
 use std::cmp::Ordering;
 
-use rpc::{InvalidField, v1};
-
 use grpc_api::page;
+use rpc::{InvalidField, v1};
 
 /// Finds a text in names, ignoring case.
 pub(super) struct NameSearch(String);

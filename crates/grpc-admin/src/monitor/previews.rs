@@ -1,12 +1,12 @@
 //! What a drain or a decommission would do. The access layer has checked the right on the cluster.
 
+use grpc_api::access::GrpcCaller;
+use grpc_api::failure;
+use grpc_api::numbers::count;
 use rpc::v1;
 
 use super::MonitorService;
 use crate::cluster::movements::{self, leader_move, wire_move};
-use grpc_api::access::GrpcCaller;
-use grpc_api::failure;
-use grpc_api::numbers::count;
 
 const MOVES_SHOWN_MAX: usize = 1_000;
 const NEEDED_SHOWN_MAX: usize = 100;

@@ -5,6 +5,8 @@ pub(super) mod sums;
 use std::collections::HashMap;
 
 use broker::TopicOutline;
+use grpc_api::access::GrpcCaller;
+use grpc_api::failure;
 use model::BrokerId;
 use model::access::Operation;
 use readable::counted;
@@ -16,8 +18,6 @@ use super::cluster::joint_coverage;
 use super::groups::{MergedGroups, may_describe_group, name_of};
 use super::listing::{NameSearch, SortedPage, sort_value};
 use crate::topic::requests::allowed_name;
-use grpc_api::access::GrpcCaller;
-use grpc_api::failure;
 use sums::{TopicSums, last_hour, topic_in};
 
 /// The visible groups that read one topic.

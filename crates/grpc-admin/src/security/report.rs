@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use broker::{AccessChange, Caller};
 use futures_util::future::join_all;
+use grpc_api::forward::Forwarder;
+use grpc_api::numbers::{broker_id, count};
 use model::BrokerId;
 use rpc::v1;
 use tokio::time::timeout;
 
 use super::{SecurityService, not_changed};
-use grpc_api::forward::Forwarder;
-use grpc_api::numbers::{broker_id, count};
 
 /// How long the report waits for another broker.
 const REPORT_WAIT_MAX: Duration = Duration::from_secs(3);

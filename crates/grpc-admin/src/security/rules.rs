@@ -1,11 +1,11 @@
 //! Rules, and which of them decides a request.
 
 use broker::{AccessChange, Caller};
+use grpc_api::numbers::count;
 use model::access::{Permission, Principal, RuleFilter};
 use rpc::{InvalidField, access, v1};
 
 use super::{SecurityService, each};
-use grpc_api::numbers::count;
 
 const PAGE_SIZE: usize = 10_000;
 

@@ -1,11 +1,11 @@
 //! Users, their passwords, roles and certificates.
 
 use broker::{AccessChange, AccessRefusal, Caller, UserChange, UserExpectation};
+use grpc_api::failure;
 use model::access::{RoleName, ScramCredential, ScramMechanism, Secret};
 use rpc::{InvalidField, Reason, v1};
 
 use super::{SecurityService, check_private, invalid_name, lifetime, not_changed, user_name};
-use grpc_api::failure;
 
 impl SecurityService {
     pub(super) async fn add_user(

@@ -4,11 +4,10 @@ use broker::{
     At, BrokerAdminState, ConfigSource, DeleteRecordsError, DoubtDetails, DoubtStatus,
     LossAcceptance, PartitionDetails, TopicConfigDescription, TopicDetails,
 };
-use model::{BrokerId, Offset, PartitionIndex};
-use rpc::{v1, wire_offset};
-
 use grpc_api::failure;
 use grpc_api::numbers::{broker_id, count};
+use model::{BrokerId, Offset, PartitionIndex};
+use rpc::{v1, wire_offset};
 
 /// A topic, with its configs where it has them.
 pub(crate) fn topic(topic: TopicDetails) -> v1::TopicInfo {

@@ -1,16 +1,16 @@
 //! DeleteRecords and ApplyRetention, routed to each partition's leader.
 
 use futures_util::future::join_all;
+use grpc_api::access::GrpcCaller;
+use grpc_api::deadline::Deadline;
+use grpc_api::failure;
+use grpc_api::forward::{ForwardTarget, Forwarder, TargetParts, groups};
 use model::TopicName;
 use model::access::Operation;
 use rpc::v1;
 
 use super::{TopicService, describe, requests};
 use crate::topic::requests::Deletion;
-use grpc_api::access::GrpcCaller;
-use grpc_api::deadline::Deadline;
-use grpc_api::failure;
-use grpc_api::forward::{ForwardTarget, Forwarder, TargetParts, groups};
 
 impl TopicService {
     /// Deletes where the caller may; the other partitions get their errors.

@@ -1,12 +1,11 @@
 //! Validates topic requests.
 
 use broker::CreateTopic;
+use grpc_api::access::GrpcCaller;
 use model::access::{Operation, Resource};
 use model::name::NameError;
 use model::{Offset, PartitionIndex, TopicName};
 use rpc::{InvalidField, v1};
-
-use grpc_api::access::GrpcCaller;
 
 pub(crate) struct Deletion {
     pub(super) topic: TopicName,

@@ -27,9 +27,8 @@ use tokio_stream::wrappers::TcpListenerStream;
 use tonic::Request;
 use tonic::transport::{Channel, Endpoint, Server};
 
-use relay::Relay;
-
 use crate::stage::{batch, encoded, from, plain, values};
+use relay::Relay;
 
 const BROKERS: u32 = 3;
 const PATIENCE: Duration = Duration::from_secs(30);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker::{Explain, LocalPartition, PartitionError};
 use model::batch::Batch;
 use model::{Offset, Term, Timestamp};
 use parking_lot::Mutex;
@@ -17,8 +18,6 @@ use super::protocol::LeaderFault;
 use super::{QueueLogId, maintain};
 use crate::QueueService;
 use crate::machine::QueueMachine;
-use broker::LocalPartition;
-use broker::{Explain, PartitionError};
 
 /// How long to wait for a quorum. After that another broker may be the leader.
 const QUORUM_WAIT_MAX: Duration = Duration::from_millis(500);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker::{OffsetAt, OffsetQuery};
 use model::Offset;
 use model::batch::Record;
 use queues::{
@@ -16,7 +17,6 @@ use super::reader::READ_RECORDS_MAX;
 use super::round::push_run;
 use super::session::event_weight;
 use super::{LogPoint, changed};
-use broker::{OffsetAt, OffsetQuery};
 
 /// The limits of one poll's events, in number and in weight. The first event is sent whatever it weighs.
 const EVENTS_MAX: usize = 1024;

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use broker::PartitionError;
 use bytes::{Bytes, BytesMut};
 use model::Offset;
 use model::batch::{Batch, BatchHeader, Codec, Record};
@@ -13,7 +14,6 @@ use super::cache::{MARK_DISTANCE, MarkedBatch, MarkedCursor};
 use super::leader::{ServedLog, unavailable};
 use super::protocol::LeaderFault;
 use super::records::{TRANSFER_BYTES_MAX, overhead_bytes, payload_bytes};
-use broker::PartitionError;
 
 /// The limits of one read. Its first record may be larger.
 pub(super) const READ_RECORDS_MAX: u32 = 1 << 15;

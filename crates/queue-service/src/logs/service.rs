@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
+use broker::{Destination, ProduceBatchError};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use model::batch::{Batch, InvalidBatch};
@@ -24,7 +25,6 @@ use super::protocol::{
 use super::{QueueLogId, QueueLogKey, runtime_of};
 use crate::QueueService;
 use crate::freshness::SPREAD_WAIT_MAX;
-use broker::{Destination, ProduceBatchError};
 
 pub(crate) struct QueuePeerService(pub(crate) Weak<QueueService>);
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use boxed::boxed;
+use broker::{FetchError, FetchPermit, LocalPartition, PartitionError};
 use bytes::Bytes;
 use futures_util::future::{join_all, select_all};
 use model::{Offset, PartitionIndex};
@@ -14,8 +15,6 @@ use tokio::time::{Instant, sleep_until, timeout};
 use topology::QueueDefinition;
 
 use crate::{QueueError, QueueService};
-use broker::LocalPartition;
-use broker::{FetchError, FetchPermit, PartitionError};
 
 /// How long a partition may take to count or lease its records. After that another broker may be the leader.
 const QUORUM_WAIT_MAX: Duration = Duration::from_secs(5);

@@ -1,11 +1,10 @@
 //! Enabling queues, and what clients may do with the topic of their logs.
 
 use broker::{ChangeError, DeleteRecordsError, FetchError, MetadataRefusal, ProduceBatchError};
+use broker_fixture::{batch, eventually, name, start};
 use model::PartitionIndex;
 use model::name::QUEUE_LOGS_TOPIC;
 use segment_log::disk::SimulatedDisk;
-
-use broker_fixture::{batch, eventually, name, start};
 
 #[tokio::test]
 async fn the_queue_logs_are_protected_and_unlisted_also_after_a_restart() {

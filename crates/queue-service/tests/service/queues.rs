@@ -9,16 +9,14 @@ mod transactions;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_fixture::{PATIENCE, eventually};
 use bytes::Bytes;
-use queue_service::QueueService;
 use queue_service::{
     AmqpMessage, ConsumerTerms, FieldTable, FieldValue, LeaseTerm, PublishTicket, QueueCounts,
-    QueueDeclaration, QueueDefinition, QueueDelivery, QueuePath, QueueSubscription, Settlement,
-    TakeMessages,
+    QueueDeclaration, QueueDefinition, QueueDelivery, QueuePath, QueueService, QueueSubscription,
+    Settlement, TakeMessages,
 };
 use tokio::time::timeout;
-
-use broker_fixture::{PATIENCE, eventually};
 
 /// A queue, as a client of one broker uses it.
 #[derive(Clone)]

@@ -1,9 +1,7 @@
 //! What brokers report about a leader that they cannot reach. Clients would keep using a leader that is named.
 
+use broker_fixture::{Stage, eventually, name, partition};
 use model::BrokerId;
-
-use broker_fixture::{Stage, partition};
-use broker_fixture::{eventually, name};
 
 /// The leader that each broker names to clients.
 fn named(stage: &Stage) -> Vec<Option<BrokerId>> {

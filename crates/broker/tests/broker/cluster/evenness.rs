@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use broker_fixture::{Stage, eventually, name};
 use futures_util::future::join_all;
-
-use broker_fixture::Stage;
-use broker_fixture::{eventually, name};
 
 /// How many of these topics' first partitions prefer each broker, and how many have a replica there.
 fn loads(stage: &Stage, topics: &[String]) -> BTreeMap<u32, (u32, u32)> {

@@ -3,10 +3,8 @@
 use broker::{
     At, FetchError, ListOffsetsError, OffsetAt, OffsetQuery, PartitionError, ProduceBatchError,
 };
+use broker_fixture::{PATIENCE, Stage, batch, eventually, name, numbered, partition};
 use model::{BrokerId, Timestamp};
-
-use broker_fixture::{PATIENCE, batch, eventually, name, numbered};
-use broker_fixture::{Stage, partition};
 
 #[tokio::test]
 async fn three_brokers_form_a_cluster_and_any_of_them_creates_topics() {

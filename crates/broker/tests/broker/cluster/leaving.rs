@@ -1,10 +1,8 @@
 //! Brokers that drain, are decommissioned, or return on another disk.
 
 use broker::{BrokerAdminState, ChangeError, MetadataRefusal, StartError};
+use broker_fixture::{Stage, batch, eventually, name, numbered, partition};
 use model::BrokerId;
-
-use broker_fixture::{Stage, partition};
-use broker_fixture::{batch, eventually, name, numbered};
 
 #[tokio::test]
 async fn a_drained_broker_leads_nothing_until_it_starts_again() {

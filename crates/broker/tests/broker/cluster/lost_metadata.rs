@@ -2,10 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use broker_fixture::{Stage, batch, name, numbered};
 use bytes::Bytes;
-
-use broker_fixture::Stage;
-use broker_fixture::{batch, name, numbered};
 
 #[tokio::test]
 async fn a_broker_whose_metadata_is_damaged_has_it_repaired_before_it_starts() {

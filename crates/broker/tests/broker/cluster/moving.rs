@@ -7,10 +7,8 @@ use broker::{
     At, ChangeError, CreateTopic, FetchError, MetadataRefusal, PartitionError, ReassignmentRequest,
     TransferLeadershipError,
 };
+use broker_fixture::{Stage, batch, eventually, name, numbered, partition, request};
 use model::BrokerId;
-
-use broker_fixture::{Stage, partition};
-use broker_fixture::{batch, eventually, name, numbered, request};
 
 fn wish(topic: &str, index: u32, brokers: &[u32]) -> ReassignmentRequest {
     ReassignmentRequest {

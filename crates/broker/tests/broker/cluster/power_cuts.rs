@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 
 use broker::{ChangeError, CreateTopic, DoubtStatus, MetadataRefusal};
+use broker_fixture::{Stage, eventually, name, numbered};
 use model::PartitionIndex;
-
-use broker_fixture::Stage;
-use broker_fixture::{eventually, name, numbered};
 
 async fn create_lax(stage: &Stage) {
     let configs = [("durability".to_owned(), "page-cache".to_owned())];

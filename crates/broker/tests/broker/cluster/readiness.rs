@@ -1,12 +1,10 @@
 //! A broker reports ready neither too early nor too rarely.
 
 use broker::{NotReadyReason, ReassignmentRequest};
+use broker_fixture::{Stage, eventually, name, numbered, partition};
 use model::{BrokerId, GroupId, ReplicaId, Term};
 use peers::RequestKind;
 use replication::ReplicationSettings;
-
-use broker_fixture::{Stage, partition};
-use broker_fixture::{eventually, name, numbered};
 
 /// Why partitions of a broker are not ready.
 fn missing(stage: &Stage, broker: u32) -> Vec<NotReadyReason> {

@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker::CreateTopic;
-
-use broker_fixture::Stage;
-use broker_fixture::{eventually, name, numbered, request};
+use broker_fixture::{Stage, eventually, name, numbered, request};
 
 #[tokio::test]
 async fn a_scrub_finds_flipped_bits_and_the_replica_gets_the_same_bytes_again() {

@@ -4,10 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use broker::{At, PartitionError, ProduceBatchError};
+use broker_fixture::{Stage, batch, eventually, name, numbered, partition};
 use model::Offset;
-
-use broker_fixture::{Stage, partition};
-use broker_fixture::{batch, eventually, name, numbered};
 
 #[tokio::test]
 async fn a_broker_that_finds_no_peer_starts_and_reports_what_it_waits_for() {

@@ -1,9 +1,8 @@
 use broker::{AccessChange, AccessChangeError, AccessChanged, ChangeError, LoginError};
+use broker_fixture::{Stage, eventually};
 use model::BrokerId;
 
 use crate::security::{certified, change, origin, plain, put_user, user, with_key};
-use broker_fixture::Stage;
-use broker_fixture::eventually;
 
 #[tokio::test]
 async fn a_user_or_token_created_on_one_broker_logs_in_on_the_others_at_once() {

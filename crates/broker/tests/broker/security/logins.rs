@@ -5,6 +5,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use broker::{AccessChange, Broker, Caller, HeaderLogins, LoginError, SaslStep, SecuritySettings};
+use broker_fixture::START;
 use credentials::{JwtSettings, JwtVerifier};
 use futures_util::future::join_all;
 use model::access::{ClientCertificate, FindingKind, Operation, Principal, Resource};
@@ -15,7 +16,6 @@ use super::{
     basic, certified, certified_until, change, findings, origin, plain, put_user, sasl, start,
     user, with_key,
 };
-use broker_fixture::START;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

@@ -4,6 +4,7 @@ use broker::{
     AccessChange, AccessChangeError, AccessRefusal, Caller, ClientOrigin, PartitionError,
     ProduceBatchError, SecuritySettings, UserChange, UserExpectation,
 };
+use broker_fixture::{Node, batch, eventually, name, settings, start_with};
 use model::access::Operation::{Create, Describe, Read, Write};
 use model::access::{ClientCertificate, FindingKind, Permission, Principal, Resource};
 use model::{Acks, BrokerId, PartitionIndex};
@@ -12,7 +13,6 @@ use segment_log::disk::SimulatedDisk;
 use super::{
     add_rule, allow, certified, change, findings, origin, put_user, start, user, with_key,
 };
-use broker_fixture::{Node, batch, eventually, name, settings, start_with};
 
 const ORDERS: Resource<'static> = Resource::topic("orders");
 

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use grpc_api::numbers::count;
 use model::limits::NEARLY_FULL;
 use rpc::v1;
 
 use crate::monitor::series::{DAY_INTERVAL_MS, DAY_POINTS, SampleSeries, SeriesPoint};
-use grpc_api::numbers::count;
 
 /// A forecast needs 30 minutes of history.
 const POINTS_MIN: usize = 8;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{ReplicaFailure, ReplicaFigures, TopicReplicas};
+use grpc_api::numbers::{broker_id, count};
 use model::{PartitionIndex, Timestamp, TopicName};
 use rpc::{v1, wire_offset, wire_partition};
 use tokio::time::Instant;
@@ -12,7 +13,6 @@ use tokio::time::Instant;
 use super::disk::{DiskHistory, disk_space};
 use super::traffic::TrafficHistory;
 use crate::monitor::MonitorService;
-use grpc_api::numbers::{broker_id, count};
 
 /// A file system that takes longer to report its size counts as unknown.
 const DISK_TIMEOUT: Duration = Duration::from_millis(500);

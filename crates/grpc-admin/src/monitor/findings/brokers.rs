@@ -1,5 +1,6 @@
 //! Findings about brokers and their disks.
 
+use grpc_api::numbers::broker_id;
 use model::BrokerId;
 use model::limits::NEARLY_FULL;
 use readable::{counted, size, span};
@@ -7,7 +8,6 @@ use rpc::v1;
 use rpc::v1::HealthFindingKind as Kind;
 
 use super::observed::{HealthCondition, HealthEvidence};
-use grpc_api::numbers::broker_id;
 
 const HOUR_MS: i64 = 60 * 60 * 1_000;
 

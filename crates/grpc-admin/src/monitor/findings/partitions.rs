@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::FaultyPartition;
+use grpc_api::numbers::broker_id;
 use model::BrokerId;
 use readable::visible;
 use rpc::v1::HealthFindingKind as Kind;
@@ -11,7 +12,6 @@ use rpc::{v1, wire_partition};
 use super::affected::{AffectedPartitions, named_brokers};
 use super::observed::{HealthCondition, HealthEvidence, TRANSIENT_MAX};
 use super::starts::ConditionStart;
-use grpc_api::numbers::broker_id;
 
 /// Replicas by topic, partition and broker.
 type ReplicaPlaces<'a> = BTreeSet<(&'a str, i32, i32)>;

@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use broker::{Broker, CommitPosition, GroupPositions, NamedPartition};
 use futures_util::future::join_all;
+use grpc_api::deadline::Deadline;
+use grpc_api::group::{GroupService, LagAmount, UnreadRecord, offset_query};
 use model::{BrokerId, PartitionIndex, TopicId};
 use rpc::v1::offset_query::Position;
 use rpc::{v1, wire_offset};
 use tokio::task::yield_now;
-
-use grpc_api::deadline::Deadline;
-use grpc_api::group::{GroupService, LagAmount, UnreadRecord, offset_query};
 
 /// The queries in one request for log ends, and for records. The latter may each read from the disk.
 const ENDS_AT_ONCE: usize = 256;

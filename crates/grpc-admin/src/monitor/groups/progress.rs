@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use broker::{CommitPosition, GroupPositions};
+use grpc_api::group::{LagAmount, UnreadRecord, group_info};
 use model::limits::BEHIND_SECONDS;
 use rpc::v1::GroupProgress;
 use rpc::{v1, wire_partition};
 
 use super::lookup::{LeaderOffsets, PartitionOfId, next_read};
-use grpc_api::group::{LagAmount, UnreadRecord, group_info};
 
 /// How long a record must stay unread beside members, and how long a commit or a departed member counts as a member.
 const PATIENCE_MS: i64 = 60_000;

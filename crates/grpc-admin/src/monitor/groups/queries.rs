@@ -2,6 +2,9 @@
 
 use broker::GroupError;
 use futures_util::FutureExt;
+use grpc_api::access::GrpcCaller;
+use grpc_api::forward::{ForwardTarget, Forwarder};
+use grpc_api::group::coordinator_failure;
 use model::access::{Operation, Resource};
 use model::{GroupName, TopicName};
 use rpc::{InvalidField, v1};
@@ -11,9 +14,6 @@ use super::progress::is_behind;
 use crate::monitor::MonitorService;
 use crate::monitor::listing::{NameSearch, SortedPage, sort_value};
 use crate::monitor::series::history_span;
-use grpc_api::access::GrpcCaller;
-use grpc_api::forward::{ForwardTarget, Forwarder};
-use grpc_api::group::coordinator_failure;
 
 impl MonitorService {
     pub(in crate::monitor) async fn group_summaries(

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use broker::TopicHealth;
+use grpc_api::numbers::broker_id;
 use readable::counted;
 use rpc::v1;
 
 use crate::monitor::brokers::SamplesByBroker;
 use crate::monitor::brokers::traffic::add_rates;
-use grpc_api::numbers::broker_id;
 
 /// A topic's figures over all brokers. The default is that of a topic about which nothing is known.
 #[derive(Debug, Default, PartialEq)]

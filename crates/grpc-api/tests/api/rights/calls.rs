@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 
+use Target::{Cluster, Exchange, Group, Queue, Topic};
 use futures_util::future::LocalBoxFuture;
 use model::access::Operation::{
     self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs, Read, Write,
@@ -23,7 +24,6 @@ use super::{Client, FOUND, rule};
 use crate::exchanges::{binding, exchange, published};
 use crate::queues::entry;
 use crate::stage::{from, plain};
-use Target::{Cluster, Exchange, Group, Queue, Topic};
 
 #[derive(Clone, Copy)]
 pub(super) enum Target {

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
+use broker_fixture::{PATIENCE, Stage, numbered};
 use model::name::QUEUE_LOGS_TOPIC;
 use queue_service::{LeaseTerm, QueueError, QueueStorage, Settlement};
 use tokio::time::{Instant, timeout};
 
 use crate::queues::{TestQueue, bodies, receive};
-use broker_fixture::Stage;
-use broker_fixture::{PATIENCE, numbered};
 
 /// A queue, its log's leader, and the two other brokers.
 async fn queue_on(stage: &Stage) -> (TestQueue, u32, [u32; 2]) {

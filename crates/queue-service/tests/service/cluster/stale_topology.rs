@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use broker_fixture::{PATIENCE, Stage, eventually, numbered, partition};
 use bytes::Bytes;
 use model::GroupId;
 use model::name::QUEUE_LOGS_TOPIC;
@@ -12,8 +13,6 @@ use queue_service::{
 use tokio::time::timeout;
 
 use crate::queues::TestQueue;
-use broker_fixture::{PATIENCE, eventually, numbered};
-use broker_fixture::{Stage, partition};
 
 fn message_for(queue: &'static str) -> AmqpMessage {
     AmqpMessage {

@@ -1,9 +1,7 @@
 //! The topology's state group is founded at the first use of queues, and follows the brokers like the others.
 
 use broker::ChangeError;
-
-use broker_fixture::Stage;
-use broker_fixture::eventually;
+use broker_fixture::{Stage, eventually};
 
 #[tokio::test]
 async fn a_broker_that_founds_nothing_enables_queues_once_all_are_up() {

@@ -1,10 +1,10 @@
 //! Publishing, consuming, timers and dead letters.
 
+use broker_fixture::{eventually, numbered, settings, start, start_with};
 use queue_service::{LeaseTerm, QueueError, Settlement};
 use segment_log::disk::SimulatedDisk;
 
 use super::{SHORT_LEASE, TestQueue, bodies, number, receive};
-use broker_fixture::{eventually, numbered, settings, start, start_with};
 
 #[tokio::test]
 async fn messages_arrive_once_and_in_order_also_when_read_one_by_one() {

@@ -1,5 +1,6 @@
 //! What the deletion of a queue must not take with it, and what must not keep it from happening.
 
+use broker_fixture::{eventually, numbered, start};
 use queue_service::{
     FieldTable, FieldValue, Publication, QueueDeclaration, QueueError, QueuePath, QueueStorage,
     Settlement, TopologyChange, TopologyErrorKind, TopologyPolicy,
@@ -7,7 +8,6 @@ use queue_service::{
 use segment_log::disk::SimulatedDisk;
 
 use super::{TestQueue, number, receive};
-use broker_fixture::{eventually, numbered, start};
 
 #[tokio::test]
 async fn a_publish_to_a_deleted_queue_is_confirmed_only_until_its_name_has_a_new_queue() {

@@ -1,11 +1,11 @@
 //! The disk space of the queue logs.
 
+use broker_fixture::{eventually, name, numbered, start};
 use model::name::QUEUE_LOGS_TOPIC;
 use queue_service::{LeaseTerm, QueueError, QueueStorage, Settlement};
 use segment_log::disk::SimulatedDisk;
 
 use super::{TestQueue, bodies};
-use broker_fixture::{eventually, name, numbered, start};
 
 #[tokio::test]
 async fn old_messages_are_copied_so_that_dead_segments_can_go() {

@@ -1,12 +1,12 @@
 //! Windows and streams: queues over a topic's records.
 
+use broker_fixture::{PATIENCE, START, batch, name, numbered, start};
 use model::batch::{Batch, BatchBuilder, Codec};
 use queue_service::{DeathReason, QueueError, StreamStart};
 use segment_log::disk::SimulatedDisk;
 use tokio::time::timeout;
 
 use super::{TestQueue, text};
-use broker_fixture::{PATIENCE, START, batch, name, numbered, start};
 
 fn compressed(values: &[String]) -> Batch {
     let mut builder = BatchBuilder::new(Codec::Zstd);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use broker_fixture::{numbered, start};
 use bytes::Bytes;
 use queue_service::{
     LeaseTerm, MessageLease, Publication, QueueDefinition, QueueError, Settlement,
@@ -9,7 +10,6 @@ use queue_service::{
 use segment_log::disk::SimulatedDisk;
 
 use super::{TestQueue, number};
-use broker_fixture::{numbered, start};
 
 type Acceptance = (Arc<QueueDefinition>, Vec<MessageLease>, Settlement);
 

@@ -1,10 +1,10 @@
 use broker::{CommitPosition, GroupOverview, GroupPositions, GroupProtocol, GroupState};
+use grpc_api::group::UnreadRecord;
 use model::{MemberId, Offset, PartitionIndex, Timestamp, TopicId, TopicName};
 use rpc::v1::GroupProgress::{Behind, CatchingUp, FallingBack, Idle, KeepsUp, Stuck, Unspecified};
 
 use super::*;
 use crate::monitor::groups::lookup::next_read;
-use grpc_api::group::UnreadRecord;
 
 const START_MS: i64 = 1_800_000_000_000;
 const END: i64 = 1_000_000;
