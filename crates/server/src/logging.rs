@@ -9,7 +9,15 @@ use tracing_subscriber::filter::LevelFilter;
 use crate::settings::LogFormat;
 
 /// Log targets of earlier releases and their current paths. The first match applies.
-const MOVED_TARGETS: [(&str, &str); 9] = [
+const MOVED_TARGETS: &[(&str, &str)] = &[
+    (
+        "broker::groups::coordinator",
+        "broker::coordinators::coordinator",
+    ),
+    ("broker::groups", "groups"),
+    ("broker::queues", "queue_service"),
+    ("broker::share_groups", "queue_service::share_groups"),
+    ("grpc_api::monitor", "grpc_admin::monitor"),
     (
         "queue_service::leadership::even",
         "queue_service::leadership::apply_balance_plan",
@@ -31,6 +39,15 @@ const MOVED_TARGETS: [(&str, &str); 9] = [
         "replication::stand_in",
         "replication::recovery::recovery_task",
     ),
+];
+
+/// Log targets of earlier releases, and targets that hold a part of them now. For one new target, the narrower comes last.
+const SPLIT_TARGETS: &[(&str, &str)] = &[
+    ("replication", "peers"),
+    ("broker", "groups"),
+    ("broker", "queue_service"),
+    ("broker::groups", "broker::coordinators"),
+    ("grpc_api", "grpc_admin"),
 ];
 
 /// Starts logging. A second call in one process (a test) keeps the first configuration.
@@ -60,16 +77,22 @@ fn filter(directives: &str) -> EnvFilter {
     if levels.next_back() != Some(LevelFilter::OFF) {
         all.push("audit=info".to_owned());
     }
-    all.extend(directives.split(',').filter_map(inherited_by_peers));
+    for (old, new) in SPLIT_TARGETS {
+        all.extend(
+            directives
+                .split(',')
+                .filter_map(|directive| inherited(directive, old, new)),
+        );
+    }
     all.extend(directives.split(',').map(with_current_target));
     // `settings` has validated the directives.
     EnvFilter::builder().parse_lossy(all.join(","))
 }
 
-/// Copies a directive for all of `replication` to `peers`, which used to be one of its modules.
-fn inherited_by_peers(directive: &str) -> Option<String> {
-    let rest = strip_target(directive, "replication")?;
-    (!rest.starts_with(':')).then(|| format!("peers{rest}"))
+/// Copies a directive for all of `old` to `new`.
+fn inherited(directive: &str, old: &str, new: &str) -> Option<String> {
+    let rest = strip_target(directive, old)?;
+    (!rest.starts_with(':')).then(|| format!("{new}{rest}"))
 }
 
 /// Rewrites a directive whose target is in [`MOVED_TARGETS`].
@@ -183,6 +206,39 @@ mod tests {
                     tracing::enabled!(target: "peers::dial", Level::DEBUG),
                     tracing::enabled!(target: "replication::recovery::repair", Level::DEBUG),
                     tracing::enabled!(target: "replication::recovery::doubt::task", Level::DEBUG),
+                ]
+            });
+            assert_eq!(enabled, expected, "{directives}");
+        }
+    }
+
+    #[test]
+    fn directives_of_earlier_releases_apply_to_the_services_crates() {
+        // Whether the coordinators' loop, their sessions, the queues and the monitor log at debug level.
+        for (directives, expected) in [
+            ("info", [false; 4]),
+            ("broker=debug", [true, true, true, false]),
+            ("broker::groups=debug", [true, true, false, false]),
+            (
+                "broker::groups=info,broker=debug",
+                [false, false, true, false],
+            ),
+            (
+                "broker::groups::coordinator=debug",
+                [true, false, false, false],
+            ),
+            ("broker::queues::logs=debug", [false, false, true, false]),
+            ("broker::fetch=debug", [false; 4]),
+            ("grpc_api=debug", [false, false, false, true]),
+            ("grpc_api::monitor=debug", [false, false, false, true]),
+        ] {
+            let subscriber = tracing_subscriber::registry().with(filter(directives));
+            let enabled = tracing::subscriber::with_default(subscriber, || {
+                [
+                    tracing::enabled!(target: "broker::coordinators::coordinator", Level::DEBUG),
+                    tracing::enabled!(target: "groups::sessions", Level::DEBUG),
+                    tracing::enabled!(target: "queue_service::logs::driver", Level::DEBUG),
+                    tracing::enabled!(target: "grpc_admin::monitor", Level::DEBUG),
                 ]
             });
             assert_eq!(enabled, expected, "{directives}");
