@@ -2,6 +2,7 @@
 
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 
+mod boxing;
 mod features;
 mod links;
 mod words;

@@ -45,7 +45,7 @@ fn page(path: &str) -> String {
 }
 
 /// The crates' sources without their tests.
-fn product_sources() -> Vec<(PathBuf, String)> {
+pub(crate) fn product_sources() -> Vec<(PathBuf, String)> {
     let is_product = |path: &Path| {
         let is_test = path.ends_with("tests.rs") || path.iter().any(|part| part == "tests");
         path.starts_with("crates") && !is_test
