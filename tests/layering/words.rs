@@ -35,6 +35,32 @@ fn every_listed_log_line_is_in_the_code() {
     assert!(listed.is_empty(), "no longer logged: {listed:#?}");
 }
 
+/// The page's first lines say how it shortens paths.
+#[test]
+fn every_source_path_of_the_architecture_exists() {
+    let page = page("crates/README.md");
+    let quoted = page
+        .lines()
+        .flat_map(|line| line.split('`').skip(1).step_by(2));
+    let mut paths: Vec<_> = quoted
+        .filter(|text| text.ends_with(".rs") || text.ends_with('/'))
+        .collect();
+    assert!(paths.len() > 100, "the paths are missing");
+    let sources = sources();
+    paths.retain(|path| {
+        let full = match path.split_once('/') {
+            Some((name, rest)) if root().join("crates").join(name).is_dir() => {
+                format!("crates/{name}/src/{rest}")
+            }
+            _ => (*path).to_owned(),
+        };
+        let is_relative =
+            |(source, _): &(PathBuf, _)| source.ancestors().any(|above| above.ends_with(path));
+        !root().join(full).exists() && !sources.iter().any(is_relative)
+    });
+    assert!(paths.is_empty(), "{paths:#?}");
+}
+
 #[test]
 fn the_readme_is_short() {
     assert!(page("README.md").lines().count() <= README_LINES_MAX);
