@@ -20,7 +20,6 @@ mod cluster_gossip;
 mod coordinators;
 mod error;
 mod fetch;
-mod figures;
 mod gossip;
 mod leader_epochs;
 mod leadership;
@@ -41,6 +40,7 @@ mod shutdown;
 mod start;
 mod state;
 mod state_groups;
+mod stats;
 #[cfg(test)]
 mod test_seed;
 mod throttles;
@@ -76,10 +76,6 @@ pub use error::{
 pub use fetch::{
     FetchOutput, FetchParams, FetchPermit, FetchedPartition, PartitionFetch, PartitionReader,
 };
-pub use figures::{
-    BrokerFigures, PartitionFigures, PartitionTotals, ReplicaFailure, ReplicaFigures,
-    TopicReplicas, TrafficCounts,
-};
 pub use groups::{
     COMMIT_METADATA_BYTES_MAX, ClassicHeartbeat, CommitOffsets, CommitPosition, CommittedOffset,
     Committer, DeleteOffsets, FetchOffsets, GroupDetails, GroupHeartbeat, GroupOverview,
@@ -101,6 +97,10 @@ pub use security::{
 pub use services::{LeaveHook, ServiceTask, StartingBroker, StateGroupFounding, StateGroupSlot};
 pub use settings::{BrokerIdentity, BrokerSettings, Formation};
 pub use start::{StateGroupId, registered_replica, registration};
+pub use stats::{
+    BrokerStats, PartitionStats, PartitionTotals, ReplicaFailure, ReplicaStats, TopicReplicas,
+    TrafficCounts,
+};
 pub use throttles::Throttle;
 pub use topics::{
     BROKERS_WAIT_MAX, CreateTopic, DoubtDetails, LossAcceptance, PartitionDetails, TopicCreation,

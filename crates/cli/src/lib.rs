@@ -8,13 +8,13 @@ mod arguments;
 mod commands;
 mod confirm;
 mod failure;
-mod figures;
 mod output;
 mod progress;
 mod queue_rights;
 mod retry;
 mod session;
 mod signals;
+mod stats;
 mod target;
 mod waiting;
 

@@ -47,7 +47,7 @@ pub use connections::{
     DirectReplyMemory, QueueConnection, QueueConnectionDetails, QueueConnectionEvent,
 };
 pub use error::QueueError;
-pub use logs::{DeadLetter, QueueFigures, SessionLosses};
+pub use logs::{DeadLetter, QueueStats, SessionLosses};
 pub use publish::{MESSAGE_BYTES_MAX, PublishTicket};
 pub use rights::QueueRights;
 pub use service::QueueService;

@@ -14,7 +14,6 @@ mod cache;
 mod call;
 mod consumer;
 mod driver;
-mod figures;
 mod forward;
 mod leader;
 mod ledger;
@@ -31,6 +30,7 @@ mod requests;
 mod round;
 mod service;
 mod session;
+mod stats;
 #[cfg(test)]
 mod tests;
 mod ticket;
@@ -49,13 +49,13 @@ use tokio::time::{sleep, timeout};
 use topology::{QueueDefinition, QueueStorage};
 
 pub(crate) use consumer::{ConsumerEvent, LinkConsumer};
-pub use figures::QueueFigures;
 pub(crate) use link::QueueLink;
 pub use losses::SessionLosses;
 pub(crate) use protocol::LogPoint;
 pub use requests::DeadLetter;
 pub(crate) use requests::LeasedRecords;
 pub(crate) use service::QueuePeerService;
+pub use stats::QueueStats;
 pub(crate) use ticket::RoundTicket;
 
 use crate::{QueueError, QueueService};

@@ -53,8 +53,8 @@ impl Metrics {
         if let Some(service) = shown.queues {
             let broker = service.broker();
             // First, because it updates counters that are rendered below.
-            broker::render(&mut text, &broker.figures());
-            queues::render(&mut text, &service.queue_figures());
+            broker::render(&mut text, &broker.stats());
+            queues::render(&mut text, &service.queue_stats());
             let help = "1 while the cluster refuses what no rule allows.";
             let closed = u64::from(broker.is_closed());
             MetricWriter::begin(&mut text, "strandline_cluster_closed", "gauge", help)
@@ -76,9 +76,9 @@ impl Metrics {
 /// Renders the per-partition and per-queue series.
 pub(crate) fn render_partitions(service: &QueueService, lags: &[GroupLag]) -> String {
     let mut text = String::new();
-    broker::render_partitions(&mut text, &service.broker().figures());
+    broker::render_partitions(&mut text, &service.broker().stats());
     groups::render_partitions(&mut text, lags);
-    queues::render_each(&mut text, &service.queue_figures());
+    queues::render_each(&mut text, &service.queue_stats());
     text
 }
 

@@ -53,7 +53,7 @@ pub(crate) struct ConsolePage {
     /// The children of `main`, with exactly one `h1`.
     pub(crate) content: Markup,
     pub(crate) status: StatusCode,
-    /// When the figures were sampled, if before the request.
+    /// When the statistics were sampled, if before the request.
     pub(crate) as_of: Option<i64>,
     /// Whether the script fetches the page every 5 s and swaps those children of `main` that have an id.
     pub(crate) refreshes: bool,
@@ -76,7 +76,7 @@ impl ConsolePage {
         self
     }
 
-    /// Takes the age of the figures from their coverage.
+    /// Takes the age of the statistics from their coverage.
     pub(crate) fn sampled(mut self, coverage: Option<&v1::SampleCoverage>) -> Self {
         self.as_of = coverage.map(|coverage| coverage.as_of_ms);
         self

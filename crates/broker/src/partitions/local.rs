@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use replication::{GroupStatus, LogGroup, LogSettings, ReadIndexError};
 
 use super::ReplicaNames;
-use crate::figures::Traffic;
+use crate::stats::Traffic;
 use crate::{At, PartitionError};
 
 /// The local replica of a partition, once it is open.

@@ -1,4 +1,4 @@
-//! Decides when figures are fetched again: only while callers ask, and the more rarely the more it costs.
+//! Decides when statistics are fetched again: only while callers ask, and the more rarely the more it costs.
 
 use std::sync::Arc;
 use std::time::Duration;

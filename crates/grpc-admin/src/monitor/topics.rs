@@ -1,4 +1,4 @@
-//! Topics with their sizes, rates and problems. Names come from the current metadata, figures from the samples.
+//! Topics with their sizes, rates and problems. Names come from the current metadata, statistics from the samples.
 
 pub(super) mod sums;
 

@@ -1,4 +1,4 @@
-//! The `Monitor` service's figures of topics and of the cluster, on one broker.
+//! The `Monitor` service's statistics of topics and of the cluster, on one broker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use tonic::transport::{Channel, Endpoint, Server};
 
 use crate::stage::{Stage, plain, reason};
 
-/// Asks until the response is as expected: figures are cached for a moment.
+/// Asks until the response is as expected: statistics are cached for a moment.
 pub(crate) async fn until<T>(ask: impl AsyncFn() -> T, is_expected: impl Fn(&T) -> bool) -> T {
     let asking = async {
         loop {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use broker::{BrokerFigures, PartitionFigures, PartitionTotals};
+use broker::{BrokerStats, PartitionStats, PartitionTotals};
 
 use super::text::{MetricWriter, label};
 
@@ -20,7 +20,7 @@ type PartitionMetric = (
     &'static str,
     &'static str,
     &'static str,
-    fn(&PartitionFigures) -> Option<u64>,
+    fn(&PartitionStats) -> Option<u64>,
 );
 
 const WHOLE: [SummedMetric; 7] = [
@@ -135,102 +135,102 @@ const OF_PARTITION: [PartitionMetric; 13] = [
         "strandline_partition_log_start_offset",
         "gauge",
         "The first offset in the log.",
-        |figures| Some(figures.log_start.get()),
+        |stats| Some(stats.log_start.get()),
     ),
     (
         "strandline_partition_high_watermark_offset",
         "gauge",
         "End offset of the readable records (exclusive).",
-        |figures| Some(figures.high_watermark.get()),
+        |stats| Some(stats.high_watermark.get()),
     ),
     (
         "strandline_partition_log_end_offset",
         "gauge",
         "End offset of the log on this broker (exclusive).",
-        |figures| Some(figures.log_end.get()),
+        |stats| Some(stats.log_end.get()),
     ),
     (
         "strandline_partition_log_bytes",
         "gauge",
         "Bytes of the log on this broker.",
-        |figures| Some(figures.sums.log_bytes),
+        |stats| Some(stats.sums.log_bytes),
     ),
     (
         "strandline_partition_leads",
         "gauge",
         "1 where this broker leads.",
-        |figures| Some(figures.sums.leaders),
+        |stats| Some(stats.sums.leaders),
     ),
     (
         "strandline_partition_has_leader",
         "gauge",
         "1 where the replica on this broker knows a leader.",
-        |figures| Some(1 - figures.sums.leaderless.min(1)),
+        |stats| Some(1 - stats.sums.leaderless.min(1)),
     ),
     (
         "strandline_partition_in_sync_replicas",
         "gauge",
         "Replicas in sync, as the leader sees them.",
-        |figures| figures.in_sync,
+        |stats| stats.in_sync,
     ),
     (
         "strandline_partition_stopped",
         "gauge",
         "1 where the replica on this broker has stopped.",
-        |figures| Some(figures.sums.stopped),
+        |stats| Some(stats.sums.stopped),
     ),
     (
         "strandline_partition_elections_total",
         "counter",
         "Elections that the replica on this broker has seen decided since it was opened.",
-        |figures| Some(figures.elections),
+        |stats| Some(stats.elections),
     ),
     (
         "strandline_partition_produced_bytes_total",
         "counter",
         "Bytes of acknowledged batches.",
-        |figures| Some(figures.sums.produced_bytes),
+        |stats| Some(stats.sums.produced_bytes),
     ),
     (
         "strandline_partition_produced_records_total",
         "counter",
         "Acknowledged records.",
-        |figures| Some(figures.sums.produced_records),
+        |stats| Some(stats.sums.produced_records),
     ),
     (
         "strandline_partition_fetched_bytes_total",
         "counter",
         "Bytes of fetched batches.",
-        |figures| Some(figures.sums.fetched_bytes),
+        |stats| Some(stats.sums.fetched_bytes),
     ),
     (
         "strandline_partition_fetched_records_total",
         "counter",
         "Fetched records.",
-        |figures| Some(figures.sums.fetched_records),
+        |stats| Some(stats.sums.fetched_records),
     ),
 ];
 
 /// Renders the broker and topic series.
-pub(super) fn render(text: &mut String, figures: &BrokerFigures) {
+pub(super) fn render(text: &mut String, stats: &BrokerStats) {
     let help =
         "Brokers that belong to the cluster, whether they run or not; 0 until this one has joined.";
-    MetricWriter::begin(text, "strandline_brokers", "gauge", help).add("", figures.brokers);
+    MetricWriter::begin(text, "strandline_brokers", "gauge", help).add("", stats.brokers);
     let help = "Topics that this broker knows.";
-    MetricWriter::begin(text, "strandline_topics", "gauge", help).add("", figures.topics);
+    MetricWriter::begin(text, "strandline_topics", "gauge", help).add("", stats.topics);
     let help =
         "Partitions of the whole cluster without a reachable leader, as far as this broker knows.";
     MetricWriter::begin(text, "strandline_leaderless_partitions", "gauge", help)
-        .add("", figures.leaderless);
-    let mut whole = figures.sums();
-    whole.stopped += figures.failed;
+        .add("", stats.leaderless);
+    let mut whole = stats.sums();
+    whole.stopped += stats.failed;
     for (name, kind, help, of) in WHOLE {
         MetricWriter::begin(text, name, kind, help).add("", of(&whole));
     }
     let help = "Replicas on this broker that may have lost acknowledged records in a power cut and do not take part in replication.";
     MetricWriter::begin(text, "strandline_replicas_in_doubt", "gauge", help)
-        .add("", figures.in_doubt);
-    let topics: BTreeMap<_, _> = figures.by_topic();
+        .add("", stats.in_doubt);
+    let topics: BTreeMap<_, _> = stats.by_topic();
     for (name, kind, help, of) in BY_TOPIC {
         let mut series = MetricWriter::begin(text, name, kind, help);
         for (topic, sums) in &topics {
@@ -239,22 +239,22 @@ pub(super) fn render(text: &mut String, figures: &BrokerFigures) {
     }
     let help = "Largest follower lag of each broker over the partitions that this broker leads, in batches.";
     let mut lags = MetricWriter::begin(text, "strandline_follower_lag_entries", "gauge", help);
-    for (broker, lag) in figures.follower_lags() {
+    for (broker, lag) in stats.follower_lags() {
         lags.add(&label("follower", &broker.to_string()), lag);
     }
 }
 
 /// Renders the per-partition series.
-pub(super) fn render_partitions(text: &mut String, figures: &BrokerFigures) {
-    let place = |figures: &PartitionFigures| {
-        let topic = label("topic", &figures.topic.to_string());
-        format!("{topic},partition=\"{}\"", figures.partition)
+pub(super) fn render_partitions(text: &mut String, stats: &BrokerStats) {
+    let place = |stats: &PartitionStats| {
+        let topic = label("topic", &stats.topic.to_string());
+        format!("{topic},partition=\"{}\"", stats.partition)
     };
-    let places: Vec<_> = figures.partitions.iter().map(place).collect();
+    let places: Vec<_> = stats.partitions.iter().map(place).collect();
     for (name, kind, help, of) in OF_PARTITION {
         let mut series = MetricWriter::begin(text, name, kind, help);
-        for (place, figures) in places.iter().zip(&figures.partitions) {
-            if let Some(value) = of(figures) {
+        for (place, stats) in places.iter().zip(&stats.partitions) {
+            if let Some(value) = of(stats) {
                 series.add(place, value);
             }
         }
@@ -266,8 +266,8 @@ pub(super) fn render_partitions(text: &mut String, figures: &BrokerFigures) {
         "gauge",
         help,
     );
-    for (place, figures) in places.iter().zip(&figures.partitions) {
-        for (broker, lag) in &figures.follower_lags {
+    for (place, stats) in places.iter().zip(&stats.partitions) {
+        for (broker, lag) in &stats.follower_lags {
             let follower = label("follower", &broker.to_string());
             lags.add(&format!("{place},{follower}"), lag);
         }

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use queue_service::{QueueCounts, QueueFigures};
+use queue_service::{QueueCounts, QueueStats};
 
 use super::text::{MetricWriter, label};
 
@@ -101,20 +101,20 @@ const COUNTS: [QueueMetric; 9] = [
 const AGE_HELP: &str = "The age of the oldest message that is ready or held.";
 
 /// Renders the totals over all queues.
-pub(super) fn render(text: &mut String, figures: &[QueueFigures]) {
+pub(super) fn render(text: &mut String, stats: &[QueueStats]) {
     for ([name, _], kind, help, of) in COUNTS {
-        let total: u64 = figures.iter().map(|part| of(&part.counts)).sum();
+        let total: u64 = stats.iter().map(|part| of(&part.counts)).sum();
         MetricWriter::begin(text, name, kind, help).add("", total);
     }
     let name = "strandline_queues_oldest_age_seconds";
-    let oldest = oldest_seconds(figures.iter().map(|part| &part.counts));
+    let oldest = oldest_seconds(stats.iter().map(|part| &part.counts));
     MetricWriter::begin(text, name, "gauge", AGE_HELP).add("", oldest);
 }
 
 /// Renders each queue, summed over its partitions.
-pub(super) fn render_each(text: &mut String, figures: &[QueueFigures]) {
+pub(super) fn render_each(text: &mut String, stats: &[QueueStats]) {
     let mut queues: BTreeMap<String, Vec<&QueueCounts>> = BTreeMap::new();
-    for part in figures {
+    for part in stats {
         let path = part.queue.path();
         let (vhost, name) = (label("vhost", &path.vhost), label("queue", &path.name));
         let parts = queues.entry(format!("{vhost},{name}")).or_default();

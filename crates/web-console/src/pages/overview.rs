@@ -1,12 +1,12 @@
-//! The first page: what is wrong, or that nothing is, and then the figures.
+//! The first page: what is wrong, or that nothing is, and then the statistics.
 
-mod figures;
+mod stats;
 
 use maud::{Markup, html};
 use readable::{count, counted, moment};
 use rpc::v1::{self, HealthFindingKind, Operation};
 
-use self::figures::OverviewFigures;
+use self::stats::OverviewStats;
 use crate::links;
 use crate::parts::action::command;
 use crate::parts::chart::chosen_span;
@@ -32,11 +32,11 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     if !(sees_cluster || sees_topics || sees_groups || may_create) {
         return Ok(without_rights().into());
     }
-    let (health, figures) = tokio::join!(
+    let (health, stats) = tokio::join!(
         findings(visit),
-        OverviewFigures::load(visit, span, sees_cluster)
+        OverviewStats::load(visit, span, sees_cluster)
     );
-    let is_empty = figures.has_no_topics();
+    let is_empty = stats.has_no_topics();
     let start = match is_empty && may_create {
         true => first_steps(visit).await,
         false => html! {},
@@ -61,11 +61,11 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
                 }
                 Err(error) => { (refusal("The findings are missing.", error)) }
             }
-            (figures.failures())
+            (stats.failures())
         }
         (gaps(coverage))
         div #start { (start) }
-        (figures.render(visit, span))
+        (stats.render(visit, span))
     };
     // The tab's title shows trouble while another tab is in front.
     let is_troubled = health

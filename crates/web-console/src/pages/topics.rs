@@ -25,10 +25,7 @@ pub(crate) async fn topic_info(visit: &Visit, topic: &str) -> Result<v1::TopicIn
 }
 
 /// A topic's sizes and rates, if they can be had.
-pub(crate) async fn topic_figures(
-    visit: &Visit,
-    topic: &str,
-) -> Option<v1::GetTopicSummaryResponse> {
+pub(crate) async fn topic_stats(visit: &Visit, topic: &str) -> Option<v1::GetTopicSummaryResponse> {
     let request = v1::GetTopicSummaryRequest {
         topic: topic.to_owned(),
     };

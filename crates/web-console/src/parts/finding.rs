@@ -63,7 +63,7 @@ pub(crate) fn state(tone: Tone, word: &str) -> Markup {
     html! { span.state.(tone.class()) { (word) } }
 }
 
-/// Says whose figures are missing from a page, if any. It is a child of `main`.
+/// Says whose statistics are missing from a page, if any. It is a child of `main`.
 pub(crate) fn gaps(coverage: Option<&v1::SampleCoverage>) -> Markup {
     let missing = coverage.map_or(&[][..], |coverage| &coverage.missing_brokers);
     let brokers = listed(missing, missing.len() as i64, 5);

@@ -190,7 +190,7 @@ async fn a_move_resumes_after_its_leader_and_the_new_replica_were_killed() {
 /// How many partitions lack replicas, as a leader describes and counts them.
 fn under_replicated(stage: &Stage, leader: u32) -> (u64, u64) {
     let broker = stage.broker(leader);
-    let counted = broker.figures().sums().under_replicated;
+    let counted = broker.stats().sums().under_replicated;
     (broker.describe_cluster().under_replicated, counted)
 }
 

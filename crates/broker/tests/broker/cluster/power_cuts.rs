@@ -75,7 +75,7 @@ async fn after_a_power_cut_of_all_an_operator_accepts_the_loss_of_page_cache_top
     let remedy = "strand topic accept-loss lax --partition 0";
     assert!(reason.contains(remedy), "{reason}");
     assert_eq!(stage.broker(0).describe_cluster().in_doubt, 1);
-    assert_eq!(stage.broker(0).figures().in_doubt, 1);
+    assert_eq!(stage.broker(0).stats().in_doubt, 1);
     let (lax, strict) = (name("lax"), name("strict"));
     let refused = stage.broker(0).accept_loss(&strict, None, false);
     assert!(matches!(

@@ -6,9 +6,9 @@ use strandline_client::{BrokerDescription, CallError, ClusterDescription, Cluste
 
 use super::brokers::{BROKER_HEADINGS, BrokerJson, broker_cells};
 use crate::failure::CliError;
-use crate::figures::known;
 use crate::output::{write_json, write_line, write_table};
 use crate::session::CliSession;
+use crate::stats::known;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

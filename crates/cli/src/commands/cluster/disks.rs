@@ -6,9 +6,9 @@ use serde_json::json;
 use strandline_client::Timestamp;
 
 use crate::failure::CliError;
-use crate::figures::{known_size, rates_json, traffic, warn_of_gaps};
 use crate::output::{write_json, write_table};
 use crate::session::CliSession;
+use crate::stats::{known_size, rates_json, traffic, warn_of_gaps};
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

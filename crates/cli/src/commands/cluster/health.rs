@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use strandline_client::{ClusterFinding, ClusterFindings};
 
 use crate::failure::{CliError, ExitKind};
-use crate::figures::{beginning, warn_of_gaps};
 use crate::output::notice;
 use crate::session::CliSession;
+use crate::stats::{beginning, warn_of_gaps};
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

@@ -7,9 +7,9 @@ use strandline_client::{ConsumerProgress, GroupLagHistory, GroupLagPoint, GroupL
 
 use super::lag::{lag_json, stuck_place};
 use crate::failure::CliError;
-use crate::figures::beginning;
 use crate::output::{write_json, write_line, write_table};
 use crate::session::CliSession;
+use crate::stats::beginning;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use strandline_client::{ConsumerProgress, GroupLagSummary, SummaryList, Timestamp};
 
 use crate::failure::CliError;
-use crate::figures::{beginning, known, known_count, note_omissions};
 use crate::output::{write_json, write_line, write_table};
 use crate::session::CliSession;
+use crate::stats::{beginning, known, known_count, note_omissions};
 
 pub(super) fn write_list(
     found: &SummaryList<GroupLagSummary>,

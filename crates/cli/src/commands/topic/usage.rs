@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use strandline_client::{SummaryList, Timestamp, TopicUsage};
 
 use crate::failure::CliError;
-use crate::figures::{known_count, known_size, note_omissions, rates_json, traffic};
 use crate::output::{write_json, write_table};
 use crate::session::CliSession;
+use crate::stats::{known_count, known_size, note_omissions, rates_json, traffic};
 
 /// Lists topics; in JSON, one per line.
 pub(super) fn write_list(

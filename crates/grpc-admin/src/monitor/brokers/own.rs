@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{ReplicaFailure, ReplicaFigures, TopicReplicas};
+use broker::{ReplicaFailure, ReplicaStats, TopicReplicas};
 use grpc_api::numbers::{broker_id, count};
 use model::{PartitionIndex, Timestamp, TopicName};
 use rpc::{v1, wire_offset, wire_partition};
@@ -152,7 +152,7 @@ fn topic_sample(topic: &TopicReplicas, traffic: &TrafficHistory, now_ms: i64) ->
     sample
 }
 
-fn replica_sample(broker: i32, replica: &ReplicaFigures) -> v1::ReplicaSample {
+fn replica_sample(broker: i32, replica: &ReplicaStats) -> v1::ReplicaSample {
     v1::ReplicaSample {
         partition: wire_partition(replica.partition),
         broker,
@@ -166,7 +166,7 @@ fn replica_sample(broker: i32, replica: &ReplicaFigures) -> v1::ReplicaSample {
 }
 
 /// Kafka's clients write -1 for a record without a timestamp.
-fn last_record_ms(replica: &ReplicaFigures) -> Option<i64> {
+fn last_record_ms(replica: &ReplicaStats) -> Option<i64> {
     let millis = replica.last_record.map(Timestamp::as_millis);
     millis.filter(|millis| *millis >= 0)
 }

@@ -10,7 +10,7 @@ use rpc::v1;
 use crate::monitor::brokers::SamplesByBroker;
 use crate::monitor::brokers::traffic::add_rates;
 
-/// A topic's figures over all brokers. The default is that of a topic about which nothing is known.
+/// A topic's statistics over all brokers. The default is that of a topic about which nothing is known.
 #[derive(Debug, Default, PartialEq)]
 pub(in crate::monitor) struct TopicSums {
     pub(super) records: Option<i64>,

@@ -39,7 +39,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
             .collect(),
         Err(_) => all_brokers(visit).await?,
     };
-    let figures = cluster.as_ref().map_or(&[][..], |cluster| &cluster.brokers);
+    let stats = cluster.as_ref().map_or(&[][..], |cluster| &cluster.brokers);
     let coverage = cluster
         .as_ref()
         .ok()
@@ -47,7 +47,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     let (shown, foot) = page_of(visit, &brokers)?;
     let rows = html! {
         @for broker in shown {
-            (row(broker, figures, &versions, is_small(&brokers), may_alter, visit.now))
+            (row(broker, stats, &versions, is_small(&brokers), may_alter, visit.now))
         }
     };
     let heading = PageHeading {
@@ -132,19 +132,19 @@ fn columns() -> Markup {
 
 fn row(
     broker: &v1::BrokerInfo,
-    figures: &[v1::BrokerSummary],
+    stats: &[v1::BrokerSummary],
     versions: &[v1::BrokerVersionInfo],
     is_small: bool,
     may_alter: bool,
     now: i64,
 ) -> Markup {
     let id = broker.id;
-    let figures = figures
+    let stats = stats
         .iter()
         .find(|one| one.info.as_ref().is_some_and(|info| info.id == id));
     let version = versions.iter().find(|one| one.id == id);
     let version = version.and_then(|one| one.version.as_deref());
-    let (disk, rates) = figures.map_or((None, None), |one| (one.disk, one.rates));
+    let (disk, rates) = stats.map_or((None, None), |one| (one.disk, one.rates));
     html! {
         tr id={ "broker-" (id) } data-row {
             th scope="row" {
@@ -167,7 +167,7 @@ fn row(
             }
             td.n.later { (known(rates.map(|rates| byte_rate(rates.written_bytes)))) }
             td.n.later { (known(rates.map(|rates| byte_rate(rates.read_bytes)))) }
-            td.wrap { (verdict(broker, is_small, figures.map(|one| one.always_needed_by))) }
+            td.wrap { (verdict(broker, is_small, stats.map(|one| one.always_needed_by))) }
             td.n.late { @if may_alter { (actions(broker)) } }
         }
     }

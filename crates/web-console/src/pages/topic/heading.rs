@@ -6,7 +6,7 @@ use rpc::v1::{self, Operation};
 
 use crate::links;
 use crate::pages::topics::configs::{config_of, in_units};
-use crate::pages::topics::{topic_figures, topic_info};
+use crate::pages::topics::{topic_info, topic_stats};
 use crate::parts::finding::{Tone, finding};
 use crate::parts::frame::{PageHeading, ViewTab, tabs};
 use crate::reply::PageError;
@@ -21,10 +21,10 @@ pub(crate) enum TopicView {
     Settings,
 }
 
-/// A topic with its figures and the visitor's rights on it.
+/// A topic with its statistics and the visitor's rights on it.
 pub(crate) struct ShownTopic {
     pub(crate) info: v1::TopicInfo,
-    /// `None` if the figures could not be had.
+    /// `None` if the statistics could not be had.
     pub(crate) summary: Option<v1::GetTopicSummaryResponse>,
     pub(crate) may_read: bool,
     pub(crate) may_write: bool,
@@ -40,7 +40,7 @@ impl ShownTopic {
             [Read, Write, AlterConfigs, Alter, Delete].map(|operation| on_topic(operation, name));
         let (info, summary, rights) = tokio::join!(
             topic_info(visit, name),
-            topic_figures(visit, name),
+            topic_stats(visit, name),
             visit.may(rights)
         );
         let [

@@ -7,7 +7,7 @@ use rpc::v1::{self, Operation};
 
 use super::configs::{config_of, in_units, tightened};
 use super::create::PAGE_CACHE_RISK;
-use super::{action_heading, grow, topic_figures, topic_info};
+use super::{action_heading, grow, topic_info, topic_stats};
 use crate::address::hidden;
 use crate::links;
 use crate::parts::action::{ActionButton, action_failure, check_pinned, unless_allowed};
@@ -293,10 +293,10 @@ async fn records_before(visit: &Visit, topic: &v1::TopicInfo, time_ms: i64) -> O
 
 /// The bytes by which the leaders' logs exceed a limit; `None` unless every leader has reported.
 async fn bytes_over(visit: &Visit, topic: &v1::TopicInfo, limit: i64) -> Option<i64> {
-    let figures = topic_figures(visit, &topic.name).await?;
-    let leaders = figures.replicas.iter().filter(|replica| replica.is_leader);
+    let stats = topic_stats(visit, &topic.name).await?;
+    let leaders = stats.replicas.iter().filter(|replica| replica.is_leader);
     let excess: i64 = leaders.map(|leader| (leader.bytes - limit).max(0)).sum();
-    figures.topic?.bytes.map(|_| excess)
+    stats.topic?.bytes.map(|_| excess)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use readable::{age, counted, rate, size};
 use rpc::v1::{self, Operation};
 
-use super::{action_heading, topic_figures, topic_info};
+use super::{action_heading, topic_info, topic_stats};
 use crate::address::hidden;
 use crate::links;
 use crate::pages::overview::is_complete;
@@ -46,17 +46,15 @@ async fn delete(visit: &Visit) -> PageResult {
 
 async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
     let topic = visit.query().required("topic")?;
-    let (info, figures, groups, queues, [is_allowed]) = tokio::join!(
+    let (info, stats, groups, queues, [is_allowed]) = tokio::join!(
         topic_info(visit, topic),
-        topic_figures(visit, topic),
+        topic_stats(visit, topic),
         reading_groups(visit, topic),
         windows(visit, topic),
         visit.may([on_topic(Operation::Delete, topic)]),
     );
     let info = info?;
-    let summary = figures
-        .and_then(|figures| figures.topic)
-        .unwrap_or_default();
+    let summary = stats.and_then(|stats| stats.topic).unwrap_or_default();
     let loss = match summary.records.zip(summary.bytes) {
         Some((records, bytes)) => format!(
             "This deletes {} ({}).",

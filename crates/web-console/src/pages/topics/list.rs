@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_topic_without_figures_shows_no_zero() {
+    fn a_topic_without_stats_shows_no_zero() {
         let topic = v1::TopicSummary {
             name: "orders".to_owned(),
             partitions: 3,

@@ -18,14 +18,14 @@ use crate::visit::Visit;
 const GROUPS_SHOWN: i32 = 5;
 const BROKERS_SHOWN: usize = 9;
 
-pub(super) struct OverviewFigures {
+pub(super) struct OverviewStats {
     /// `None` for a visitor without Describe on the cluster.
     cluster: Result<Option<v1::GetClusterSummaryResponse>, PageError>,
     topics: Result<v1::TopicCounts, PageError>,
     groups: Result<v1::ListGroupSummariesResponse, PageError>,
 }
 
-impl OverviewFigures {
+impl OverviewStats {
     pub(super) async fn load(visit: &Visit, history: v1::HistorySpan, sees_cluster: bool) -> Self {
         let cluster = async {
             if !sees_cluster {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use crate::Broker;
 use crate::cluster::expected_in_sync;
 use crate::partitions::{LocalPartition, OpenTopic};
-pub use replicas::{ReplicaFailure, ReplicaFigures, TopicReplicas};
+pub use replicas::{ReplicaFailure, ReplicaStats, TopicReplicas};
 
 /// One partition's traffic counters. Relaxed, since they order no other memory access.
 #[derive(Debug, Default)]
@@ -104,7 +104,7 @@ pub struct PartitionTotals {
 /// One partition's replica here.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PartitionFigures {
+pub struct PartitionStats {
     pub topic: TopicName,
     pub partition: PartitionIndex,
     pub sums: PartitionTotals,
@@ -123,7 +123,7 @@ pub struct PartitionFigures {
 
 /// A broker's statistics.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct BrokerFigures {
+pub struct BrokerStats {
     /// How many brokers belong to the cluster, whether they run or not; 0 until this one has joined.
     pub brokers: u64,
     /// How many topics the broker knows.
@@ -135,10 +135,10 @@ pub struct BrokerFigures {
     /// Those of them that may have forgotten what they acknowledged before a power cut.
     pub in_doubt: u64,
     /// Partitions with a replica here that is open, by topic and number.
-    pub partitions: Vec<PartitionFigures>,
+    pub partitions: Vec<PartitionStats>,
 }
 
-impl BrokerFigures {
+impl BrokerStats {
     /// Everything added up.
     pub fn sums(&self) -> PartitionTotals {
         let mut sums = PartitionTotals::default();
@@ -189,12 +189,12 @@ impl AddAssign for PartitionTotals {
 
 impl Broker {
     /// Visits every local partition, a few microseconds each. Does not block on the disk.
-    pub fn figures(&self) -> BrokerFigures {
+    pub fn stats(&self) -> BrokerStats {
         let topics = self.partitions.topics();
         let slots = topics.values().flat_map(|topic| &topic.slots);
         let failed = slots.filter(|slot| slot.has_failed()).count();
         let open = self.partitions.open();
-        BrokerFigures {
+        BrokerStats {
             brokers: self.expected_brokers(),
             topics: topics.len() as u64,
             leaderless: self.leaderless(),
@@ -202,7 +202,7 @@ impl Broker {
             in_doubt: self.partitions.in_doubt(),
             partitions: open
                 .iter()
-                .map(|(topic, local)| self.figures_of(topic, local))
+                .map(|(topic, local)| self.stats_of(topic, local))
                 .collect(),
         }
     }
@@ -229,7 +229,7 @@ impl Broker {
         self.state(|state| state.brokers().filter(stays).count() as u64)
     }
 
-    fn figures_of(&self, topic: &OpenTopic, local: &LocalPartition) -> PartitionFigures {
+    fn stats_of(&self, topic: &OpenTopic, local: &LocalPartition) -> PartitionStats {
         let status = local.group.status();
         let leads = status.leader == Some(self.replica());
         let traffic = &local.traffic;
@@ -263,7 +263,7 @@ impl Broker {
         let lags = followers
             .iter()
             .filter_map(|follower| Some((name(follower.replica)?, follower.lag)));
-        PartitionFigures {
+        PartitionStats {
             topic: local.topic.clone(),
             partition: local.partition,
             sums,

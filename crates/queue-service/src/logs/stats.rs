@@ -17,7 +17,7 @@ const QUEUES_AT_ONCE: usize = 512;
 
 /// A queue's counts in one log.
 #[derive(Clone, Debug)]
-pub struct QueueFigures {
+pub struct QueueStats {
     /// The queue.
     pub queue: Arc<QueueDefinition>,
     /// The partition of its topic, or its queue log.
@@ -29,9 +29,9 @@ pub struct QueueFigures {
 impl QueueService {
     /// The counts of the queues in the logs that this broker leads. Does not block: if a window's oldest record is not
     /// in memory, its time is that of the previous call.
-    pub fn queue_figures(&self) -> Vec<QueueFigures> {
+    pub fn queue_stats(&self) -> Vec<QueueStats> {
         let logs: Vec<_> = self.queue_logs.led.lock().values().cloned().collect();
-        let mut figures = Vec::new();
+        let mut stats = Vec::new();
         for led in logs
             .iter()
             .filter(|led| led.served.partition.group.serves())
@@ -56,7 +56,7 @@ impl QueueService {
                         time.map(|time| time_between(time, self.broker.clock().now()));
                 }
                 let partition = led.served.id.partition;
-                figures.push(QueueFigures {
+                stats.push(QueueStats {
                     queue,
                     partition,
                     counts,
@@ -69,7 +69,7 @@ impl QueueService {
                 spawn_on(home, read_window_times(led.clone(), cold));
             }
         }
-        figures
+        stats
     }
 }
 

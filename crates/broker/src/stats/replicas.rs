@@ -17,13 +17,13 @@ pub struct TopicReplicas {
     /// Whether it holds the queues' logs.
     pub is_internal: bool,
     /// Sorted by partition, without those that are still being opened.
-    pub replicas: Vec<ReplicaFigures>,
+    pub replicas: Vec<ReplicaStats>,
 }
 
 /// One local replica. Its numbers are zero if it could not be opened.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ReplicaFigures {
+pub struct ReplicaStats {
     pub partition: PartitionIndex,
     /// Whether it leads and its offsets are certain.
     pub serves: bool,
@@ -52,7 +52,7 @@ impl Broker {
     pub fn local_replicas(&self, only: Option<&TopicName>) -> Vec<TopicReplicas> {
         let of_topic = |open: Arc<OpenTopic>| {
             let name = open.topic.name();
-            let replicas = states(&open).filter_map(|(index, state)| figures(name, index, &state));
+            let replicas = states(&open).filter_map(|(index, state)| stats(name, index, &state));
             TopicReplicas {
                 id: open.topic.id(),
                 name: name.clone(),
@@ -82,7 +82,7 @@ impl Broker {
     }
 
     /// The traffic of each local topic since the previous call, or since its replicas were opened. Two callers would
-    /// each see a part of it. The counters in [`Broker::figures`] are not affected.
+    /// each see a part of it. The counters in [`Broker::stats`] are not affected.
     pub fn take_traffic(&self) -> Vec<(TopicId, TrafficCounts)> {
         let of_topic = |open: Arc<OpenTopic>| {
             let mut counts = TrafficCounts::default();
@@ -122,12 +122,12 @@ fn failure(state: &LocalReplicaState) -> Option<PartitionError> {
     }
 }
 
-fn figures(
+fn stats(
     topic: &TopicName,
     partition: PartitionIndex,
     state: &LocalReplicaState,
-) -> Option<ReplicaFigures> {
-    let closed = ReplicaFigures {
+) -> Option<ReplicaStats> {
+    let closed = ReplicaStats {
         partition,
         serves: false,
         log_start: Offset::ZERO,
@@ -143,13 +143,13 @@ fn figures(
     }
 }
 
-fn with_log(closed: ReplicaFigures, local: &LocalPartition) -> ReplicaFigures {
+fn with_log(closed: ReplicaStats, local: &LocalPartition) -> ReplicaStats {
     let status = local.group.status();
     let segments = local.group.log().segments();
     let readable = segments.iter().filter(|segment| {
         segment.base_offset.max(status.log_start) < segment.end_offset.min(status.high_watermark)
     });
-    ReplicaFigures {
+    ReplicaStats {
         serves: status.serves,
         log_start: status.log_start,
         high_watermark: status.high_watermark,
